@@ -1,8 +1,8 @@
-//! What a frame costs over the loopback: `cargo run --release --example udpu_speed [SECONDS]`.
+//! Measures the cost of a udpu frame on the loopback: `cargo run --release --example udpu_speed [SECONDS]`.
 //!
-//! One thread sends runs of frames of 1455 bytes, another takes them and answers every run
-//! with a token, as a ring would; with segmentation offload and without. Printed are frames
-//! per second and the processor time of both threads per frame.
+//! One thread sends batches of 1455-byte frames. Another receives them and answers each batch with a token, as a ring
+//! would. The test runs with and without segmentation offload, and prints frames per second and the CPU time of both
+//! threads per frame.
 
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
@@ -35,10 +35,10 @@ fn net(own: u8, peer: u8, offload: bool) -> Box<dyn Transport> {
         discovery: false,
         knet: Default::default(),
     };
-    open(NodeId(u32::from(own)), config, Instant::now()).expect("loopback is there")
+    open(NodeId(u32::from(own)), config, Instant::now()).expect("the transport opens on loopback")
 }
 
-/// Takes frames until one is a token; how many came before it.
+/// Receives frames until a token arrives, and returns the number of frames before it.
 fn until_token(net: &mut dyn Transport) -> usize {
     let mut frames = Vec::new();
     loop {
@@ -61,7 +61,7 @@ fn measure(offload: bool, run: usize, time: Duration) {
     let memory = bytes::Bytes::from(vec![7; FRAME]);
     let token = bytes::Bytes::from(vec![9; 57]);
     let start = Instant::now();
-    let before = getrusage(UsageWho::RUSAGE_SELF).expect("always known");
+    let before = getrusage(UsageWho::RUSAGE_SELF).expect("getrusage succeeds");
     let (mut sent, mut taken) = (0, 0);
     std::thread::scope(|scope| {
         let answers = token.clone();
@@ -85,7 +85,7 @@ fn measure(offload: bool, run: usize, time: Duration) {
         }
         taken = receiver.join().expect("no panic");
     });
-    let after = getrusage(UsageWho::RUSAGE_SELF).expect("always known");
+    let after = getrusage(UsageWho::RUSAGE_SELF).expect("getrusage succeeds");
     let cpu = |usage: nix::sys::resource::Usage| {
         usage.user_time().num_microseconds() + usage.system_time().num_microseconds()
     };

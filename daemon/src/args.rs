@@ -1,8 +1,8 @@
-//! The command line: the switches of corosync 3.1, and a strict variant of the test.
+//! Command-line parsing: the options of corosync 3.1, plus `--strict` for the configuration test.
 //!
-//! Like the original: a wrong switch ends with status 1, `-v` prints and ends whatever else is
-//! given, a repeated switch counts once (the last `-c` wins). Unlike it: operands that are no
-//! switch are refused instead of passed over, and `--help` is not an error.
+//! As in corosync, an unknown option exits with status 1, `-v` prints the version and exits regardless of other
+//! options, and an option may be repeated (the last `-c` wins). Unlike in corosync, positional arguments are rejected
+//! instead of ignored, and `--help` is not an error.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -53,13 +53,13 @@ pub struct Args {
 pub enum Command {
     /// Run the daemon, or test its configuration.
     Run(Args),
-    /// Print a text on standard output and end with success.
+    /// Print this text on standard output and exit successfully.
     Show(String),
-    /// Print a text on standard error and end with this status.
+    /// Print this text on standard error and exit with this status.
     Refuse(String, u8),
 }
 
-/// Reads a command line, program name first.
+/// Parses a command line whose first element is the program name.
 pub fn parse<I>(line: I, version: &str) -> Command
 where
     I: IntoIterator,
@@ -82,8 +82,8 @@ fn completions(shell: Shell, program: &Path) -> String {
     String::from_utf8_lossy(&script).into_owned()
 }
 
-/// What `-v` prints. The first line has the form that tools look for (a version after the word
-/// `version`); the second says what really runs.
+/// The output of `-v`. The first line has corosync's format, which tools parse (a version after the word `version`).
+/// The second line gives evensong's own version.
 fn version_text(version: &str) -> String {
     format!(
         "Corosync Cluster Engine, version '{COROSYNC_VERSION}'\n\
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn switches_as_the_original_takes_them() {
+    fn options_are_parsed_as_in_corosync() {
         let Command::Run(got) = args(&["-f", "-ft", "-c", "a", "-cb"]) else { panic!("must run") };
         assert!(got.foreground && got.test && !got.strict);
         assert_eq!(got.config, Some(PathBuf::from("b")), "the last one wins");

@@ -1,4 +1,5 @@
-//! The configuration file beside a daemon that runs, for the tool that shows both.
+//! Compares a configuration file with the configuration of a running daemon, so that the `evensong` command can show
+//! what a reload would change.
 
 use std::path::{Path, PathBuf};
 
@@ -8,28 +9,28 @@ use evensong_core::map::{Map, SECRET_KEY};
 use crate::config::{self, Severity, Source};
 pub use crate::stats::CONFIG_FILE as FILE_FIGURE;
 
-/// What reading the file again would come to.
+/// The predicted result of a reload.
 #[derive(Clone, Debug)]
 pub struct Comparison {
     /// The file.
     pub file: PathBuf,
-    /// What is wrong with it, or needs a restart.
+    /// Errors and warnings about the file, including changes that need a restart.
     pub problems: Vec<String>,
-    /// Whether it would be taken on.
+    /// Whether a reload would accept the file.
     pub good: bool,
     /// What would change in the configuration map.
     pub changes: Vec<MapEdit>,
 }
 
-/// Compares a file, or the usual one, with the configuration map of a daemon. None: there is no file.
+/// Compares the `named` file, or the default one, with a daemon's cmap. Returns `None` if there is no file.
 pub fn compare(named: Option<&Path>, map: &Map) -> Option<Comparison> {
     let source = Source::locate(named);
     let Source::File(file) = source.clone() else { return None };
     let outcome = config::reload(source, &config::in_force(map));
-    let told = outcome.problems.iter().filter(|problem| problem.severity >= Severity::Warning);
-    let problems = told.map(ToString::to_string).collect();
+    let reported = outcome.problems.iter().filter(|problem| problem.severity >= Severity::Warning);
+    let problems = reported.map(ToString::to_string).collect();
     let changes = outcome.config.map(|mut config| {
-        // The map is what a privileged client has read, so it has the key and not its fingerprint.
+        // A privileged client has read `map`, so it contains `totem.key` itself instead of its fingerprint.
         config.keys.extend(config.node.inline_key.map(|key| (SECRET_KEY.to_owned(), key.reveal())));
         config::edits(map, &config.keys)
     });

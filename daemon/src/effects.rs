@@ -1,45 +1,46 @@
-//! What carrying out a node's outputs leaves for the event loop: nothing of it concerns clients.
+//! Work that the node (the protocol core, which does no I/O) has requested and the event loop has yet to do. Replies
+//! and events for clients are not queued here; they go straight to the IPC server.
 
 use evensong_core::output::{CryptoPhase, Follower, LogEvent, Reading, Recovery, SentinelOrders, SessionStep};
 
 use crate::net::Outbox;
 
-/// Collected over one or several inputs.
+/// The pending work, collected from the outputs of one or more inputs to the node.
 #[derive(Debug, Default)]
 pub struct Effects {
-    /// Number of a ring that must be stored before anything in the box goes out.
+    /// A ring sequence number that must be stored before any frame in `outbox` is sent.
     pub ring_seq: Option<u64>,
-    /// Votes that are to be remembered.
+    /// The highest expected votes, to be stored on disk.
     pub expected_votes: Option<u32>,
-    /// The node stops for this reason, and the daemon ends with this status.
+    /// The reason for a shutdown, and the daemon's exit status.
     pub shutdown: Option<(&'static str, u8)>,
-    /// The configuration is to be read again.
+    /// A configuration reload is requested.
     pub reload: bool,
     /// Phases of a key rotation that all members have reached.
     pub crypto: Vec<CryptoPhase>,
     /// Changes of the session keys, which precede the frames in the outbox.
     pub session: Vec<SessionStep>,
-    /// The node waits for a salt.
+    /// The node needs random bytes, from which the session keys of a new ring are derived.
     pub wants_salt: bool,
-    /// These follow the configuration map anew.
+    /// Subsystems that must re-read their settings from cmap.
     pub followers: Vec<Follower>,
-    /// Figures that are to be read for programs that track them.
-    pub figures: Vec<String>,
-    /// Delays of the loop are to be forgotten.
+    /// Statistics keys that must be refreshed because clients track them.
+    pub stats_keys: Vec<String>,
+    /// The recorded scheduling pauses (`stats.schedmiss`) must be cleared.
     pub forget_delays: bool,
     /// knet's counters are to be reset.
     pub clear_knet: bool,
-    /// The log's files are to be opened again, for each of these numbers of the node.
+    /// Requests to reopen the log files. The node matches each result to its request by this ticket number.
     pub reopen: Vec<u64>,
-    /// The flight recorder is to be written, for each of these numbers of the node.
+    /// Ticket numbers of requests to write the flight recorder (corosync's blackbox) to disk.
     pub dump: Vec<u64>,
-    /// What is to be measured of the machine.
+    /// Host resources (memory, load) that must be measured.
     pub readings: Vec<Reading>,
-    /// What a resource that failed makes necessary.
+    /// Recovery actions for monitored resources that have failed.
     pub recoveries: Vec<Recovery>,
-    /// The log is to say how things are.
-    pub tell: bool,
-    /// New orders for the sentinel.
+    /// A statistics dump to the log is requested.
+    pub log_stats: bool,
+    /// New frames and recipients for the sentinel, the child process that reports a crash or stall.
     pub sentinel: Option<Box<SentinelOrders>>,
     /// Frames for other nodes.
     pub outbox: Outbox,

@@ -1,5 +1,6 @@
-//! What the node wants done and the loop must not wait for: reading files, looking names up. Each
-//! errand has a thread of its own while it lasts.
+//! Background tasks ("errands"): blocking work that the event loop must not wait for, such as reading the configuration
+//! or writing the blackbox. Each task runs on a thread of its own, and wakes the loop through an eventfd when it has
+//! finished.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -18,97 +19,98 @@ use crate::process::RunDir;
 /// How long opening the log's files may take before that counts as failed.
 const REOPEN_MAX: Duration = Duration::from_secs(5);
 
-/// One errand.
+/// A background task. A ticket is a number by which the node matches a result to its request.
 #[derive(Clone, Debug)]
-pub enum Errand {
-    /// Read the configuration again; the keys are those in force.
+pub enum Task {
+    /// Reload the configuration. The keys are those of the active configuration.
     Read(Source, Keys),
-    /// Open the log's files again; the number is the node's.
+    /// Reopen the log files for the request with this ticket.
     ReopenLogs(u64),
-    /// Write the flight recorder into this directory; the number is the node's, 0: nobody waits.
+    /// Write the flight recorder (the blackbox) into this directory. Ticket 0 means that no client waits for the
+    /// result.
     Dump(u64, PathBuf),
     /// Restore the files of the run directory.
     RestoreRunDir(Arc<RunDir>),
 }
 
-/// What came of it.
+/// The result of a [`Task`].
 #[derive(Debug)]
-pub enum Done {
-    /// The configuration, or the first of its errors, which are all in the log.
+pub enum TaskResult {
+    /// The new configuration, or its first error. All errors have been logged.
     Read(Result<Box<DaemonConfig>, String>),
-    /// Whether the files are open.
+    /// The ticket, and whether the files were reopened.
     LogsReopened(u64, bool),
-    /// The flight recorder is in this file, or the log says why not.
+    /// The ticket and the file that was written; `None` after a failure, which has been logged.
     Dumped(u64, Option<PathBuf>),
-    /// The new native socket, if the old one was gone.
+    /// The new listening socket for native clients, if the old one had been deleted.
     RunDirRestored(io::Result<Option<UnixListener>>),
 }
 
-/// Errands under way, seen from the loop.
+/// The event loop's handle for starting tasks and collecting their results.
 #[derive(Debug)]
-pub struct Errands {
-    sender: Sender<Done>,
-    done: Receiver<Done>,
-    bell: Arc<EventFd>,
+pub struct Tasks {
+    sender: Sender<TaskResult>,
+    done: Receiver<TaskResult>,
+    wakeup_fd: Arc<EventFd>,
 }
 
-impl Errands {
-    /// None yet.
-    pub fn new() -> io::Result<Errands> {
+impl Tasks {
+    /// Creates the handle, with no task running.
+    pub fn new() -> io::Result<Tasks> {
         let (sender, done) = channel();
-        Ok(Errands {
+        Ok(Tasks {
             sender,
             done,
-            bell: Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?),
+            wakeup_fd: Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?),
         })
     }
 
-    /// Begins one. Where no thread can be started it fails, which is an outcome too.
-    pub fn begin(&self, errand: Errand) {
-        let (sender, bell) = (self.sender.clone(), Arc::clone(&self.bell));
-        let tell = move |done| {
+    /// Starts a task. If no thread can be started, a failed result is queued instead.
+    pub fn begin(&self, task: Task) {
+        let (sender, wakeup_fd) = (self.sender.clone(), Arc::clone(&self.wakeup_fd));
+        let report = move |done| {
             // Both fail only when the loop is gone.
-            let _told = sender.send(done);
-            let _rung = bell.arm();
+            let _sent = sender.send(done);
+            let _signalled = wakeup_fd.arm();
         };
-        let (work, tell_later) = (errand.clone(), tell.clone());
+        let (work, report_later) = (task.clone(), report.clone());
         let thread = std::thread::Builder::new().name("errand".to_owned());
-        if let Err(error) = thread.spawn(move || tell_later(run(work))) {
+        if let Err(error) = thread.spawn(move || report_later(run(work))) {
             log::error!(Subsystem::Main, "Cannot start a thread for a background task: {error}");
-            tell(match errand {
-                Errand::Read(..) => Done::Read(Err(format!("cannot start a thread: {error}"))),
-                Errand::ReopenLogs(ticket) => Done::LogsReopened(ticket, false),
-                Errand::Dump(ticket, _) => Done::Dumped(ticket, None),
-                Errand::RestoreRunDir(_) => Done::RunDirRestored(Err(error)),
+            report(match task {
+                Task::Read(..) => TaskResult::Read(Err(format!("cannot start a thread: {error}"))),
+                Task::ReopenLogs(ticket) => TaskResult::LogsReopened(ticket, false),
+                Task::Dump(ticket, _) => TaskResult::Dumped(ticket, None),
+                Task::RestoreRunDir(_) => TaskResult::RunDirRestored(Err(error)),
             });
         }
     }
 
-    /// What wakes the loop up.
-    pub fn bell(&self) -> Arc<EventFd> {
-        Arc::clone(&self.bell)
+    /// The eventfd that wakes the event loop.
+    pub fn wakeup_fd(&self) -> Arc<EventFd> {
+        Arc::clone(&self.wakeup_fd)
     }
 
-    /// Those that have ended.
-    pub fn take(&self) -> Vec<Done> {
-        // It fails when nobody has rung.
-        let _quiet = self.bell.read();
+    /// Takes the results of the finished tasks.
+    pub fn take(&self) -> Vec<TaskResult> {
+        // Resets the eventfd. The read fails with EAGAIN if it was not signalled.
+        let _count = self.wakeup_fd.read();
         self.done.try_iter().collect()
     }
 }
 
-impl AsFd for Errands {
+impl AsFd for Tasks {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.bell.as_fd()
+        self.wakeup_fd.as_fd()
     }
 }
 
-fn run(errand: Errand) -> Done {
-    match errand {
-        Errand::Read(source, before) => Done::Read(read(source, &before).map(Box::new)),
-        Errand::ReopenLogs(ticket) => Done::LogsReopened(ticket, log::reopen_and_wait(REOPEN_MAX)),
-        Errand::Dump(ticket, dir) => Done::Dumped(ticket, dump(&dir)),
-        Errand::RestoreRunDir(dir) => Done::RunDirRestored(dir.restore()),
+fn run(task: Task) -> TaskResult {
+    match task {
+        Task::Read(source, before) => TaskResult::Read(read(source, &before).map(Box::new)),
+        Task::ReopenLogs(ticket) => TaskResult::LogsReopened(ticket, log::reopen_and_wait(REOPEN_MAX)),
+        Task::Dump(ticket, dir) => TaskResult::Dumped(ticket, dump(&dir)),
+        Task::RestoreRunDir(dir) => TaskResult::RunDirRestored(dir.restore()),
     }
 }
 
@@ -127,14 +129,14 @@ fn dump(dir: &Path) -> Option<PathBuf> {
 
 fn read(source: Source, before: &Keys) -> Result<DaemonConfig, String> {
     let outcome = config::reload(source, before);
-    let tell = |problem: &Problem| log::log(problem.severity.into(), Subsystem::Config, problem.for_log());
+    let report = |problem: &Problem| log::log(problem.severity.into(), Subsystem::Config, problem.for_log());
     outcome
         .problems
         .iter()
         .filter(|problem| matches!(problem.severity, Severity::Warning | Severity::Flaw))
-        .for_each(tell);
+        .for_each(report);
     outcome.for_start().map_err(|rejected| {
-        rejected.0.iter().for_each(tell);
+        rejected.0.iter().for_each(report);
         log::error!(
             Subsystem::Config,
             "Reload failed: the configuration has errors; the previous configuration remains active"
@@ -149,11 +151,11 @@ mod tests {
     use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
     #[test]
-    fn an_errand_ends_with_a_bell() {
-        let errands = Errands::new().expect("a descriptor");
-        errands.begin(Errand::Read(Source::File("/no/such/file".into()), Keys::new()));
-        let mut fds = [PollFd::new(errands.as_fd(), PollFlags::POLLIN)];
-        assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "it ends");
-        assert!(matches!(errands.take()[..], [Done::Read(Err(_))]));
+    fn a_finished_task_wakes_the_loop() {
+        let tasks = Tasks::new().expect("a descriptor");
+        tasks.begin(Task::Read(Source::File("/no/such/file".into()), Keys::new()));
+        let mut fds = [PollFd::new(tasks.as_fd(), PollFlags::POLLIN)];
+        assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "the task finishes");
+        assert!(matches!(tasks.take()[..], [TaskResult::Read(Err(_))]));
     }
 }

@@ -1,5 +1,5 @@
-//! What keeps the daemon from starting, as an operator reads it, with the exit status that the
-//! original gives for the same trouble.
+//! Fatal errors of the daemon, with the messages that an operator sees and the exit status that corosync uses for the
+//! same failure.
 
 use std::io;
 use std::net::SocketAddr;
@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use crate::config::Rejected;
 use crate::log;
 
-/// Exit statuses. They are the original's numbers, for scripts that look at them.
+/// Exit statuses. They have corosync's values, because scripts may check them.
 pub mod exit {
     /// Wrong use of the command line.
     pub const USAGE: u8 = 1;
@@ -18,9 +18,9 @@ pub mod exit {
     pub const LOG_CONFIG: u8 = 7;
     /// The configuration is wrong or cannot be read.
     pub const CONFIG: u8 = 8;
-    /// Anything that has no number of its own.
+    /// Any failure without a status of its own.
     pub const FATAL: u8 = 15;
-    /// A directory that is needed is missing or unfit.
+    /// A required directory is missing or unusable.
     pub const DIRECTORY: u8 = 16;
     /// The lock on the pid file failed for another reason than a second instance.
     pub const LOCK: u8 = 17;
@@ -30,7 +30,7 @@ pub mod exit {
     pub const DETACH: u8 = 19;
 }
 
-/// Why the daemon does not start or does not go on.
+/// Why the daemon cannot start or continue.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The configuration has errors; all of them are listed.
@@ -42,15 +42,15 @@ pub enum Error {
     /// A directory cannot be made or must not be trusted.
     #[error("directory {path}: {reason}")]
     Directory {
-        /// Which.
+        /// The directory.
         path: PathBuf,
         /// What is wrong with it.
         reason: String,
     },
     /// A daemon with the same run directory or pid file is running.
-    #[error("another instance is already running: {} holds {path}; stop it first", holder(*.pid))]
+    #[error("another instance is already running: {} holds {path}; stop it first", describe_process(*.pid))]
     AlreadyRunning {
-        /// Its process id, when the pid file says.
+        /// Its process id, if known.
         pid: Option<i32>,
         /// Its pid file.
         path: PathBuf,
@@ -59,7 +59,7 @@ pub enum Error {
     #[error(
         "another instance is already running: {} is bound to this node's address {address}; stop it first \
          (see ss -uanp), or configure another port",
-        holder(*.pid)
+        describe_process(*.pid)
     )]
     EndpointInUse {
         /// Its process id, if visible.
@@ -72,7 +72,7 @@ pub enum Error {
     Lock {
         /// The pid file.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
     /// Going into the background failed.
@@ -81,17 +81,17 @@ pub enum Error {
     /// Closing the standard streams failed.
     #[error("cannot detach from the terminal: {0}")]
     Detach(#[source] io::Error),
-    /// Something else that the system refused.
+    /// Any other failed system operation.
     #[error("cannot {what}: {source}")]
     System {
-        /// What was tried.
+        /// The operation that failed; completes "cannot ...".
         what: &'static str,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
 }
 
-fn holder(pid: Option<i32>) -> String {
+fn describe_process(pid: Option<i32>) -> String {
     let Some(pid) = pid else { return "an unknown process".to_owned() };
     match std::fs::read_to_string(format!("/proc/{pid}/comm")) {
         Ok(name) => format!("process {pid} ({})", name.trim_end().escape_debug()),
@@ -121,7 +121,7 @@ mod tests {
     use crate::config::{Problems, Severity};
 
     #[test]
-    fn statuses_are_the_originals() {
+    fn exit_statuses_match_corosync() {
         assert_eq!(Error::AlreadyRunning { pid: Some(7), path: "/x".into() }.exit_code(), 18);
         for (keys, status) in [(&[][..], 8), (&["nodelist"], 8), (&["logging.logfile"], 7), (&["logging", "totem"], 8)]
         {

@@ -1,21 +1,22 @@
-//! The one loop that owns all protocol state and the only place that waits.
+//! The main event loop. It owns all protocol state, and connects the node (the protocol core, which does no I/O) to
+//! clients, the network, timers and signals.
 //!
-//! A turn serves every active client for a bounded number of requests and takes what came from
-//! other nodes, then makes what was delivered visible, ringing each client at most once.
-//! Without work it spins as long as that has paid off lately, then announces to every client
-//! that it sleeps and waits for a doorbell, a frame, a signal, a new client or a deadline. Idle
-//! it uses no processor time at all.
+//! A client is *active* while the loop polls its request queue directly; an inactive client must wake the loop through
+//! its descriptor. Each iteration serves a bounded number of requests from every active client, processes the frames
+//! from other nodes, and then publishes the delivered events with at most one wake-up per client. Without work, the
+//! loop first spins briefly, for a time that adapts to how soon recent requests arrived. It then deactivates the
+//! clients and sleeps in epoll until a client, a frame, a signal or a timer wakes it.
 //!
-//! `network` has the part about other nodes, `arrivals` that about clients on their way in, `leaving` about those on their way out,
-//! `errands` what others do meanwhile, `delays` what is told when the loop runs late, `state` tells the
-//! log how things are, `sentinel` looks after the child process.
+//! The submodules hold parts of the loop: `network` handles frames and transport events, `arrivals` new clients,
+//! `leaving` disconnected clients, `tasks` background tasks, `delays` scheduling pauses, `state` the statistics dump,
+//! and `sentinel` the child process that reports a crash or stall to the other nodes.
 
 mod arrivals;
 mod calls;
 mod clock;
 mod delays;
 mod duty_cycle;
-mod errands;
+mod tasks;
 mod iteration;
 mod leaving;
 mod neighbour;
@@ -46,14 +47,14 @@ use self::calls::Calls;
 use self::clock::Clock;
 use self::delays::Delays;
 use self::duty_cycle::DutyCycle;
-use self::errands::Reading;
+use self::tasks::ReloadState;
 use self::leaving::Leaving;
 use self::neighbour::Neighbour;
 use self::outputs::Outputs;
 use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::Effects;
-use crate::errands::{Errand, Errands};
+use crate::errands::{Task, Tasks};
 use crate::health::Health;
 use crate::history::{event, Record};
 use crate::ipc::{Acceptor, Listener, Liveness, Load, Now, Requests, Server, Submitted};
@@ -65,16 +66,18 @@ use crate::sys::wait::epoll_wait;
 use crate::watchdog::Watchdog;
 use network::Network;
 
-/// Turns between two looks at the descriptors while there is work.
-const TURNS_PER_LOOK: u32 = 64;
-/// The same in time. On a starved host those turns take seconds, for which the timers of the transport would stand still.
-const LOOK_INTERVAL: Duration = Duration::from_millis(5);
-/// Turns without a request after which a client is no longer looked at every turn.
+/// Most iterations between two polls of the descriptors while the loop is busy.
+const TURNS_PER_POLL: u32 = 64;
+/// Longest time between two such polls. On a host that is starved of CPU, those iterations can take seconds, during
+/// which the transport's timers would not run.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// Iterations without a request after which a client is deactivated.
 const IDLE_TURNS: u32 = 512;
 /// Longest sleep while a request waits for a reader, for synchronization or for the token.
 const RETRY: Duration = Duration::from_millis(25);
-/// Longest sleep in which busy clients need not ring, as others have the token: it comes before, as a rule, and
-/// nothing of theirs can go out until then. A bell for each message would cost both sides more than the message.
+/// Longest sleep while clients are sending and another node has the token. The clients stay active, so they send no
+/// wake-ups: the token usually arrives within this time, and their messages cannot leave before it does. A wake-up for
+/// each message would cost both sides more than the message.
 const TOKEN_SOON: Duration = Duration::from_micros(500);
 /// Longest sleep while frames wait for the ring sequence number to be stored.
 const STORE_POLL: Duration = Duration::from_millis(1);
@@ -82,93 +85,96 @@ const STORE_POLL: Duration = Duration::from_millis(1);
 const CLOSES_MAX: u64 = 8;
 /// Time for serving clients before the network and the timers get their turn, however many clients there are.
 const SERVE_BUDGET: Duration = Duration::from_millis(5);
-/// Most events taken from one look at the descriptors.
+/// Most events taken from one epoll call.
 const EVENTS_MAX: usize = 64;
-/// How often a spinning loop looks at its descriptors.
-const SPIN_LOOK: Duration = Duration::from_micros(2);
+/// How often a spinning loop polls its descriptors.
+const SPIN_POLL: Duration = Duration::from_micros(2);
 /// Least time between two polls of a flooding client, each of which takes cache lines away from it.
 const STREAM_POLL: Duration = Duration::from_micros(2);
 /// Least time that the loop spins for the next request.
 const SPIN_MIN: Duration = Duration::from_micros(1);
 
-/// How long services may take to say that the node leaves; the ring may be broken.
+/// How long a shutdown waits for the services' leave messages to be delivered. The ring may be broken.
 const LEAVE_MAX: Duration = Duration::from_secs(2);
+/// This and the following constants are epoll keys, unrelated to the Totem token.
 const TOKEN_LISTENER: u64 = 0;
 const TOKEN_SIGNALS: u64 = 1;
 const TOKEN_NET: u64 = 2;
-const TOKEN_ERRANDS: u64 = 3;
+const TOKEN_TASKS: u64 = 3;
 const TOKEN_SENTINEL: u64 = 4;
 const TOKEN_CLOCK: u64 = 5;
 const TOKEN_RUN_DIR: u64 = 6;
 const TOKEN_CLIENT: u64 = 1 << 32;
 
-/// What the loop needs from the process around it.
-pub trait Surroundings {
-    /// One line for the log.
+/// Services of the daemon process that the loop uses: logging, persistent state and the sentinel.
+pub trait Environment {
+    /// Writes one line to the log.
     fn log(&mut self, level: LogLevel, subsystem: &'static str, text: &str);
-    /// Clients can connect now.
+    /// Reports that the daemon is ready for clients.
     fn ready(&mut self) -> io::Result<()>;
     /// Starts the sentinel process of this node.
     fn start_sentinel(&mut self, node: u32) -> io::Result<Sentinel>;
     /// Starts to store a ring sequence number.
     fn store_ring_seq(&mut self, seq: u64);
-    /// Whether frames must still wait for that.
+    /// Whether frames must be held back because that number is not on disk yet.
     fn ring_seq_is_pending(&mut self) -> bool;
-    /// Stores the most votes that were ever expected.
+    /// Stores the highest expected votes seen so far.
     fn store_expected_votes(&mut self, votes: u32);
-    /// Records the promises of the stopped node for its successor.
+    /// Records, for the next daemon on this host, which peers still hold a promise from this node not to become quorate
+    /// without them. See `process/promises.rs`.
     fn leave_promises(&mut self, promises: Inherited);
-    /// Opens the log's files again.
+    /// Reopens the log files.
     fn reopen_logs(&mut self);
-    /// The log does as the map says from now on.
+    /// Applies the `logging` keys of cmap to the logger.
     fn follow_log(&mut self, map: &Map);
     /// Where the configuration comes from.
     fn source(&self) -> Source;
-    /// Where state is kept.
+    /// The directory for persistent state.
     fn state_dir(&self) -> PathBuf;
-    /// Where the native socket is.
+    /// The run directory, which contains the socket for native clients.
     fn run_dir(&self) -> &Arc<RunDir>;
 }
 
-/// The loop and all it owns.
-pub struct EventLoop<S: Surroundings> {
+/// The event loop and the state that it owns.
+pub struct EventLoop<S: Environment> {
     node: Node,
     ipc: Server,
     acceptor: Acceptor,
-    /// Events of descriptors since the start.
+    /// The number of epoll events since the start.
     events_handled: u64,
     signals: SignalFd,
     epoll: Epoll,
+    /// The active clients, each with its number of iterations since its last request.
     active: Vec<(ClientId, u32)>,
     /// Where in `active` the next iteration continues a pass that exceeded [`SERVE_BUDGET`].
     resume_at: Option<usize>,
     /// Clients have sent something since the loop last slept.
-    fed: bool,
+    had_requests: bool,
     leaving: Vec<Leaving>,
     network: Option<Network>,
     requests: Requests,
     outputs: Outputs,
-    errands: Errands,
-    reading: Reading,
+    tasks: Tasks,
+    reading: ReloadState,
     delays: Delays,
-    around: S,
+    env: S,
     clock: Clock,
     neighbour: Neighbour,
     calls: Calls,
     spin: Duration,
     duty_cycle: DutyCycle,
-    /// Requests served in this turn and in the previous one.
+    /// Requests served in this iteration and in the previous one.
     served: [u32; 2],
     refusals: Throttle,
     disconnects: Throttle,
-    /// Set when the loop is to end: what the daemon ends with.
+    /// The exit status, once a shutdown has been requested.
     stop: Option<u8>,
-    /// Fed while the loop runs, if there is one.
+    /// The watchdog, if configured. It gets keepalives only while the loop runs.
     watchdog: Option<Watchdog>,
     sentinel: Option<Sentinel>,
 }
 
-impl<S: Surroundings> EventLoop<S> {
+impl<S: Environment> EventLoop<S> {
     /// Sets the loop up; clients can connect as soon as it runs. The first of the `listeners` is the native one.
     pub fn new(
         node: Node,
@@ -177,7 +183,7 @@ impl<S: Surroundings> EventLoop<S> {
         signals: SignalFd,
         net: Option<Box<dyn Transport>>,
         health: Health,
-        around: S,
+        env: S,
     ) -> io::Result<EventLoop<S>> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         let acceptor = Acceptor::new(listeners)?;
@@ -186,8 +192,8 @@ impl<S: Surroundings> EventLoop<S> {
         if let Some(net) = &net {
             epoll.add(net, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_NET))?;
         }
-        let errands = Errands::new()?;
-        epoll.add(&errands, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_ERRANDS))?;
+        let tasks = Tasks::new()?;
+        epoll.add(&tasks, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_TASKS))?;
         let clock = Clock::new()?;
         epoll.add(&clock, EpollEvent::new(EpollFlags::EPOLLIN, TOKEN_CLOCK))?;
         let now = Instant::now();
@@ -205,15 +211,15 @@ impl<S: Surroundings> EventLoop<S> {
             epoll,
             active: Vec::new(),
             resume_at: None,
-            fed: false,
+            had_requests: false,
             leaving: Vec::new(),
             network: net.map(Network::new),
             requests: Requests::default(),
             outputs: Outputs::new(health),
-            errands,
-            reading: Reading::default(),
+            tasks,
+            reading: ReloadState::default(),
             delays: Delays::default(),
-            around,
+            env,
             clock,
             refusals: Throttle::new(5, "connections were refused"),
             disconnects: Throttle::new(10, "connections were closed"),
@@ -223,19 +229,18 @@ impl<S: Surroundings> EventLoop<S> {
         })
     }
 
-    /// Runs until a signal or the node asks to stop, then leaves in order; returns what the daemon
-    /// ends with.
+    /// Runs until a signal or the node requests a shutdown, then leaves the ring cleanly. Returns the exit status.
     pub fn run(&mut self) -> io::Result<u8> {
         self.start_sentinel();
-        self.network_clock();
+        self.tick_transport();
         self.input(Input::Start);
-        // Clients learn of the first ring without any frame.
-        while self.around.ring_seq_is_pending() {
+        // Clients see the first ring id even though no frame is sent, so its sequence number must be stored first.
+        while self.env.ring_seq_is_pending() {
             std::thread::sleep(STORE_POLL);
         }
         self.watch_run_dir()?;
-        self.around.ready()?;
-        self.watchdog = Watchdog::begin(self.node.map(), self.errands.bell());
+        self.env.ready()?;
+        self.watchdog = Watchdog::begin(self.node.map(), self.tasks.wakeup_fd());
         let mut turns = (0, Instant::now());
         let status = loop {
             if let Some(status) = self.stop {
@@ -244,24 +249,25 @@ impl<S: Surroundings> EventLoop<S> {
             self.step(&mut turns)?;
         };
         // Pacemaker's cts-lab waits for this line.
-        self.around.log(LogLevel::Notice, "SERV", "Unloading all Corosync service engines.");
+        self.env.log(LogLevel::Notice, "SERV", "Unloading all Corosync service engines.");
         self.input(Input::Leave);
         let until = Instant::now() + LEAVE_MAX;
         while !self.node.has_taken_leave() && Instant::now() < until {
             self.step(&mut turns)?;
         }
-        // The last frames, which say that this node leaves, are sent as part of it.
+        // This input also sends the frames that announce that this node leaves the ring.
         self.input(Input::Stop);
-        self.around.leave_promises(self.node.promises(self.now().core));
+        self.env.leave_promises(self.node.promises(self.now().core));
         self.ipc.clients.flush();
-        // Whoever was killed by others is not to come back by itself.
+        // Only a clean exit disarms the watchdog. After a kill by another node, it stays armed.
         if let Some(watchdog) = self.watchdog.take().filter(|_| status == 0) {
             watchdog.disarm();
         }
         Ok(status)
     }
 
-    /// One turn, and what is to be waited for after it. `turns`: those since the last poll, and when the first began.
+    /// Runs one iteration, and then polls, spins or sleeps as needed. `turns` holds the number of iterations since the
+    /// last poll and the start time of the first of them.
     fn step(&mut self, turns: &mut (u32, Instant)) -> io::Result<()> {
         let now = self.now();
         self.outputs.iterations.start(now.system);
@@ -271,13 +277,13 @@ impl<S: Surroundings> EventLoop<S> {
         let worked = self.turn(now);
         self.pause(now.system);
         *turns = (turns.0 + 1, if turns.0 == 0 { now.system } else { turns.1 });
-        let is_due = turns.0 >= TURNS_PER_LOOK || now.system.saturating_duration_since(turns.1) >= LOOK_INTERVAL;
+        let is_due = turns.0 >= TURNS_PER_POLL || now.system.saturating_duration_since(turns.1) >= POLL_INTERVAL;
         if worked && !is_due && self.resume_at.is_none() {
             return Ok(());
         }
         turns.0 = 0;
         if worked {
-            return self.look(Some(Duration::ZERO));
+            return self.poll_descriptors(Some(Duration::ZERO));
         }
         if !self.spin_for_work()? {
             self.sleep()?;
@@ -285,14 +291,15 @@ impl<S: Surroundings> EventLoop<S> {
         Ok(())
     }
 
-    /// Pauses after the turn that began at `start`, if that pays off.
+    /// Pauses after the iteration that began at `start`, to stay within the real-time CPU limit and to avoid polling a
+    /// flooding client too often.
     fn pause(&mut self, start: Instant) {
         if let Some(pause) = self.duty_cycle.pause(start, cpu_time).filter(|_| is_real_time()) {
             self.ipc.clients.wake_deferred();
             std::thread::sleep(pause);
         }
         let streaming = !self.served.contains(&0) && self.served != [1, 1];
-        if streaming && !self.node.builds_frames() && !self.neighbour.is_in_the_way() {
+        if streaming && !self.node.builds_frames() && !self.neighbour.shares_cpu_with_client() {
             while start.elapsed() < STREAM_POLL.min(self.ipc.limits().spin_max) {
                 std::hint::spin_loop();
             }
@@ -303,12 +310,12 @@ impl<S: Surroundings> EventLoop<S> {
         self.clock.now()
     }
 
-    /// Feeds an input that has no message with it.
+    /// Passes the node an input that carries no client payload, and handles its outputs.
     fn input(&mut self, input: Input) {
         let now = self.now();
         self.node.handle(input, now.core);
         self.route();
-        self.settle();
+        self.apply_effects();
     }
 
     /// Routes outputs that carry no payload of a client.
@@ -316,23 +323,23 @@ impl<S: Surroundings> EventLoop<S> {
         self.outputs.route(&mut self.node, &mut self.ipc, Submitted::default());
     }
 
-    /// Does what the last inputs left to do outside of the clients.
-    fn settle(&mut self) {
+    /// Carries out the pending [`Effects`]: sends frames, stores state, logs and starts background tasks.
+    fn apply_effects(&mut self) {
         let effects = &mut self.outputs.effects;
-        ship(effects, &mut self.network, &mut self.around);
+        send_outbox(effects, &mut self.network, &mut self.env);
         if let Some(votes) = effects.expected_votes.take() {
-            self.around.store_expected_votes(votes);
+            self.env.store_expected_votes(votes);
         }
         for event in effects.log.drain(..) {
-            self.around.log(event.level, event.subsystem, &event.text);
+            self.env.log(event.level, event.subsystem, &event.text);
         }
         if let Some((reason, status)) = effects.shutdown.take() {
-            self.around.log(LogLevel::Notice, "MAIN", &format!("Shutting down: {reason}"));
+            self.env.log(LogLevel::Notice, "MAIN", &format!("Shutting down: {reason}"));
             self.shut_down(status, format!("Stopping: {reason}"));
         }
-        self.begin_errands();
+        self.start_tasks();
         if self.outputs.effects.sentinel.is_some() {
-            self.tend_sentinel();
+            self.update_sentinel();
         }
     }
 
@@ -342,8 +349,8 @@ impl<S: Surroundings> EventLoop<S> {
         }
     }
 
-    /// Serves every active client once, then takes what other nodes sent; whether anything was
-    /// done. Clients come first: what they want sent can go with the token that may be waiting.
+    /// Serves every active client once, then processes received frames. Returns whether there was any work. Clients
+    /// come first, so that their messages can leave with a token that is already waiting in the socket.
     fn turn(&mut self, now: Now) -> bool {
         self.served = [0, self.served[0]];
         self.detect_pause(now.system);
@@ -352,13 +359,13 @@ impl<S: Surroundings> EventLoop<S> {
         self.route();
         let first = self.resume_at.take().unwrap_or(0);
         let mut worked = self.serve_from(first, now);
-        // Frames that requests brought about: a token that is being held goes on at once.
-        self.settle();
-        worked |= self.hear();
-        // Something that came meanwhile may be what was waited for.
+        // Sends the frames that the requests produced, so that a held token moves on at once.
+        self.apply_effects();
+        worked |= self.receive_frames();
+        // A frame that has just arrived may have cancelled the timer, so it is checked again.
         if due && self.tick_is_due(now) {
             self.input(Input::Tick);
-            // It may have made space in front of the token.
+            // The tick may have freed space in the queue of messages that wait for the token.
             worked = true;
             self.ipc.clients.flush();
         }
@@ -367,18 +374,18 @@ impl<S: Surroundings> EventLoop<S> {
             let now = self.now();
             self.outputs.router(&mut self.network).review(&mut self.node, &self.ipc, (now.system, now.core));
             self.route();
-            self.settle();
+            self.apply_effects();
         }
         // The clients before `first` have not been served since the network was.
         worked || first > 0 || self.resume_at.is_some()
     }
 
-    /// Serves every active client once more, if the budget allows; whether any had sent something.
+    /// Serves every active client once more, unless [`SERVE_BUDGET`] is used up. Returns whether any had a request.
     fn serve_active(&mut self, now: Now) -> bool {
         self.resume_at.is_none() && self.serve_from(0, now)
     }
 
-    /// Continues a pass over the active clients at index `at`; whether any had sent something.
+    /// Continues a pass over the active clients at index `at`. Returns whether any had a request.
     fn serve_from(&mut self, mut at: usize, now: Now) -> bool {
         let (mut worked, mut paced) = (false, false);
         self.ipc.load = Load { senders: self.active.len(), multi_node: self.node.builds_frames() };
@@ -407,16 +414,16 @@ impl<S: Surroundings> EventLoop<S> {
                 at += 1;
             }
             if took && now.system.elapsed() > SERVE_BUDGET {
-                (self.resume_at, self.fed) = (Some(at), true);
+                (self.resume_at, self.had_requests) = (Some(at), true);
                 return true;
             }
         }
         worked |= self.serve_leaving();
         if worked && paced {
-            // Senders that missed this release get the next one.
+            // Flow control let only some senders through in this pass. The others go first in the next one.
             self.active.sort_by_key(|(_, idle)| *idle == 0);
         }
-        self.fed |= worked;
+        self.had_requests |= worked;
         self.node.handle(Input::EndOfPass { active: self.active.len() }, now.core);
         worked |= self.node.wants_pass();
         self.route();
@@ -433,22 +440,22 @@ impl<S: Surroundings> EventLoop<S> {
         }
     }
 
-    /// Spins for a while, as long as that has paid off lately. True: there is work. Not while other nodes
-    /// have the token: what comes next takes them longer, and others may need the processor.
+    /// Spins for up to `self.spin`, and returns true if there is work. It does not spin while another node has the
+    /// token: the token takes longer than a spin to return, and other processes may need the CPU.
     fn spin_for_work(&mut self) -> io::Result<bool> {
         let start = Instant::now();
         let limit = self.spin;
-        let (mut look, handled) = (SPIN_LOOK, self.events_handled);
+        let (mut next_poll, handled) = (SPIN_POLL, self.events_handled);
         let ready = |(id, _): &(ClientId, u32)| self.ipc.clients.get(*id).is_some_and(|client| client.wait.is_none());
-        let is_in_the_way = self.neighbour.is_in_the_way() || !self.calls.may_spin();
-        if !self.active.iter().any(ready) || !self.node.has_token() || is_in_the_way {
+        let shares_cpu_with_client = self.neighbour.shares_cpu_with_client() || !self.calls.may_spin();
+        if !self.active.iter().any(ready) || !self.node.has_token() || shares_cpu_with_client {
             return Ok(false);
         }
         loop {
             for _ in 0..16 {
                 std::hint::spin_loop();
             }
-            if self.ipc.has_reports() || self.anything_waits() || self.anything_heard() {
+            if self.ipc.has_reports() || self.any_request_pending() || self.has_frames() {
                 self.calls.on_work_found();
                 self.spin = (limit * 2).min(self.ipc.limits().spin_max);
                 return Ok(true);
@@ -457,37 +464,37 @@ impl<S: Surroundings> EventLoop<S> {
             self.ipc.clients.poll_deferred(start + spun);
             if spun >= limit && !self.ipc.clients.has_deferred() {
                 if limit == self.ipc.limits().spin_max && self.calls.on_spin_failed() {
-                    self.neighbour.step_aside();
+                    self.neighbour.move_to_other_cpu();
                 }
-                // An event may leave work that only a turn does, such as closing a faulty connection.
+                // An event may leave work that only a full iteration does, such as closing a faulty connection.
                 return Ok(self.events_handled != handled);
             }
-            // A client may wait for the answer to a bell.
-            if spun >= look {
-                self.look(Some(Duration::ZERO))?;
-                look = spun + SPIN_LOOK;
+            // A client may be waiting for the response to a wake-up that it sent through its socket.
+            if spun >= next_poll {
+                self.poll_descriptors(Some(Duration::ZERO))?;
+                next_poll = spun + SPIN_POLL;
             }
         }
     }
 
-    fn anything_waits(&mut self) -> bool {
+    fn any_request_pending(&mut self) -> bool {
         let clients = &mut self.ipc.clients;
         self.active.iter().any(|(id, _)| {
             clients.get(*id).is_some_and(|client| client.wait.is_none() && client.connection.has_request())
         })
     }
 
-    /// Announces to all active clients that they must ring, then waits.
+    /// Deactivates the clients, so that their next request wakes the loop, and sleeps.
     fn sleep(&mut self) -> io::Result<()> {
-        // Nobody would look after them.
+        // Nothing checks the deferred wake-ups during the sleep, so they are sent first.
         self.ipc.clients.wake_deferred();
         let now = self.now();
         let timers = [
             self.node.next_deadline().map(|deadline| Duration::from_nanos(deadline.since(now.core).0)),
             self.ipc.deadline().map(|due| due.saturating_duration_since(now.system)),
         ];
-        if std::mem::take(&mut self.fed) && self.node.awaits_token() {
-            return self.look(timers.into_iter().flatten().chain([TOKEN_SOON]).min());
+        if std::mem::take(&mut self.had_requests) && self.node.awaits_token() {
+            return self.poll_descriptors(timers.into_iter().flatten().chain([TOKEN_SOON]).min());
         }
         let (mut awake, mut retry) = (false, !self.leaving.is_empty());
         let mut at = 0;
@@ -503,33 +510,33 @@ impl<S: Surroundings> EventLoop<S> {
             }
         }
         if awake {
-            return self.look(Some(Duration::ZERO));
+            return self.poll_descriptors(Some(Duration::ZERO));
         }
         let waits = [
             self.network.as_ref().and_then(|network| network.wait(now.system)),
             self.longest_sleep(),
             self.sentinel.as_ref().and_then(Sentinel::longest_sleep),
-            // The last turn may have decided to stop, and a lone node has no timers.
+            // The last iteration may have requested a shutdown, and a node without peers has no timer to end the sleep.
             (retry || self.stop.is_some()).then_some(RETRY),
             (!self.outputs.effects.outbox.is_empty()).then_some(STORE_POLL),
             self.acceptor.deadline().map(|due| due.saturating_duration_since(now.system)),
             self.outputs.health.deadline().map(|due| due.saturating_duration_since(now.system)),
         ];
-        self.look(waits.into_iter().chain(timers).flatten().min())?;
-        self.learn_from_sleep(now.system.elapsed());
+        self.poll_descriptors(waits.into_iter().chain(timers).flatten().min())?;
+        self.adapt_spin_time(now.system.elapsed());
         Ok(())
     }
 
-    /// A sleep that was shorter than the longest spin should have been a spin; a long one makes
-    /// the next spin shorter. What the spins themselves saw cannot tell: once they are short,
-    /// they all fail, also when the next request is always just a little later.
-    fn learn_from_sleep(&mut self, slept: Duration) {
+    /// Adapts the spin time. A sleep shorter than the longest allowed spin shows that spinning would have found the
+    /// request, so the spin grows; after a long sleep it shrinks. The outcome of the spins alone would not do: once
+    /// they are short they all fail, even if each request arrives only slightly later.
+    fn adapt_spin_time(&mut self, slept: Duration) {
         let most = self.ipc.limits().spin_max;
         self.spin = if slept < most { self.spin * 4 } else { self.spin / 2 }.clamp(SPIN_MIN.min(most), most);
     }
 
-    /// Waits for descriptors, at most `wait` (`None`: for ever), and handles what they tell.
-    fn look(&mut self, wait: Option<Duration>) -> io::Result<()> {
+    /// Polls the descriptors for at most `wait` (`None`: without a limit), and handles their events.
+    fn poll_descriptors(&mut self, wait: Option<Duration>) -> io::Result<()> {
         let mut events = [EpollEvent::empty(); EVENTS_MAX];
         let asleep = (wait != Some(Duration::ZERO)).then(Instant::now);
         if let Some(since) = asleep {
@@ -557,10 +564,10 @@ impl<S: Surroundings> EventLoop<S> {
             match token {
                 TOKEN_LISTENER => self.accept_some(),
                 TOKEN_SIGNALS => self.take_signals(),
-                TOKEN_NET => self.attend(),
-                TOKEN_ERRANDS => self.end_errands(),
+                TOKEN_NET => self.on_transport_ready(),
+                TOKEN_TASKS => self.finish_tasks(),
                 TOKEN_SENTINEL => self.sentinel.iter_mut().for_each(Sentinel::on_hangup),
-                TOKEN_RUN_DIR => self.errands.begin(Errand::RestoreRunDir(Arc::clone(self.around.run_dir()))),
+                TOKEN_RUN_DIR => self.tasks.begin(Task::RestoreRunDir(Arc::clone(self.env.run_dir()))),
                 TOKEN_CLOCK => self.clock.acknowledge(),
                 // Closing a connection frees megabytes. The next poll reports the remaining ones again.
                 _ if self.ipc.clients.stats().closed >= closed + CLOSES_MAX => {}
@@ -570,29 +577,29 @@ impl<S: Surroundings> EventLoop<S> {
         if self.acceptor.deadline().is_some_and(|due| due <= Instant::now()) {
             self.accept_some();
         }
-        self.network_clock();
-        self.tend_sentinel();
+        self.tick_transport();
+        self.update_sentinel();
         Ok(())
     }
 
     fn take_signals(&mut self) {
         while let Ok(Some(info)) = self.signals.read_signal() {
             match Signal::try_from(info.ssi_signo as i32) {
-                Ok(Signal::SIGHUP) => self.reread(),
-                Ok(Signal::SIGUSR1 | Signal::SIGUSR2) => self.tell_state(),
+                Ok(Signal::SIGHUP) => self.on_sighup(),
+                Ok(Signal::SIGUSR1 | Signal::SIGUSR2) => self.log_statistics(),
                 other => {
                     let name = other.map_or("signal", Signal::as_str);
                     let text = format!("Node was shut down by a signal ({name})");
-                    self.around.log(LogLevel::Notice, "MAIN", &text);
+                    self.env.log(LogLevel::Notice, "MAIN", &text);
                     self.shut_down(0, format!("Stopping on {name}"));
                 }
             }
         }
     }
 
-    /// Reads the configuration again, on this node only, and opens the log's files again.
-    fn reread(&mut self) {
-        self.around.reopen_logs();
+    /// Handles SIGHUP: reopens the log files and reloads the configuration, on this node only.
+    fn on_sighup(&mut self) {
+        self.env.reopen_logs();
         self.read_configuration();
         if let Some(network) = &mut self.network {
             network.net.refresh(Instant::now());
@@ -603,7 +610,7 @@ impl<S: Surroundings> EventLoop<S> {
         match self.ipc.clients.with(id, |client| Ok((client.connection.on_ready()?, client.connection.cpu()))) {
             Some((Liveness::HungUp, _)) => self.gone(id),
             Some((Liveness::Open, cpu)) => {
-                self.neighbour.rung_from(cpu);
+                self.neighbour.on_wakeup_from(cpu);
                 self.ipc.poll_reader(id);
                 self.activate(id);
             }
@@ -612,16 +619,16 @@ impl<S: Surroundings> EventLoop<S> {
     }
 }
 
-/// Sends what is to be sent. The number of a ring is stored before the frames behind it go out.
-fn ship<S: Surroundings>(effects: &mut Effects, network: &mut Option<Network>, around: &mut S) {
+/// Sends the queued frames. They are held back while a new ring sequence number is not on disk yet.
+fn send_outbox<S: Environment>(effects: &mut Effects, network: &mut Option<Network>, env: &mut S) {
     if let Some(seq) = effects.ring_seq.take() {
-        around.store_ring_seq(seq);
+        env.store_ring_seq(seq);
     }
     for step in effects.session.drain(..) {
         network.iter_mut().for_each(|network| network.net.step_session(step.clone()));
     }
     match network {
-        Some(_) if around.ring_seq_is_pending() => {}
+        Some(_) if env.ring_seq_is_pending() => {}
         Some(network) => network.send(&mut effects.outbox),
         None => effects.outbox.clear(),
     }

@@ -1,9 +1,9 @@
 //! The evensong daemon.
 //!
-//! `args` is the command line, `config` the file, `log` where messages go, `process` what
-//! concerns the process, `ipc` the local clients, `net` the other nodes, `event_loop` drives the
-//! core with all of them. `sentinel` is the child process that reports a crash or stall.
-//! `health` diagnoses faults, and `history` records them. `compare` shows a tool what a file would change.
+//! `args` parses the command line and `config` the configuration file. `log` writes messages, `process` handles
+//! daemonizing and persistent state, `ipc` serves local clients, and `net` talks to other nodes. `event_loop` connects
+//! all of them to the protocol core. `sentinel` is the child process that reports a crash or stall. `health` diagnoses
+//! faults, and `history` records them. `compare` predicts what a reload would change.
 
 mod args;
 pub mod compare;
@@ -33,7 +33,7 @@ pub use config::{upgrade, FILE_ENV as CONFIG_FILE_ENV};
 pub use sentinel::main as sentinel_main;
 pub use stats::HEALTH_PROBLEMS;
 
-/// The program: its exit status. `version` identifies the build.
+/// Runs the daemon and returns its exit status. `version` identifies the build.
 pub fn main(version: &str) -> ExitCode {
     match args::parse(std::env::args_os(), version) {
         args::Command::Run(args) if args.test => start::test(&args),
@@ -46,7 +46,7 @@ pub fn main(version: &str) -> ExitCode {
             }
         },
         args::Command::Show(text) => {
-            // Nothing is left to do when the reader is gone.
+            // A write error, such as a closed pipe, is ignored.
             let _shown = std::io::stdout().write_all(text.as_bytes());
             ExitCode::SUCCESS
         }

@@ -1,4 +1,4 @@
-//! The evensong daemon's program; all of it is in the library beside it.
+//! Entry point of `evensongd`. The code is in the `evensong_daemon` library.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! Memory and load of the machine, for those who have set limits.
+//! Measures the host's memory use and load for corosync's resource monitoring (the `resources.system` keys).
 
 use std::fs::read_to_string;
 
@@ -7,7 +7,7 @@ use evensong_core::output::Reading;
 use evensong_proto::Value;
 use nix::time::{clock_gettime, ClockId};
 
-/// What the map is to say of a resource now; nothing where it cannot be read.
+/// Returns the cmap edits that publish a resource's current value; none if it cannot be read.
 pub fn measure(reading: Reading) -> Vec<MapEdit> {
     let value = match reading {
         Reading::MemoryUsed => read_to_string("/proc/meminfo").ok().and_then(|text| memory_used(&text)).map(Value::U32),
@@ -20,13 +20,13 @@ pub fn measure(reading: Reading) -> Vec<MapEdit> {
     keys.into_iter().flatten().map(edit).collect()
 }
 
-/// Nanoseconds since the machine started, as programs that watch themselves count.
+/// `CLOCK_MONOTONIC` in nanoseconds, the clock that monitored processes also use for `last_updated`.
 fn since_start() -> u64 {
     let now = clock_gettime(ClockId::CLOCK_MONOTONIC).map(std::time::Duration::from);
     now.map_or(0, |now| now.as_nanos() as u64)
 }
 
-/// Memory and swap in use, in percent. What the kernel can give back at once counts as free.
+/// Memory and swap in use, in percent. Memory that the kernel can reclaim (`MemAvailable`) counts as free.
 fn memory_used(text: &str) -> Option<u32> {
     let of = |name: &str| {
         let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_kernel_is_understood() {
+    fn meminfo_and_loadavg_are_parsed() {
         let text = "MemTotal:        1000 kB\nMemFree:   1 kB\nMemAvailable:  600 kB\nSwapTotal:  1000 kB\nSwapFree: 1000 kB\n";
         assert_eq!(memory_used(text), Some(20));
         assert_eq!((memory_used(""), load("0.10 0.20 0.35 1/200 4711\n")), (None, Some(0.35)));

@@ -1,5 +1,5 @@
-//! From the command line to a running event loop, in the order that lets every error still be
-//! read where the daemon was started.
+//! Daemon startup, from the parsed command line to the running event loop. The daemon detaches from the terminal last,
+//! so that every startup error is still visible there.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -19,7 +19,7 @@ use nix::sys::stat::{umask, Mode};
 use crate::args::Args;
 use crate::config::{self, DaemonConfig, Severity, Source};
 use crate::error::{exit, Error};
-use crate::event_loop::{EventLoop, Surroundings};
+use crate::event_loop::{EventLoop, Environment};
 use crate::health::{Health, Setup};
 use crate::history::{event, History, Record};
 use crate::ipc::{native, Limits, Server};
@@ -29,17 +29,17 @@ use crate::process::{self, Background, PidFile, PromiseRecord, RunDir, State, Wr
 use crate::sentinel::Sentinel;
 use crate::stats::CONFIG_FILE;
 
-/// The part of the memory that events kept for clients may take.
-const KEPT_PART: u64 = 4;
+/// The backlogs of all clients may take the usable memory divided by this.
+const BACKLOG_MEMORY_DIVISOR: u64 = 4;
 
 /// Signals that the event loop handles.
 const SIGNALS: [Signal; 6] =
     [Signal::SIGTERM, Signal::SIGINT, Signal::SIGQUIT, Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGUSR2];
 
-/// Tests the configuration: prints every problem, and whether the file would do.
+/// Tests the configuration (`-t`): prints every problem, and returns a failure status if the file does not pass.
 pub fn test(args: &Args) -> ExitCode {
     let source = match Source::locate(args.config.as_deref()) {
-        // The unit runs the daemon by this name, and needs the file.
+        // The systemd unit runs the daemon under this name, and requires a configuration file.
         Source::BuiltIn if ident() == "corosync" => Source::File(config::DEFAULT_FILE.into()),
         source => source,
     };
@@ -55,20 +55,20 @@ pub fn test(args: &Args) -> ExitCode {
     ExitCode::from(status)
 }
 
-/// Runs the daemon until something stops it; returns what it ends with.
+/// Runs the daemon until it shuts down, and returns its exit status.
 pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     crate::sys::memory::limit_arenas();
-    // While there is one thread only: those that look names up for the configuration may last longer than it takes.
+    // Forks while there is only one thread. Loading the configuration starts resolver threads, which may outlive it.
     let background = if args.foreground { None } else { Some(process::into_background()?) };
     let source = Source::locate(args.config.as_deref());
     let mut config = config::load(source.clone(), &ident()).for_start()?;
     config.node.seed =
         getrandom::u64().map_err(|error| system("get a random seed")(std::io::Error::other(error.to_string())))?;
-    // Whoever may connect must get to the socket, also when the mask of whoever starts the daemon is 077.
+    // Authorized clients must be able to reach the socket, even if the daemon was started with umask 077.
     umask(Mode::from_bits_truncate(0o022));
     let run_dir = Arc::new(RunDir::claim(config::run_dir(), config.socket_mode)?);
     let dir = run_dir.path();
-    // Before the first thread, which inherits it.
+    // Signals are blocked before any thread that inherits the mask is started.
     let signals = block_signals().map_err(system("set up signal handling"))?;
     let (_pid_file, pid_file_error) = claim_pid_file(args.pid_file.as_deref(), dir)?;
     config.net.as_ref().map_or(Ok(()), process::check_endpoint)?;
@@ -137,8 +137,8 @@ fn serve(
     let lock_memory = config.system.lock_memory;
     let promises = PromiseRecord::new(dir);
     let (source, run_dir) = (config.source.clone(), Arc::clone(run_dir));
-    let around = Process { source, background, run_dir, work_dir, writer, promises, lock_memory };
-    let kept_max = crate::sys::memory::usable().map_or(config.limits.kept_max, |bytes| bytes / KEPT_PART);
+    let env = Process { source, background, run_dir, work_dir, writer, promises, lock_memory };
+    let kept_max = crate::sys::memory::usable().map_or(config.limits.kept_max, |bytes| bytes / BACKLOG_MEMORY_DIVISOR);
     let ipc = Server::new(Limits { kept_max, ..config.limits });
     let alone = config::standalone_links(&config);
     let open = |net| net::open(config.node.node, net, std::time::Instant::now());
@@ -148,12 +148,12 @@ fn serve(
     let mut edits = config::edits(node.map(), &config.keys);
     edits.extend(unusual_file(&config.source));
     node.handle(Input::Map(edits), Instant(0));
-    EventLoop::new(node, ipc, listeners, signals, net, health, around)
+    EventLoop::new(node, ipc, listeners, signals, net, health, env)
         .and_then(|mut event_loop| event_loop.run())
         .map_err(system("run the event loop"))
 }
 
-/// Tells programs which file is in force, if it is not the one where they would look.
+/// Publishes the path of the active configuration file in cmap, unless it is the default path.
 fn unusual_file(source: &Source) -> Option<MapEdit> {
     let Source::File(path) = source else { return None };
     let value = Value::text(path.to_string_lossy().into_owned());
@@ -168,20 +168,20 @@ fn block_signals() -> std::io::Result<SignalFd> {
     let mut set = SigSet::empty();
     SIGNALS.into_iter().for_each(|signal| set.add(signal));
     let signals = SignalFd::with_flags(&set, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?;
-    // What goes beyond the limit of file sizes is an error of that call, not the end of the daemon.
+    // Exceeding `RLIMIT_FSIZE` must fail the system call instead of killing the daemon.
     set.add(Signal::SIGXFSZ);
     set.thread_block()?;
     Ok(signals)
 }
 
-/// The name the daemon was started by: programs that watch the log look for it.
+/// The name under which the daemon was started. It is the log's identifier, which log monitors match.
 pub fn ident() -> String {
     let path = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
     let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
     name.unwrap_or_else(|| "evensongd".to_owned())
 }
 
-/// The process around the event loop.
+/// Provides the event loop with logging, persistent state and the sentinel.
 struct Process {
     source: Source,
     background: Option<Background>,
@@ -192,7 +192,7 @@ struct Process {
     lock_memory: bool,
 }
 
-impl Surroundings for Process {
+impl Environment for Process {
     fn log(&mut self, level: LogLevel, subsystem: &'static str, text: &str) {
         let level = match level {
             LogLevel::Error => Level::Error,
@@ -206,7 +206,8 @@ impl Surroundings for Process {
     }
 
     fn ready(&mut self) -> std::io::Result<()> {
-        // cts-lab and crm_report look for core files there. No other file system is to be kept busy.
+        // cts-lab and crm_report look for core files in the state directory. The daemon must not keep any other file
+        // system busy.
         std::env::set_current_dir(&self.work_dir).or_else(|_| std::env::set_current_dir("/"))?;
         log::notice!(Subsystem::Main, "Ready for clients");
         if let Err(error) = evensong_notify::notify_ready() {

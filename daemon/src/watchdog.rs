@@ -26,17 +26,17 @@ use crate::sys::{scheduling, watchdog};
 /// Keys of the configuration map.
 const DEVICE: &str = "resources.watchdog_device";
 const TIMEOUT: &str = "resources.watchdog_timeout";
-/// Food; anything but the magic letter.
-const FOOD: &[u8] = b"\0";
-/// What tells the device that its end is meant.
+/// A keepalive: any byte other than the magic character.
+const KEEPALIVE: &[u8] = b"\0";
+/// The magic character, which makes closing the device disarm it.
 const MAGIC: &[u8] = b"V";
 /// Probes per timeout. The host survives any stall shorter than the timeout minus one probe interval.
 const PROBES: u32 = 4;
 
-/// Does what a failed resource makes necessary.
+/// Carries out the recovery action for a monitored resource that has failed.
 pub fn recover(recovery: Recovery, watchdog: Option<&Watchdog>) {
     let mode = match (recovery, watchdog) {
-        (Recovery::Watchdog, Some(watchdog)) => return watchdog.starve(),
+        (Recovery::Watchdog, Some(watchdog)) => return watchdog.stop_keepalives(),
         (Recovery::Watchdog, None) => {
             log::warning!(
                 Subsystem::Wd,
@@ -51,18 +51,19 @@ pub fn recover(recovery: Recovery, watchdog: Option<&Watchdog>) {
     log::error!(Subsystem::Wd, "Cannot reboot or power off this host: {error}");
 }
 
+/// A command from the event loop to the watchdog thread.
 enum Order {
     /// The event loop has answered a probe.
     Keepalive,
-    /// Bite after so many seconds.
+    /// Sets the timeout, in seconds.
     Timeout(u32),
-    /// A resource has failed: no more food.
-    Starve,
-    /// The daemon stops in order.
+    /// A resource has failed, so keepalives stop for good.
+    StopKeepalives,
+    /// The daemon is shutting down cleanly.
     Disarm,
 }
 
-/// The thread that feeds it, seen from the loop.
+/// The event loop's handle of the watchdog thread.
 #[derive(Debug)]
 pub struct Watchdog {
     orders: Sender<Order>,
@@ -76,15 +77,15 @@ fn timeout(map: &Map) -> u32 {
 }
 
 impl Watchdog {
-    /// Begins to feed the device that the configuration names, if it does. Who hears `bell` answers by
-    /// [`Watchdog::answer`].
-    pub fn begin(map: &Map, bell: Arc<EventFd>) -> Option<Watchdog> {
+    /// Starts the thread if cmap names a watchdog device. The thread signals `wakeup_fd` to probe the event loop, which
+    /// must respond with [`Watchdog::answer`].
+    pub fn begin(map: &Map, wakeup_fd: Arc<EventFd>) -> Option<Watchdog> {
         let path = map.get(DEVICE).and_then(Value::as_text).filter(|path| !matches!(*path, "" | "off"))?;
-        let (orders, wanted) = channel();
+        let (orders, receiver) = channel();
         let answered = Arc::new(AtomicBool::new(true));
-        let (path, timeout, heard) = (PathBuf::from(path), timeout(map), answered.clone());
+        let (path, timeout, thread_answered) = (PathBuf::from(path), timeout(map), answered.clone());
         let work = move || match Device::open(&path, timeout) {
-            Ok(device) => device.keep(&wanted, &heard, &bell),
+            Ok(device) => device.run(&receiver, &thread_answered, &wakeup_fd),
             Err(error) => {
                 let path = path.display();
                 log::error!(Subsystem::Wd, "Cannot open watchdog {path}: {error}; running without a watchdog");
@@ -112,17 +113,17 @@ impl Watchdog {
         }
     }
 
-    /// Takes on another timeout.
+    /// Applies the timeout from cmap.
     pub fn follow(&self, map: &Map) {
         self.order(Order::Timeout(timeout(map)));
     }
 
-    /// Lets it bite.
-    pub fn starve(&self) {
-        self.order(Order::Starve);
+    /// Stops the keepalives, so that the device resets the host.
+    pub fn stop_keepalives(&self) {
+        self.order(Order::StopKeepalives);
     }
 
-    /// Switches it off.
+    /// Disarms the device, and waits for the thread to end.
     pub fn disarm(self) {
         self.order(Order::Disarm);
         // A panic there has been reported by the panic hook.
@@ -131,7 +132,7 @@ impl Watchdog {
 
     fn order(&self, order: Order) {
         // Fails when there is no device.
-        let _nobody = self.orders.send(order);
+        let _sent = self.orders.send(order);
     }
 }
 
@@ -139,12 +140,12 @@ struct Device {
     path: PathBuf,
     file: File,
     timeout: Duration,
-    /// Whether a failure has been told since the last success.
+    /// Whether a failed keepalive has been logged since the last successful one.
     failing: bool,
 }
 
 impl Device {
-    /// Opens it, which arms it.
+    /// Opens the device, which arms it.
     fn open(path: &Path, seconds: u32) -> io::Result<Device> {
         let file = OpenOptions::new().write(true).custom_flags(nix::libc::O_CLOEXEC).open(path)?;
         let mut device = Device { path: path.to_owned(), file, timeout: Duration::ZERO, failing: false };
@@ -157,7 +158,7 @@ impl Device {
         Ok(device)
     }
 
-    /// Sets the timeout; a device that cannot change its own is fed as often as that needs.
+    /// Sets the timeout. If the device keeps a different one, keepalives follow the device's value.
     fn set_timeout(&mut self, seconds: u32) {
         let set = watchdog::set_timeout(&self.file, seconds).unwrap_or(seconds);
         if set != seconds {
@@ -168,8 +169,8 @@ impl Device {
     }
 
     /// Probes the loop and sends keepalives until the daemon ends.
-    fn keep(mut self, orders: &Receiver<Order>, answered: &AtomicBool, wakeup: &EventFd) {
-        let (mut next_probe, mut missed, mut starved) = (Instant::now(), 0, false);
+    fn run(mut self, orders: &Receiver<Order>, answered: &AtomicBool, wakeup: &EventFd) {
+        let (mut next_probe, mut missed, mut stopped) = (Instant::now(), 0, false);
         loop {
             if Instant::now() >= next_probe {
                 next_probe = Instant::now() + self.timeout / PROBES;
@@ -186,14 +187,14 @@ impl Device {
             match orders.recv_timeout(next_probe.saturating_duration_since(Instant::now())) {
                 Ok(Order::Disarm) => return self.disarm(),
                 // Setting the timeout would also restart the device's countdown.
-                Ok(_) if starved => {}
-                Ok(Order::Keepalive) => self.feed(),
+                Ok(_) if stopped => {}
+                Ok(Order::Keepalive) => self.send_keepalive(),
                 Ok(Order::Timeout(seconds)) => {
                     self.set_timeout(seconds);
                     next_probe = Instant::now();
                 }
-                Ok(Order::Starve) => {
-                    starved = true;
+                Ok(Order::StopKeepalives) => {
+                    stopped = true;
                     let seconds = self.timeout.as_secs();
                     log::error!(Subsystem::Wd, "Watchdog keepalives stopped: this host will reset within {seconds} s");
                 }
@@ -204,10 +205,10 @@ impl Device {
         }
     }
 
-    fn feed(&mut self) {
-        let fed = self.file.write_all(FOOD);
-        let known = std::mem::replace(&mut self.failing, fed.is_err());
-        if let Some(error) = fed.err().filter(|_| !known) {
+    fn send_keepalive(&mut self) {
+        let written = self.file.write_all(KEEPALIVE);
+        let known = std::mem::replace(&mut self.failing, written.is_err());
+        if let Some(error) = written.err().filter(|_| !known) {
             log::error!(Subsystem::Wd, "Cannot send a keepalive to watchdog {}: {error}", self.path.display());
         }
     }
@@ -228,40 +229,40 @@ mod tests {
     use nix::sys::eventfd::EfdFlags;
     use std::os::fd::AsFd;
 
-    /// What a device was fed by the time the loop's bell has rung that often; the loop answers, or not.
-    fn fed(answers: bool, rings: u32, last: Option<Order>) -> Vec<u8> {
+    /// Returns the bytes written to a mock device after `probes` probes, which the loop `answers` or ignores.
+    fn written(answers: bool, probes: u32, last: Option<Order>) -> Vec<u8> {
         let file = tempfile::NamedTempFile::new().expect("a file");
-        let mut device = Device::open(file.path(), 60).expect("it is there");
+        let mut device = Device::open(file.path(), 60).expect("the file exists");
         device.timeout = Duration::from_millis(20);
-        let (orders, wanted) = channel();
+        let (orders, receiver) = channel();
         let answered = Arc::new(AtomicBool::new(false));
-        let bell = Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC).expect("a descriptor"));
-        let (heard, rung) = (answered.clone(), bell.clone());
-        let thread = std::thread::spawn(move || device.keep(&wanted, &heard, &rung));
+        let wakeup_fd = Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC).expect("a descriptor"));
+        let (thread_answered, thread_wakeup) = (answered.clone(), wakeup_fd.clone());
+        let thread = std::thread::spawn(move || device.run(&receiver, &thread_answered, &thread_wakeup));
         let watchdog = Watchdog { orders, answered, thread };
-        for _ in 0..rings {
-            let mut fds = [PollFd::new(bell.as_fd(), PollFlags::POLLIN)];
-            assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "it rings");
-            bell.read().expect("it has rung");
+        for _ in 0..probes {
+            let mut fds = [PollFd::new(wakeup_fd.as_fd(), PollFlags::POLLIN)];
+            assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "a probe arrives");
+            wakeup_fd.read().expect("the eventfd is readable");
             if answers {
                 watchdog.answer();
             }
         }
         let Watchdog { orders, thread, .. } = watchdog;
-        last.into_iter().for_each(|order| orders.send(order).expect("it listens"));
+        last.into_iter().for_each(|order| orders.send(order).expect("the thread receives commands"));
         drop(orders);
-        thread.join().expect("it ends");
-        std::fs::read(file.path()).expect("it is there")
+        thread.join().expect("the thread ends");
+        std::fs::read(file.path()).expect("the file exists")
     }
 
     #[test]
-    fn a_loop_that_answers_gets_its_device_fed() {
-        assert!(fed(true, 20, None).len() >= 15, "a thread may be held up now and then");
-        assert_eq!(fed(true, 2, Some(Order::Disarm)).last(), Some(&b'V'));
+    fn a_responsive_loop_causes_keepalives() {
+        assert!(written(true, 20, None).len() >= 15, "a thread may be held up now and then");
+        assert_eq!(written(true, 2, Some(Order::Disarm)).last(), Some(&b'V'));
     }
 
     #[test]
-    fn a_loop_that_hangs_does_not() {
-        assert_eq!(fed(false, 20, None), b"");
+    fn a_hung_loop_causes_no_keepalives() {
+        assert_eq!(written(false, 20, None), b"");
     }
 }

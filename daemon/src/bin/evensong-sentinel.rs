@@ -1,4 +1,5 @@
-//! The sentinel's program, which the daemon starts.
+//! Entry point of the sentinel: the daemon's child process, which notifies the other nodes if the daemon crashes or
+//! stalls.
 
 use std::process::ExitCode;
 

@@ -8,13 +8,13 @@ use evensong_proto::Service;
 use nix::sys::epoll::{EpollEvent, EpollFlags};
 use nix::unistd::geteuid;
 
-use super::{EventLoop, Surroundings, TOKEN_CLIENT};
+use super::{EventLoop, Environment, TOKEN_CLIENT};
 use crate::ipc::{Accepted, Gate, Progress};
 
 /// Most handshake steps per poll, so that a flood of connections cannot monopolize the loop.
 const STEPS_MAX: usize = 16;
 
-impl<S: Surroundings> EventLoop<S> {
+impl<S: Environment> EventLoop<S> {
     /// Advances pending handshakes.
     pub(super) fn accept_some(&mut self) {
         for _ in 0..STEPS_MAX {
@@ -50,6 +50,6 @@ impl<S: Surroundings> EventLoop<S> {
     }
 
     fn refused(&mut self, text: &str) {
-        self.refusals.offer(text, Instant::now(), |line| self.around.log(LogLevel::Error, "IPC", line));
+        self.refusals.offer(text, Instant::now(), |line| self.env.log(LogLevel::Error, "IPC", line));
     }
 }

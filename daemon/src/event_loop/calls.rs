@@ -1,18 +1,20 @@
-//! Decides whether to spin for a client that waits for a reply to each message.
+//! Decides whether the event loop should spin for a client that waits for a reply to each message (a "call"), as the
+//! openais and corosync 1 libraries do.
 //!
-//! Such a client does not tell its CPU. Its next message follows the reply at once, so a spin fails only if it keeps the
-//! client from running, or the client has paused. The loop then sleeps for ever more of its calls.
+//! Such a client does not report which CPU it runs on. It sends its next message right after the reply, so a spin finds
+//! nothing only if the client has paused or if the spin itself keeps the client off the CPU. After such failures, the
+//! loop skips the spin for an exponentially growing number of calls.
 
 /// The fewest and the most calls without a spin after one has failed.
 const BACKOFF_MIN: u32 = 4;
 const BACKOFF_MAX: u32 = 256;
 
-/// The recent spins for calls.
+/// The backoff state for spinning after calls.
 #[derive(Debug, Default)]
 pub struct Calls {
     /// The last request was such a call.
     due: bool,
-    /// Calls that remain without a spin, and their number after the next failure.
+    /// Remaining calls without a spin. The next failure sets this to `backoff`.
     skip: u32,
     backoff: u32,
 }
@@ -31,7 +33,8 @@ impl Calls {
         self.backoff = 0;
     }
 
-    /// The longest spin was in vain. Returns whether that has happened repeatedly, so that another CPU may be better.
+    /// Records that a spin of maximum length found no work. Returns whether that has happened repeatedly, in which case
+    /// the loop should try another CPU.
     pub fn on_spin_failed(&mut self) -> bool {
         if self.due {
             self.skip = self.backoff;

@@ -1,4 +1,5 @@
-//! The core's clock. It includes suspend, because the other members count that time against this node's lease.
+//! The clock of the protocol core. It keeps counting while the host is suspended, because the other members' timeouts
+//! for this node keep running during that time.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -13,8 +14,9 @@ use crate::sys::clock::boot_time;
 
 /// `CLOCK_BOOTTIME` since the loop's start.
 ///
-/// An epoll timeout excludes suspend, and a boot time timer would cost a system call for each sleep. The descriptor
-/// therefore becomes readable when the host resumes, and the loop plans its sleep again.
+/// An epoll timeout does not count suspend, and a `CLOCK_BOOTTIME` timer would cost a system call for each sleep.
+/// Instead, this clock has a descriptor that becomes readable when the host resumes, so that the loop recomputes its
+/// timeout.
 #[derive(Debug)]
 pub struct Clock {
     epoch: Duration,

@@ -1,8 +1,8 @@
 //! Detects scheduling pauses: the process was stopped, or starved of CPU.
 //!
-//! Peers declare a node failed once it pauses for the token timeout. As in corosync, the loop runs at least
-//! every third of that timeout, and a gap of more than 80 % of it is a pause. Timer lateness would not do:
-//! a node that waits for the token may have no timer but the token timeout itself.
+//! Peers declare a node failed once it pauses for the token timeout. As in corosync, the loop runs at least every third
+//! of that timeout, and a gap of more than 80 % of it counts as a pause. Measuring how late timers fire would miss
+//! pauses, because a node that waits for the token may have no timer other than the token timeout itself.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -11,13 +11,13 @@ use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
 use evensong_proto::Value;
 
-use super::{EventLoop, Surroundings};
+use super::{EventLoop, Environment};
 use crate::ipc::Now;
 use crate::stats::{self, Pause};
 
 /// Pauses that are kept, as in corosync.
 const KEPT: usize = 10;
-/// Below the threshold of the shortest token timeout; saves a map lookup in each iteration.
+/// Shorter gaps are no pause under any token timeout. Ignoring them saves a cmap lookup in each iteration.
 const NO_PAUSE: Duration = Duration::from_millis(10);
 
 /// The latest pauses, newest first.
@@ -46,7 +46,7 @@ impl Delays {
     }
 }
 
-impl<S: Surroundings> EventLoop<S> {
+impl<S: Environment> EventLoop<S> {
     /// Whether the node's [`Input::Tick`] is due.
     pub(super) fn tick_is_due(&self, now: Now) -> bool {
         self.node.next_deadline().is_some_and(|due| due <= now.core)
@@ -78,16 +78,16 @@ impl<S: Surroundings> EventLoop<S> {
         let ended = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
         self.delays.add(Pause { ended, length });
         self.outputs.health.on_pause(length, now);
-        // Log monitors match this line of corosync.
+        // Log monitors match this corosync message, so the wording must stay.
         let text = format!(
             "Corosync main process was not scheduled (@{ended}) for {:.4} ms (threshold is {:.4} ms). \
              Consider token timeout increase.",
             length.as_secs_f64() * 1000.0,
             limit.as_secs_f64() * 1000.0
         );
-        self.around.log(LogLevel::Warning, "MAIN", &text);
+        self.env.log(LogLevel::Warning, "MAIN", &text);
         // crm_report matches this one.
-        self.around.log(LogLevel::Notice, "TOTEM", &format!("Process pause detected for {} ms", length.as_millis()));
+        self.env.log(LogLevel::Notice, "TOTEM", &format!("Process pause detected for {} ms", length.as_millis()));
         self.input(Input::Map(stats::pauses(&self.delays.pauses)));
     }
 }

@@ -1,7 +1,7 @@
 //! Keeps a real-time event loop below the kernel's limit of 950 ms of CPU time per second.
 //!
-//! The kernel takes the remainder in one piece, which stalls clients and the token for up to 50 ms. A saturated loop
-//! gives it up in short pauses instead.
+//! At that limit, the kernel throttles the thread for the rest of the second, which stalls clients and the token for up
+//! to 50 ms. A saturated loop therefore gives up that time voluntarily, in short pauses.
 
 use std::time::{Duration, Instant};
 

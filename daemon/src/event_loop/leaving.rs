@@ -1,4 +1,5 @@
-//! Clients that go: what they sent before is still taken.
+//! Handles clients that disconnect. Requests that a client queued before it hung up are still executed, because its
+//! library has already reported those messages as sent.
 
 use std::time::{Duration, Instant};
 
@@ -6,30 +7,30 @@ use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
 use evensong_proto::ids::ClientId;
 
-use super::{EventLoop, Surroundings};
+use super::{EventLoop, Environment};
 use crate::history::{event, Record};
 
-/// How long the requests of a client that has hung up may wait without any being taken. It outlasts the default
-/// `reader_timeout_ms`, so that a stalled reader does not cost the other members these messages.
+/// How long the requests of a disconnected client may stay blocked. This is longer than the default
+/// `reader_timeout_ms`, so a stalled reader is disconnected first and the rest of the group still gets the messages.
 const LEAVING_MAX: Duration = Duration::from_secs(60);
 
-/// A client that is gone and has requests left, for which the ring has no room yet or a member
-/// none. What it sent was taken, so it is waited for, but not for ever.
+/// A disconnected client that still has requests queued, possibly blocked by flow control.
 #[derive(Debug)]
 pub(super) struct Leaving {
     pub(super) client: ClientId,
-    /// Bytes that may still be taken. A client that only shut its socket down could go on writing forever.
+    /// Bytes of requests that may still be executed. A client that only shut down its socket could otherwise keep
+    /// writing to its shared memory forever.
     bytes: u32,
-    /// When the rest is given up.
+    /// When the remaining requests are dropped.
     until: Instant,
 }
 
-impl<S: Surroundings> EventLoop<S> {
-    /// A client's process is gone, or it closed: what it sent before is still taken.
+impl<S: Environment> EventLoop<S> {
+    /// Handles a client's exit or disconnect, and starts to serve its remaining requests.
     pub(super) fn gone(&mut self, id: ClientId) {
         self.active.retain(|(active, _)| *active != id);
         if let Some(client) = self.ipc.clients.get(id) {
-            // Else it would be reported gone again and again.
+            // Otherwise epoll would keep reporting the hang-up.
             let _watched = self.epoll.delete(client.connection.fd());
             client.gone = true;
         }
@@ -65,7 +66,7 @@ impl<S: Surroundings> EventLoop<S> {
                         client.peer_pid,
                         LEAVING_MAX.as_secs()
                     );
-                    self.disconnects.offer(&text, now.system, |line| self.around.log(LogLevel::Warning, "IPC", line));
+                    self.disconnects.offer(&text, now.system, |line| self.env.log(LogLevel::Warning, "IPC", line));
                 }
                 // A fault in its last requests is still logged.
                 self.close_marked();
@@ -75,13 +76,14 @@ impl<S: Surroundings> EventLoop<S> {
         served.requests > 0
     }
 
+    /// Disconnects the clients that the IPC server has marked because of a fault.
     pub(super) fn close_marked(&mut self) {
         while let Some((id, reason)) = self.ipc.clients.next_closing() {
             if let Some(client) = self.ipc.clients.get(id) {
                 client.connection.mark_closed();
                 let text = format!("Connection of process {} closed: {reason}", client.peer_pid);
                 self.disconnects.offer(&text, Instant::now(), |line| {
-                    self.around.log(LogLevel::Warning, "IPC", line);
+                    self.env.log(LogLevel::Warning, "IPC", line);
                     self.outputs.health.history.add(Record::new(event::CLIENT, line));
                 });
             }
@@ -89,17 +91,18 @@ impl<S: Surroundings> EventLoop<S> {
         }
     }
 
+    /// Removes a client from the loop, the IPC server and the node.
     pub(super) fn forget(&mut self, id: ClientId) {
         self.active.retain(|(active, _)| *active != id);
         self.leaving.retain(|leaving| leaving.client != id);
         let Some(stats) = self.ipc.clients.remove(id).map(|client| client.stats()) else { return };
-        let mut figures = self.outputs.ipc_keys.disconnected(id, &stats);
+        let mut edits = self.outputs.ipc_keys.disconnected(id, &stats);
         if self.node.tracks_figures() {
-            figures.extend(self.outputs.ipc_keys.totals(&self.ipc));
+            edits.extend(self.outputs.ipc_keys.totals(&self.ipc));
         }
         self.input(Input::Disconnect { client: id });
-        if !figures.is_empty() {
-            self.input(Input::Map(figures));
+        if !edits.is_empty() {
+            self.input(Input::Map(edits));
         }
         self.ipc.clients.flush();
     }

@@ -1,54 +1,54 @@
-//! Keeps the loop off the processor of a busy client.
+//! Keeps the event loop off the CPU of a busy client.
 //!
-//! A real-time thread that is woken on the processor of the thread that rang interrupts that
-//! thread at its first message, serves just this one, and sleeps again: every message then
-//! costs a wake-up and two switches, while another processor may be idle. The kernel moves
-//! neither thread, because both look busy. So after a few such bells the loop steps aside.
+//! If a client wakes the real-time loop on the client's own CPU, the loop preempts it at its first message, serves only
+//! that one, and sleeps again. Every message then costs a wake-up and two context switches, while another CPU may be
+//! idle. The kernel moves neither thread, because both look busy. So after a few such wake-ups, the loop moves itself
+//! to another CPU.
 
 use std::time::{Duration, Instant};
 
-use crate::sys::scheduling::{processor, step_aside};
+use crate::sys::scheduling::{current_cpu, move_to_other_cpu};
 
-/// Bells from this processor, one after another, that are taken for a habit.
-const HABIT: u32 = 4;
-/// Least time between two moves: with as many busy clients as processors no place is better.
-const REST: Duration = Duration::from_millis(5);
+/// Consecutive wake-ups from the loop's own CPU after which the loop moves.
+const WAKEUPS_BEFORE_MOVE: u32 = 4;
+/// Minimum time between two moves. With as many busy clients as CPUs, no CPU is better than another.
+const MOVE_INTERVAL: Duration = Duration::from_millis(5);
 
-/// What is known of who rings from where.
+/// Tracks whether clients wake the loop from the CPU that it runs on.
 #[derive(Debug, Default)]
 pub struct Neighbour {
-    /// Bells in a row from the loop's own processor.
-    bells: u32,
+    /// Consecutive wake-ups from the loop's own CPU.
+    wakeups: u32,
     moved: Option<Instant>,
 }
 
 impl Neighbour {
-    /// A client rang from this processor (`None`: unknown).
-    pub fn rung_from(&mut self, client: Option<usize>) {
-        if client.is_none() || client != processor() {
-            self.bells = 0;
+    /// Records a wake-up by a client on this CPU (`None`: unknown).
+    pub fn on_wakeup_from(&mut self, client: Option<usize>) {
+        if client.is_none() || client != current_cpu() {
+            self.wakeups = 0;
             return;
         }
-        self.bells += 1;
-        if self.bells >= HABIT {
-            self.step_aside();
+        self.wakeups += 1;
+        if self.wakeups >= WAKEUPS_BEFORE_MOVE {
+            self.move_to_other_cpu();
         }
     }
 
-    /// Moves to another processor, unless the loop has just moved.
-    pub fn step_aside(&mut self) {
-        if self.moved.is_some_and(|at| at.elapsed() < REST) {
+    /// Moves to another CPU, unless the loop has just moved.
+    pub fn move_to_other_cpu(&mut self) {
+        if self.moved.is_some_and(|at| at.elapsed() < MOVE_INTERVAL) {
             return;
         }
-        self.bells = 0;
+        self.wakeups = 0;
         self.moved = Some(Instant::now());
-        // Where it may not move, all stays as it is.
-        let _moved = step_aside();
+        // If the thread may not change its affinity, it stays on this CPU.
+        let _moved = move_to_other_cpu();
     }
 
-    /// Whether the last bell came from the processor that the loop runs on: to spin there
-    /// would only keep the client from its next message.
-    pub fn is_in_the_way(&self) -> bool {
-        self.bells > 0
+    /// Whether the last wake-up came from the loop's own CPU. Spinning there would only keep the client from sending
+    /// its next message.
+    pub fn shares_cpu_with_client(&self) -> bool {
+        self.wakeups > 0
     }
 }

@@ -1,4 +1,5 @@
-//! The loop's part about other nodes: frames in, and what the transport wants done.
+//! The part of the event loop that drives the transport: passes received frames to the node, and handles the
+//! transport's timers and events. Frames are handled in runs: a `Run` is a buffer of consecutive frames of one size.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +7,7 @@ use evensong_core::flow::ends_with_token;
 use evensong_core::input::Input;
 use evensong_core::run::Run;
 
-use super::{ship, EventLoop, Surroundings};
+use super::{send_outbox, EventLoop, Environment};
 use crate::effects::Effects;
 use crate::health::Sign;
 use crate::ipc::{Now, Submitted};
@@ -14,48 +15,49 @@ use crate::log::flight::{Traffic, Way};
 use crate::net::{Event, OffloadGuard, Outbox, Transport};
 use crate::stats;
 
-/// Most reads from the sockets in one turn; clients wait meanwhile.
+/// Most reads from the sockets in one iteration; clients wait meanwhile.
 const READS_PER_TURN: usize = 4;
 
 /// Time for delivering received frames to many local clients before the timers get their turn.
 const RECEIVE_BUDGET: Duration = Duration::from_millis(50);
 
-/// Most turns of clients before the token is taken: others wait for it.
-const TURNS_PER_TOKEN: usize = 64;
+/// Most passes over the clients before a received token is processed. The other nodes are waiting for it.
+const PASSES_PER_TOKEN: usize = 64;
 
-/// A poll that found nothing for the transport spares it a read for this long. A sleep ends at once if more has come.
+/// After epoll has reported no input for the transport, its sockets are not read for this long. Frames that arrive
+/// meanwhile end the next sleep at once.
 const QUIET_FOR: Duration = Duration::from_micros(20);
 
-/// The transport, and what came from it that the node has not seen yet.
+/// The transport, and the received frames that the node has not processed yet.
 #[derive(Debug)]
 pub struct Network {
     /// The transport.
     pub net: Box<dyn Transport>,
     offload: OffloadGuard,
     runs: Vec<Run>,
-    /// More had come when they were read.
+    /// The last read left more datagrams in the sockets.
     more: bool,
     /// When a poll last found only clients ready.
     pub quiet_at: Option<Instant>,
-    /// What the flight recorder counts, of frames that came and of those that went.
+    /// The flight recorder's counters for received and sent frames.
     arrived: Traffic,
-    gone: Traffic,
+    sent: Traffic,
 }
 
 impl Network {
-    /// Nothing heard so far.
+    /// Wraps a transport.
     pub fn new(net: Box<dyn Transport>) -> Network {
-        let (arrived, gone) = (Traffic::default(), Traffic::default());
-        Network { net, offload: OffloadGuard::default(), runs: Vec::new(), more: false, quiet_at: None, arrived, gone }
+        let (arrived, sent) = (Traffic::default(), Traffic::default());
+        Network { net, offload: OffloadGuard::default(), runs: Vec::new(), more: false, quiet_at: None, arrived, sent }
     }
 
-    /// Sends what is in the box and empties it.
+    /// Sends all frames in `outbox` and empties it.
     pub fn send(&mut self, outbox: &mut Outbox) {
         if outbox.is_empty() {
             return;
         }
         for (to, run) in outbox.runs() {
-            run.frames().for_each(|frame| self.gone.note(Way::Out(*to), frame));
+            run.frames().for_each(|frame| self.sent.note(Way::Out(*to), frame));
         }
         self.offload.send(outbox, Instant::now(), |part| {
             let batches = self.net.stats().runs;
@@ -76,23 +78,23 @@ impl Network {
         self.net.poll_event().or_else(|| self.offload.poll_event())
     }
 
-    /// How long the transport can do without being called.
+    /// The time until the transport's next timer.
     pub fn wait(&self, now: Instant) -> Option<Duration> {
         self.net.deadline().map(|deadline| deadline.saturating_duration_since(now))
     }
 }
 
-impl<S: Surroundings> EventLoop<S> {
-    /// Feeds the node with what other nodes sent; whether there was anything.
-    pub(super) fn hear(&mut self) -> bool {
-        let (mut heard, mut start, mut late) = (false, None, false);
+impl<S: Environment> EventLoop<S> {
+    /// Passes received frames to the node. Returns whether there were any.
+    pub(super) fn receive_frames(&mut self) -> bool {
+        let (mut received_any, mut start, mut late) = (false, None, false);
         for read in 0..READS_PER_TURN {
-            // What came meanwhile is found in the next turn.
+            // Reads again only if the last read left datagrams behind. Later ones wait for the next iteration.
             let more = read == 0 || self.network.as_ref().is_some_and(|network| network.more);
-            if late || !more || !self.anything_heard() {
+            if late || !more || !self.has_frames() {
                 break;
             }
-            heard = true;
+            received_any = true;
             let now = self.now();
             let Some(network) = &mut self.network else { break };
             let (mut runs, start) = (std::mem::take(&mut network.runs), *start.get_or_insert(now.system));
@@ -105,11 +107,11 @@ impl<S: Surroundings> EventLoop<S> {
                     self.outputs.health.on_sign(node, sign, now.system);
                 }
                 if ends_with_token(&run) {
-                    self.fill_up(now);
+                    self.serve_before_token(now);
                 }
                 self.node.handle(Input::Packets { run }, now.core);
-                let (network, around) = (&mut self.network, &mut self.around);
-                let send = |effects: &mut Effects| ship(effects, network, around);
+                let (network, env) = (&mut self.network, &mut self.env);
+                let send = |effects: &mut Effects| send_outbox(effects, network, env);
                 self.outputs.route_sending(&mut self.node, &mut self.ipc, Submitted::default(), send);
                 late = self.ipc.is_over_budget() && start.elapsed() >= RECEIVE_BUDGET;
                 if late {
@@ -118,30 +120,31 @@ impl<S: Surroundings> EventLoop<S> {
             }
             let rest: Vec<Run> = pending.collect();
             runs.extend(rest);
-            // Other nodes wait for the token; local clients are rung after it is on its way.
-            self.settle();
+            // Other nodes wait for the token, so it is sent before local clients are woken.
+            self.apply_effects();
             if let Some(network) = &mut self.network {
                 network.runs = runs;
             }
         }
-        if heard {
+        if received_any {
             self.ipc.clients.flush();
         }
-        heard
+        received_any
     }
 
-    /// The token is here: what clients have written by now goes with it, as far as one visit takes it.
-    fn fill_up(&mut self, now: Now) {
-        for _ in 0..TURNS_PER_TOKEN {
-            // One pass in any case: a full queue still takes light senders.
+    /// Serves the clients just before a received token is processed, so that their latest messages leave with this
+    /// token visit. Stops when the node's send queue is full.
+    fn serve_before_token(&mut self, now: Now) {
+        for _ in 0..PASSES_PER_TOKEN {
+            // At least one pass runs, because a full queue still accepts messages from clients that send little.
             if !self.serve_active(now) || !self.node.has_room() {
                 break;
             }
         }
     }
 
-    /// Whether frames are there to be taken.
-    pub(super) fn anything_heard(&mut self) -> bool {
+    /// Whether received frames are waiting. Reads the sockets if none are buffered.
+    pub(super) fn has_frames(&mut self) -> bool {
         let Some(network) = &mut self.network else { return false };
         if network.runs.is_empty() && network.quiet_at.is_none_or(|at| at.elapsed() >= QUIET_FOR) {
             network.quiet_at = None;
@@ -151,15 +154,15 @@ impl<S: Surroundings> EventLoop<S> {
         !network.runs.is_empty()
     }
 
-    /// Lets the transport see to what is not frames.
-    pub(super) fn attend(&mut self) {
+    /// Lets the transport handle readiness other than incoming frames.
+    pub(super) fn on_transport_ready(&mut self) {
         if let Some(network) = &mut self.network {
             network.net.handle_ready(Instant::now());
         }
     }
 
-    /// Lets the transport do what is due, and writes what it has to say.
-    pub(super) fn network_clock(&mut self) {
+    /// Runs the transport's timers and handles its events.
+    pub(super) fn tick_transport(&mut self) {
         let Some(network) = &mut self.network else { return };
         if network.net.deadline().is_some() {
             network.net.tick(Instant::now());
@@ -168,7 +171,7 @@ impl<S: Surroundings> EventLoop<S> {
             // Every change of a key, an address or a socket comes with an event.
             self.outdate_sentinel();
             match event {
-                Event::Log { level, subsystem, text } => self.around.log(level, subsystem, &text),
+                Event::Log { level, subsystem, text } => self.env.log(level, subsystem, &text),
                 Event::Foreign { node, protocol } => {
                     self.input(Input::Map(vec![stats::foreign_protocol(node, protocol)]))
                 }

@@ -24,15 +24,15 @@ pub struct Outputs {
     pub effects: Effects,
     /// The statistics keys of the connections.
     pub ipc_keys: IpcKeys,
-    /// The source of the loop's own statistic.
+    /// Measures `stats.loop.longest_iteration_us`.
     pub iterations: IterationTimer,
-    /// Takes the node's observations.
+    /// The health diagnosis, which receives the node's observations.
     pub health: Health,
     health_keys: HealthKeys,
 }
 
 impl Outputs {
-    /// Nothing is pending.
+    /// Starts with no pending work.
     pub fn new(health: Health) -> Outputs {
         let (effects, ipc_keys, iterations, health_keys) = Default::default();
         Outputs { effects, ipc_keys, iterations, health, health_keys }
@@ -96,7 +96,7 @@ impl Outputs {
                     effects.session.push(*step);
                 }
                 Output::Follow(follower) => effects.followers.push(follower),
-                Output::ReadFigure { key } => effects.figures.push(key),
+                Output::ReadFigure { key } => effects.stats_keys.push(key),
                 Output::ClearFigures(cleared) => {
                     effects.forget_delays |= cleared.schedmiss;
                     if cleared.schedmiss {
@@ -110,7 +110,7 @@ impl Outputs {
                 }
                 Output::ReopenLogs { ticket } => effects.reopen.push(ticket),
                 Output::Dump { ticket } => effects.dump.push(ticket),
-                Output::TellState => effects.tell = true,
+                Output::TellState => effects.log_stats = true,
                 Output::Measure(reading) => effects.readings.push(reading),
                 Output::Recover(recovery) => effects.recoveries.push(recovery),
                 Output::Sentinel(orders) => effects.sentinel = Some(orders),
@@ -158,7 +158,7 @@ impl Router for RequestRouter<'_> {
     }
 
     fn refresh_stats(&mut self, prefix: &str, node: &mut Node, server: &mut Server, now: CoreInstant) -> Input {
-        // The clear may be in the same batch of requests.
+        // A request to clear the statistics may precede this read in the same batch.
         self.apply_clear();
         let mut edits = self.outputs.ipc_keys.refresh(prefix, server);
         edits.extend(refresh_knet(prefix, || self.network.as_ref()?.net.knet_stats()));

@@ -1,27 +1,29 @@
-//! Starts the sentinel, keeps it informed, and reports its loss.
+//! Starts and updates the sentinel, the child process that notifies the other nodes if this daemon crashes or stalls,
+//! and logs a warning if it exits.
 
 use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
 use nix::sys::epoll::{EpollEvent, EpollFlags};
 
-use super::{EventLoop, Surroundings, TOKEN_SENTINEL};
+use super::{EventLoop, Environment, TOKEN_SENTINEL};
 use crate::stats;
 
 const CONSEQUENCE: &str = "Other nodes will notice a crash of this daemon only after the failure timeout";
 
-impl<S: Surroundings> EventLoop<S> {
-    /// Starts the sentinel for a new transport. This waits for the disk, which delays no other node yet.
+impl<S: Environment> EventLoop<S> {
+    /// Starts the sentinel for a new transport. This may block on the disk, which is harmless because the node has no
+    /// peers in its ring yet.
     pub(super) fn start_sentinel(&mut self) {
         if self.sentinel.is_some() || self.network.is_none() {
             return;
         }
-        let started = self.around.start_sentinel(self.node.id().0).and_then(|sentinel| {
+        let started = self.env.start_sentinel(self.node.id().0).and_then(|sentinel| {
             self.epoll.add(&sentinel, EpollEvent::new(EpollFlags::EPOLLONESHOT, TOKEN_SENTINEL))?;
             Ok(sentinel)
         });
         match started {
             Ok(sentinel) => self.sentinel = Some(sentinel),
-            Err(error) => self.around.log(
+            Err(error) => self.env.log(
                 LogLevel::Warning,
                 "MAIN",
                 &format!("Cannot start the sentinel: {error}. {CONSEQUENCE}"),
@@ -31,15 +33,15 @@ impl<S: Surroundings> EventLoop<S> {
         self.node.handle(Input::Map(vec![stats::sentinel(self.sentinel.is_some())]), self.now().core);
     }
 
-    /// The transport's key or addresses may have changed.
+    /// Marks the sentinel's datagrams as outdated, because the transport's key or addresses may have changed.
     pub(super) fn outdate_sentinel(&mut self) {
         if let Some(sentinel) = &mut self.sentinel {
             sentinel.transport_changed();
         }
     }
 
-    /// Passes on what has changed, and reaps a sentinel that has ended.
-    pub(super) fn tend_sentinel(&mut self) {
+    /// Sends the sentinel any changes, and reaps it if it has exited.
+    pub(super) fn update_sentinel(&mut self) {
         let orders = self.outputs.effects.sentinel.take();
         let Some(sentinel) = &mut self.sentinel else { return };
         if let Some(orders) = orders {
@@ -49,7 +51,7 @@ impl<S: Surroundings> EventLoop<S> {
         if let Some(status) = sentinel.reap() {
             (self.sentinel, self.outputs.health.lacks_sentinel) = (None, true);
             let text = format!("The sentinel has ended ({status}). {CONSEQUENCE}; restart the daemon to replace it");
-            self.around.log(LogLevel::Warning, "MAIN", &text);
+            self.env.log(LogLevel::Warning, "MAIN", &text);
             self.input(Input::Map(vec![stats::sentinel(false)]));
             self.ipc.clients.flush();
         }

@@ -2,12 +2,12 @@
 
 use evensong_core::output::LogLevel;
 
-use super::{EventLoop, Surroundings};
+use super::{EventLoop, Environment};
 use crate::net::Transport;
 
-impl<S: Surroundings> EventLoop<S> {
+impl<S: Environment> EventLoop<S> {
     /// Logs one line each for the ring, the transport and IPC.
-    pub(super) fn tell_state(&mut self) {
+    pub(super) fn log_statistics(&mut self) {
         let members: Vec<String> = self.node.members().iter().map(|node| node.0.to_string()).collect();
         let ring = self.node.ring_counters();
         let text = format!(
@@ -32,9 +32,9 @@ impl<S: Surroundings> EventLoop<S> {
             ring.foreign,
             ring.gathered_in_vain
         );
-        self.around.log(LogLevel::Notice, "TOTEM", &text);
+        self.env.log(LogLevel::Notice, "TOTEM", &text);
         if let Some(network) = &self.network {
-            self.around.log(LogLevel::Notice, "TOTEM", &transport_summary(network.net.as_ref()));
+            self.env.log(LogLevel::Notice, "TOTEM", &transport_summary(network.net.as_ref()));
         }
         let counters = self.ipc.clients.stats();
         let text = format!(
@@ -48,7 +48,7 @@ impl<S: Surroundings> EventLoop<S> {
             counters.closed_slow,
             counters.closed_invalid
         );
-        self.around.log(LogLevel::Notice, "MAIN", &text);
+        self.env.log(LogLevel::Notice, "MAIN", &text);
     }
 }
 

@@ -1,6 +1,6 @@
-//! Accepts peers on all listeners and drives their handshakes.
+//! Accepts connections from local processes ("peers") on all listening sockets, and drives their handshakes.
 //!
-//! Pending connections are limited in number and time, so peers that connect and stay silent keep nobody out.
+//! Pending connections are limited in number and time, so peers that connect and stay silent cannot lock others out.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -164,7 +164,8 @@ impl Acceptor {
         }
     }
 
-    /// Without a free descriptor a peer would wait forever and keep the listener ready.
+    /// Refuses the next peer, using the spare descriptor. Otherwise the peer would wait forever and keep the listener
+    /// ready.
     fn refuse_next(&mut self, listener: usize) {
         self.spare = None;
         let Listener { socket, dialect, .. } = &self.listeners[listener];

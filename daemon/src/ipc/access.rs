@@ -1,5 +1,5 @@
-//! Who may connect: root, the daemon's own user, and whom keys below `uidgid` in the configuration
-//! map let in, from the file or set while the daemon runs.
+//! Access control for clients. Allowed are root, group 0, the daemon's own user, and the users and groups in the
+//! `uidgid` keys of cmap, which come from the configuration file or are set at run time.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use evensong_core::map::Map;
 use evensong_proto::Value;
 use nix::unistd::{geteuid, Gid, Uid};
 
-/// The users and groups that a file lets in.
+/// The users and groups that the configuration files allow.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Access {
     /// Additional users.
@@ -18,7 +18,7 @@ pub struct Access {
 
 /// Whether a peer with these credentials may connect.
 pub fn may_connect(map: &Map, user: u32, group: u32) -> bool {
-    // The keys of the file are for reading, the others for programs and operators.
+    // `uidgid.config.*` mirrors the files and is read-only. Clients and operators set the other keys at run time.
     let listed = |what: &str, id: u32| {
         ["uidgid", "uidgid.config"].iter().any(|path| map.get(&format!("{path}.{what}.{id}")) == Some(&Value::U8(1)))
     };
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strangers_need_a_key() {
+    fn other_users_need_a_uidgid_key() {
         const ID: u32 = 4_000_000_001;
         let mut map = Map::default();
         assert!(may_connect(&map, 0, 5) && may_connect(&map, geteuid().as_raw(), 77));

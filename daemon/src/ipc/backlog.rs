@@ -1,7 +1,11 @@
-//! Events that do not fit into a client's event queue, in delivery order.
+//! A client's backlog: the events that do not fit into its event queue yet, in delivery order.
 //!
-//! Records are opaque: the client's dialect encoded them. Their bodies may be shared with other recipients. Fragments
-//! of large messages always are, and are stored unencoded.
+//! An event is stored as an opaque record, already encoded in the client's IPC protocol. A record has a head and a body
+//! (the message), and several clients' records may share one copy of the body. Fragments of large cpg messages are
+//! always shared, and are stored unencoded.
+//!
+//! The backlog also counts the bytes of messages that the client itself sent, because flow control treats these
+//! differently from other senders' messages.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -12,11 +16,11 @@ use super::chunk::{Chunk, Pool, CHUNK};
 use super::fault::Fault;
 use super::reassembly::{Fragment, Stored};
 
-/// Granularity with which the client's own messages are tracked.
+/// The client's own messages are counted per stretch of this many backlog bytes, instead of one by one.
 const STRETCH: u64 = 64 * 1024;
 /// Chunks grow from this size.
 const FIRST_CHUNK: usize = 4096;
-/// Each record follows its length.
+/// Size of the length field that precedes each record.
 const LENGTH: usize = size_of::<u32>();
 /// Set in the length of a record whose body is shared.
 const SHARED: u32 = 1 << 31;
@@ -50,7 +54,8 @@ pub struct Backlog {
     fragment_bytes: u64,
     /// Bytes ever pushed.
     pushed: u64,
-    /// The client's own messages: the value of `pushed` at the end of a stretch, and their bytes within it.
+    /// One entry per stretch that has messages from the client itself: the value of `pushed` after the last of them,
+    /// and their bytes.
     own: VecDeque<(u64, u64)>,
     own_bytes: u64,
 }
@@ -91,7 +96,7 @@ impl Backlog {
         self.own_bytes.min(self.bytes())
     }
 
-    /// Marks the last `bytes` as the client's own.
+    /// Counts the last `bytes` pushed as a message that the client itself sent.
     pub fn mark_own(&mut self, bytes: u64) {
         self.own_bytes += bytes;
         match self.own.back_mut() {

@@ -1,4 +1,7 @@
 //! The time that one loop iteration may spend on copying events to clients.
+//!
+//! Delivering to many local clients could otherwise delay the token. Once the budget is spent, the recipients of a
+//! message share one copy in their backlogs, and later iterations copy it to each of them.
 
 use std::time::{Duration, Instant};
 
@@ -19,7 +22,7 @@ pub struct CopyBudget {
     start: Instant,
     unchecked: u64,
     spent: bool,
-    /// The payload that is being delivered late, and the bytes of its copies.
+    /// The payload that is being delivered after the budget was spent, and the total bytes of its copies.
     copied: Option<(Payload, u32)>,
 }
 
@@ -38,7 +41,7 @@ impl CopyBudget {
         }
     }
 
-    /// Counts a recipient of `payload`. True once their copies would take more than a shared one.
+    /// Counts a recipient of `payload`. Returns true once separate copies would take more memory than a shared one.
     #[cold]
     pub fn is_worth_sharing(&mut self, payload: Payload) -> bool {
         let before = self.copied.filter(|(last, _)| *last == payload).map_or(0, |(_, bytes)| bytes);

@@ -1,7 +1,7 @@
 //! Consecutive short multicasts of one client, which are decoded and delivered as a unit.
 //!
-//! Each message is a record: an opaque header, the payload and padding. A dialect whose events have this layout
-//! delivers a whole burst with one copy.
+//! Each message is a record: an opaque header, the payload and padding. If a client's IPC protocol uses the same layout
+//! for events, a whole burst is delivered with one copy.
 
 use evensong_proto::ids::NodeId;
 use evensong_shm::Body;
@@ -27,7 +27,7 @@ pub struct Burst<'a> {
     pub records: Body<'a>,
 }
 
-/// The payloads of the submission whose outputs are being routed.
+/// The payloads of the request or burst that the node has just executed. Its delivery outputs refer to these bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct Submitted<'a> {
     /// The payload of a request, or the records of a burst.

@@ -8,7 +8,8 @@ use evensong_shm::Body;
 
 use crate::sys::pages::Pages;
 
-/// Chunks of this size, that of a fragment, are cached: faulting in fresh pages costs more than filling them.
+/// The standard chunk size, which is that of a cpg fragment. Freed chunks of this size are cached, because faulting in
+/// fresh pages costs more than filling them.
 pub const CHUNK: usize = 1024 * 1024;
 /// Most cached chunks.
 const CACHED_MAX: usize = 16;

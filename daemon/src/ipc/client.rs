@@ -1,4 +1,4 @@
-//! One client: its connection and the state that the server keeps for it in every dialect.
+//! One client: its connection, and the state that the server keeps for it regardless of its IPC protocol.
 
 use evensong_core::submit::Wait;
 use evensong_core::time::Instant;
@@ -64,7 +64,8 @@ impl Client {
         }
     }
 
-    /// Whether its messages are under backpressure. If it must read, the library refuses them and none may be waiting.
+    /// Whether its messages are under backpressure. While `must_read` is set, its library refuses to send, so the
+    /// client is blocked even if none of its requests is waiting here.
     pub(super) fn is_blocked(&self) -> bool {
         self.must_read || self.wait == Some(Wait::Blocked)
     }
@@ -72,7 +73,7 @@ impl Client {
     /// Whether it has closed its connection, even if the event loop has yet to notice.
     #[cold]
     pub(super) fn has_hung_up(&self) -> bool {
-        // A hangup is reported without being asked for.
+        // poll(2) reports `POLLHUP` even with an empty event mask.
         let mut socket = [PollFd::new(self.connection.fd(), PollFlags::empty())];
         self.gone || poll(&mut socket, PollTimeout::ZERO) == Ok(1)
     }

@@ -1,4 +1,7 @@
 //! The connection table: clients by id, and which of them await a flush, a wake-up or a disconnect.
+//!
+//! A client that is busy reading needs no wake-up, so a connection may defer one. The table rechecks deferred wake-ups
+//! at short intervals.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -103,7 +106,7 @@ impl Clients {
         self.stats
     }
 
-    /// Resets the counters that `stats.clear.ipc` covers.
+    /// Resets the counters that the cmap key `stats.clear.ipc` covers.
     pub fn clear_stats(&mut self) {
         self.stats.closed = 0;
         for client in self.iter_mut() {

@@ -1,4 +1,4 @@
-//! The interface between the IPC server and one client's wire dialect.
+//! The interface between the IPC server and one client's wire protocol, or "dialect": native, openais or libqb.
 //!
 //! A connection decodes requests and encodes replies and events. It has a bounded event queue (a ring buffer, or
 //! socket buffers); events that do not fit go to the client's [`Backlog`] as opaque records. No method may block.
@@ -78,7 +78,7 @@ pub struct QueueLevel {
     pub unread: u32,
     /// Unread bytes plus space that is unusable until they are read.
     pub occupied: u32,
-    /// Bytes that senders should fill.
+    /// The soft limit of the queue in bytes: senders are slowed down when it is reached.
     pub quota: u32,
     /// Bytes that the client has read since it connected.
     pub read: u64,
@@ -106,7 +106,7 @@ pub enum BacklogState {
     Full,
 }
 
-/// The daemon's load, from which a dialect may derive a quota of its queues.
+/// The daemon's load, from which a dialect may derive how much of its queues a client should use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
     /// Clients that may be sending at the same time.
@@ -143,18 +143,20 @@ pub trait Connection: Debug {
     /// Consumes the first `size` bytes of the peeked burst.
     fn consume_burst(&mut self, _size: u32) {}
 
-    /// Writes a whole burst into the event queue; false if its messages must be pushed one by one. The backlog is empty.
+    /// Writes a whole burst into the event queue; false if its messages must be pushed one by one. The backlog is
+    /// empty.
     fn push_burst(&mut self, _burst: &Burst<'_>) -> Result<bool, Fault> {
         Ok(false)
     }
 
-    /// Secures the payload of the peeked message. False: the client has withdrawn it, and it is only consumed.
+    /// Takes ownership of the peeked message's payload, so that the client can no longer withdraw it. Returns false if
+    /// the client has withdrawn it; the request is then consumed without being executed.
     fn claim(&mut self) -> bool {
         true
     }
 
-    /// The peeked request is about to be executed. `loopback`: it is a message that is delivered before
-    /// [`Connection::consume`], and its sender is a recipient.
+    /// Called before the peeked request is executed. `loopback` is true for a message that is delivered back to its
+    /// sender before [`Connection::consume`].
     fn begin(&mut self, _loopback: bool) -> Result<(), Fault> {
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! The listeners of the IPC dialects besides the native one.
+//! Opens the listeners for "foreign" clients: those that use the libraries of openais or corosync instead of
+//! evensong's.
 
 use std::path::Path;
 
@@ -7,7 +8,7 @@ use evensong_proto::DEFAULT_RUN_DIR;
 use super::listener::Listener;
 use super::{openais, qb};
 
-/// Settings of the foreign dialects.
+/// Settings for the IPC protocols of foreign clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ForeignIpc {
     /// Whether they are served at all.

@@ -1,10 +1,12 @@
-//! Measures how far one reader is behind. The node's flow control decides what follows from it.
+//! Measures how far a client lags behind in reading its events. The node's flow control decides whether to slow down
+//! the senders.
 
 use evensong_proto::ids::NodeId;
 
 use super::connection::QueueLevel;
 
-/// With several nodes, a reader is behind from this many unread bytes, beyond which events leave the CPU cache.
+/// With several nodes, a reader counts as behind from this many unread bytes. A longer queue no longer fits the CPU
+/// cache.
 const BEHIND: u32 = 3_000_000;
 /// Delivered bytes between two checks for space in the event queue.
 const PROBE: u32 = 4096;
@@ -12,7 +14,8 @@ const PROBE: u32 = 4096;
 const SAMPLE: u32 = 128 * 1024;
 /// Counted for each event in addition to its payload.
 const EVENT_OVERHEAD: u32 = 32;
-/// No more than this can be in flight. The count can be higher if a client left a group before its messages returned.
+/// Upper bound of the bytes in flight. The counter can exceed it if a client left a group before its own messages were
+/// delivered back to it.
 const IN_FLIGHT_MAX: u64 = 16 << 20;
 
 /// The measurements of one reader.
@@ -33,7 +36,8 @@ impl Lag {
         self.behind
     }
 
-    /// The space to check for after an event of `len` bytes, if a check is due. Precedes [`Lag::delivered`].
+    /// If the event queue is due for a check after an event of `len` bytes, returns the free space that it should have.
+    /// Call it before [`Lag::delivered`].
     #[inline]
     pub fn probe(&self, len: u32) -> Option<u32> {
         (!self.behind && self.unmeasured % PROBE + len + EVENT_OVERHEAD >= PROBE).then_some(len + PROBE)

@@ -1,4 +1,5 @@
-//! A listening socket, the handshake interface of a dialect, and the admission rules that all dialects share.
+//! Listening sockets, the handshake interface that each IPC protocol ("dialect") implements, and the admission rules
+//! that all dialects share.
 //!
 //! Any process may connect, so that it can tell a refusal from a missing daemon. The peer's credentials
 //! (`SO_PEERCRED`) decide whether it is accepted.
@@ -34,7 +35,8 @@ impl Drop for Listener {
     }
 }
 
-/// Foreign clients connect with the full size of `sockaddr_un`, which makes the padding part of the name.
+/// Binds an abstract socket name, padded with NULs. The libraries of openais and corosync connect with the full size of
+/// `sockaddr_un`, which makes the padding part of the name.
 pub fn bind_abstract(name: &str) -> io::Result<UnixListener> {
     UnixListener::bind_addr(&SocketAddr::from_abstract_name(format!("{name:\0<107}"))?)
 }
@@ -156,7 +158,8 @@ impl Gate<'_> {
     /// Checks that the service is available and that the limits allow another connection of `memory` bytes.
     pub fn admit(&self, peer: &Peer, service: Service, memory: u64) -> Result<(), Refusal> {
         if !self.node.offers(service) {
-            // corosync has no socket for such a service, which its libraries report like this.
+            // corosync opens no socket for a service that is not loaded, which its libraries report as
+            // `CS_ERR_LIBRARY`.
             return Err(Refusal { status: Status::Library, text: None });
         }
         let Some(setting) = self.server.exhausted_limit(memory) else { return Ok(()) };

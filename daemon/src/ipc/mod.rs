@@ -1,8 +1,8 @@
 //! The IPC server: accepts local clients, submits their requests to the node, and delivers replies and events.
 //!
-//! A wire dialect implements the traits of `listener` and `connection`; `native` is evensong's own, `openais`
-//! that of statically linked openais and corosync 1 clients, `qb` that of later corosync libraries. `shared` guards the
-//! memory and files that foreign clients control.
+//! A *dialect* is one IPC wire protocol; it implements the traits in `listener` and `connection`. `native` is
+//! evensong's own. `openais` is that of statically linked openais and corosync 1 clients, and `qb` (libqb) that of the
+//! corosync 2 and 3 libraries. `shared` guards access to the memory and files that these *foreign* clients control.
 //!
 //! The rest is common to all dialects: `clients` is the connection table, `requests` the inbound path and `server`
 //! the outbound one. `backlog`, `lag` and `reassembly` hold per-client state and do not know the table.
@@ -50,13 +50,13 @@ use std::time::Duration;
 /// Limits of the local clients, from the `evensong` section.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Size of each of the two rings of a connection, in bytes.
+    /// Size of each of the two ring buffers of a connection, in bytes.
     pub ring_size: u32,
     /// Most connections at a time.
     pub clients_max: usize,
-    /// Most bytes of shared memory and kept events over all connections.
+    /// Most bytes of shared memory and backlogs (events queued in the daemon) over all connections.
     pub memory_max: u64,
-    /// Most bytes of kept events alone: a part of what the machine has.
+    /// Most bytes of backlogs alone, derived from the host's memory.
     pub kept_max: u64,
     /// Longest time that the daemon spins for the next request before it sleeps.
     pub spin_max: Duration,

@@ -1,4 +1,6 @@
-//! Watches the readers that are behind: drains their backlogs and reports their levels to the node.
+//! Watches the clients that are behind in reading their events: moves events from their backlogs to their event queues,
+//! and reports their fill levels to the node's flow control. Flow control may *pace* senders, that is, hold them
+//! briefly while a reader catches up.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +16,8 @@ use super::fault::Fault;
 
 /// Least time between two polls of readers for which no sender is being paced.
 const RELAXED: Duration = Duration::from_millis(1);
-/// Longest sleep while senders are paced. On one node the reader wakes the daemon when it has caught up.
+/// Longest sleep while senders are paced, with several nodes and with one. On one node it can be longer, because the
+/// reader wakes the daemon when it has caught up.
 const PACED_MULTI_NODE: Duration = Duration::from_micros(150);
 const PACED_ONE_NODE: Duration = Duration::from_millis(5);
 

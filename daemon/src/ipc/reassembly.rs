@@ -1,8 +1,9 @@
 //! Reassembly of large cpg messages. The daemon holds the fragments until a message is complete, so that no client
 //! is woken for a fragment. All recipients share the stored bytes.
 //!
-//! A message may never be completed. It is dropped when its sender starts another one or leaves. Otherwise it
-//! expires once it has stalled, if the group has changed since (no more fragments can come) or memory is short.
+//! A sender may never complete its message. The fragments are dropped when the sender starts another message or leaves.
+//! A stalled message also expires if the group has changed since it began (no more fragments can come), or if memory is
+//! short.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -179,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn fragments_of_two_senders_mix_and_what_does_not_add_up_is_dropped() {
+    fn senders_interleave_and_inconsistent_fragments_are_dropped() {
         let (mut all, now) = (Reassembly::default(), Instant::now());
         assert_eq!(take(&mut all, fragment(A, Part::First, 5, 2), now), None);
         assert_eq!(take(&mut all, fragment(B, Part::First, 4, 2), now), None);
@@ -196,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_go_with_their_sender_and_with_the_group() {
+    fn fragments_are_dropped_when_the_sender_leaves_or_the_group_changes() {
         let (mut all, now) = (Reassembly::default(), Instant::now());
         all.on_confchg(&change("one", &[]), true, now);
         take(&mut all, fragment(A, Part::First, 5, 2), now);

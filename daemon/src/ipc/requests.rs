@@ -1,7 +1,8 @@
 //! The inbound path: submits a bounded batch of one client's requests to the node.
 //!
 //! A message stays in the sender's buffer and is copied once, into frames or into the recipient's event queue. With
-//! several local recipients besides the sender it is copied aside first, or the sender could make them disagree.
+//! several local recipients besides the sender, it is first copied to private memory; otherwise the sender could modify
+//! it during delivery, and the recipients would get different bytes.
 
 use std::time::Instant;
 
@@ -41,9 +42,9 @@ pub struct Served {
 /// Both clocks at the start of a loop iteration.
 #[derive(Clone, Copy, Debug)]
 pub struct Now {
-    /// The system's.
+    /// The monotonic system clock.
     pub system: Instant,
-    /// The core's.
+    /// The clock of the protocol core, which includes suspend.
     pub core: CoreInstant,
 }
 
@@ -173,7 +174,8 @@ impl Requests {
             let update = router.refresh_stats(prefix, node, server, now);
             node.handle(update, now);
         }
-        // A process that has closed its earlier connection stays a member until the messages of that one are sent.
+        // A process that has closed an earlier connection stays in the group until that connection's messages are sent,
+        // so its new join must be retried.
         if node.earlier_join(request).and_then(|other| server.clients.get(other)).is_some_and(|it| it.has_hung_up()) {
             return refuse(id, server).map(|()| None);
         }
@@ -295,12 +297,13 @@ fn reader(mut body: Body<'_>) -> impl FnMut(&mut [u8]) + '_ {
     move |into| body.split_to(into.len() as u32).copy_to(into)
 }
 
-/// Whether a call waits behind a client's messages. A client that has hung up or is being closed is in a hurry too.
+/// Whether a synchronous call waits behind a client's queued messages. Also true for a client that has hung up or is
+/// being closed.
 fn in_call(id: ClientId, server: &mut Server) -> bool {
     server.clients.with(id, |client| Ok(client.connection.level()?.in_call)) != Some(false)
 }
 
-/// Bytes that are the same for all recipients besides the sender.
+/// Returns the payload, copied to `copy` if several other clients would read it straight from the sender's memory.
 #[inline]
 fn stable<'a>(body: Body<'a>, recipients: Recipients, copy: &'a mut Vec<u8>) -> Body<'a> {
     if !recipients.in_place || recipients.others <= 1 {

@@ -1,7 +1,7 @@
 //! The outbound path: delivers replies and events, and enforces the memory limit over all clients.
 //!
-//! An event that does not fit into a client's event queue goes to its backlog. The limits of each single client are
-//! the node's matter.
+//! An event that does not fit into a client's event queue goes to its backlog, a queue in the daemon's memory. The
+//! node's flow control enforces the limits of each single client.
 
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -27,7 +27,7 @@ use super::Limits;
 
 /// How often cached chunks are returned to the system.
 const TRIM_EVERY: Duration = Duration::from_secs(1);
-/// A smaller backlog is never sacrificed for a fragment.
+/// A client with a smaller backlog is never disconnected to free memory for a fragment.
 const BACKLOG_SPARED: u64 = 8 << 20;
 
 /// The IPC server.
@@ -45,7 +45,7 @@ pub struct Server {
     budget: CopyBudget,
     /// When incomplete messages are next checked for expiry.
     expiry: Option<Instant>,
-    /// The load that active clients are told.
+    /// The load that is reported to active clients' connections.
     pub load: Load,
     monitor: Monitor,
     /// Start of the current loop iteration.
@@ -93,7 +93,7 @@ impl Server {
         self.clients.add(client)
     }
 
-    /// An idle client may start to send together with all others.
+    /// The load for an idle client. It assumes that all clients send, because they may all start at once.
     fn idle_load(&self) -> Load {
         Load { senders: self.clients.stats.active as usize, ..self.load }
     }
@@ -139,7 +139,7 @@ impl Server {
     /// Answers a client's oldest call. Earlier events can be dispatched when the call returns.
     pub fn reply(&mut self, id: ClientId, reply: &Reply) {
         if self.clients.get(id).is_some_and(|client| !matches!(client.service, Service::Cpg | Service::Evs)) {
-            // So can those of other connections, which may track a key that this call has set.
+            // The same holds for the events of other connections, which may track a key that this call has set.
             self.clients.flush();
         }
         let Some(client) = self.clients.get(id) else { return };
@@ -200,7 +200,7 @@ impl Server {
             if origin.is_some_and(|origin| client.lag.claim(origin, len)) && queued > 0 {
                 client.backlog.mark_own(queued);
             }
-            // Pacing starts before the next message has to take the detour through the backlog.
+            // Reporting a nearly full queue slows the senders before the next message has to go through the backlog.
             let full = !client.lag.probe(len).map_or(Ok(true), |len| client.connection.fits(len))?;
             if client.lag.delivered(len) || full || (before == 0 && queued > 0) {
                 self.monitor.schedule(to, full);
@@ -290,8 +290,8 @@ impl Server {
         });
     }
 
-    /// Ends the outputs of one input, whose payloads lose their identity, and reports the readers that need it to the
-    /// node. True: the node may have new outputs.
+    /// Called after the last output of an input. Drops the shared payload copy, whose `Payload` handle is valid only
+    /// for that input, and reports the scheduled readers to the node. Returns true if the node may have new outputs.
     #[inline]
     pub fn end_outputs(&mut self, node: &mut Node) -> bool {
         let due = self.shared.is_some() || self.monitor.is_due();
@@ -313,14 +313,15 @@ impl Server {
         self.monitor.is_due()
     }
 
-    /// Has a client's backlog drained and its level reported with the next outputs, if it is behind.
+    /// If a client is behind, schedules it to have its backlog drained and its level reported after the next outputs.
     pub fn poll_reader(&mut self, id: ClientId) {
         if self.clients.get(id).is_some_and(|client| client.lag.is_behind() || !client.backlog.is_empty()) {
             self.monitor.schedule(id, false);
         }
     }
 
-    /// Stores a delivered payload. Clients with a large backlog make way for it, or all recipients would lose it.
+    /// Stores a delivered payload. If memory is short, clients with a large backlog are disconnected, because otherwise
+    /// all recipients would lose the message.
     fn store(&mut self, len: u32, data: &[Body<'_>]) -> Option<Rc<Chunk>> {
         while !self.has_fragment_memory(len.into()) {
             self.free_memory(BACKLOG_SPARED)?;
@@ -359,7 +360,7 @@ impl Server {
         self.limits.kept_max.min(self.limits.memory_max.saturating_sub(self.clients.memory()))
     }
 
-    /// Senders are stopped here. The rest of the pool is for events that cannot be stopped.
+    /// The pool usage at which senders are blocked. The remainder is for events that flow control cannot stop.
     fn pool_target(&self) -> u64 {
         self.pool_max() / 4 * 3
     }

@@ -1,4 +1,4 @@
-//! The IPC server with a real node and in-memory connections.
+//! Tests of the IPC server and flow control, with a real node and in-memory connections.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -26,7 +26,7 @@ const QUEUE: u32 = 1 << 20;
 
 /// The client's side of a connection.
 #[derive(Debug, Default)]
-struct Wire {
+struct ClientSide {
     requests: VecDeque<(Request, Rc<Vec<u8>>)>,
     replies: Vec<u32>,
     /// The first byte of each unread message.
@@ -37,7 +37,7 @@ struct Wire {
 }
 
 #[derive(Debug)]
-struct InMemory(Rc<RefCell<Wire>>);
+struct InMemory(Rc<RefCell<ClientSide>>);
 
 impl Connection for InMemory {
     fn fd(&self) -> BorrowedFd<'_> {
@@ -57,11 +57,11 @@ impl Connection for InMemory {
     }
 
     fn peek(&mut self) -> Result<Option<Incoming>, Fault> {
-        let wire = self.0.borrow();
-        if wire.corrupt {
+        let side = self.0.borrow();
+        if side.corrupt {
             return Err(Fault::invalid("corrupt"));
         }
-        let Some((request, buffer)) = wire.requests.front().cloned() else { return Ok(None) };
+        let Some((request, buffer)) = side.requests.front().cloned() else { return Ok(None) };
         Ok(Some(Incoming { request, size: buffer.len() as u32, buffer, at: 0 }))
     }
 
@@ -89,9 +89,9 @@ impl Connection for InMemory {
         let (Queued::Record([], bytes) | Queued::Record(bytes, _) | Queued::Fragment(_, bytes)) = entry;
         let fits = self.fits(bytes.len() as u32)?;
         if fits {
-            let mut wire = self.0.borrow_mut();
-            wire.events.push(bytes[0]);
-            wire.level.unread += bytes.len() as u32;
+            let mut side = self.0.borrow_mut();
+            side.events.push(bytes[0]);
+            side.level.unread += bytes.len() as u32;
         }
         Ok(fits)
     }
@@ -148,7 +148,7 @@ impl Router for CpgOnly {
 struct Rig {
     node: Node,
     server: Server,
-    wires: Vec<Rc<RefCell<Wire>>>,
+    sides: Vec<Rc<RefCell<ClientSide>>>,
     now: Now,
 }
 
@@ -159,18 +159,18 @@ impl Rig {
         let readers = ReaderLimits { soft: 4 << 20, hard: 32 << 20, timeout, ..ReaderLimits::default() };
         let (node, server) = (Node::new(NodeConfig { readers, ..NodeConfig::default() }), Server::new(limits));
         let mut rig =
-            Rig { node, server, wires: Vec::new(), now: Now { system: Instant::now(), core: CoreInstant(1) } };
+            Rig { node, server, sides: Vec::new(), now: Now { system: Instant::now(), core: CoreInstant(1) } };
         rig.node.handle(Input::Start, rig.now.core);
         for (pid, group) in (1..).zip(groups) {
-            let (wire, service) = (Rc::new(RefCell::new(Wire::default())), Service::Cpg);
-            let connection = Box::new(InMemory(Rc::clone(&wire)));
+            let (side, service) = (Rc::new(RefCell::new(ClientSide::default())), Service::Cpg);
+            let connection = Box::new(InMemory(Rc::clone(&side)));
             let client = rig.server.add(Accepted { connection, service, pid, peer_pid: pid as i32, uid: 0 });
             rig.node.handle(Input::Connect { client, service, pid }, rig.now.core);
             let group = Box::new(GroupName::new(group.as_bytes()).expect("short"));
-            wire.borrow_mut().requests.push_back((Request::CpgJoin { pid, group, flags: 0 }, Rc::default()));
+            side.borrow_mut().requests.push_back((Request::CpgJoin { pid, group, flags: 0 }, Rc::default()));
             rig.run(Duration::from_millis(1), &[]);
-            assert_eq!(wire.borrow().replies, [Status::Ok.code()]);
-            rig.wires.push(wire);
+            assert_eq!(side.borrow().replies, [Status::Ok.code()]);
+            rig.sides.push(side);
         }
         rig
     }
@@ -179,7 +179,7 @@ impl Rig {
     fn send(&mut self, client: usize, count: u8, len: u32) {
         let request = Request::CpgMcast { guarantee: Guarantee::Agreed, payload: Payload::Caller { key: 0, len } };
         let messages = (0..count).map(|number| (request.clone(), Rc::new(vec![number; len as usize])));
-        self.wires[client].borrow_mut().requests.extend(messages);
+        self.sides[client].borrow_mut().requests.extend(messages);
     }
 
     /// Runs a loop iteration every millisecond, after which `readers` empty their event queues.
@@ -194,7 +194,7 @@ impl Rig {
             }
             self.node.handle(Input::EndOfPass { active: 1 }, self.now.core);
             for reader in readers {
-                let level = &mut self.wires[*reader].borrow_mut().level;
+                let level = &mut self.sides[*reader].borrow_mut().level;
                 level.read += u64::from(std::mem::take(&mut level.unread));
             }
         }
@@ -202,7 +202,7 @@ impl Rig {
 
     /// How many messages a client got, which must be in order and without a gap.
     fn received(&self, client: usize) -> usize {
-        let events = &self.wires[client].borrow().events;
+        let events = &self.sides[client].borrow().events;
         assert!(events.iter().enumerate().all(|(at, number)| at == usize::from(*number)), "{events:?}");
         events.len()
     }
@@ -236,11 +236,11 @@ fn a_stalled_reader_blocks_only_its_group_and_is_then_disconnected() {
     rig.send(0, 200, 100_000);
     rig.send(2, 200, 100_000);
     rig.run(SECOND, &[0, 2]);
-    assert!(rig.wires[0].borrow().blocked && rig.received(0) < 200);
+    assert!(rig.sides[0].borrow().blocked && rig.received(0) < 200);
     assert_eq!((rig.received(2), rig.closed()), (200, vec![]));
     rig.run(4 * SECOND, &[0, 2]);
     assert_eq!((rig.received(0), rig.closed()), (200, vec![(1, FaultKind::Slow)]));
-    assert!(!rig.wires[0].borrow().blocked && rig.received(1) < 200);
+    assert!(!rig.sides[0].borrow().blocked && rig.received(1) < 200);
 }
 
 #[test]
@@ -253,7 +253,7 @@ fn a_late_iteration_leaves_copies_to_the_next_ones() {
         rig.run(Duration::from_millis(1), &[]);
         complete(&rig)
     });
-    // The clock is read after 4 MiB.
+    // The copy budget checks the clock every 4 MiB, so each late iteration makes 42 copies.
     assert_eq!(progress, [42, 84, 126, 168, 200]);
     assert_eq!(rig.closed(), []);
 }
@@ -273,7 +273,7 @@ fn a_senders_own_messages_go_through_its_backlog_in_order() {
     let mut rig = Rig::new(Limits::default(), &["a"]);
     rig.send(0, 200, 100_000);
     rig.run(10 * SECOND, &[]);
-    assert!(rig.wires[0].borrow().requests.is_empty());
+    assert!(rig.sides[0].borrow().requests.is_empty());
     rig.run(SECOND, &[0]);
     assert_eq!((rig.received(0), rig.closed()), (200, vec![]));
 }
@@ -283,7 +283,7 @@ fn clients_that_send_to_each_other_without_reading_do_not_deadlock() {
     let mut rig = Rig::new(Limits::default(), &["a", "a"]);
     [0, 1].into_iter().for_each(|client| rig.send(client, 150, 100_000));
     rig.run(10 * SECOND, &[]);
-    assert!(rig.wires.iter().all(|wire| wire.borrow().requests.is_empty()));
+    assert!(rig.sides.iter().all(|side| side.borrow().requests.is_empty()));
     assert_eq!(rig.closed(), []);
 }
 
@@ -292,11 +292,11 @@ fn a_call_is_not_stuck_behind_blocked_messages() {
     let mut rig = Rig::new(Limits::default(), &["a", "a"]);
     rig.send(0, 100, 100_000);
     rig.run(SECOND, &[0]);
-    assert!(rig.wires[0].borrow().blocked);
-    rig.wires[0].borrow_mut().requests.push_back((Request::CpgLocalGet, Rc::default()));
-    rig.wires[0].borrow_mut().level.in_call = true;
+    assert!(rig.sides[0].borrow().blocked);
+    rig.sides[0].borrow_mut().requests.push_back((Request::CpgLocalGet, Rc::default()));
+    rig.sides[0].borrow_mut().level.in_call = true;
     rig.run(SECOND / 10, &[0]);
-    assert_eq!((rig.closed(), rig.received(0), rig.wires[0].borrow().replies.len()), (vec![], 100, 2));
+    assert_eq!((rig.closed(), rig.received(0), rig.sides[0].borrow().replies.len()), (vec![], 100, 2));
 }
 
 #[test]
@@ -304,7 +304,7 @@ fn many_senders_in_calls_cannot_drive_a_reader_to_its_hard_limit() {
     let mut rig = Rig::new(Limits::default(), &["a"; 6]);
     for sender in 1..6 {
         rig.send(sender, 150, 100_000);
-        rig.wires[sender].borrow_mut().level.in_call = true;
+        rig.sides[sender].borrow_mut().level.in_call = true;
     }
     rig.run(SECOND, &[1, 2, 3, 4, 5]);
     assert_eq!(rig.closed(), []);
@@ -316,18 +316,18 @@ fn a_sender_of_large_messages_sees_flow_control_between_its_retries() {
     rig.receive_large(5);
     let Fragment { part, total, payload, .. } = fragment(Part::First, 2_000_000);
     let first = Request::CpgPartialMcast { guarantee: Guarantee::Agreed, part, total, payload };
-    rig.wires[1].borrow_mut().requests.push_back((first, Rc::new(vec![0; 1_000_000])));
+    rig.sides[1].borrow_mut().requests.push_back((first, Rc::new(vec![0; 1_000_000])));
     rig.run(SECOND / 8, &[1]);
-    assert_eq!(rig.wires[1].borrow().replies.last(), Some(&Status::TryAgain.code()));
-    assert!(rig.wires[1].borrow().blocked);
+    assert_eq!(rig.sides[1].borrow().replies.last(), Some(&Status::TryAgain.code()));
+    assert!(rig.sides[1].borrow().blocked);
     rig.run(SECOND, &[0, 1]);
-    assert!(!rig.wires[1].borrow().blocked, "a client may wait for this before it retries");
+    assert!(!rig.sides[1].borrow().blocked, "a client may wait for this before it retries");
 }
 
 #[test]
 fn an_invalid_request_costs_only_its_connection() {
     let mut rig = Rig::new(Limits::default(), &["a", "a"]);
-    rig.wires[0].borrow_mut().corrupt = true;
+    rig.sides[0].borrow_mut().corrupt = true;
     rig.send(1, 5, 10);
     rig.run(SECOND, &[0, 1]);
     assert_eq!((rig.received(0), rig.received(1), rig.closed()), (0, 5, vec![(0, FaultKind::Invalid)]));
@@ -338,7 +338,7 @@ fn exhausted_memory_costs_only_the_stalled_reader() {
     let mut rig = Rig::new(Limits { kept_max: 64 << 20, ..Limits::default() }, &["a", "a"]);
     rig.receive_large(100);
     assert_eq!(rig.closed(), [(0, FaultKind::Slow)]);
-    assert_eq!(rig.wires[1].borrow().events.len(), 200);
+    assert_eq!(rig.sides[1].borrow().events.len(), 200);
 }
 
 #[test]

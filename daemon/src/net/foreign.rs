@@ -1,24 +1,24 @@
-//! What nodes speak that do not speak as this one: they look as if they were off, so operators are told.
+//! Recognizes datagrams of incompatible protocols. A node that uses one would simply appear to be down, so the log
+//! names the protocol.
 
-/// The first bytes of each frame of the ring: the magic number in either byte order, and the version.
-const OURS: [[u8; 3]; 2] = [[0x70, 0xc0, 3], [0xc0, 0x70, 3]];
+/// The first bytes of a corosync 3 Totem frame: the magic number in either byte order, and the version.
+const TOTEM_PREFIXES: [[u8; 3]; 2] = [[0x70, 0xc0, 3], [0xc0, 0x70, 3]];
 /// Version and types of knet's packets.
 const KNET: u8 = 1;
 const KNET_TYPES: [u8; 6] = [0x00, 0x01, 0x81, 0x82, 0x83, 0x84];
-/// What tells the byte order in frames of corosync 1 and 2, and where it stands: there may be a header of
-/// four bytes before them.
+/// The endian detector in frames of corosync 1 and 2, and its possible offsets: a frame may have a four-byte prefix.
 const ENDIAN: [[u8; 2]; 2] = [[0x22, 0xff], [0xff, 0x22]];
 const ENDIAN_AT: [usize; 2] = [2, 6];
 const UNKNOWN: &str = "something unknown, or encrypted";
 
-/// What a datagram is, if it is no frame of the ring.
+/// The protocol of a datagram, unless it is a corosync 3 Totem frame.
 pub fn foreign(frame: &[u8]) -> Option<&'static str> {
     let first = frame.get(..3)?;
-    if OURS.iter().any(|ours| first == ours) {
+    if TOTEM_PREFIXES.iter().any(|prefix| first == prefix) {
         return None;
     }
     let is_old = |at: &usize| frame.get(*at..at + 2).is_some_and(|bytes| ENDIAN.iter().any(|endian| bytes == endian));
-    Some(if OURS.iter().any(|ours| first[..2] == ours[..2]) {
+    Some(if TOTEM_PREFIXES.iter().any(|prefix| first[..2] == prefix[..2]) {
         "another version of corosync 3's protocol"
     } else if first[0] == KNET && KNET_TYPES.contains(&first[1]) {
         "knet"
@@ -32,7 +32,7 @@ pub fn foreign(frame: &[u8]) -> Option<&'static str> {
 /// The protocol of a datagram that knet rejected, if it is a known one.
 pub fn foreign_to_knet(datagram: &[u8]) -> Option<&'static str> {
     match foreign(datagram) {
-        None if datagram.len() >= OURS[0].len() => Some("udp or udpu"),
+        None if datagram.len() >= TOTEM_PREFIXES[0].len() => Some("udp or udpu"),
         None | Some("knet" | UNKNOWN) => None,
         known => known,
     }
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dialects_are_told_apart() {
+    fn protocols_are_recognized() {
         for (frame, name) in [
             (&[0x70, 0xc0, 3, 0, 0][..], None),
             (&[0xc0, 0x70, 3], None),

@@ -1,4 +1,4 @@
-//! What the node is told about addresses and links, for programs that ask.
+//! Builds the link status that the node reports to clients, such as `corosync-cfgtool`.
 
 use std::net::IpAddr;
 
@@ -7,11 +7,11 @@ use evensong_proto::ids::{LinkId, NodeId};
 
 use super::TransportKind;
 
-/// Largest packet to oneself, as knet tells it.
+/// The MTU that knet reports for the link of a node to itself.
 const LOOPBACK_MTU: u32 = 65_535;
 
-/// One node on one link. Only knet tells how each link is, and from where to where it leads;
-/// with knet, `node` is the local node.
+/// The status of one node on one link. Only knet reports a source address, a connection state and an MTU; with knet,
+/// `node` must be the local node.
 pub fn one(node: NodeId, number: u8, address: Option<IpAddr>, enabled: bool, transport: TransportKind) -> Link {
     let link = Link { node, number: LinkId(number), address, enabled, ..Link::default() };
     match transport {

@@ -1,4 +1,4 @@
-//! Looking names up, on a thread of its own: the resolver may take its time, the loop may not.
+//! Resolves host names on a separate thread, because the resolver may block and the event loop must not.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -9,19 +9,19 @@ use std::sync::Arc;
 
 use nix::sys::eventfd::{EfdFlags, EventFd};
 
-/// What came of looking a name up: its addresses, or why there are none.
+/// A name, and its addresses or the resolver's error.
 pub type Answer = (String, Result<Vec<IpAddr>, String>);
 
-/// The thread, seen from the loop. It ends when this is dropped.
+/// The event loop's handle of the resolver thread. The thread ends when this is dropped.
 #[derive(Debug)]
 pub struct Names {
     ask: Sender<String>,
     answers: Receiver<Answer>,
-    bell: Arc<EventFd>,
-    /// Names that were asked for and not answered yet.
-    open: usize,
-    /// Names that were asked for meanwhile.
-    later: BTreeSet<String>,
+    wakeup_fd: Arc<EventFd>,
+    /// The number of lookups in progress.
+    in_progress: usize,
+    /// Names that wait until those lookups have finished.
+    queued: BTreeSet<String>,
 }
 
 impl Names {
@@ -29,41 +29,41 @@ impl Names {
     pub fn new() -> io::Result<Names> {
         let (ask, asked) = channel::<String>();
         let (answer, answers) = channel();
-        let bell = Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?);
-        let ring = Arc::clone(&bell);
+        let wakeup_fd = Arc::new(EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?);
+        let notify = Arc::clone(&wakeup_fd);
         std::thread::Builder::new().name("names".to_owned()).spawn(move || {
             while let Ok(name) = asked.recv() {
                 let found = look_up(&name);
                 if answer.send((name, found)).is_err() {
                     return;
                 }
-                // It fails only when it has rung 2^64 times unheard.
-                let _rung = ring.arm();
+                // Fails only if the eventfd's counter is full.
+                let _signalled = notify.arm();
             }
         })?;
-        Ok(Names { ask, answers, bell, open: 0, later: BTreeSet::new() })
+        Ok(Names { ask, answers, wakeup_fd, in_progress: 0, queued: BTreeSet::new() })
     }
 
-    /// Asks for names; while earlier ones are unanswered, each waits once.
+    /// Requests lookups. While earlier ones are in progress, the names are queued without duplicates.
     pub fn ask<'a>(&mut self, names: impl Iterator<Item = &'a str>) {
-        self.later.extend(names.map(str::to_owned));
-        self.go_on();
+        self.queued.extend(names.map(str::to_owned));
+        self.start_queued();
     }
 
-    fn go_on(&mut self) {
-        if self.open == 0 {
-            let names = std::mem::take(&mut self.later).into_iter();
-            self.open = names.filter(|name| self.ask.send(name.clone()).is_ok()).count();
+    fn start_queued(&mut self) {
+        if self.in_progress == 0 {
+            let names = std::mem::take(&mut self.queued).into_iter();
+            self.in_progress = names.filter(|name| self.ask.send(name.clone()).is_ok()).count();
         }
     }
 
-    /// The answers that have come.
+    /// Takes the results of the finished lookups.
     pub fn take(&mut self) -> BTreeMap<String, Result<Vec<IpAddr>, String>> {
-        // It fails when nobody has rung.
-        let _quiet = self.bell.read();
+        // Resets the eventfd. The read fails with EAGAIN if it was not signalled.
+        let _count = self.wakeup_fd.read();
         let answers: Vec<Answer> = self.answers.try_iter().collect();
-        self.open = self.open.saturating_sub(answers.len());
-        self.go_on();
+        self.in_progress = self.in_progress.saturating_sub(answers.len());
+        self.start_queued();
         answers.into_iter().collect()
     }
 }
@@ -77,7 +77,7 @@ fn look_up(name: &str) -> Result<Vec<IpAddr>, String> {
 
 impl AsFd for Names {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.bell.as_fd()
+        self.wakeup_fd.as_fd()
     }
 }
 
@@ -87,10 +87,10 @@ mod tests {
     use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
     #[test]
-    fn answers_ring_the_bell() {
+    fn answers_wake_the_loop() {
         let mut names = Names::new().expect("a thread can be started");
         names.ask(["no such name"].into_iter());
-        // Somebody changed an address meanwhile, and has the configuration read again.
+        // As if a reload had added a name while the first lookup runs.
         names.ask(["localhost"].into_iter());
         let mut answers = BTreeMap::new();
         while answers.len() < 2 {

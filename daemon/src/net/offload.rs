@@ -1,4 +1,4 @@
-//! Keeps the ring working on a path that accepts GSO batches and then loses them.
+//! Keeps the ring working on a network path where GSO batches are lost although the kernel accepts them.
 //!
 //! Only new data, and a token right behind it, may leave in a batch. Retransmissions and membership frames are single
 //! datagrams, so the ring makes progress wherever corosync does. Totem's retransmit requests and the token's aru show
@@ -101,7 +101,8 @@ impl Tracker {
         }
         let Some(Mcast { ring, seq, encapsulated, .. }) = data_header(run.frame(0)) else { return false };
         self.enter(ring);
-        // The token behind a relayed frame may have been read already.
+        // A relayed frame (one that each member forwards to its successor) is new even if `highest` covers it, because
+        // the token that follows it may have been read already.
         let is_new = encapsulated == RELAYED || self.highest.is_none_or(|highest| highest.is_before(seq));
         if is_new {
             self.advance(seq.plus(run.len() as u32 - 1));
@@ -118,7 +119,8 @@ impl Tracker {
         }
     }
 
-    /// A member that answers a request removes it from the token, but its retransmission arrives here too.
+    /// Counts a retransmission by another member as a request. That member has removed the request from the token, so
+    /// this node would not see it otherwise.
     fn on_data(&mut self, run: &Run) {
         let Some(newest) = self.samples.back().map(Sample::last) else { return };
         // Retransmissions precede the new frames of a visit.
@@ -148,11 +150,11 @@ impl Tracker {
 #[derive(Debug, Default)]
 pub struct OffloadGuard {
     tracker: Tracker,
-    /// Batches lost since one arrived, and the size of the smallest. Smaller ones prove nothing by arriving, because a
-    /// path may pass what fits into one packet.
+    /// Batches lost since one last arrived. `smallest_lost` is the size of the smallest of them. The arrival of a
+    /// smaller batch proves nothing, because a path may pass whatever fits into one packet.
     losses: u32,
     smallest_lost: Option<usize>,
-    /// The last pause, until a batch arrives again.
+    /// For how long offload was last switched off; reset when a batch arrives again.
     pause: Option<Duration>,
     paused_until: Option<Instant>,
     part: Outbox,

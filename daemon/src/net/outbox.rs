@@ -1,9 +1,10 @@
-//! Frames on their way out, in the order in which the node asked for them.
+//! The queue of outgoing frames, in the order in which the node produced them.
 
 use evensong_core::run::Run;
 use evensong_proto::ids::NodeId;
 
-/// What one turn wants sent. Emptied by the transport; the memory is used again.
+/// The frames that wait to be sent, as runs (buffers of frames of one size) with their destinations. The transport
+/// empties it, and its memory is reused.
 #[derive(Debug, Default)]
 pub struct Outbox {
     runs: Vec<(NodeId, Run)>,
@@ -11,7 +12,7 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// Puts frames at the end; `to` 0 means every configured peer.
+    /// Appends frames. A `to` of 0 means every configured peer.
     pub fn push(&mut self, to: NodeId, frames: impl Into<Run>) {
         self.runs.push((to, frames.into()));
     }
@@ -46,13 +47,13 @@ impl Outbox {
         self.runs.drain(..)
     }
 
-    /// Forgets them.
+    /// Removes all frames.
     pub fn clear(&mut self) {
         self.runs.clear();
     }
 }
 
-/// How many frames there are in runs.
+/// The total number of frames in `runs`.
 pub fn count<'a>(runs: impl IntoIterator<Item = &'a Run>) -> usize {
     runs.into_iter().map(Run::len).sum()
 }

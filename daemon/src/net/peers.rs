@@ -1,8 +1,8 @@
 //! The addresses of the nodes on one link.
 //!
-//! The file and the resolver offer addresses, and [`AddressBook`] chooses among them. The two addresses of a working
-//! link never change: following a wrong entry in `/etc/hosts` would expel a member. Callers pass the peers with a
-//! working link as `working`.
+//! The configuration file and the resolver offer candidate addresses, and [`AddressBook`] chooses among them. The local
+//! and the remote address of a working link never change: following a wrong entry in `/etc/hosts` would expel a member.
+//! Callers pass the peers with a working link as `working`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,7 +15,7 @@ use crate::net::port::socket_address;
 use crate::net::port::Destination;
 use crate::net::reports::Reports;
 
-/// A node of the list, this one or another.
+/// A node of the nodelist: the local node or a peer.
 #[derive(Debug)]
 pub struct Listed {
     /// Its id; 0 for this node.
@@ -26,8 +26,8 @@ pub struct Listed {
     pub address: Option<IpAddr>,
     /// Where its frames go, while there is a socket to send from.
     pub to: Option<Destination>,
-    /// Why the name has no address, so that it is said once.
-    trouble: String,
+    /// The last lookup error, kept so that it is logged only once.
+    lookup_error: String,
     /// The addresses to choose from; empty until a name is resolved.
     offered: Vec<IpAddr>,
     /// Whether it was reported that its address family differs from the local one.
@@ -36,7 +36,7 @@ pub struct Listed {
 
 impl Listed {
     fn is_answered(&self) -> bool {
-        self.address.is_some() || !self.offered.is_empty() || !self.trouble.is_empty()
+        self.address.is_some() || !self.offered.is_empty() || !self.lookup_error.is_empty()
     }
 
     /// Records a lookup. A failed one leaves the addresses as they are.
@@ -44,18 +44,18 @@ impl Listed {
         let why = match answer {
             Ok(found) if version.choose(found).is_some() => {
                 self.offered = found.iter().copied().filter(|address| version.choose(&[*address]).is_some()).collect();
-                return self.trouble.clear();
+                return self.lookup_error.clear();
             }
             Ok(_) => "no address matches totem.ip_version",
             Err(why) => why,
         };
-        if why != self.trouble {
+        if why != self.lookup_error {
             reports.log(LogLevel::Warning, format!("Cannot resolve {}: {why}", self.host));
-            why.clone_into(&mut self.trouble);
+            why.clone_into(&mut self.lookup_error);
         }
     }
 
-    /// Withdraws all offers but the address in use, and reports if that was not among them.
+    /// Keeps the address in use. If it is no longer a candidate, logs a warning and makes it the only one.
     fn pin(&mut self, version: IpVersion, reports: &mut Reports) {
         let (Some(used), Some(other)) = (self.address, version.choose(&self.offered)) else { return };
         if self.offered.contains(&used) {
@@ -77,8 +77,8 @@ impl Listed {
         self.offered = vec![used];
     }
 
-    /// The best offer, if possible in the family of `like`. The address in use wins, because a name server may
-    /// return another order each time.
+    /// The best candidate, if possible in the address family of `like`. The address in use wins, because a name server
+    /// may return another order each time.
     fn choose(&self, like: Option<IpAddr>, version: IpVersion) -> Option<IpAddr> {
         let fitting: Vec<IpAddr> = like.into_iter().flat_map(|like| self.offered_like(like)).collect();
         let offered = if fitting.is_empty() { &self.offered } else { &fitting };
@@ -99,7 +99,7 @@ impl Listed {
     }
 }
 
-/// All of them.
+/// The addresses of the local node and of all peers on one link.
 #[derive(Debug)]
 pub struct AddressBook {
     own: Listed,
@@ -110,19 +110,19 @@ pub struct AddressBook {
 }
 
 impl AddressBook {
-    /// Addresses are known at once, names are not.
+    /// Starts with the literal addresses of `config`; host names stay unresolved until [`AddressBook::found`].
     pub fn new(config: &NetConfig) -> AddressBook {
         AddressBook::of_link(&config.own, &config.peers, config.ip_version)
     }
 
-    /// The same for one of several links.
+    /// Like [`AddressBook::new`], for one knet link.
     pub fn of_link(own: &str, peers: &[Peer], ip_version: IpVersion) -> AddressBook {
         let listed = |node: NodeId, host: &str| Listed {
             node,
             host: host.to_owned(),
             address: host.parse().ok(),
             to: None,
-            trouble: String::new(),
+            lookup_error: String::new(),
             offered: host.parse().into_iter().collect(),
             mismatched: false,
         };
@@ -134,7 +134,7 @@ impl AddressBook {
         }
     }
 
-    /// Gives `new`, which a reload has read, the addresses of working links and of names that are resolved already.
+    /// After a reload, copies into `new` the addresses of working links and of names that are already resolved.
     pub fn carried_over(&self, mut new: AddressBook, working: &[NodeId], reports: &mut Reports) -> AddressBook {
         for listed in new.list.iter_mut().chain([&mut new.own]) {
             let known = self.list.iter().chain([&self.own]).find(|known| known.host == listed.host);
@@ -151,7 +151,7 @@ impl AddressBook {
         if !working.is_empty() {
             new.own.address = self.own.address.or(new.own.address);
         }
-        new.settle(working, reports);
+        new.choose_addresses(working, reports);
         new
     }
 
@@ -162,14 +162,14 @@ impl AddressBook {
 
     /// Why this node has no address; `None` if it has one, or while no lookup has failed.
     pub fn own_fault(&self) -> Option<String> {
-        let Listed { host, address: None, trouble, .. } = &self.own else { return None };
+        let Listed { host, address: None, lookup_error, .. } = &self.own else { return None };
         match self.own_loopback {
             Some(own) => {
                 self.list.iter().any(Listed::is_answered).then(|| {
                     format!("{host} resolves only to the loopback address {own}, which other hosts cannot reach")
                 })
             }
-            None => (!trouble.is_empty()).then(|| format!("Cannot resolve the local node's name {host}: {trouble}")),
+            None => (!lookup_error.is_empty()).then(|| format!("Cannot resolve the local node's name {host}: {lookup_error}")),
         }
     }
 
@@ -203,14 +203,14 @@ impl AddressBook {
         }
     }
 
-    /// Says where frames go: to `port`, over interface `index`.
-    pub fn aim(&mut self, port: u16, index: u32) {
+    /// Sets each peer's destination to its address with `port`. `index` is the interface for link-local addresses.
+    pub fn set_destinations(&mut self, port: u16, index: u32) {
         for peer in &mut self.list {
             peer.to = peer.address.map(|address| Destination::new(socket_address(address, port, index)));
         }
     }
 
-    /// Names among the hosts; those only that have no address yet, or all.
+    /// The host names to resolve: `all` of them, or only those without an address.
     pub fn names(&self, all: bool) -> impl Iterator<Item = &str> {
         let listed = self.list.iter().chain([&self.own]);
         let name = |host: &str| host.parse::<IpAddr>().is_err();
@@ -229,11 +229,11 @@ impl AddressBook {
                 listed.record(answer, self.ip_version, reports);
             }
         }
-        self.settle(working, reports)
+        self.choose_addresses(working, reports)
     }
 
     /// Chooses all addresses. Returns whether one changed.
-    fn settle(&mut self, working: &[NodeId], reports: &mut Reports) -> bool {
+    fn choose_addresses(&mut self, working: &[NodeId], reports: &mut Reports) -> bool {
         let (version, mut changed) = (self.ip_version, false);
         if !working.is_empty() && self.own.address.is_some() {
             self.own.pin(version, reports);
@@ -250,7 +250,7 @@ impl AddressBook {
                 changed |= peer.adopt(address, reports);
             }
         }
-        changed |= self.settle_for_loopback(reports);
+        changed |= self.fall_back_to_loopback(reports);
         self.report_mismatches(reports);
         changed
     }
@@ -266,7 +266,7 @@ impl AddressBook {
         self.ip_version.choose(&shared).filter(|own| !own.is_loopback()).or(Some(preferred))
     }
 
-    fn settle_for_loopback(&mut self, reports: &mut Reports) -> bool {
+    fn fall_back_to_loopback(&mut self, reports: &mut Reports) -> bool {
         let mut peers = self.list.iter().filter_map(|peer| peer.address).peekable();
         let is_one_host = peers.peek().is_some() && peers.all(|address| address.is_loopback());
         let own = self.own_loopback.filter(|_| is_one_host && self.own.address.is_none());

@@ -1,4 +1,4 @@
-//! What the transport needs to know, as the configuration says it.
+//! The transport's settings, as derived from the configuration file.
 
 use std::ffi::c_char;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -22,7 +22,7 @@ pub enum TransportKind {
     Udpu,
 }
 
-/// Which of a name's addresses counts (`totem.ip_version`).
+/// The address family to use when a name is resolved (`totem.ip_version`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum IpVersion {
     /// IPv4 only.
@@ -58,7 +58,7 @@ pub struct Peer {
     pub host: String,
 }
 
-/// All about the network that the file says.
+/// All network settings of the configuration file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetConfig {
     /// The transport.
@@ -69,27 +69,27 @@ pub struct NetConfig {
     pub peers: Vec<Peer>,
     /// Whether node ids are learned from the network. `peers` then have id 0 with udpu, and udp has none.
     pub discovery: bool,
-    /// UDP port; `udp` sends from the one below.
+    /// The UDP port. The `udp` transport sends from the port below it.
     pub port: u16,
     /// Multicast group, if set; otherwise it follows from the cluster's name.
     pub group: Option<IpAddr>,
     /// Name of the cluster.
     pub cluster_name: String,
-    /// How far multicasts go.
+    /// The TTL of multicasts.
     pub ttl: u8,
     /// Broadcast instead of multicast.
     pub broadcast: bool,
     /// Whether packets from addresses of no listed node are dropped.
     pub block_unlisted: bool,
-    /// Which of a name's addresses counts.
+    /// The address family to use when a name is resolved.
     pub ip_version: IpVersion,
-    /// How often an address that is missing is looked for.
+    /// How often a missing local address is checked again.
     pub downcheck: Duration,
-    /// Whether runs of frames may be cut by the kernel, and arrive merged.
+    /// Whether UDP segmentation and receive offload (GSO and GRO) may be used.
     pub offload: bool,
     /// The DSCP of outgoing packets, up to 63; 0 keeps the transport's default.
     pub dscp: u8,
-    /// The knet settings. They have no links with other transports.
+    /// The knet settings. Their list of links is empty with other transports.
     pub knet: KnetConfig,
 }
 
@@ -108,7 +108,7 @@ pub struct KnetConfig {
     pub mtu: Option<u16>,
     /// Cipher, hash and key; `None` for clear text.
     pub crypto: Option<CryptoConfig>,
-    /// Whether this node offers session keys to the next ring.
+    /// Whether this node offers AES-GCM session keys to the next ring, in place of knet's standard encryption.
     pub aes_gcm: bool,
     /// The library that corosync would use. It appears only in the log.
     pub crypto_model: &'static str,
@@ -159,8 +159,8 @@ pub struct LinkConfig {
 }
 
 impl NetConfig {
-    /// Where multicasts go, for nodes with addresses of `own`'s family; `None`: nowhere, there
-    /// is no broadcast with IPv6.
+    /// The multicast or broadcast address for the family of `own`. `None` for broadcast with IPv6, which does not
+    /// exist.
     pub fn group(&self, own: IpAddr) -> Option<IpAddr> {
         if self.broadcast {
             return own.is_ipv4().then_some(IpAddr::V4(Ipv4Addr::BROADCAST));
@@ -169,8 +169,8 @@ impl NetConfig {
     }
 }
 
-/// The group that corosync derives from the cluster's name: a 16-bit hash over its bytes as C's `char`, whose sign
-/// depends on the architecture. The last byte of the IPv4 form is a remainder of 255, not 256.
+/// The multicast group that corosync derives from the cluster's name: a 16-bit hash over its bytes as C's `char`, whose
+/// sign depends on the architecture. The last byte of the IPv4 form is the hash modulo 255, not 256.
 pub fn derived_group(name: &str, v4: bool) -> IpAddr {
     group_of(name.bytes().map(|byte| c_char::from_ne_bytes([byte])), v4)
 }
@@ -188,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_are_the_originals() {
+    fn derived_groups_match_corosync() {
         assert_eq!(derived_group("lab", true), IpAddr::from([239, 192, 2, 214]));
         assert_eq!(derived_group("lab", false).to_string(), "ff15::2d4");
     }
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn the_version_chooses() {
+    fn ip_version_selects_the_address_family() {
         let both = [IpAddr::from([10, 0, 0, 1]), IpAddr::from([0xfd00, 0, 0, 0, 0, 0, 0, 1])];
         assert_eq!(IpVersion::V6First.choose(&both), Some(both[1]));
         assert_eq!(IpVersion::V4First.choose(&both), Some(both[0]));

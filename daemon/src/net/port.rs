@@ -1,9 +1,8 @@
-//! One UDP socket: batches in, runs of frames out.
+//! A UDP socket that sends and receives frames in batches. A `Run` is a buffer of consecutive frames of one size.
 //!
-//! Several frames of one size leave in one call, and the kernel cuts them (`UDP_SEGMENT`);
-//! what it merged on the way in comes back in one buffer with the size to cut it at
-//! (`UDP_GRO`). Where the kernel, the device or the size of a frame does not allow it, frames
-//! go one by one, and which size was refused is remembered.
+//! With GSO (`UDP_SEGMENT`), several frames of one size leave in one system call, and the kernel splits them into
+//! datagrams. With GRO (`UDP_GRO`), several datagrams arrive in one buffer, together with their size. If the kernel or
+//! the device rejects GSO for a frame size, such frames are sent one by one from then on.
 
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
@@ -21,13 +20,13 @@ use super::stats::Stats;
 use super::transport::SocketBuffers;
 use crate::sys::socket::set_option;
 
-/// What the original asks for: room for 16 of its largest packets.
+/// The socket buffer size that corosync requests: space for 16 of its largest packets.
 pub const SOCKET_BUFFER: usize = 16 * 136_192;
 /// `TC_PRIO_INTERACTIVE`.
 const PRIORITY: u32 = 6;
-/// Most frames of a run (the kernel's limit, before it was raised).
+/// Most frames in one GSO send: the limit of older kernels.
 const RUN_FRAMES: usize = 64;
-/// Most bytes of a run: what fits an IPv6 datagram, and an IPv4 one with it.
+/// Most bytes in one GSO send. This fits into both an IPv4 and an IPv6 datagram.
 pub const RUN_BYTES: usize = 65_487;
 
 /// A warning if the kernel granted less than was requested. It reports twice the size that it accepted.
@@ -51,20 +50,20 @@ pub fn mark(socket: &Socket, dscp: u8) -> io::Result<()> {
     socket.set_priority(PRIORITY)
 }
 
-/// A frame of several runs.
+/// The position of a frame in a list of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Place {
+struct Position {
     run: usize,
     frame: usize,
 }
 
-/// What leaves in one call: frames of one size, only the last may be shorter.
+/// The frames of one `sendmsg` call. They have the same size, except that the last may be shorter.
 struct Segments<'a> {
     parts: [IoSlice<'a>; RUN_FRAMES],
     count: usize,
     frames: usize,
     size: usize,
-    end: Place,
+    end: Position,
 }
 
 /// A bound socket.
@@ -72,12 +71,12 @@ struct Segments<'a> {
 pub struct Port {
     socket: Socket,
     state: UdpSocketState,
-    /// Longest frame that the kernel cuts runs into, as far as known; 0: none.
+    /// The largest frame size for which GSO is still tried; 0 if GSO is off.
     segment_max: usize,
 }
 
 impl Port {
-    /// A socket for addresses like `like`, not bound yet.
+    /// Creates an unbound socket in the address family of `like`.
     pub fn unbound(like: IpAddr) -> io::Result<Socket> {
         let domain = if like.is_ipv4() { Domain::IPV4 } else { Domain::IPV6 };
         let socket = Socket::new(domain, Type::DGRAM, Some(Protocol::UDP))?;
@@ -87,11 +86,11 @@ impl Port {
         Ok(socket)
     }
 
-    /// Takes a bound socket and makes it fit for frames.
+    /// Configures a bound socket for Totem frames.
     pub fn new(socket: Socket, offload: bool) -> io::Result<Port> {
         let state = UdpSocketState::new(UdpSockRef::from(&socket))?;
-        // That was made for QUIC, which wants no fragments. Here a packet may be longer than
-        // the wire's: recovery copies, and lists of many nodes.
+        // quinn-udp forbids IP fragmentation, as QUIC requires. Totem needs it, because frames that are re-sent in
+        // recovery and frames that list many nodes can exceed the path MTU.
         if socket.domain()? == Domain::IPV4 {
             set_option(&socket, libc::IPPROTO_IP, libc::IP_MTU_DISCOVER, libc::IP_PMTUDISC_WANT)?;
         } else {
@@ -99,7 +98,7 @@ impl Port {
             set_option(&socket, libc::IPPROTO_IPV6, libc::IPV6_DONTFRAG, 0)?;
         }
         if !offload {
-            // A kernel that does not know the option does not merge either.
+            // A kernel that lacks this option has no UDP GRO to switch off.
             let _off = set_option(&socket, libc::SOL_UDP, libc::UDP_GRO, 0);
         }
         socket.set_priority(PRIORITY)?;
@@ -127,8 +126,8 @@ impl Port {
         }
     }
 
-    /// Keeps what comes to a socket that only sends from taking memory.
-    pub fn is_not_read(&self) -> io::Result<()> {
+    /// Minimizes the receive buffer of a socket that only sends, so that stray datagrams take no memory.
+    pub fn shrink_receive_buffer(&self) -> io::Result<()> {
         self.socket.set_recv_buffer_size(1)
     }
 
@@ -137,8 +136,7 @@ impl Port {
         Ok(SocketBuffers { receive: self.socket.recv_buffer_size()?, send: self.socket.send_buffer_size()? })
     }
 
-    /// Reads one batch. `accept` says whether datagrams from an address are wanted. True:
-    /// there may be more.
+    /// Reads one batch. `accept` filters datagrams by source address. Returns true if more may be waiting.
     pub fn receive(
         &self,
         buffers: &mut Buffers,
@@ -157,7 +155,7 @@ impl Port {
             }
         };
         for (at, meta) in metas[..count].iter().enumerate() {
-            // What is empty is no frame.
+            // An empty datagram is not a frame.
             if accept(meta.addr.ip(), stats) && meta.len > 0 {
                 stats.merged += u64::from(meta.len > meta.stride);
                 let run = buffers.take(at, meta.len, meta.stride);
@@ -168,7 +166,8 @@ impl Port {
         count == BATCH_SIZE
     }
 
-    /// Reads one batch, and lends `each` the source, bytes and datagram size of every buffer. True: there may be more.
+    /// Reads one batch, and calls `each` with the source, bytes and datagram size of every buffer. Returns true if more
+    /// may be waiting.
     pub fn read(&self, buffers: &mut Buffers, mut each: impl FnMut(SocketAddr, &[u8], usize)) -> io::Result<bool> {
         let (mut batch, mut metas) = (buffers.batch(), [RecvMeta::default(); BATCH_SIZE]);
         let count = match self.state.recv(UdpSockRef::from(&self.socket), &mut batch, &mut metas) {
@@ -179,10 +178,10 @@ impl Port {
         Ok(count == BATCH_SIZE)
     }
 
-    /// Sends frames in order; returns what is left because the socket's queue is full. Without `batching`, each
-    /// frame leaves in a call of its own.
+    /// Sends frames in order, and returns those that did not fit into the socket's send buffer. Without `batching`,
+    /// each frame has its own system call.
     pub fn send(&mut self, to: &Destination, runs: &[&Run], batching: bool, stats: &mut Stats) -> Vec<Run> {
-        let mut at = Place { run: 0, frame: 0 };
+        let mut at = Position { run: 0, frame: 0 };
         while at.run < runs.len() {
             let segments = self.next_segments(runs, at, batching);
             let sent = match self.send_segments(to, &segments, stats) {
@@ -203,16 +202,16 @@ impl Port {
             at = match sent {
                 0 => at,
                 all if all == segments.frames => segments.end,
-                _ => behind(runs, Place { frame: at.frame + sent, ..at }),
+                _ => normalized(runs, Position { frame: at.frame + sent, ..at }),
             };
         }
         Vec::new()
     }
 
-    /// What leaves in one call, from a frame on.
-    fn next_segments<'a>(&self, runs: &[&'a Run], from: Place, batching: bool) -> Segments<'a> {
+    /// Collects the frames for one `sendmsg` call, starting at `from`.
+    fn next_segments<'a>(&self, runs: &[&'a Run], from: Position, batching: bool) -> Segments<'a> {
         let first = runs[from.run].frame(from.frame);
-        let end = behind(runs, Place { frame: from.frame + 1, ..from });
+        let end = normalized(runs, Position { frame: from.frame + 1, ..from });
         let mut segments =
             Segments { parts: [IoSlice::new(&[]); RUN_FRAMES], count: 1, frames: 1, size: first.len(), end };
         segments.parts[0] = IoSlice::new(first);
@@ -223,9 +222,9 @@ impl Port {
         (segments.count, segments.frames, segments.end) = (0, 0, from);
         let mut room = RUN_BYTES.max(size);
         while let Some(run) = runs.get(segments.end.run) {
-            let Place { frame: start, .. } = segments.end;
+            let Position { frame: start, .. } = segments.end;
             let next = run.frame(start).len();
-            // Of another size only one fits behind the others, if it is shorter.
+            // A frame of another size can end the batch, but only if it is shorter.
             let most = if next == size { (room / size).min(RUN_FRAMES - segments.frames) } else { 1 };
             let frames = most.min(run.len() - start);
             if next == 0 || next > size || next > room || frames == 0 || segments.frames == RUN_FRAMES {
@@ -234,7 +233,7 @@ impl Port {
             let span = run.span(start..start + frames);
             segments.parts[segments.count] = IoSlice::new(span);
             (segments.count, segments.frames, room) = (segments.count + 1, segments.frames + frames, room - span.len());
-            segments.end = behind(runs, Place { frame: start + frames, ..segments.end });
+            segments.end = normalized(runs, Position { frame: start + frames, ..segments.end });
             if span.len() < frames * size {
                 break;
             }
@@ -242,7 +241,7 @@ impl Port {
         segments
     }
 
-    /// Sends what leaves in one call; returns how many of its frames went: all or the first.
+    /// Makes one GSO send. Returns the number of frames sent: all, or only the first if the kernel rejects GSO.
     fn send_segments(&mut self, to: &Destination, segments: &Segments<'_>, stats: &mut Stats) -> nix::Result<usize> {
         let fd = self.socket.as_raw_fd();
         let parts = &segments.parts[..segments.count];
@@ -250,14 +249,15 @@ impl Port {
             return sendmsg(fd, parts, &[], MsgFlags::MSG_NOSIGNAL, Some(&to.storage)).map(|_| 1);
         }
         let segment = u16::try_from(segments.size).expect("segment_max is a u16");
-        let cut = [ControlMessage::UdpGsoSegments(&segment)];
-        match sendmsg(fd, parts, &cut, MsgFlags::MSG_NOSIGNAL, Some(&to.storage)) {
+        let gso = [ControlMessage::UdpGsoSegments(&segment)];
+        match sendmsg(fd, parts, &gso, MsgFlags::MSG_NOSIGNAL, Some(&to.storage)) {
             Ok(_) => {
                 stats.runs += 1;
                 Ok(segments.frames)
             }
             Err(refusal @ (Errno::EINVAL | Errno::EIO | Errno::EMSGSIZE | Errno::ENOPROTOOPT | Errno::EOPNOTSUPP)) => {
-                // No way to the address says EINVAL too; then a plain frame fails as well.
+                // An unreachable address can also cause EINVAL. In that case a single frame fails too, and GSO stays
+                // on.
                 let first = [IoSlice::new(&parts[0][..segments.size])];
                 sendmsg(fd, &first, &[], MsgFlags::MSG_NOSIGNAL, Some(&to.storage))?;
                 stats.refused += 1;
@@ -269,12 +269,12 @@ impl Port {
     }
 }
 
-/// The same place, at the start of the next run if this one is through.
-fn behind(runs: &[&Run], at: Place) -> Place {
+/// Returns `at`, or the start of the next run if `at` is past the end of its run.
+fn normalized(runs: &[&Run], at: Position) -> Position {
     if at.frame < runs[at.run].len() {
         at
     } else {
-        Place { run: at.run + 1, frame: 0 }
+        Position { run: at.run + 1, frame: 0 }
     }
 }
 
@@ -284,7 +284,7 @@ impl AsFd for Port {
     }
 }
 
-/// Where frames go, in the form that the kernel takes.
+/// A destination address in the kernel's format.
 #[derive(Clone, Copy, Debug)]
 pub struct Destination {
     storage: SockaddrStorage,
@@ -297,7 +297,7 @@ impl Destination {
     }
 }
 
-/// An address with a port, and with the interface where the address needs one.
+/// Builds a socket address. Link-local and multicast IPv6 addresses get the interface `index` as their scope.
 pub fn socket_address(address: IpAddr, port: u16, index: u32) -> SocketAddr {
     match address {
         IpAddr::V6(v6) if v6.is_unicast_link_local() || v6.is_multicast() => {

@@ -11,7 +11,7 @@ use crate::net::{Event, Symptom, Symptoms};
 
 /// Rejected senders that are remembered.
 const REJECTED_MAX: usize = 32;
-/// Shortest interval between log messages about further ones.
+/// Shortest interval between log messages about rejected senders beyond [`REJECTED_MAX`].
 const UNLISTED_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Pending events, and what has been reported already.
@@ -23,7 +23,7 @@ pub struct Reports {
     protocols_logged: BTreeSet<(NodeId, &'static str)>,
     rejected: BTreeSet<(IpAddr, Option<NodeId>)>,
     unlisted_logged: Option<Instant>,
-    /// Evidence for the diagnosis, until it is taken.
+    /// Evidence for the health diagnosis, until it is collected.
     pub symptoms: Symptoms,
 }
 
@@ -48,7 +48,7 @@ impl Reports {
         self.events.push_back(Event::Log { level, subsystem: "TOTEM", text });
     }
 
-    /// Records a symptom of a listed peer, or of node 0.
+    /// Records a symptom of a listed peer. Node 0 stands for unlisted senders and the multicast group.
     pub fn note(&mut self, node: NodeId, link: LinkId, symptom: Symptom) {
         self.symptoms.insert((node, link, symptom.rank()), symptom);
     }

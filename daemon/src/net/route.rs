@@ -1,4 +1,4 @@
-//! How another process on this host reaches the peers.
+//! The addresses with which the sentinel, the daemon's child process, sends datagrams to the peers.
 
 use std::io;
 use std::net::SocketAddr;

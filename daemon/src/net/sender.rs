@@ -1,4 +1,4 @@
-//! A socket that sends, and what waits for room in it.
+//! A sending socket with a queue for the frames that do not fit into its send buffer.
 
 use std::collections::VecDeque;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -10,10 +10,10 @@ use super::outbox::count;
 use super::port::{Destination, Port};
 use super::stats::Stats;
 
-/// Most bytes that wait for room; more is lost.
+/// Most queued bytes. Further frames are dropped.
 const WAITING_MAX: usize = 4 << 20;
 
-/// The socket and the frames.
+/// The socket and its queue. Frames are queued as runs: buffers of consecutive frames of one size.
 #[derive(Debug)]
 pub struct Sender {
     port: Port,
@@ -24,7 +24,7 @@ pub struct Sender {
 }
 
 impl Sender {
-    /// Nothing waits.
+    /// Wraps a socket, with an empty queue.
     pub fn new(port: Port) -> Sender {
         Sender { port, batching: true, waiting: VecDeque::new(), bytes: 0 }
     }
@@ -39,24 +39,24 @@ impl Sender {
         self.batching = batching;
     }
 
-    /// Whether frames wait.
-    pub fn waits(&self) -> bool {
+    /// Whether frames are queued.
+    pub fn has_queued(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// Sends frames, or keeps them until there is room.
+    /// Sends frames, and queues those that do not fit into the send buffer.
     pub fn send(&mut self, to: &Destination, list: &[&Run], stats: &mut Stats) {
-        // Nothing may overtake what waits.
+        // New frames must not overtake queued ones.
         let left = match self.waiting.is_empty() {
             true => self.port.send(to, list, self.batching, stats),
             false => list.iter().map(|run| (*run).clone()).collect(),
         };
         if !left.is_empty() {
-            self.keep(to, left, stats);
+            self.enqueue(to, left, stats);
         }
     }
 
-    fn keep(&mut self, to: &Destination, mut runs: Vec<Run>, stats: &mut Stats) {
+    fn enqueue(&mut self, to: &Destination, mut runs: Vec<Run>, stats: &mut Stats) {
         let (all, mut room) = (count(&runs), WAITING_MAX - self.bytes);
         let fits = |run: &Run| {
             let fits = run.bytes().len() <= room;
@@ -72,8 +72,8 @@ impl Sender {
         }
     }
 
-    /// Sends what waits, as far as there is room.
-    pub fn go_on(&mut self, stats: &mut Stats) {
+    /// Sends queued frames until the send buffer is full.
+    pub fn send_queued(&mut self, stats: &mut Stats) {
         while let Some((to, runs, batching)) = self.waiting.front_mut() {
             let bytes = |runs: &[Run]| runs.iter().map(|run| run.bytes().len()).sum::<usize>();
             let list: Vec<&Run> = runs.iter().collect();
@@ -87,7 +87,7 @@ impl Sender {
         }
     }
 
-    /// How many frames wait.
+    /// The number of queued frames.
     pub fn waiting(&self) -> usize {
         self.waiting.iter().map(|(_, runs, _)| count(runs)).sum()
     }

@@ -7,13 +7,13 @@ use nix::errno::Errno;
 pub struct Stats {
     /// Frames received and handed on.
     pub received: u64,
-    /// Reads that brought several frames merged into one.
+    /// Received GRO batches: buffers with several frames.
     pub merged: u64,
     /// Frames sent, each copy counted.
     pub sent: u64,
-    /// Sends of several frames in one, cut by the kernel.
+    /// Sent GSO batches.
     pub runs: u64,
-    /// Times that the kernel refused to cut.
+    /// GSO batches that the kernel rejected.
     pub refused: u64,
     /// Datagrams dropped because no listed node has the address they come from.
     pub unlisted: u64,
@@ -21,13 +21,13 @@ pub struct Stats {
     pub own: u64,
     /// Frames not sent because a queue was full.
     pub lost_full: u64,
-    /// Frames not sent because there was no way to the other node, or no address of our own.
+    /// Frames not sent because there was no route to the peer, or no local address.
     pub lost_unreachable: u64,
     /// Frames not sent for another reason.
     pub lost_other: u64,
     /// Reads that failed.
     pub read_errors: u64,
-    /// Why the last frames were not sent, until the transport has taken note.
+    /// The error of the last failed send, until the transport has recorded it.
     pub last_error: Option<Errno>,
 }
 

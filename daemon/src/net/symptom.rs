@@ -1,4 +1,5 @@
-//! What a transport notices about a peer or link, as evidence for the diagnosis.
+//! Send and receive failures that a transport observes for a peer or link. The health diagnosis uses them to explain
+//! why a link is down.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -30,18 +31,18 @@ impl Symptom {
         }
     }
 
-    /// The symptom of a sender that no node's address names.
+    /// The symptom for a sender whose address is not in the nodelist.
     pub fn unlisted(from: IpAddr) -> Symptom {
         Symptom::Rejected(format!("packets arrive from {from}, which is not in the nodelist"))
     }
 
-    /// The symptom of a failed send, unless it shows only a full queue, a large probe or a missing socket.
+    /// The symptom of a failed send; `None` for a full queue, an oversized MTU probe or a missing socket.
     pub fn of_send(errno: Errno) -> Option<Symptom> {
         let is_ordinary = [Errno::EAGAIN, Errno::ENOBUFS, Errno::ENOMEM, Errno::EMSGSIZE, Errno::ENETDOWN];
         (!is_ordinary.contains(&errno)).then_some(Symptom::Refused(errno))
     }
 }
 
-/// The latest symptom of each rank by listed peer and link, which bounds them. Node 0 stands for unlisted senders and
-/// for the multicast group.
+/// The latest symptom for each peer, link and [`Symptom::rank`], which bounds the size of the map. Node 0 stands for
+/// unlisted senders and for the multicast group.
 pub type Symptoms = BTreeMap<(NodeId, LinkId, u8), Symptom>;

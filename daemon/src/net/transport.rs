@@ -45,13 +45,13 @@ pub trait Transport: AsFd + Debug + Send {
     /// Applies a reloaded configuration of the same kind of transport. On error the old one stays active.
     fn reconfigure(&mut self, config: NetConfig, now: Instant) -> io::Result<()>;
 
-    /// Whether the configuration, and with it perhaps a new key, is being read.
+    /// Sets whether a reload is in progress, which may bring a new key.
     fn set_reloading(&mut self, _reloading: bool) {}
 
     /// All members have reached a phase of a key rotation.
     fn confirm_crypto(&mut self, _phase: CryptoPhase, _now: Instant) {}
 
-    /// Whether the next ring may use session keys.
+    /// Whether the next ring may use session keys: per-ring AES-GCM keys that replace knet's standard encryption.
     fn offers_session(&self) -> bool {
         false
     }
@@ -68,8 +68,8 @@ pub trait Transport: AsFd + Debug + Send {
     /// Resolves all host names and checks the local addresses again. Working links keep their addresses.
     fn refresh(&mut self, now: Instant);
 
-    /// The datagram that carries a small frame when another process sends it, at any time and any number of times.
-    /// It is valid until the next [`Event`].
+    /// Encodes and encrypts a small frame as a datagram that the sentinel process can send, at any time and any number
+    /// of times. The datagram is valid until the next [`Event`].
     fn seal_detached(&self, frame: &[u8]) -> Vec<u8> {
         frame.to_vec()
     }
@@ -81,7 +81,7 @@ pub trait Transport: AsFd + Debug + Send {
     /// They change only together with an [`Event`].
     fn socket_buffers(&self) -> Option<SocketBuffers>;
 
-    /// What it has noticed since the last call.
+    /// Takes the send and receive failures observed since the last call.
     fn take_symptoms(&mut self) -> Symptoms;
 
     /// The links that cannot work on this node, and why.

@@ -1,4 +1,4 @@
-//! What the kernel knows of the way to another node. Nothing is sent for it.
+//! Asks the kernel for the MTU of the route to another node. No packet is sent.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
@@ -7,13 +7,13 @@ use crate::sys::socket::option;
 /// Any port will do.
 const PORT: u16 = 5405;
 
-/// The longest packet, with all its headers, that arrives there in one piece.
+/// The path MTU to `address`, including IP and UDP headers, as far as the kernel knows it.
 pub fn longest_packet(address: IpAddr) -> Option<u32> {
     let any = if address.is_ipv4() { IpAddr::V4(Ipv4Addr::UNSPECIFIED) } else { IpAddr::V6(Ipv6Addr::UNSPECIFIED) };
     route_mtu((any, 0).into(), (address, PORT).into())
 }
 
-/// The same from a given local address.
+/// The path MTU from a given local address.
 pub fn route_mtu(from: SocketAddr, to: SocketAddr) -> Option<u32> {
     let (level, name) =
         if to.is_ipv4() { (libc::IPPROTO_IP, libc::IP_MTU) } else { (libc::IPPROTO_IPV6, libc::IPV6_MTU) };

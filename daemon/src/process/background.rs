@@ -1,5 +1,5 @@
-//! Going into the background, so that whoever started the daemon learns how it went: the
-//! first process ends with success only when clients can connect.
+//! Daemonizes the process. The parent waits for the child, and exits successfully only once clients can connect, so the
+//! caller learns whether the start worked.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -11,13 +11,13 @@ use nix::unistd::{dup2, pipe, setsid, Pid};
 use crate::error::{exit, Error};
 use crate::sys::fork::fork;
 
-/// The daemon's end of the way to the process that started it.
+/// The daemon's end of the pipe to its waiting parent.
 #[derive(Debug)]
 pub struct Background {
     starter: File,
 }
 
-/// Forks. Returns in the new process; the old one waits for its word and ends.
+/// Forks, and returns in the child. The parent waits for the child's result and exits.
 pub fn into_background() -> Result<Background, Error> {
     let (read, write) = pipe().map_err(|errno| Error::Fork(errno.into()))?;
     match fork().map_err(Error::Fork)? {
@@ -34,10 +34,10 @@ pub fn into_background() -> Result<Background, Error> {
     }
 }
 
-/// The exit status of the first process.
-fn wait(mut word: File, child: Pid) -> u8 {
+/// Waits until the child is ready or has exited, and returns the parent's exit status.
+fn wait(mut ready_pipe: File, child: Pid) -> u8 {
     let mut byte = [0];
-    if word.read_exact(&mut byte).is_ok() {
+    if ready_pipe.read_exact(&mut byte).is_ok() {
         return byte[0];
     }
     match waitpid(child, None) {
@@ -47,12 +47,12 @@ fn wait(mut word: File, child: Pid) -> u8 {
 }
 
 impl Background {
-    /// Lets the starting process end with success, and gives the standard streams away.
-    /// Until here errors can be read where the daemon was started.
+    /// Redirects the standard streams to `/dev/null`, and lets the parent exit successfully. Until this call, errors
+    /// still appear on the caller's terminal.
     pub fn ready(mut self) -> Result<(), Error> {
         detach().map_err(Error::Detach)?;
-        // Whoever started the daemon may be gone already.
-        let _told = self.starter.write_all(&[0]);
+        // The parent may have been killed already.
+        let _sent = self.starter.write_all(&[0]);
         Ok(())
     }
 }

@@ -1,7 +1,8 @@
 //! Detects a daemon that already runs as this node under another pid file, by its UDP socket.
 //!
-//! A second daemon could not reach the ring, and would serve clients as a ring of one with the live node's id. Cluster
-//! daemons bind the node's exact address; for a port that is taken by a wildcard socket, the transport waits instead.
+//! A second daemon could not reach the ring, and would serve clients as a single-node ring with the live node's id.
+//! Only a socket on the node's exact address counts, because cluster daemons bind that. If a wildcard socket has the
+//! port, the daemon starts and its transport retries the bind.
 
 use std::fs;
 use std::net::{IpAddr, SocketAddr};

@@ -1,4 +1,4 @@
-//! One instance per run directory: the directory, the lock, the pid file.
+//! Ensures that only one daemon uses a run directory: creates the directory, and locks the pid file in it.
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek, SeekFrom, Write};
@@ -13,11 +13,11 @@ use nix::fcntl::{Flock, FlockArg};
 use crate::error::Error;
 
 const PID_FILE: &str = "evensongd.pid";
-/// What the kernel's addresses have room for.
+/// The longest path that fits into `sockaddr_un`.
 const SOCKET_PATH_MAX: usize = 107;
 
-/// The claim on a run directory. The lock is on an open file, so it survives a fork and ends
-/// with the process however that ends.
+/// The exclusive claim on a run directory. The flock(2) lock belongs to the open file, so it survives a fork and is
+/// released however the process ends.
 #[derive(Debug)]
 pub struct Instance {
     file: Flock<File>,
@@ -27,16 +27,16 @@ pub struct Instance {
 impl Instance {
     /// Makes the directory if it is missing and claims it.
     pub fn claim(dir: &Path) -> Result<Instance, Error> {
-        let unfit = |reason: String| Error::Directory { path: dir.to_owned(), reason };
+        let unusable = |reason: String| Error::Directory { path: dir.to_owned(), reason };
         if SocketAddr::from_pathname(dir.join(SOCKET_NAME)).is_err() {
-            return Err(unfit(format!(
+            return Err(unusable(format!(
                 "the socket path would be longer than {SOCKET_PATH_MAX} bytes: set {RUN_DIR_ENV} to a \
              shorter directory"
             )));
         }
         match DirBuilder::new().recursive(true).mode(0o755).create(dir) {
-            Err(error) => return Err(unfit(format!("cannot be created: {error}"))),
-            Ok(()) => trusted(dir).map_err(unfit)?,
+            Err(error) => return Err(unusable(format!("cannot be created: {error}"))),
+            Ok(()) => trusted(dir).map_err(unusable)?,
         }
         let path = dir.join(PID_FILE);
         let lock = |source| Error::Lock { path: path.clone(), source };
@@ -47,7 +47,7 @@ impl Instance {
             Ok(file) => Ok(Instance { file, path }),
             Err((mut file, Errno::EWOULDBLOCK)) => {
                 let mut text = String::new();
-                // Without a number the message still says which file is held.
+                // If the pid cannot be read, the message still names the locked file.
                 let _read = file.read_to_string(&mut text);
                 Err(Error::AlreadyRunning { pid: text.trim().parse().ok(), path })
             }
@@ -74,13 +74,13 @@ impl Instance {
 
 impl Drop for Instance {
     fn drop(&mut self) {
-        // Emptied, not removed: a start that has just opened the file would lock one that
-        // nobody else can find, and two daemons would run.
+        // The file is emptied, not removed. A starting daemon that has just opened it would otherwise lock an unlinked
+        // file, and two daemons could run.
         let _emptied = self.file.set_len(0);
     }
 }
 
-/// Whoever can write into the directory can take the daemon's place.
+/// Checks the directory's owner and mode. Any user who can write to it could replace the socket and pose as the daemon.
 fn trusted(dir: &Path) -> Result<(), String> {
     let data = std::fs::metadata(dir).map_err(|error| match error.kind() {
         ErrorKind::NotFound => "vanished".to_owned(),
@@ -108,7 +108,7 @@ mod tests {
     fn a_second_claim_names_the_first() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let place = dir.path().join("deep/run");
-        let mut first = Instance::claim(&place).expect("nobody else is there");
+        let mut first = Instance::claim(&place).expect("the directory is unclaimed");
         first.write_pid().expect("it can be written");
         let Err(Error::AlreadyRunning { pid, .. }) = Instance::claim(&place) else { panic!("must be refused") };
         assert_eq!(pid, Some(std::process::id() as i32));
@@ -117,9 +117,9 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_for_everybody_is_refused() {
+    fn a_world_writable_directory_is_refused() {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        std::fs::set_permissions(dir.path(), std::fs::Permissions::from_mode(0o777)).expect("it is ours");
+        std::fs::set_permissions(dir.path(), std::fs::Permissions::from_mode(0o777)).expect("the test owns the directory");
         let error = Instance::claim(dir.path()).expect_err("must be refused").to_string();
         assert!(error.contains("chmod o-w"), "{error}");
     }

@@ -1,12 +1,13 @@
-//! Carries state over to `STATE_DIRECTORY` from the default directory, which 0.1.0 used regardless of that variable.
+//! Imports state into `STATE_DIRECTORY` from the default directory, which evensong 0.1.0 used regardless of that
+//! variable.
 
 use super::State;
 use crate::log::{self, Subsystem};
 
-/// The last ring sequence number and the tracked expected votes.
+/// Returns the last ring sequence number and the tracked expected votes.
 ///
-/// The values of `previous` count until `state` has a later ring. From then on they are ignored, so that an operator can
-/// lower or reset the tracked votes. The previous files stay in their directory for a downgrade.
+/// The values in the `previous` directory apply until `state` has a higher ring sequence number. From then on they are
+/// ignored, so that an operator can lower or reset the tracked votes. The previous files are kept for a downgrade.
 pub fn restore(state: &State, previous: Option<&State>) -> (u64, u32) {
     previous.into_iter().chain([state]).for_each(State::migrate_expected_votes);
     let (seq, votes) = (state.ring_seq(), state.expected_votes());
@@ -16,7 +17,7 @@ pub fn restore(state: &State, previous: Option<&State>) -> (u64, u32) {
         return (seq, votes);
     }
     let merged_votes = votes.max(previous.expected_votes());
-    // Stored now, before the writer advances the ring sequence number.
+    // Stored at once, because `previous` is ignored as soon as the writer has advanced the ring sequence number.
     if merged_votes > votes {
         state.store_expected_votes(merged_votes);
     }

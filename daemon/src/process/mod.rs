@@ -1,5 +1,5 @@
-//! The daemon as a process: one instance per run directory, going into the background, limits
-//! and scheduling, what must survive a restart.
+//! Process management: the single-instance lock, daemonizing, resource limits and scheduling, and the state that must
+//! survive a restart.
 
 mod background;
 mod endpoint;

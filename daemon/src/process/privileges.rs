@@ -1,6 +1,5 @@
-//! What the daemon asks of the system for itself: descriptors, room for clients, memory that is not
-//! swapped out, a scheduling class. All of it makes things better and none is needed, so a refusal
-//! is a message.
+//! Raises resource limits, locks memory and sets the scheduling class. The daemon works without any of these, so a
+//! failure is only logged.
 
 use std::path::Path;
 
@@ -13,7 +12,7 @@ use crate::sys::resident::lock_program;
 use crate::sys::scheduling::{set_nice, set_round_robin};
 use evensong_proto::ids::NODES_MAX;
 
-/// Descriptors that do not belong to clients: with udpu one for each of the other nodes, and some.
+/// Descriptors that do not belong to clients: one per peer with udpu, plus a reserve.
 const OWN_DESCRIPTORS: u64 = 64 + NODES_MAX as u64;
 /// Descriptors per client: an openais client has two sockets and an epoll set; a libqb client has a socket, an epoll
 /// set, and its directory or a timer.
@@ -21,8 +20,8 @@ const CLIENT_DESCRIPTORS: u64 = 3;
 /// Descriptors of pending connections: up to 256, with two each.
 const PENDING_DESCRIPTORS: u64 = 512;
 
-/// Does what the configuration asks for. Call it in the thread of the event loop, after the
-/// log's thread was started, which keeps the ordinary class.
+/// Applies the configured process settings. Call it in the event loop's thread after the log thread has started, so
+/// that the latter keeps the normal scheduling class.
 pub fn prepare(config: &SystemConfig, clients_max: usize) {
     descriptors(clients_max as u64 * CLIENT_DESCRIPTORS + PENDING_DESCRIPTORS + OWN_DESCRIPTORS);
     file_sizes();
@@ -59,13 +58,14 @@ fn descriptors(wanted: u64) {
     }
 }
 
-/// The memory shared with a client is a file to the kernel, and larger than a careful limit.
+/// Raises `RLIMIT_FSIZE`. The limit applies to the memory shared with a client, which is a file and can exceed a strict
+/// limit.
 fn file_sizes() {
     if setrlimit(Resource::RLIMIT_FSIZE, RLIM_INFINITY, RLIM_INFINITY).is_ok() {
         return;
     }
     if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_FSIZE) {
-        // Where that is not enough, clients are refused, and the log says why.
+        // If the hard limit is too low, clients are refused and the log says why.
         let _raised = setrlimit(Resource::RLIMIT_FSIZE, hard, hard);
     }
 }
@@ -106,8 +106,8 @@ fn round_robin(cgroup: RootCgroup) {
     }
 }
 
-/// Moves the process to the root control group: groups without real-time time of their own
-/// refuse the class. True when it was moved.
+/// Moves the process to the root cgroup, because a cgroup without a real-time budget refuses `SCHED_RR`. Returns
+/// whether the process was moved.
 fn leave_cgroup() -> bool {
     let pid = std::process::id().to_string();
     let files = ["/sys/fs/cgroup/cpu/tasks", "/sys/fs/cgroup/cgroup.procs"];

@@ -1,8 +1,12 @@
-//! The record with which a daemon hands its promises to the next one (`docs/PROTOCOL.md`, "The safety rule").
+//! Passes a daemon's outstanding promises on to the next daemon on this host.
 //!
-//! A daemon that stops in order writes which nodes may still rely on it, and until when. In any other case its successor
-//! assumes that it has crashed a moment ago. The record is in the run directory, so a stalled disk cannot delay it, and
-//! so that either it or the ring sequence number shows that a daemon has run here.
+//! A *promise* is a time-limited guarantee to another node that this node will not be quorate in a ring without it
+//! (`docs/PROTOCOL.md`, "The safety rule"). Promises stay binding across a restart.
+//!
+//! A daemon that shuts down cleanly records which nodes hold its promises, and until when. Without a valid record, the
+//! next daemon assumes that its predecessor crashed a moment ago. The record is in the run directory, for two reasons:
+//! a stalled disk cannot delay it, and it shows that a daemon has run here even if the ring sequence number in the
+//! state directory is missing.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,7 +27,7 @@ struct Record {
     boot: String,
     /// The stored ring sequence number. If that has changed, a daemon that keeps no record has run since.
     ring_seq: u64,
-    /// The boot time at which the last promise ends.
+    /// The time since boot at which the last promise expires.
     until: Duration,
     holders: Option<Vec<u32>>,
 }
@@ -92,7 +96,7 @@ mod tests {
         NodeConfig { last_ring_seq, totem, ..NodeConfig::default() }
     }
 
-    fn is_careful(inherited: Inherited) -> bool {
+    fn assumes_crash(inherited: Inherited) -> bool {
         // The default failure timeout is 3 s, and a promise ends a little earlier.
         inherited.holders.is_none() && inherited.left > Span::from_millis(2500)
     }
@@ -107,24 +111,24 @@ mod tests {
         let taken = record.take(&config(260), true);
         assert_eq!(taken.holders, promises.holders);
         assert!((Span::from_millis(300_000)..=promises.left).contains(&taken.left), "{taken:?}");
-        assert!(is_careful(record.take(&config(260), true)), "that daemon has crashed");
+        assert!(assumes_crash(record.take(&config(260), true)), "that daemon has crashed");
     }
 
     #[test]
-    fn a_missing_old_or_corrupt_file_makes_a_node_careful() {
+    fn a_missing_old_or_corrupt_record_counts_as_a_crash() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let (record, path) = (PromiseRecord::new(dir.path()), dir.path().join(FILE));
         let leave = || record.leave(Inherited { left: Span::ZERO, holders: Some(Vec::new()) }, 260);
-        assert!(is_careful(record.take(&config(260), true)), "no record");
+        assert!(assumes_crash(record.take(&config(260), true)), "no record");
         leave();
-        assert!(is_careful(record.take(&config(0), false)), "no ring sequence number");
+        assert!(assumes_crash(record.take(&config(0), false)), "no ring sequence number");
         leave();
-        assert!(is_careful(record.take(&config(516), true)), "another release has run since");
+        assert!(assumes_crash(record.take(&config(516), true)), "another release has run since");
         leave();
         let text = std::fs::read_to_string(&path).expect("it was written");
         for damaged in [text.replace(&boot_id().expect("procfs"), "earlier"), text[..text.len() - 1].to_owned()] {
             std::fs::write(&path, &damaged).expect("it is writable");
-            assert!(is_careful(record.take(&config(260), true)), "{damaged}");
+            assert!(assumes_crash(record.take(&config(260), true)), "{damaged}");
         }
     }
 }

@@ -1,7 +1,7 @@
-//! The run directory of a daemon, which is restored if somebody deletes it.
+//! The daemon's run directory, with its socket and pid file. Both are restored if they are deleted.
 //!
-//! Without its socket no command reaches the daemon, not even the unit's stop command, while its peers see a healthy
-//! member. Without its pid file a second daemon could start.
+//! Without the socket, no command reaches the daemon, not even the systemd unit's stop command, while its peers see a
+//! healthy member. Without the pid file, a second daemon could start.
 
 use std::fs::Permissions;
 use std::io::{self, ErrorKind};

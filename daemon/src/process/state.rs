@@ -1,11 +1,12 @@
-//! What must survive a restart: the number of the last ring, so that no ring id comes twice, and
-//! the most votes that were ever expected, where the configuration asks for it.
+//! The state that must survive a restart: the last ring sequence number, so that no ring id repeats, and, with
+//! `expected_votes_tracking`, the highest expected votes seen so far.
 //!
-//! Each file is one number in host byte order. `ringid_NODE` is shared with corosync. The votes are not: corosync
-//! lets a value in its `ev_tracking` replace the nodelist's total and never updates it, so a stale one can make a
-//! minority quorate.
-//! A file that is missing, short or unreadable counts as no number, with a message: it never stops
-//! a start. Once the loop runs, a thread does the writing (see `writer`): a disk may take any time.
+//! Each file holds one number in host byte order. `ringid_NODE` is shared with corosync. The votes are in a separate
+//! file instead of corosync's `ev_tracking`: corosync lets that file's value replace the nodelist's total and never
+//! updates it, so a stale value can make a minority quorate.
+//!
+//! A missing, short or unreadable file counts as no value, and never prevents a start. Once the event loop runs, a
+//! thread does the writing (see `writer`), because a disk can stall.
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Write};
@@ -26,7 +27,7 @@ pub struct State {
     dir: PathBuf,
     ring: PathBuf,
     votes: PathBuf,
-    /// A node with others must not lose a number to a power failure; one alone may.
+    /// Whether writes are synced to disk. A node with peers must not lose a value in a power failure; a lone node may.
     durable: bool,
 }
 
@@ -42,7 +43,7 @@ impl State {
         &self.dir
     }
 
-    /// The number of the last ring, 0 when there is none.
+    /// The last ring sequence number, or 0 if there is none.
     pub fn ring_seq(&self) -> u64 {
         match read(&self.ring).map(u64::from_ne_bytes) {
             Some(seq) if number::may_be_stored(seq) => seq,
@@ -60,12 +61,12 @@ impl State {
         self.ring.symlink_metadata().is_ok()
     }
 
-    /// Stores the number of a ring. A failure is a message and false, and the ring goes on.
+    /// Stores a ring sequence number. On failure it logs an error and returns false; the ring continues.
     pub fn store_ring_seq(&self, seq: u64) -> bool {
         self.store(&self.ring, &seq.to_ne_bytes(), "after a restart ring ids may repeat")
     }
 
-    /// The most votes that were ever expected, 0 when that is not known.
+    /// The highest expected votes seen so far, or 0 if unknown.
     pub fn expected_votes(&self) -> u32 {
         read_votes(&self.votes).max(read_votes(&self.dir.join(LEGACY_VOTES)))
     }
@@ -88,7 +89,7 @@ impl State {
         }
     }
 
-    /// Stores the most votes that were ever expected.
+    /// Stores the highest expected votes seen so far.
     pub fn store_expected_votes(&self, votes: u32) {
         self.store(&self.votes, &votes.to_ne_bytes(), "after a restart expected_votes may be too low");
     }
@@ -121,7 +122,7 @@ fn read_votes(path: &Path) -> u32 {
     read(path).map_or(0, u32::from_ne_bytes)
 }
 
-/// The bytes of a number, if they can be read and are as many as they should be.
+/// Reads a file that must have exactly `N` bytes.
 fn read<const N: usize>(path: &Path) -> Option<[u8; N]> {
     match std::fs::read(path) {
         Ok(bytes) => {
@@ -144,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_come_back_and_rubbish_does_not() {
+    fn stored_values_are_read_back_and_corrupt_files_ignored() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         for alone in [true, false] {
             let state = State::new(&dir.path().join(alone.to_string()), NodeId(7), alone);
@@ -177,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_cannot_be_is_a_message() {
+    fn an_unusable_directory_is_not_fatal() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         std::fs::write(dir.path().join("file"), "").expect("it can be written");
         let state = State::new(&dir.path().join("file/below"), NodeId(7), true);

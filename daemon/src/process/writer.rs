@@ -1,11 +1,13 @@
-//! Writes the numbers of [`State`] beside the event loop: a disk may stall for seconds, and the token must not.
+//! Writes the persistent [`State`] on a separate thread, because a disk may stall for seconds and the token must not.
 //!
-//! No other node may learn of a ring sequence number that could repeat after a restart, so numbers are stored before
-//! they are used: [`AHEAD`] in advance, and the next ones when half of these are used up. If a ring's number is not yet
-//! stored, the loop keeps running but holds its frames, for at most [`PATIENCE`]. Then the consequence is logged and the
-//! ring continues, as after a failed write. No frames are held again until the disk has caught up; meanwhile the latest
-//! number of each kind replaces the one before. No frame depends on the votes. At shutdown the last numbers get as much
-//! time again.
+//! No other node may learn of a ring sequence number that could repeat after a restart, so numbers are reserved on disk
+//! before they are used. The stored value is [`AHEAD`] above the current one, and is raised again when half of that
+//! reserve is used up.
+//!
+//! If a ring's number is not covered yet, the event loop keeps running but holds its frames, for at most [`WAIT_MAX`].
+//! After that, an error is logged and the ring continues, as after a failed write. No frames are held again until the
+//! disk has caught up; meanwhile each new value replaces the unwritten one before it. Frames never wait for the
+//! expected votes. At shutdown, the last writes get another [`WAIT_MAX`].
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -13,69 +15,70 @@ use std::time::{Duration, Instant};
 use super::State;
 use crate::log::{self, Subsystem};
 
-/// How long frames wait for a disk: less than the token may be away by default.
-const PATIENCE: Duration = Duration::from_millis(500);
+/// How long frames wait for the disk: less than the default token timeout.
+const WAIT_MAX: Duration = Duration::from_millis(500);
 /// How far stored numbers are ahead of used ones: 64 rings.
 const AHEAD: u64 = 256;
 
-/// The thread that writes, seen from the loop.
+/// The event loop's handle of the writer thread.
 #[derive(Debug)]
 pub struct Writer {
     state: State,
-    desk: Arc<Desk>,
+    shared: Arc<Shared>,
     /// The thread was started.
     runs: bool,
     /// The ring sequence number that frames wait for, and until when.
     awaited: Option<(u64, Instant)>,
 }
 
-/// What both see.
+/// The state that the event loop and the thread share.
 #[derive(Debug, Default)]
-struct Desk {
-    papers: Mutex<Papers>,
+struct Shared {
+    queue: Mutex<WriteQueue>,
     changed: Condvar,
 }
 
+/// The values that wait to be written, and the thread's progress.
 #[derive(Debug, Default)]
-struct Papers {
+struct WriteQueue {
     ring_seq: Option<u64>,
     votes: Option<u32>,
-    /// After a restart ring numbers are greater than this one.
+    /// The ring sequence number on disk. After a restart, new rings have higher numbers.
     stored: u64,
-    /// The thread writes something that it took.
+    /// The thread has taken values and is writing them.
     writing: bool,
-    /// The loop has waited in vain, and nothing has been finished since.
-    stalls: bool,
-    /// Nothing more will come.
+    /// A wait for the disk has timed out, and the thread has not caught up since.
+    stalled: bool,
+    /// The `Writer` has been dropped.
     closed: bool,
 }
 
-impl Papers {
-    fn wait_for_thread(&self) -> bool {
+impl WriteQueue {
+    fn has_values(&self) -> bool {
         self.ring_seq.is_some() || self.votes.is_some()
     }
 
-    fn are_unfinished(&self) -> bool {
-        self.writing || self.wait_for_thread()
+    fn is_busy(&self) -> bool {
+        self.writing || self.has_values()
     }
 }
 
 impl Writer {
-    /// For these files, in which `last` was the number of the last ring. Stores the next ones already.
+    /// `last` is the last ring sequence number in `state`. Starts at once to reserve the following ones.
     pub fn new(state: State, last: u64) -> Writer {
-        let mut writer = Writer { state, desk: Arc::default(), runs: false, awaited: None };
-        writer.hand_over(|papers| papers.ring_seq = Some(last + AHEAD));
+        let mut writer = Writer { state, shared: Arc::default(), runs: false, awaited: None };
+        writer.submit(|queue| queue.ring_seq = Some(last + AHEAD));
         writer
     }
 
-    /// Starts to store a ring sequence number unless that is done; see [`Writer::is_pending`].
+    /// Makes sure that `seq` is reserved on disk, without blocking; see [`Writer::is_pending`].
     pub fn store_ring_seq(&mut self, seq: u64) {
-        let stored = self.desk.papers().stored;
+        let stored = self.shared.queue().stored;
         if stored < seq + AHEAD / 2 {
-            self.hand_over(|papers| papers.ring_seq = Some(seq + AHEAD));
+            self.submit(|queue| queue.ring_seq = Some(seq + AHEAD));
         }
-        if stored < seq && self.runs && !self.desk.papers().stalls {
-            let deadline = self.awaited.map_or_else(|| Instant::now() + PATIENCE, |(_, deadline)| deadline);
+        if stored < seq && self.runs && !self.shared.queue().stalled {
+            let deadline = self.awaited.map_or_else(|| Instant::now() + WAIT_MAX, |(_, deadline)| deadline);
             self.awaited = Some((seq, deadline));
         }
     }
@@ -83,13 +86,13 @@ impl Writer {
     /// Whether frames must still wait for the last ring sequence number.
     pub fn is_pending(&mut self) -> bool {
         let Some((seq, deadline)) = self.awaited else { return false };
-        let mut papers = self.desk.papers();
-        if papers.stored < seq && papers.are_unfinished() {
+        let mut queue = self.shared.queue();
+        if queue.stored < seq && queue.is_busy() {
             if Instant::now() < deadline {
                 return true;
             }
-            papers.stalls = true;
-            self.complain("is not responding; the ring continues, but after a restart ring ids may repeat");
+            queue.stalled = true;
+            self.log_error("is not responding; the ring continues, but after a restart ring ids may repeat");
         }
         self.awaited = None;
         false
@@ -97,22 +100,22 @@ impl Writer {
 
     /// The ring sequence number that is on the disk.
     pub fn stored_ring_seq(&self) -> u64 {
-        self.desk.papers().stored
+        self.shared.queue().stored
     }
 
-    /// Stores the most votes that were ever expected, soon.
+    /// Stores the highest expected votes in the background.
     pub fn store_expected_votes(&mut self, votes: u32) {
-        self.hand_over(|papers| papers.votes = Some(votes));
+        self.submit(|queue| queue.votes = Some(votes));
     }
 
-    fn hand_over(&mut self, put: impl FnOnce(&mut Papers)) {
-        put(&mut self.desk.papers());
-        self.desk.changed.notify_all();
+    fn submit(&mut self, put: impl FnOnce(&mut WriteQueue)) {
+        put(&mut self.shared.queue());
+        self.shared.changed.notify_all();
         if self.runs {
             return;
         }
-        let (desk, state) = (Arc::clone(&self.desk), self.state.clone());
-        match std::thread::Builder::new().name("state".to_owned()).spawn(move || desk.work(&state)) {
+        let (shared, state) = (Arc::clone(&self.shared), self.state.clone());
+        match std::thread::Builder::new().name("state".to_owned()).spawn(move || shared.work(&state)) {
             Ok(_thread) => self.runs = true,
             Err(error) => {
                 let dir = self.state.dir().display();
@@ -124,36 +127,36 @@ impl Writer {
         }
     }
 
-    fn complain(&self, complaint: &str) {
-        log::error!(Subsystem::Totem, "The state directory {} {complaint}", self.state.dir().display());
+    fn log_error(&self, problem: &str) {
+        log::error!(Subsystem::Totem, "The state directory {} {problem}", self.state.dir().display());
     }
 }
 
 impl Drop for Writer {
     fn drop(&mut self) {
-        self.desk.papers().closed = true;
-        self.desk.changed.notify_all();
+        self.shared.queue().closed = true;
+        self.shared.changed.notify_all();
         if self.runs {
             let waited =
-                self.desk.changed.wait_timeout_while(self.desk.papers(), PATIENCE, |papers| papers.are_unfinished());
+                self.shared.changed.wait_timeout_while(self.shared.queue(), WAIT_MAX, |queue| queue.is_busy());
             if waited.unwrap_or_else(PoisonError::into_inner).1.timed_out() {
-                self.complain("is not responding at shutdown; after a restart ring ids may repeat");
+                self.log_error("is not responding at shutdown; after a restart ring ids may repeat");
             }
         }
     }
 }
 
-impl Desk {
-    /// Nobody leaves them half changed.
-    fn papers(&self) -> MutexGuard<'_, Papers> {
-        self.papers.lock().unwrap_or_else(PoisonError::into_inner)
+impl Shared {
+    /// Locks the queue. Poisoning is ignored, because no code leaves the queue half updated.
+    fn queue(&self) -> MutexGuard<'_, WriteQueue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The thread: writes what comes until nothing more will.
+    /// The thread's main loop: writes queued values until the `Writer` is dropped.
     fn work(&self, state: &State) {
         while let Some((ring_seq, votes)) = self.next(state) {
             if let Some(seq) = ring_seq.filter(|seq| state.store_ring_seq(*seq)) {
-                self.papers().stored = seq;
+                self.queue().stored = seq;
             }
             if let Some(votes) = votes {
                 state.store_expected_votes(votes);
@@ -162,18 +165,18 @@ impl Desk {
     }
 
     fn next(&self, state: &State) -> Option<(Option<u64>, Option<u32>)> {
-        let mut papers = self.papers();
-        papers.writing = false;
-        if !papers.wait_for_thread() {
-            if std::mem::take(&mut papers.stalls) {
+        let mut queue = self.queue();
+        queue.writing = false;
+        if !queue.has_values() {
+            if std::mem::take(&mut queue.stalled) {
                 log::notice!(Subsystem::Totem, "The state directory {} is responding again", state.dir().display());
             }
             self.changed.notify_all();
         }
-        let idle = |papers: &mut Papers| !papers.wait_for_thread() && !papers.closed;
-        let mut papers = self.changed.wait_while(papers, idle).unwrap_or_else(PoisonError::into_inner);
-        papers.writing = papers.wait_for_thread();
-        papers.writing.then(|| (papers.ring_seq.take(), papers.votes.take()))
+        let idle = |queue: &mut WriteQueue| !queue.has_values() && !queue.closed;
+        let mut queue = self.changed.wait_while(queue, idle).unwrap_or_else(PoisonError::into_inner);
+        queue.writing = queue.has_values();
+        queue.writing.then(|| (queue.ring_seq.take(), queue.votes.take()))
     }
 }
 
@@ -188,15 +191,15 @@ mod tests {
 
     use super::*;
 
-    /// As long as nobody reads from it, whoever wants to write there stands still.
+    /// Simulates a stalled disk: the temporary file becomes a FIFO, and opening it blocks until there is a reader.
     fn block(dir: &Path) {
         mkfifo(&dir.join("ringid_7.new"), Mode::S_IRWXU).expect("a pipe");
     }
 
-    /// Lets go who stands still. What he writes is lost.
+    /// Unblocks the stalled write, whose data is lost.
     fn release(dir: &Path) {
         let pipe = dir.join("pipe");
-        std::fs::rename(dir.join("ringid_7.new"), &pipe).expect("it is there");
+        std::fs::rename(dir.join("ringid_7.new"), &pipe).expect("the FIFO exists");
         OpenOptions::new().read(true).write(true).open(&pipe).expect("it opens at once");
     }
 
@@ -216,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ring_goes_on_when_its_number_is_stored() {
+    fn frames_are_released_once_the_ring_number_is_stored() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         for alone in [true, false] {
             let state = State::new(dir.path(), NodeId(7), alone);
@@ -228,7 +231,7 @@ mod tests {
             }
             writer.store_expected_votes(5);
             drop(writer);
-            assert_eq!(state.expected_votes(), 5, "the end waits for what is left");
+            assert_eq!(state.expected_votes(), 5, "dropping the writer completes pending writes");
         }
     }
 
@@ -238,60 +241,61 @@ mod tests {
         let state = State::new(dir.path(), NodeId(7), false);
         let mut writer = Writer::new(state.clone(), 0);
         store(&mut writer, 4);
-        wait_for("the second number is never written", || !writer.desk.papers().are_unfinished());
-        let first = writer.desk.papers().stored;
+        wait_for("the second number is never written", || !writer.shared.queue().is_busy());
+        let first = writer.shared.queue().stored;
         assert!(first >= AHEAD);
         block(dir.path());
         (8..=first).for_each(|seq| store(&mut writer, seq));
-        assert!(!writer.desk.papers().stalls, "these numbers were stored before");
+        assert!(!writer.shared.queue().stalled, "these numbers were stored before");
         writer.store_ring_seq(first + 4);
-        assert!(!writer.desk.papers().stalls, "the call itself does not wait");
+        assert!(!writer.shared.queue().stalled, "the call itself does not wait");
         store(&mut writer, first + 4);
-        assert!(writer.desk.papers().stalls);
+        assert!(writer.shared.queue().stalled);
         let began = Instant::now();
         for seq in first + 5..=1000 {
             store(&mut writer, seq);
             writer.store_expected_votes(seq as u32);
         }
-        assert!(began.elapsed() < PATIENCE * 100, "it waits each time");
+        assert!(began.elapsed() < WAIT_MAX * 100, "every store waited for the stalled disk");
         assert_eq!((state.ring_seq(), state.expected_votes()), (first, 0));
         release(dir.path());
-        wait_for("it never recovers", || !writer.desk.papers().stalls);
-        // They are files of their own.
-        wait_for("something is missing", || (state.ring_seq(), state.expected_votes()) == (1000 + AHEAD, 1000));
+        wait_for("the writer never recovers", || !writer.shared.queue().stalled);
+        // The two values are in separate files, so they do not appear at the same moment.
+        wait_for("the latest values are never stored", || (state.ring_seq(), state.expected_votes()) == (1000 + AHEAD, 1000));
         store(&mut writer, 5000);
-        assert_eq!(state.ring_seq(), 5000 + AHEAD, "it is waited for again");
+        assert_eq!(state.ring_seq(), 5000 + AHEAD, "after the recovery, a store waits for the disk again");
     }
 
-    /// After a start the first numbers may still be on their way, and the next ones wait behind them.
+    /// After a start, the first write may still be in progress with another queued behind it. A ring waits only for the
+    /// write that covers its number.
     #[test]
     fn a_ring_does_not_wait_for_more_than_its_number() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let mut writer =
-            Writer { state: State::new(dir.path(), NodeId(7), false), desk: Arc::default(), runs: true, awaited: None };
-        writer.desk.papers().writing = true;
-        let desk = Arc::clone(&writer.desk);
+            Writer { state: State::new(dir.path(), NodeId(7), false), shared: Arc::default(), runs: true, awaited: None };
+        writer.shared.queue().writing = true;
+        let shared = Arc::clone(&writer.shared);
         let disk = std::thread::spawn(move || {
-            std::thread::sleep(PATIENCE / 10);
-            desk.papers().stored = AHEAD;
-            desk.changed.notify_all();
+            std::thread::sleep(WAIT_MAX / 10);
+            shared.queue().stored = AHEAD;
+            shared.changed.notify_all();
         });
         store(&mut writer, 4);
-        assert!(!writer.desk.papers().stalls);
-        disk.join().expect("it ends");
-        *writer.desk.papers() = Papers::default();
+        assert!(!writer.shared.queue().stalled);
+        disk.join().expect("the thread ends");
+        *writer.shared.queue() = WriteQueue::default();
     }
 
     #[test]
-    fn a_disk_that_stalls_does_not_hold_up_the_end() {
+    fn a_stalled_disk_does_not_block_shutdown() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let state = State::new(dir.path(), NodeId(7), false);
         block(dir.path());
         let mut writer = Writer::new(state.clone(), 4);
         store(&mut writer, 8);
-        let desk = Arc::downgrade(&writer.desk);
+        let shared = Arc::downgrade(&writer.shared);
         drop(writer);
         release(dir.path());
-        wait_for("the thread never ends", || desk.strong_count() == 0);
+        wait_for("the thread never ends", || shared.strong_count() == 0);
     }
 }

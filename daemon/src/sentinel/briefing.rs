@@ -1,4 +1,5 @@
-//! The one message from the daemon to its sentinel.
+//! The briefing: the only kind of message from the daemon to its sentinel, the child process that notifies the other
+//! nodes of a crash or stall.
 
 use std::time::Duration;
 
@@ -6,13 +7,16 @@ use evensong_proto::cursor::{Order, Reader, Writer};
 
 use crate::net::Route;
 
-/// Ready datagrams and their destinations. Each briefing replaces the previous one.
+/// The datagrams that the sentinel may have to send, and their destinations. Each briefing replaces the previous one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Briefing {
+    /// The interval of the ring's failure detection, at which `stalled` is repeated.
     pub tick: Duration,
+    /// The datagram to send after the daemon has exited.
     pub ended: Vec<u8>,
+    /// The datagram to send while the daemon's event loop is stalled.
     pub stalled: Vec<u8>,
-    /// Empty if there is nobody to tell.
+    /// Empty if the ring has no other members.
     pub routes: Vec<Route>,
 }
 

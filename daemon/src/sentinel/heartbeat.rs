@@ -1,4 +1,5 @@
-//! The time of the event loop's last iteration, in shared memory.
+//! The time of the event loop's last iteration, in memory shared with the sentinel process, which detects a stalled
+//! daemon by it.
 
 use std::fs::File;
 use std::io;
@@ -10,8 +11,8 @@ use nix::sys::memfd::{memfd_create, MemFdCreateFlag};
 use crate::sys::clock::boot_time;
 use crate::sys::mapping::Mapping;
 
-/// The time is at offset 0, and a word that says whether the daemon ends in order follows.
-const FAREWELL: u32 = 4;
+/// Offset of the flag for a clean shutdown. The time is at offset 0.
+const CLEAN_EXIT: u32 = 4;
 const SIZE: u32 = 8;
 
 /// Milliseconds of boot time, wrapping. Unlike a counter, a time lets the sentinel sleep until a stall could begin.
@@ -19,7 +20,7 @@ const SIZE: u32 = 8;
 pub struct Heartbeat(Mapping);
 
 impl Heartbeat {
-    /// A new one, and the file that the sentinel opens it by.
+    /// Creates a heartbeat, and the file through which the sentinel maps it.
     pub fn create() -> io::Result<(Heartbeat, File)> {
         let file = File::from(memfd_create(c"heartbeat", MemFdCreateFlag::MFD_CLOEXEC)?);
         file.set_len(SIZE.into())?;
@@ -37,13 +38,13 @@ impl Heartbeat {
         self.0.word(0).store(wrapped(now), Release);
     }
 
-    /// The daemon is ending in order, and records that itself.
-    pub fn say_farewell(&self) {
-        self.0.word(FAREWELL).store(1, Release);
+    /// Marks a clean shutdown, so that the sentinel does not record a crash.
+    pub fn mark_clean_exit(&self) {
+        self.0.word(CLEAN_EXIT).store(1, Release);
     }
 
-    pub fn has_farewell(&self) -> bool {
-        self.0.word(FAREWELL).load(Acquire) != 0
+    pub fn is_clean_exit(&self) -> bool {
+        self.0.word(CLEAN_EXIT).load(Acquire) != 0
     }
 
     /// The time since the last beat.

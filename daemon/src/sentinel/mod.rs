@@ -26,9 +26,9 @@ use crate::sys::scheduling::share_class_with_process;
 
 /// The program's file, beside the daemon's.
 const PROGRAM: &str = "evensong-sentinel";
-/// Its option.
+/// The sentinel's command-line option for locking its memory.
 const LOCK_MEMORY: &str = "--lock-memory";
-/// The variables that say in which history it records a crash.
+/// The environment variables that select the history (the node's event journal) in which the sentinel records a crash.
 const STATE_DIR: &str = "STATE_DIR";
 const NODE: &str = "NODE";
 /// How often a sentinel that has closed its socket is checked until it can be reaped.
@@ -41,7 +41,7 @@ pub struct Sentinel {
     socket: OwnedFd,
     heartbeat: Heartbeat,
     orders: SentinelOrders,
-    /// The process lacks the current orders, key or addresses.
+    /// The process has not been sent the current orders (frames and recipients), key or addresses.
     outdated: bool,
     hung_up: bool,
 }
@@ -119,7 +119,7 @@ impl Sentinel {
 impl Drop for Sentinel {
     /// A panic aborts the daemon, so this runs only at an orderly end.
     fn drop(&mut self) {
-        self.heartbeat.say_farewell();
+        self.heartbeat.mark_clean_exit();
     }
 }
 

@@ -1,6 +1,7 @@
-//! Proof that the daemon has exited.
+//! Lets the sentinel process determine for certain that its parent, the daemon, has exited.
 //!
-//! Its socket's hangup is no proof: the kernel closes descriptors one by one, and clients may still be connected.
+//! A hang-up of the daemon's socket is no proof: the kernel closes descriptors one by one, and clients may still be
+//! connected.
 
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 

@@ -1,4 +1,6 @@
-//! The sentinel's process.
+//! The main program of the sentinel, the daemon's child process. It sends the other members a prepared "ended" datagram
+//! when the daemon exits, and "stalled" datagrams while the daemon's heartbeat is overdue. The daemon supplies both in
+//! a [`Briefing`].
 //!
 //! It sends from sockets of its own, on ports that the kernel chooses. Holding the daemon's sockets would keep the
 //! next daemon from binding them.
@@ -28,18 +30,19 @@ use crate::net::Route;
 use crate::sys::process::close_inherited;
 use crate::sys::resident::lock_program;
 
-/// Ticks without an iteration of the event loop that make a stall. The members wait for 25 or more.
+/// The event loop counts as stalled after this many ticks (`Briefing::tick`) without an iteration. The other members
+/// wait for 25 ticks or more.
 const STALL_TICKS: u32 = 8;
 /// The pauses before the further copies of "ended". systemd starts the next daemon only after the last.
 const ENDED_PAUSES_MS: [u64; 3] = [2, 6, 12];
-/// How long the record of a crash may take. A crash keeps the host busy, and the fence that follows erases what is not on
-/// the disk. A disk that hangs delays the next daemon by this much.
-const RECORD_PATIENCE: Duration = Duration::from_secs(5);
+/// How long writing the crash record may take. A crash keeps the host busy, and the fencing that follows loses anything
+/// that is not on disk. A hung disk delays the next daemon by this much.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 /// Without a pidfd: how often, and how long after the hangup, the daemon's exit is polled for.
 const EXIT_POLL: Duration = Duration::from_millis(2);
-const EXIT_PATIENCE: Duration = Duration::from_secs(10);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The sentinel's program: its exit status.
+/// Runs the sentinel and returns its exit status.
 pub fn main() -> ExitCode {
     let Ok(daemon) = getsockopt(&stdin(), PeerCredentials) else {
         eprintln!("{PROGRAM}: only the daemon starts this program; see evensongd(8)");
@@ -54,7 +57,7 @@ struct Watch {
     hung_up: Option<Instant>,
     heartbeat: Heartbeat,
     briefing: Briefing,
-    /// One for each route, open only while there is something to tell.
+    /// One socket per route, open only while there are datagrams to send.
     senders: Vec<Option<Socket>>,
 }
 
@@ -83,32 +86,32 @@ impl Watch {
                 check_at = now;
             }
             let watching = !self.briefing.routes.is_empty();
-            if self.hung_up.is_some() && !watching && self.heartbeat.has_farewell() {
+            if self.hung_up.is_some() && !watching && self.heartbeat.is_clean_exit() {
                 return Ok(());
             }
             if exited {
                 send(&self.briefing.ended, &self.briefing.routes, &mut self.senders);
-                // Its thread writes while the copies are sent.
-                let history = (!self.heartbeat.has_farewell()).then(record_crash).flatten();
+                // The history's thread writes the record while the further copies are sent.
+                let history = (!self.heartbeat.is_clean_exit()).then(record_crash).flatten();
                 for pause in ENDED_PAUSES_MS {
                     std::thread::sleep(Duration::from_millis(pause));
                     send(&self.briefing.ended, &self.briefing.routes, &mut self.senders);
                 }
-                history.into_iter().for_each(|history| history.close(RECORD_PATIENCE));
+                history.into_iter().for_each(|history| history.close(RECORD_TIMEOUT));
                 return Ok(());
             }
             if watching && check_at <= now {
                 check_at = now + self.check_heartbeat();
             }
             match self.hung_up.filter(|_| self.parent.fd().is_none()) {
-                Some(since) if now > since + EXIT_PATIENCE => return Ok(()),
+                Some(since) if now > since + EXIT_TIMEOUT => return Ok(()),
                 Some(_) => self.wait(Some(EXIT_POLL))?,
                 None => self.wait(watching.then(|| check_at - now))?,
             }
         }
     }
 
-    /// Returns whether there was one.
+    /// Reads all pending briefings. Returns whether there was any.
     fn read_briefings(&mut self) -> io::Result<bool> {
         let (fd, mut any) = (self.socket.as_raw_fd(), false);
         while self.hung_up.is_none() {
@@ -158,7 +161,8 @@ fn record_crash() -> Option<History> {
     Some(history)
 }
 
-/// Failures count as packet loss: the datagram is repeated, and the failure timeout remains.
+/// Sends `datagram` on all routes. Errors are treated like packet loss: the datagram is repeated, and the peers'
+/// failure timeout is the fallback.
 fn send(datagram: &[u8], routes: &[Route], senders: &mut Vec<Option<Socket>>) {
     senders.resize_with(routes.len(), || None);
     for (route, sender) in routes.iter().zip(senders) {
@@ -173,7 +177,7 @@ fn send(datagram: &[u8], routes: &[Route], senders: &mut Vec<Option<Socket>>) {
 /// Opens a socket on a port that no daemon needs. udp also binds the port below the configured one.
 fn open(route: &Route, all: &[Route]) -> io::Result<Socket> {
     let is_needed = |own: SocketAddr| all.iter().any(|route| route.from.port().wrapping_sub(own.port()) <= 1);
-    // They stay open meanwhile, so that the kernel offers another port.
+    // Unsuitable sockets stay open during the search, so that the kernel picks another port.
     let mut refused = Vec::new();
     loop {
         let socket = route.open()?;

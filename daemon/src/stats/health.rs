@@ -8,7 +8,7 @@ use evensong_proto::Value;
 
 use crate::health::Health;
 
-/// The prefix of the problems, which are numbered from the worst.
+/// The prefix of the diagnosed problems, which are numbered with the most severe first.
 pub const PROBLEMS: &str = "stats.health.problems.";
 /// The prefix of the nodes' records, by node id.
 const NODES: &str = "stats.health.nodes.";
@@ -17,7 +17,7 @@ const NODES: &str = "stats.health.nodes.";
 #[derive(Debug, Default)]
 pub struct HealthKeys {
     keys: BTreeSet<String>,
-    /// The review that they show.
+    /// The time of the diagnosis run ("review") that the keys reflect.
     review: Option<Instant>,
 }
 

@@ -87,7 +87,8 @@ fn values(stats: &ClientStats, process: &str) -> Values {
     ]
 }
 
-/// The prefix of a connection's keys. corosync has an address where this has the client id plus one.
+/// The prefix of a connection's keys. Where corosync puts the connection's memory address, evensong puts the client id
+/// plus one.
 fn prefix(id: ClientId, stats: &ClientStats) -> String {
     format!("{SERVICE}{}.{}.{:#x}.", stats.service as u32, stats.pid, id.0 + 1)
 }

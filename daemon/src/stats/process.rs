@@ -15,7 +15,8 @@ pub fn longest_iteration(prefix: &str, length: Duration) -> Option<MapEdit> {
     KEY.starts_with(prefix).then(|| MapEdit::SetFigure { key: KEY.to_owned(), value })
 }
 
-/// Records whether the sentinel runs. A node that never had a transport lacks the key.
+/// Records whether the sentinel (the child process that reports a crash) runs. A node that never had a transport lacks
+/// the key.
 pub fn sentinel(running: bool) -> MapEdit {
     MapEdit::SetFigure { key: "stats.sentinel.running".to_owned(), value: Value::U8(running.into()) }
 }

@@ -1,7 +1,7 @@
 //! Reports a fatal signal before the process dies of it.
 //!
-//! A signal handler must not lock or allocate, so it only wakes a thread that makes the report. The process then dies of
-//! the same signal, with its core dump, when the report is done or has timed out.
+//! A signal handler must not lock or allocate, so it only wakes a thread that makes the report. The process then dies
+//! of the same signal, with its core dump, when the report is done or has timed out.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::SeqCst};
@@ -75,13 +75,15 @@ extern "C" fn handle(number: libc::c_int, info: *mut libc::siginfo_t, _context: 
     let is_external = unsafe { (*info).si_code <= 0 && (*info).si_pid() != libc::getpid() };
     RECEIVED.store(number, SeqCst);
     HANDLER_WAITS.fetch_or(!is_external, SeqCst);
-    // After kill(1) the interrupted thread is intact. It continues, and so releases any lock that the report needs.
+    // If another process sent the signal, the interrupted thread is intact. It continues, and so releases any lock that
+    // the report needs.
     if wakeup.arm().is_err() || !is_external {
         raise_after_report(signal);
     }
 }
 
-/// Within the handler, the signal is delivered on return, so the core dump shows the fault.
+/// Waits for the report, and raises the signal with its default action. When called from the handler, the signal is
+/// delivered on return, so the core dump shows the fault.
 fn raise_after_report(signal: Signal) {
     let start = Instant::now();
     while !REPORTED.load(SeqCst) && start.elapsed() < TIMEOUT {

@@ -76,7 +76,8 @@ impl Mapping {
         }
         // SAFETY: the kernel chooses an unused range.
         let start = mapped(unsafe { libc::shmat(segment.0, std::ptr::null(), 0) })?;
-        // Huge pages can fault and cannot be unmapped by `len`. Only they refuse advice for a single small page.
+        // Huge pages are rejected, because they can fault and cannot be unmapped by `len`. Only huge pages make
+        // madvise(2) fail for a single small page, which detects them.
         // SAFETY: the advice changes no contents, and nothing refers to the segment yet.
         unsafe {
             if [libc::MADV_RANDOM, libc::MADV_NORMAL]
@@ -107,7 +108,8 @@ impl Mapping {
             // SAFETY: replaces part of the range that was just reserved.
             mapped(unsafe { libc::mmap(at, len as usize, READ_WRITE, flags, file.as_raw_fd(), 0) })?;
         }
-        // The ring waits for a crashed daemon until its core is written, so the clients' memory stays out of that.
+        // The cluster waits for a crashed daemon until its core dump is written, so client memory is left out of the
+        // dump.
         // SAFETY: the range is this mapping, and the advice changes no contents.
         unsafe { libc::madvise(mapping.pointer(0, len).as_ptr().cast(), total as usize, libc::MADV_DONTDUMP) };
         Ok(mapping)

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use nix::sys::resource::{getrlimit, Resource, RLIM_INFINITY};
 
-/// Bytes of memory; `None` where the system does not tell.
+/// The usable memory in bytes; `None` if it cannot be determined.
 pub fn usable() -> Option<u64> {
     let machine = read_to_string("/proc/meminfo").ok().and_then(|text| kibibytes(&text, "MemTotal:"));
     let groups = read_to_string("/proc/self/cgroup").unwrap_or_default();
@@ -14,7 +14,7 @@ pub fn usable() -> Option<u64> {
     machine.into_iter().chain(groups).chain(address_space()).min()
 }
 
-/// What `RLIMIT_AS` leaves beyond the mappings that the daemon started with, and those that it cannot use.
+/// The address space that `RLIMIT_AS` leaves after subtracting the mappings at startup and the inaccessible ones.
 fn address_space() -> Option<u64> {
     static AT_START: LazyLock<Option<u64>> =
         LazyLock::new(|| kibibytes(&read_to_string("/proc/self/status").ok()?, "VmSize:"));
@@ -47,8 +47,8 @@ fn kibibytes(text: &str, key: &str) -> Option<u64> {
     Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1024)
 }
 
-/// The least limit of a group and those around it; `line` is as in `/proc/self/cgroup`. Groups of the first kind
-/// have a tree for each resource, those of the second have one tree.
+/// The lowest memory limit of a cgroup and its ancestors; `line` is from `/proc/self/cgroup`. cgroup v1 has a hierarchy
+/// for each controller, and v2 a single one.
 fn least_limit(line: &str, tree: &Path) -> Option<u64> {
     let mut fields = line.splitn(3, ':').skip(1);
     let (tree, file) = match fields.next()? {
@@ -57,9 +57,9 @@ fn least_limit(line: &str, tree: &Path) -> Option<u64> {
         _ => return None,
     };
     let group = tree.join(fields.next()?.trim_start_matches('/'));
-    let around = group.ancestors().take_while(|group| group.starts_with(&tree));
-    // "max" is no number, and no limit.
-    around.filter_map(|group| read_to_string(group.join(file)).ok()?.trim().parse().ok()).min()
+    let ancestors = group.ancestors().take_while(|group| group.starts_with(&tree));
+    // "max" means no limit, and is skipped because it does not parse.
+    ancestors.filter_map(|group| read_to_string(group.join(file)).ok()?.trim().parse().ok()).min()
 }
 
 #[cfg(test)]
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_machine_has_some() {
+    fn total_memory_is_read() {
         assert_eq!(kibibytes("MemFree: 1 kB\nMemTotal:        2048 kB\n", "MemTotal:"), Some(2 << 20));
         assert!(usable().is_some_and(|bytes| bytes > 1 << 20));
     }
@@ -78,13 +78,13 @@ mod tests {
     }
 
     #[test]
-    fn the_least_limit_around_counts() {
+    fn the_lowest_limit_of_all_ancestors_applies() {
         let tree = std::env::temp_dir().join(format!("evensong-groups-{}", std::process::id()));
         std::fs::create_dir_all(tree.join("a/b")).expect("a directory");
         let limits = [("memory.max", "max"), ("a/memory.max", "5000000\n"), ("a/b/memory.max", "9000000\n")];
         limits.iter().for_each(|(file, text)| std::fs::write(tree.join(file), text).expect("a file"));
         let found = ["0::/a/b", "0::/", "0::/a", "3:cpu:/a/b", "9:memory:/a"].map(|line| least_limit(line, &tree));
-        std::fs::remove_dir_all(&tree).expect("it can go");
+        std::fs::remove_dir_all(&tree).expect("the directory is removed");
         assert_eq!(found, [Some(5_000_000), None, Some(5_000_000), None, None]);
     }
 }

@@ -1,14 +1,14 @@
-//! Memory straight from the system, which goes back to it the moment it is let go: what is kept for
-//! clients can be a good part of the machine's memory for a short while, and a heap would keep it.
+//! Buffers that are mapped directly from the kernel, and returned to it when dropped. Client backlogs can briefly take
+//! a large part of the host's memory, and the heap allocator would not give that back.
 
 use std::io;
 use std::ops::Deref;
 use std::ptr::NonNull;
 
-/// What sizes are rounded up to.
+/// Capacities are rounded up to a multiple of this.
 const PAGE: usize = 4096;
 
-/// Bytes in pages of their own. There is room for a number of them, fixed from the start.
+/// A byte buffer of fixed capacity in its own anonymous mapping.
 #[derive(Debug)]
 pub struct Pages {
     base: NonNull<u8>,
@@ -17,7 +17,8 @@ pub struct Pages {
 }
 
 impl Pages {
-    /// Room for `size` bytes, none of them used. All of it is about to be, so it is made in one go.
+    /// An empty buffer with a capacity of at least `size` bytes. The pages are populated at once, because they are
+    /// about to be filled.
     pub fn new(size: usize) -> io::Result<Pages> {
         let size = size.max(1).next_multiple_of(PAGE);
         // SAFETY: a fresh private mapping at an address the kernel chooses; nothing else refers to it.
@@ -38,23 +39,24 @@ impl Pages {
         Ok(Pages { base, size, len: 0 })
     }
 
-    /// Takes the memory out, with no byte of it in use; nothing is left.
+    /// Moves the mapping into a new, empty buffer, and leaves `self` with capacity 0.
     pub fn take(&mut self) -> Pages {
         let Pages { base, size, .. } = *self;
         (self.size, self.len) = (0, 0);
         Pages { base, size, len: 0 }
     }
 
-    /// How many bytes there is room for, used or not.
+    /// The capacity in bytes.
     pub fn size(&self) -> usize {
         self.size
     }
 
-    /// Takes `more` bytes into use, to be filled; `None` when there is no room for them.
+    /// Grows the buffer by `more` bytes and returns them for filling; `None` if they exceed the capacity.
     pub fn extend(&mut self, more: usize) -> Option<&mut [u8]> {
         let start = self.len;
         self.len = start.checked_add(more).filter(|len| *len <= self.size)?;
-        // SAFETY: inside the mapping, checked above; it is ours alone, and has had a value since it was made.
+        // SAFETY: the range is inside the mapping (checked above), `self` is borrowed exclusively, and the kernel has
+        // initialized the pages.
         Some(unsafe { std::slice::from_raw_parts_mut(self.base.as_ptr().add(start), more) })
     }
 }
@@ -74,7 +76,7 @@ impl Drop for Pages {
         if self.size == 0 {
             return;
         }
-        // SAFETY: we mapped exactly this, and nobody has a reference into it any more.
+        // SAFETY: this is exactly the range that `new` mapped, and no reference into it remains.
         unsafe {
             libc::munmap(self.base.as_ptr().cast(), self.size);
         }
@@ -86,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn they_fill_up_and_no_further() {
+    fn the_buffer_grows_only_to_its_capacity() {
         let mut pages = Pages::new(PAGE + 1).expect("two pages");
         assert_eq!((pages.size(), pages.len()), (2 * PAGE, 0));
         pages.extend(3).expect("room").copy_from_slice(b"abc");

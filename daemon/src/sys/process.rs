@@ -1,4 +1,4 @@
-//! Descriptors for processes, and of this process.
+//! Process helpers: pidfds, closing inherited descriptors, and process names.
 
 use std::os::fd::{FromRawFd, OwnedFd, RawFd};
 

@@ -1,4 +1,4 @@
-//! Scheduling class and niceness of the calling thread.
+//! Scheduling class, niceness, CPU time and CPU placement of threads.
 
 use std::io;
 use std::os::unix::thread::JoinHandleExt;
@@ -17,7 +17,7 @@ pub fn set_round_robin() -> io::Result<i32> {
         return Err(io::Error::last_os_error());
     }
     let param = libc::sched_param { sched_priority: priority };
-    // SAFETY: `param` lives over the call, 0 names the calling thread.
+    // SAFETY: `param` outlives the call, and 0 names the calling thread.
     let answer = unsafe { libc::sched_setscheduler(0, libc::SCHED_RR | libc::SCHED_RESET_ON_FORK, &param) };
     if answer == -1 {
         return Err(io::Error::last_os_error());
@@ -71,14 +71,14 @@ pub fn cpu_time() -> Duration {
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// The processor that the calling thread runs on.
-pub fn processor() -> Option<usize> {
+/// The CPU that the calling thread runs on.
+pub fn current_cpu() -> Option<usize> {
     nix::sched::sched_getcpu().ok()
 }
 
-/// Moves the calling thread off the processor it is on, to another one that it may use; it
-/// may come back later. Without another one it stays.
-pub fn step_aside() -> io::Result<()> {
+/// Moves the calling thread to another CPU in its affinity mask, if there is one. The mask is restored, so the
+/// scheduler may move the thread back later.
+pub fn move_to_other_cpu() -> io::Result<()> {
     let this = Pid::from_raw(0);
     let here = nix::sched::sched_getcpu()?;
     let allowed = sched_getaffinity(this)?;
@@ -106,11 +106,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stepping_aside_keeps_what_is_allowed() {
+    fn moving_keeps_the_affinity_mask() {
         let this = Pid::from_raw(0);
-        let before = sched_getaffinity(this).expect("it can be asked");
-        step_aside().expect("threads may move");
-        assert_eq!(sched_getaffinity(this).expect("it can be asked"), before);
+        let before = sched_getaffinity(this).expect("the affinity is readable");
+        move_to_other_cpu().expect("threads may move");
+        assert_eq!(sched_getaffinity(this).expect("the affinity is readable"), before);
     }
 
     #[test]

@@ -43,11 +43,12 @@ impl Drop for Vault {
     }
 }
 
-/// A value in such memory. The caller wipes the stack on which it has built the value.
+/// A value in pages that are excluded from core dumps and wiped on drop. The caller wipes the stack on which it has
+/// built the value.
 pub struct Secret<T>(Vault, PhantomData<T>);
 
 impl<T> Secret<T> {
-    /// Moves `value` there.
+    /// Moves `value` into protected pages.
     pub fn new(value: T) -> Secret<T> {
         const { assert!(align_of::<T>() <= 4096) };
         let vault = Vault::new(size_of::<T>());
@@ -80,11 +81,11 @@ impl<T> fmt::Debug for Secret<T> {
     }
 }
 
-/// Bytes in such memory.
+/// Bytes in pages that are excluded from core dumps and wiped on drop.
 pub struct SecretBytes(Vault);
 
 impl SecretBytes {
-    /// Copies `bytes` there.
+    /// Copies `bytes` into protected pages.
     pub fn new(bytes: &[u8]) -> SecretBytes {
         let mut vault = Vault::new(bytes.len());
         // Byte by byte, because a vectorized copy would leave the key in registers, which a core dump has.

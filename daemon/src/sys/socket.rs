@@ -3,7 +3,7 @@
 use std::io;
 use std::os::fd::{AsFd, AsRawFd};
 
-/// Sets an option that is a whole number.
+/// Sets an integer option.
 pub fn set_option(socket: &impl AsFd, level: i32, name: i32, value: i32) -> io::Result<()> {
     let len = std::mem::size_of_val(&value) as libc::socklen_t;
     let fd = socket.as_fd().as_raw_fd();
@@ -15,7 +15,7 @@ pub fn set_option(socket: &impl AsFd, level: i32, name: i32, value: i32) -> io::
     Ok(())
 }
 
-/// An option that is a whole number.
+/// Reads an integer option.
 pub fn option(socket: &impl AsFd, level: i32, name: i32) -> io::Result<i32> {
     let mut value: i32 = 0;
     let mut len = std::mem::size_of_val(&value) as libc::socklen_t;
@@ -44,8 +44,8 @@ mod tests {
 
     #[test]
     fn options_are_set_or_refused() {
-        let socket = std::net::UdpSocket::bind("127.0.0.1:0").expect("loopback is there");
-        set_option(&socket, libc::SOL_SOCKET, libc::SO_BROADCAST, 1).expect("anybody may");
+        let socket = std::net::UdpSocket::bind("127.0.0.1:0").expect("a socket on loopback");
+        set_option(&socket, libc::SOL_SOCKET, libc::SO_BROADCAST, 1).expect("the option needs no privilege");
         assert_eq!(option(&socket, libc::SOL_SOCKET, libc::SO_BROADCAST).ok(), Some(1));
         assert!(set_option(&socket, libc::SOL_SOCKET, -1, 1).is_err() && option(&socket, -1, 1).is_err());
     }

@@ -1,4 +1,4 @@
-//! Waiting with a timeout finer than a millisecond.
+//! An epoll wait with a timeout finer than a millisecond, through epoll_pwait2(2).
 
 use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,8 +7,8 @@ use std::time::Duration;
 use nix::errno::Errno;
 use nix::sys::epoll::{Epoll, EpollEvent, EpollTimeout};
 
-/// Whether the call has been found missing: Linux before 5.11 lacks it, and containers whose filter of system calls
-/// is older refuse it.
+/// Set once `epoll_pwait2` has proved unavailable. Linux before 5.11 lacks it, and older seccomp filters of containers
+/// refuse it.
 static MISSING: AtomicBool = AtomicBool::new(false);
 
 /// Waits for events, at most `timeout` (`None`: for ever); returns how many there are.
@@ -36,8 +36,8 @@ fn fine(epoll: &Epoll, events: &mut [EpollEvent], timeout: Duration) -> nix::Res
     let time: [i64; 2] = [timeout.as_secs().try_into().unwrap_or(i64::MAX), timeout.subsec_nanos().into()];
     let len = libc::c_int::try_from(events.len()).unwrap_or(libc::c_int::MAX);
     let none: *const libc::sigset_t = std::ptr::null();
-    // SAFETY: `EpollEvent` has the layout of `epoll_event`; the kernel writes at most `len` of
-    // them, reads the time, and with no mask its size is not looked at.
+    // SAFETY: `EpollEvent` has the layout of `epoll_event`, and the kernel writes at most `len` of them. It only reads
+    // `time`, and ignores the mask size because the mask is null.
     let count = unsafe {
         libc::syscall(
             libc::SYS_epoll_pwait2,

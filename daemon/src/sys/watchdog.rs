@@ -1,4 +1,4 @@
-//! What a watchdog device is told besides its food.
+//! The ioctls that set and read the timeout of a watchdog device.
 
 use std::fs::File;
 use std::os::fd::AsRawFd;
@@ -8,10 +8,10 @@ use nix::libc::c_int;
 nix::ioctl_readwrite!(wdioc_settimeout, b'W', 6, c_int);
 nix::ioctl_read!(wdioc_gettimeout, b'W', 7, c_int);
 
-/// Sets how many seconds it waits for food, and returns how many it does; `None` when it does not say.
+/// Requests a timeout of `seconds`, and returns the device's actual timeout; `None` if the device does not report it.
 pub fn set_timeout(device: &File, seconds: u32) -> Option<u32> {
     let mut wanted = c_int::try_from(seconds).ok()?;
-    // SAFETY: the descriptor is open, and the number is read and written as `linux/watchdog.h` has it.
+    // SAFETY: the descriptor is open, and the argument is an `int`, as `linux/watchdog.h` specifies.
     let _fixed = unsafe { wdioc_settimeout(device.as_raw_fd(), &mut wanted) };
     let mut set: c_int = 0;
     // SAFETY: as above; the number is written.

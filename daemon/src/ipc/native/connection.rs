@@ -1,4 +1,9 @@
-//! A native connection: joins the request and event ring buffers with the wake-up socket, quotas and zero-copy buffers.
+//! The connection of a client that uses evensong's libraries: a request and an event ring buffer in shared memory, and
+//! a socket for wake-ups.
+//!
+//! The *quota* is the part of a ring buffer that the client should use; it shrinks as more clients send. A large
+//! message can bypass the request ring buffer in a zero-copy buffer. An *offer* is such a buffer that the client needs
+//! back when its call returns: either the daemon claims and copies it, or the client withdraws it and sends a copy.
 
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::rc::Rc;
@@ -23,12 +28,14 @@ use crate::ipc::shared::send;
 
 /// Smallest quota of the request ring buffer, however many clients send.
 const QUOTA_MIN: u32 = 16 * 1024;
-/// Largest quota with several nodes: more than one token visit takes would only fall out of the CPU cache.
+/// Largest quota with several nodes. Queueing more than one token visit can send would only push data out of the CPU
+/// cache.
 const QUOTA_MULTI_NODE: u32 = 2 << 20;
 /// With more senders than this, zero-copy buffers are disabled because they bypass the quota.
 const ZERO_COPY_SENDERS: usize = 4;
-/// From this size, waiting until the daemon has built the frames is faster for a `cpg_zcb_*` sender than a copy. On one
-/// node it never is: the sender's copy is also its delivery, and runs in parallel with the daemon.
+/// The smallest `cpg_zcb_*` message that a client should offer. From this size, waiting until the daemon has built the
+/// frames is faster than a copy. On a single node offers never pay: the sender's copy also serves as the delivery, and
+/// runs in parallel with the daemon.
 const OFFER_MIN: u32 = 512 * 1024;
 
 /// The zero-copy buffer of the request that is being executed.
@@ -146,7 +153,7 @@ impl Connection for NativeConnection {
         let header = self.requests.begin()?;
         self.zero_copy = request::lent(header)?.map(|(at, len)| ZeroCopy { at, len, loopback });
         let len = self.zero_copy.map_or(header.len, |buffer| buffer.len);
-        // An offered buffer stays with the client.
+        // The client keeps an offered buffer, so no event has to return it.
         self.zero_copy.take_if(|_| self.claimed);
         let enable = loopback && self.load.senders <= ZERO_COPY_SENDERS;
         if len >= LOAN_LEAST && header.kind == request::kind::CPG_MCAST && enable != self.zero_copy_enabled {
@@ -257,8 +264,8 @@ impl Connection for NativeConnection {
         self.control().flow_state().store(blocked.into(), Ordering::Relaxed);
     }
 
-    /// Each sender gets a part of its ring buffers. With all of them, the client that happens to run would queue
-    /// seconds' worth of its fair share.
+    /// Limits each sender to a part of its ring buffers. With the full size, the client that happens to be running
+    /// could queue several seconds' worth of its fair share.
     fn set_load(&mut self, load: Load) {
         if std::mem::replace(&mut self.load, load) == load {
             return;

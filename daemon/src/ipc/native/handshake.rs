@@ -13,7 +13,7 @@ use nix::sys::socket::{sendmsg, ControlMessage, MsgFlags, UnixAddr};
 use super::connection::NativeConnection;
 use crate::ipc::listener::{Answer, Dialect, Gate, Listener, Peer, Progress, Refusal};
 
-/// Speaks the native dialect on a socket that is bound to `path`.
+/// Creates the listener for native clients from a socket that is bound to `path`.
 pub fn listener(socket: UnixListener, path: PathBuf) -> Listener {
     Listener { socket, dialect: Box::new(Native), path: Some(path) }
 }

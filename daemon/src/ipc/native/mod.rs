@@ -1,4 +1,5 @@
-//! The native dialect: two ring buffers and a reply area in a sealed memfd, and a socket for wake-ups.
+//! The native IPC protocol of evensong's libraries: two ring buffers and a reply area in a sealed memfd, and a socket
+//! for wake-ups.
 //!
 //! The layout is in `evensong_proto`. No other part of the daemon knows about ring buffers or zero-copy buffers.
 

@@ -1,6 +1,9 @@
 //! The daemon's end of a request ring buffer and of the reply area.
 //!
 //! The client can write to this memory at any time, so headers and arguments are copied before they are decoded.
+//!
+//! A *burst* is a series of adjacent short multicasts that is decoded as a unit. An *offer* is a message in a zero-copy
+//! buffer that the client may withdraw until the daemon has claimed it.
 
 use std::collections::VecDeque;
 use std::rc::Rc;

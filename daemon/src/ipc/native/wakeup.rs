@@ -3,7 +3,7 @@
 //! Such a client takes its events without a system call on either side, so its wake-up is deferred for a moment. If
 //! it does not read in that time, its next wake-ups are sent immediately.
 
-/// Immediate wake-ups after a miss.
+/// The number of immediate wake-ups after a client has failed to read during a deferral.
 const PENALTY: u32 = 16;
 
 /// The wake-up state of one client.

@@ -1,4 +1,4 @@
-//! One socket of a client: frames its requests and queues its output.
+//! One of the two sockets of an openais client: splits its input into requests and queues its output.
 
 use std::io::{self, ErrorKind, Read};
 use std::net::Shutdown;
@@ -36,7 +36,7 @@ pub struct Channel {
     pub outbox: Outbox,
     /// Bytes of replies since the outbox was last empty.
     replies: usize,
-    /// Bytes that the client left in the socket and will take for the start of its next reply.
+    /// Bytes that the client left unread in the socket, and will read as the start of its next reply.
     surplus: usize,
     /// The rest of a reply whose size is being probed.
     withheld: Option<Vec<u8>>,
@@ -106,9 +106,11 @@ impl Channel {
 
     /// Queues a reply.
     ///
-    /// If the client may read only `short` bytes of it, it gets one more as a probe. A client that expects the long
-    /// form reads that byte at once and then gets the rest. Any other sends its next request first, and takes the
-    /// byte for a part of the next reply's size field, which it ignores. No timing is involved.
+    /// The reply to `evs_membership_get` has a short and a long form, and the request does not show which one the
+    /// library expects. If `short` is given, the client gets that many bytes plus one, as a probe. A client that
+    /// expects the long form reads the extra byte at once, and then gets the rest. A client that expects the short form
+    /// sends its next request first, and later reads the byte as part of the next reply's size field, which it ignores.
+    /// Neither case depends on timing.
     pub fn reply(&mut self, reply: &[u8], short: Option<usize>) -> Result<(), Fault> {
         self.replies = reply.len() + if self.outbox.is_empty() { 0 } else { self.replies };
         if self.replies > REPLIES_MAX {

@@ -1,4 +1,4 @@
-//! A pair of sockets as one [`Connection`].
+//! The [`Connection`] of a socket-based openais client, which has two sockets.
 //!
 //! A reply goes to the socket of its request. Events go to the second socket, except that cpg libraries up to 0.80.3
 //! swap the two: a cpg client gets its events on the socket that did not carry its first join.
@@ -31,7 +31,7 @@ pub struct Pair {
     /// The channel of the first cpg join.
     joined_on: Option<usize>,
     session: Session,
-    /// With the channel that carried it.
+    /// The call that is being served, and the channel that carried it.
     current: Option<(Current, usize)>,
     /// The event queue is full from this many bytes; the last event may exceed them.
     capacity: u32,
@@ -203,7 +203,8 @@ impl Connection for Pair {
 
     fn level(&mut self) -> Result<QueueLevel, Fault> {
         let (unread, read) = (self.events().len() as u32, self.events().written());
-        // No call keeps a lagging client from reading; see `Current::incoming`.
+        // A blocked call fails once events pile up (see `Current::incoming`), so it never keeps the client from
+        // reading.
         Ok(QueueLevel { unread, occupied: unread, quota: self.capacity, read, in_call: false })
     }
 

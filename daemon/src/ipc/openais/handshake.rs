@@ -1,4 +1,4 @@
-//! Answers the handshakes of this family, and pairs the two sockets of a stream client.
+//! Answers the handshakes of openais and corosync 1 clients, and pairs the two sockets of a socket-based client.
 //!
 //! The first socket stays a pending connection until the second presents its cookie, so the acceptor's limits bound
 //! half-open pairs too. A cookie is random, works once, and only with the credentials that it was issued to.
@@ -45,7 +45,7 @@ impl Continuation for Rc<Half> {
         }
     }
 
-    /// A first socket is due as soon as it is paired, so that the acceptor lets go of it.
+    /// Once the first socket is paired, its deadline is in the past, so that the acceptor drops its pending entry.
     fn deadline(&self) -> Option<Instant> {
         self.stream.borrow().is_none().then_some(self.opened)
     }

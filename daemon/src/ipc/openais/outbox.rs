@@ -1,4 +1,4 @@
-//! Bytes that a socket has not accepted yet.
+//! The output queue of an openais client's socket: bytes that the socket has not accepted yet.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
@@ -8,7 +8,7 @@ use evensong_shm::Body;
 /// Small frames share a block, and so a system call, up to this size.
 const BLOCK: usize = 64 * 1024;
 
-/// A byte queue whose memory follows its length.
+/// A byte queue that frees its memory as it drains.
 #[derive(Debug, Default)]
 pub struct Outbox {
     blocks: VecDeque<Vec<u8>>,

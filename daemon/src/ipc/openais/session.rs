@@ -1,4 +1,4 @@
-//! The state of one client's service: translates between frames and the node's requests, replies and events.
+//! The protocol state of one openais client: translates between its frames and the node's requests, replies and events.
 //!
 //! The node drops an invalid multicast without a reply, because native libraries never send one. The old libraries
 //! leave those checks to the daemon, so the session tracks what the client has joined.
@@ -30,10 +30,12 @@ pub struct Current {
 }
 
 impl Current {
-    /// The request for the node, whose frame starts `buffer`, or the status with which the call ends at once.
+    /// Returns the request for the node, or the status with which the call ends at once. `buffer` starts with the
+    /// call's frame.
     ///
-    /// A blocked call, for which `events` is given, normally waits for its reply. The client cannot dispatch meanwhile,
-    /// so when its events pile up the call fails; otherwise it would wait for itself or count as a slow reader.
+    /// `events` is the state of the event queue, and is given if flow control has already blocked this call. Such a
+    /// call normally keeps waiting, but the client cannot dispatch meanwhile. So when its events pile up, the call
+    /// fails with `CS_ERR_TRY_AGAIN`; otherwise the client would wait for itself, or count as a slow reader.
     pub fn incoming(&self, buffer: &Rc<Vec<u8>>, events: Option<QueueLevel>) -> Result<Incoming, Status> {
         let overdue = || self.since.elapsed() >= BLOCKED_MAX;
         if events.is_some_and(|events| events.unread > events.quota / 2 || (events.unread > 0 && overdue())) {

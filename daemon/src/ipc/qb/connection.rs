@@ -1,4 +1,4 @@
-//! Joins the ring buffers and the socket of one client to a [`Connection`].
+//! The [`Connection`] of a libqb client (corosync 2 and 3 libraries): three ring buffers and a socket.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};

@@ -1,4 +1,5 @@
-//! The outbound direction: encodes events into the event ring or the backlog.
+//! The outbound direction of a libqb connection: encodes events into the event ring buffer, or into the client's
+//! backlog if they do not fit.
 
 use evensong_proto::control::ControlEvent;
 use evensong_shm::Body;

@@ -1,7 +1,8 @@
 //! The directory in `/dev/shm` through which a client opens its ring buffers.
 //!
-//! Its name is random and only the daemon can write to it, so no file in it can be planted or replaced. It is removed at
-//! the client's first request. Until then a lock tells it from the remains of a killed daemon.
+//! Its name is random and only the daemon can write to it, so no file in it can be planted or replaced. It is removed
+//! at the client's first request. Until then, a lock distinguishes it from a directory that a killed daemon left
+//! behind.
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
@@ -79,9 +80,9 @@ fn lock(path: &Path) -> io::Result<Flock<File>> {
 /// Removes the directories of dead daemons. Live ones in other network namespaces may share `/dev/shm`.
 pub fn remove_stale() {
     for entry in fs::read_dir(PARENT).into_iter().flatten().flatten() {
-        let is_ours = entry.file_name().to_string_lossy().starts_with(PREFIX)
+        let is_evensong = entry.file_name().to_string_lossy().starts_with(PREFIX)
             && entry.metadata().is_ok_and(|found| found.uid() == geteuid().as_raw());
-        if is_ours && lock(&entry.path()).is_ok() {
+        if is_evensong && lock(&entry.path()).is_ok() {
             // A failure only wastes space.
             let _removed = fs::remove_dir_all(entry.path());
         }

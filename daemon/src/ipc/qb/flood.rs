@@ -1,4 +1,5 @@
-//! Tells a flooding client, whose wake-ups are coalesced, from one that awaits each delivery.
+//! Distinguishes a libqb client that floods the daemon with messages from one that waits for each delivery. The daemon
+//! serves a flooding client by polling at intervals, instead of waking up for each message.
 //!
 //! Both look alike while a real-time daemon preempts them at every message. So the daemon probes: it polls for a few
 //! intervals and continues if one of them yields a batch. Failed probes back off exponentially.
@@ -15,9 +16,9 @@ const BACKOFF_MAX: usize = 4096;
 /// The state of one client.
 #[derive(Debug, Default)]
 pub struct FloodDetector {
-    /// Intervals that remain without another batch.
+    /// Intervals for which polling continues unless another batch arrives.
     intervals: u32,
-    /// Requests since the last probe, and how many start the next.
+    /// Requests since the last probe. The next probe starts when they reach `backoff`.
     requests: usize,
     backoff: usize,
 }

@@ -1,4 +1,4 @@
-//! The handshake: the client states its buffer size and receives the names of its ring buffers.
+//! libqb's handshake: the client states its buffer size and receives the names of its ring buffers.
 
 use std::io;
 use std::time::Instant;
@@ -29,7 +29,7 @@ impl Dialect for Qb {
         })
     }
 
-    /// Has the error number that the libraries translate to `status`, or to the closest code that they can.
+    /// Sends the errno that the libraries translate to `status`, or to the closest code that they know.
     fn encode_refusal(&self, status: Status) -> Vec<u8> {
         let errno = match status {
             Status::Access => libc::EACCES,

@@ -2,7 +2,8 @@
 //!
 //! Each service has a socket (`sockets`). The `handshake` names three ring buffers (`ring`) in a directory of their own
 //! (`files`): requests, responses and events. Each request and event is also signalled by one byte on the socket
-//! (`notifier`, `flood`). `codec` translates the messages; `requests` and `events` are the directions of a `connection`.
+//! (`notifier`, `flood`). `codec` translates the messages; `requests` and `events` are the directions of a
+//! `connection`.
 
 mod codec;
 mod connection;

@@ -1,4 +1,4 @@
-//! The socket of a connection, which carries one byte for each request and each event.
+//! The socket of a libqb connection, which carries one byte for each request and each event.
 //!
 //! A flooding client would wake the daemon for every message. Its wake-ups are coalesced: the daemon ignores the socket
 //! and polls at intervals.
@@ -15,7 +15,8 @@ use super::flood::FloodDetector;
 use crate::ipc::connection::Liveness;
 use crate::ipc::shared::{ready_events, EventSocket, HANG_UP};
 
-/// The socket holds about 280 single bytes, after which the client spins. It must not get there in one interval.
+/// The polling interval. The socket holds about 280 one-byte writes, after which the client spins, so it must not fill
+/// up within one interval.
 const INTERVAL: Duration = Duration::from_micros(200);
 
 /// Wake-ups in both directions.

@@ -1,4 +1,5 @@
-//! The inbound direction: decodes requests and writes their responses.
+//! The inbound direction of a libqb connection: decodes requests and writes their responses. A *call* is a request that
+//! has a response.
 //!
 //! The client can write to its memory at any time, so arguments are copied before they are decoded.
 

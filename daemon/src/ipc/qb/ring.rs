@@ -32,8 +32,8 @@ const COMMITTED: u32 = 0xA1A1_A1A1;
 /// The flow-control level at which libcpg refuses messages but still makes calls.
 const NO_MESSAGES: u32 = 2;
 
-/// Size of a data file. The client computes it from [`MESSAGE_MAX`]: it adds 13 bytes and rounds up to its page size, or
-/// to 16 KiB on ARM, MIPS, PowerPC and SPARC. All of these give the same result.
+/// Size of a data file. The client computes it from [`MESSAGE_MAX`]: it adds 13 bytes and rounds up to its page size,
+/// or to 16 KiB on ARM, MIPS, PowerPC and SPARC. All of these give the same result.
 pub const DATA_SIZE: u32 = 1 << 20;
 const _: () = assert!((MESSAGE_MAX + 13).next_multiple_of(4096) == DATA_SIZE);
 

@@ -1,4 +1,4 @@
-//! The listening sockets, one per service.
+//! The listening sockets for libqb clients, one per service.
 
 use std::fs::{self, Permissions};
 use std::io;

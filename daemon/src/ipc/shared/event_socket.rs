@@ -64,8 +64,8 @@ impl EventSocket {
         self.watch(EpollFlags::EPOLLOUT, true);
     }
 
-    /// Ends a notification. The interest in space outlasts one: the server usually asks again, and registering
-    /// reports at once.
+    /// Called after readiness was handled. `EPOLLOUT` stays registered for one more round, because the server usually
+    /// asks for space again, and a new registration would make the descriptor ready at once.
     pub fn rearm(&mut self) {
         let wanted = std::mem::take(&mut self.wants_space);
         self.watch(EpollFlags::EPOLLOUT, wanted || self.owed > 0);

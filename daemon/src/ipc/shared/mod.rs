@@ -1,4 +1,5 @@
-//! What the dialects share. A foreign client controls its memory and files: it can name, overwrite and truncate them.
+//! Helpers that the openais and libqb protocols share. Their clients control the shared memory and files, and can name,
+//! overwrite and truncate them, so every access is checked.
 
 mod event_socket;
 mod file;

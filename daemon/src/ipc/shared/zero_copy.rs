@@ -1,5 +1,5 @@
-//! The files behind one client's `cpg_zcb_alloc` buffers. Where corosync hands out its own addresses, the client gets a
-//! key of this table.
+//! The files behind one client's `cpg_zcb_alloc` buffers. corosync identifies a buffer to the client by its address in
+//! the daemon; evensong uses a key into this table instead.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

@@ -1,4 +1,5 @@
-//! The packets of one GSO send: the unit of work of the send workers.
+//! Groups outgoing knet packets into bursts. A burst fills one GSO send, and is the unit that a send worker seals
+//! (encrypts and authenticates).
 
 use std::ops::Range;
 use std::time::Instant;
@@ -18,7 +19,7 @@ use crate::net::port::RUN_BYTES;
 #[derive(Debug)]
 struct Part {
     batch: Batch,
-    /// `None` for the envelope.
+    /// The session key, or `None` to use knet's standard encryption.
     sealer: Option<Sealer<GcmKey>>,
     packets: Range<usize>,
     size: usize,
@@ -78,8 +79,8 @@ impl Burst {
         }
     }
 
-    /// Passes each path its datagrams. A path is served at its last use, so the token leaves after the data for all
-    /// other peers.
+    /// Passes each path (a link to a peer) its datagrams. Paths are served in the order of their last packet in the
+    /// burst, so the token leaves after the data for all other peers.
     pub fn distribute(&self, mut datagrams: Bytes, mut send: impl FnMut(Path, &[&Run])) {
         let run = |part: &Part| Run::new(datagrams.split_to(part.packets.len() * part.size), part.size);
         let all: Vec<Run> = self.parts.iter().map(run).collect();

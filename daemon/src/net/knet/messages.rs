@@ -63,7 +63,8 @@ pub fn describe(event: knet::Event) -> Event {
     line(level, text)
 }
 
-/// The node that a dropped packet is evidence about, or 0, and the evidence. `node` is the peer with the source address.
+/// Turns a dropped packet into evidence for the health diagnosis: the suspected node (0 if unknown) and the symptom.
+/// `node` is the peer that has the packet's source address.
 fn symptom(node: Option<NodeId>, from: IpAddr, cause: &Cause) -> (NodeId, Symptom) {
     match (node, cause) {
         // The engine has found the claimed node in the nodelist.

@@ -1,4 +1,5 @@
-//! Turns datagrams into runs of Totem frames.
+//! The receive path of knet: decrypts, reassembles and decompresses datagrams into Totem frames. The frames are
+//! returned in runs: a `Run` is a buffer of consecutive frames of one size.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! From the configuration file and the cmap to the engine's settings.
+//! Translates the configuration file and cmap into the settings of the knet protocol engine.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -60,7 +60,8 @@ pub fn apply_map(config: &mut NetConfig, map: &Map) {
     }
 }
 
-/// The addresses whose packets are dropped. Only loopback addresses count, so the key cannot split a real cluster.
+/// The addresses whose packets are dropped, with which `evensong sandbox` simulates a partition. Only loopback
+/// addresses count, so the key cannot split a real cluster.
 pub fn cut_off(map: &Map) -> Vec<IpAddr> {
     let words = map.get(DROP_FROM_KEY).and_then(Value::as_text).unwrap_or_default().split_whitespace();
     words.filter_map(|word| word.parse().ok()).filter(IpAddr::is_loopback).collect()

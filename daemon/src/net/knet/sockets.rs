@@ -1,4 +1,4 @@
-//! The addresses and the socket of each link.
+//! The addresses and the socket of each knet link.
 //!
 //! A link has one socket for all peers and sends from its configured port, as libknet does and firewalls expect.
 //! The socket is bound even if the local address is missing, and outlives changes of the interface.
@@ -53,13 +53,13 @@ struct Endpoint {
 
 impl Endpoint {
     /// Binds the socket if necessary, and checks the local address.
-    fn check(&mut self, around: &mut Binding<'_>) -> Result<(), String> {
+    fn check(&mut self, binding: &mut Binding<'_>) -> Result<(), String> {
         let Some(own) = self.peers.own() else { return self.peers.own_fault().map_or(Ok(()), Err) };
-        let found = around.interfaces.find(own);
+        let found = binding.interfaces.find(own);
         self.index = found.ok().flatten().unwrap_or(self.index);
         let (address, port) = (socket_address(own, self.port, self.index), self.port);
         if self.bound.as_ref().is_none_or(|(bound, _)| *bound != address) {
-            self.bind(address, around).map_err(|error| format!("Cannot bind to {own}, port {port}: {error}"))?;
+            self.bind(address, binding).map_err(|error| format!("Cannot bind to {own}, port {port}: {error}"))?;
         }
         match found {
             Ok(None) => Err(format!("The local address {own} is not on any interface that is up")),
@@ -67,8 +67,8 @@ impl Endpoint {
         }
     }
 
-    fn bind(&mut self, address: SocketAddr, around: &mut Binding<'_>) -> io::Result<()> {
-        let Binding { config, epoll, transmitter, reports, .. } = around;
+    fn bind(&mut self, address: SocketAddr, binding: &mut Binding<'_>) -> io::Result<()> {
+        let Binding { config, epoll, transmitter, reports, .. } = binding;
         self.bound = None;
         transmitter.set_port(self.number, None);
         let socket = Port::unbound(address.ip())?;
@@ -108,7 +108,8 @@ pub struct Binding<'a> {
 pub struct Working([Vec<NodeId>; LINKS_MAX]);
 
 impl Working {
-    /// The connected links, and all links of a member without one: its pongs may only be late.
+    /// Includes the connected links. For a ring member without any connected link, it includes all links, because that
+    /// member's pongs may only be late.
     pub fn new(engine: &Engine, members: &[NodeId]) -> Working {
         let connected: BTreeSet<NodeId> =
             engine.links().filter(|status| status.connected).map(|status| status.path.node).collect();
@@ -155,24 +156,24 @@ impl Sockets {
     }
 
     /// Binds the missing sockets and reports faults. Returns whether all links are in order.
-    pub fn check(&mut self, mut around: Binding<'_>) -> bool {
+    pub fn check(&mut self, mut binding: Binding<'_>) -> bool {
         let (mut destinations, redundant) = (BTreeMap::new(), self.0.len() > 1);
         for link in &mut self.0 {
-            let fault = link.check(&mut around).err();
+            let fault = link.check(&mut binding).err();
             if let Some(fault) = fault.as_ref().filter(|_| redundant && fault != link.fault) {
-                around.reports.log(LogLevel::Warning, format!("Link {}: {fault}", link.number.0));
+                binding.reports.log(LogLevel::Warning, format!("Link {}: {fault}", link.number.0));
             }
             link.enabled |= fault.is_none() && link.bound.is_some();
             link.fault = fault;
-            link.peers.aim(link.port, link.index);
+            link.peers.set_destinations(link.port, link.index);
             let destination = |peer: &Listed| Some((Path { node: peer.node, link: link.number }, peer.to?));
             destinations.extend(link.peers.list().iter().filter_map(destination));
         }
-        around.transmitter.set_destinations(destinations);
+        binding.transmitter.set_destinations(destinations);
         let faults: Vec<&str> = self.0.iter().filter_map(|link| link.fault.as_deref()).collect();
         match faults.len() == self.0.len() {
-            true => around.reports.fault(faults.join(". ")),
-            false => around.reports.clear_fault(),
+            true => binding.reports.fault(faults.join(". ")),
+            false => binding.reports.clear_fault(),
         }
         faults.is_empty()
     }

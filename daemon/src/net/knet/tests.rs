@@ -1,4 +1,4 @@
-//! Two knet transports on loopback addresses.
+//! Tests with two knet transports on loopback addresses.
 
 mod session;
 

@@ -1,4 +1,5 @@
-//! Seals packets once and sends them over each of their paths, in full GSO batches.
+//! The send path of knet: seals (encrypts and authenticates) each packet once, and sends it over each of its paths in
+//! GSO batches. A path is one link to one peer.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -120,9 +121,9 @@ impl Transmitter {
 
     /// Sends datagrams that waited for space in a socket buffer.
     pub fn resume(&mut self, counters: &mut Counters) {
-        for sender in self.egress.senders.values_mut().filter(|sender| sender.waits()) {
-            sender.go_on(&mut counters.stats);
-            if !sender.waits() {
+        for sender in self.egress.senders.values_mut().filter(|sender| sender.has_queued()) {
+            sender.send_queued(&mut counters.stats);
+            if !sender.has_queued() {
                 // Fails only if it was never watched.
                 let _unwatched = self.egress.epoll.delete(&*sender);
             }
@@ -150,7 +151,7 @@ impl Egress {
         let (lost, mut retries) = (stats.all_lost(), 0);
         if let Some((sender, to)) = self.senders.get_mut(&path.link).zip(self.destinations.get(&path)) {
             sender.send(to, runs, stats);
-            if sender.waits() {
+            if sender.has_queued() {
                 retries = 1;
                 // Fails if it is watched already; any other failure is retried with the next ping.
                 let _watched = self.epoll.add(&*sender, EpollEvent::new(EpollFlags::EPOLLOUT, 0));

@@ -1,4 +1,4 @@
-//! Joins the engine, sockets and keys into a [`Transport`].
+//! Implements [`Transport`] for knet by combining the core's protocol engine with sockets, keys and compression.
 
 use std::io;
 use std::net::IpAddr;
@@ -40,10 +40,11 @@ const WRITABLE: u64 = SOCKET + 3;
 
 /// How often unresolved names are looked up.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
-/// The preferred frame size on paths with a larger MTU, which would make the window too coarse, and with
-/// compression, which gains little on a single datagram.
+/// Upper limit of the preferred frame size: larger frames would make Totem's window, which counts frames, too coarse.
+/// It is also the preferred size with compression, which gains little on a single datagram.
 const LARGE_FRAME: u32 = 9000;
-/// Time for compressing one visit. The token and the pings wait for it, so further frames leave uncompressed.
+/// Time for compressing the frames of one token visit. The token and the pings wait meanwhile, so any further frames
+/// are sent uncompressed.
 const COMPRESSION_BUDGET: Duration = Duration::from_millis(50);
 /// Most further reads from each link before a token is delivered in `rr` mode.
 const ROUND_ROBIN_READS: usize = 16;
@@ -65,7 +66,7 @@ pub struct Knet {
     paths: Vec<Path>,
     buffers: Buffers,
     receiver: Receiver,
-    /// The nodes on this host from which the sandbox has cut this one off.
+    /// Loopback addresses whose packets are dropped, to simulate a partition in `evensong sandbox`.
     cut_off: Vec<IpAddr>,
     counters: Counters,
     epoll: Epoll,

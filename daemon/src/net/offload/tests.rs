@@ -1,4 +1,4 @@
-//! The guard, with the rest of the ring played by the test.
+//! Tests [`OffloadGuard`]. The test plays the other members of the ring.
 
 use bytes::Bytes;
 use evensong_core::wire::frame::{hold_cancel, ORDINARY};
@@ -11,7 +11,7 @@ const ME: NodeId = NodeId(1);
 const RING: RingId = RingId { rep: ME, seq: 4 };
 const FULL: usize = 1400;
 
-/// What becomes of the frames of a visit.
+/// What happens to the frames of one token visit.
 #[derive(Clone, Copy)]
 enum Fate {
     Arrives,

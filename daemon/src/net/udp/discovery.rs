@@ -1,4 +1,4 @@
-//! Learns the address of each node id that no nodelist gives.
+//! Learns the address of each node id from its frames, for nodes that are in no nodelist.
 //!
 //! Tokens are unicast, and frames name only ids. Every member of a ring has sent a join message from its own address
 //! before the first token. A member keeps its id and address against any other claim.

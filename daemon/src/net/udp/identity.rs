@@ -1,8 +1,9 @@
 //! Checks that a sender's node id and address belong together.
 //!
 //! Tokens go to the address that the nodelist gives for a node id. A node that takes part in the membership protocol
-//! under any other id would be agreed on but never get the token, and no ring would form while it runs. It is
-//! therefore rejected, or admitted as a guest, whose address is learned from its announcements.
+//! under any other id would be agreed on but never get the token, and no ring would form while it runs. It is therefore
+//! rejected, or admitted as a *guest*: an unlisted node whose address is learned from its *announcements* (join,
+//! merge-detect and status frames, which always carry the id of their actual sender).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

@@ -1,4 +1,6 @@
 //! The udp (multicast) and udpu (unicast) transports: one link, one frame per datagram.
+//!
+//! Frames are handled in runs: a `Run` is a buffer of consecutive frames of one size.
 
 mod discovery;
 mod identity;
@@ -35,18 +37,18 @@ use crate::net::reports::Reports;
 use crate::net::stats::Stats;
 use crate::net::{foreign, links, Event, Route, SocketBuffers, Symptom, Symptoms, Transport};
 
-/// How often names that are not found are looked up again.
-const ASK_AGAIN: Duration = Duration::from_secs(2);
+/// How often unresolved names are looked up again.
+const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Most batches of multicasts that are read for one token.
 const BATCHES: usize = 16;
 
-/// Bytes that go to one peer before the next one gets them.
-const TURN: usize = 60_000;
+/// Bytes that are sent to one peer before the same frames are sent to the next.
+const BYTES_PER_PEER: usize = 60_000;
 
 const SOCKET: u64 = 0;
 const WATCH: u64 = 1;
 const NAMES: u64 = 2;
-const ROOM: u64 = 3;
+const WRITABLE: u64 = 3;
 
 /// The transport.
 #[derive(Debug)]
@@ -66,20 +68,21 @@ pub struct Udp {
     interfaces: Interfaces,
     names: Option<Names>,
     buffers: Buffers,
+    /// Received tokens, held until the multicasts that arrived before them have been read.
     held: Vec<Run>,
     stats: Stats,
-    look_at: Option<Instant>,
-    ask_at: Option<Instant>,
+    check_at: Option<Instant>,
+    resolve_at: Option<Instant>,
     /// The last unlisted sender, and the last one with an incompatible protocol, until they are reported.
-    stranger: Option<IpAddr>,
+    unlisted_sender: Option<IpAddr>,
     foreign: Option<(IpAddr, &'static str)>,
     reports: Reports,
-    /// What the node was told last.
+    /// The link status that was last reported to the node.
     links: Vec<Link>,
 }
 
 impl Udp {
-    /// Sets it up; sockets are bound when the address is there, at once or later.
+    /// Creates the transport. Its sockets are bound as soon as the local address exists, which may be later.
     pub fn new(node: NodeId, config: NetConfig, now: Instant) -> io::Result<Udp> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         let mut reports = Reports::default();
@@ -109,19 +112,19 @@ impl Udp {
             buffers: Buffers::new(),
             held: Vec::new(),
             stats: Stats::default(),
-            look_at: None,
-            ask_at: None,
-            stranger: None,
+            check_at: None,
+            resolve_at: None,
+            unlisted_sender: None,
             foreign: None,
             reports,
             links: Vec::new(),
         };
-        net.ask(true, now);
-        net.look(now);
+        net.resolve(true, now);
+        net.check_interface(now);
         Ok(net)
     }
 
-    /// Addresses and links of all nodes, if they are not what was told last.
+    /// The link status of all nodes, if it has changed since the last report.
     fn changed_links(&mut self) -> Option<Vec<Link>> {
         let (up, transport) = (self.is_up(), self.config.transport);
         let others =
@@ -145,7 +148,7 @@ impl Udp {
             None => {}
         }
         if let Some(ports) = &mut self.ports {
-            self.peers.aim(self.config.port, self.index);
+            self.peers.set_destinations(self.config.port, self.index);
             ports.retain(|node| self.peers.list().iter().any(|peer| peer.node == node));
         }
     }
@@ -155,9 +158,9 @@ impl Udp {
         self.ports.is_some()
     }
 
-    /// Every peer gets its frames, some at a time: while one peer works on them they are on
-    /// their way to another, and still in the processor's cache. The one that gets the
-    /// token comes last, so that nobody can hear of frames before they are on their way to him.
+    /// Sends the frames to every peer, [`BYTES_PER_PEER`] at a time: one peer processes them while they are sent to the
+    /// next, and they are still in the CPU cache. The recipient of the token comes last, so that no node can learn of
+    /// frames from the token before they have been sent to it.
     fn send_to_each(&mut self, runs: &[(NodeId, Run)]) {
         let single = |node: NodeId| runs.iter().any(|(to, _)| *to == node);
         let (mut first, mut last) = (Vec::new(), Vec::new());
@@ -176,7 +179,7 @@ impl Udp {
             let mut bytes = 0;
             let ends = |(_, run): &(NodeId, Run)| {
                 bytes += run.bytes().len();
-                bytes >= TURN
+                bytes >= BYTES_PER_PEER
             };
             let (turn, later) = rest.split_at(rest.iter().position(ends).map_or(rest.len(), |at| at + 1));
             rest = later;
@@ -206,9 +209,11 @@ impl Udp {
         }
     }
 
-    /// Sends status frames for nodes with unknown addresses to wherever those may be, and leaves the other frames in
-    /// `outbox`. A foreign ring shows only its representative's address; the frame names its addressee, who answers.
-    fn search(&mut self, outbox: &mut Outbox) {
+    /// Sends status frames (evensong's messages for failure detection) whose addressee has no known address to the
+    /// multicast group, or to all peers with unknown ids. Other frames stay in `outbox`. This is needed because a
+    /// foreign ring reveals only its representative's address. The frame names its addressee, so only that node
+    /// answers.
+    fn send_to_unknown(&mut self, outbox: &mut Outbox) {
         let is_unknown =
             |(to, run): &(NodeId, Run)| to.0 != 0 && is_status(run.bytes()) && self.destination(*to).is_none();
         if !outbox.runs().iter().any(is_unknown) {
@@ -245,14 +250,14 @@ impl Udp {
                 return self.stats.lost(errno, count(list.iter().copied()));
             }
         };
-        let waited = sender.waits();
+        let waited = sender.has_queued();
         self.stats.last_error = None;
         sender.send(to, list, &mut self.stats);
         if let Some(symptom) = self.stats.last_error.take().and_then(Symptom::of_send) {
             self.reports.note(self.peers.get(node).map_or(NodeId(0), |peer| peer.node), LinkId(0), symptom);
         }
-        if sender.waits() && !waited {
-            if let Err(error) = self.epoll.add(&*sender, EpollEvent::new(EpollFlags::EPOLLOUT, ROOM)) {
+        if sender.has_queued() && !waited {
+            if let Err(error) = self.epoll.add(&*sender, EpollEvent::new(EpollFlags::EPOLLOUT, WRITABLE)) {
                 self.reports.log(LogLevel::Warning, format!("Cannot poll a socket with a full send buffer: {error}"));
             }
         }
@@ -260,25 +265,25 @@ impl Udp {
 
     fn send_waiting(&mut self) {
         let Some(ports) = &mut self.ports else { return };
-        for sender in ports.senders().filter(|sender| sender.waits()) {
-            sender.go_on(&mut self.stats);
-            if !sender.waits() {
-                // It fails where it could not be added.
+        for sender in ports.senders().filter(|sender| sender.has_queued()) {
+            sender.send_queued(&mut self.stats);
+            if !sender.has_queued() {
+                // Fails only if the socket was never added.
                 let _unwatched = self.epoll.delete(&*sender);
             }
         }
     }
 
-    fn ask(&mut self, all: bool, now: Instant) {
-        self.ask_at = None;
+    fn resolve(&mut self, all: bool, now: Instant) {
+        self.resolve_at = None;
         let Some(names) = &mut self.names else { return };
         names.ask(self.peers.names(all));
         if self.peers.names(false).next().is_some() {
-            self.ask_at = Some(now + ASK_AGAIN);
+            self.resolve_at = Some(now + RESOLVE_INTERVAL);
         }
     }
 
-    fn hear(&mut self, now: Instant) {
+    fn on_resolved(&mut self, now: Instant) {
         let Some(names) = &mut self.names else { return };
         let answers = names.take();
         let before = self.peers.own();
@@ -287,21 +292,21 @@ impl Udp {
             self.close();
         }
         if changed || self.peers.own().is_none() {
-            self.peers.aim(self.config.port, self.index);
-            self.look(now);
+            self.peers.set_destinations(self.config.port, self.index);
+            self.check_interface(now);
         }
     }
 
-    /// Looks whether the own address is there, and makes or gives up the sockets.
-    fn look(&mut self, now: Instant) {
+    /// Checks whether the local address is on an interface that is up, and opens or closes the sockets accordingly.
+    fn check_interface(&mut self, now: Instant) {
         let found = match self.peers.own().map(|own| (own, self.interfaces.find(own))) {
             Some((own, Ok(index))) => index.map(|index| (own, index)),
             Some((_, Err(error))) => {
-                // Sockets that are there stay: others must not take this node for dead because of it.
+                // Existing sockets stay open, so that this error does not make the node appear dead to its peers.
                 if self.ports.is_none() {
                     self.reports.fault(format!("Cannot list the network interfaces: {error}"));
                 }
-                self.look_at = Some(now + self.config.downcheck);
+                self.check_at = Some(now + self.config.downcheck);
                 return;
             }
             None => None,
@@ -323,8 +328,8 @@ impl Udp {
                 }
             }
         }
-        // While there are sockets, the kernel tells when that may have changed.
-        self.look_at = self.ports.is_none().then(|| now + self.config.downcheck);
+        // While the sockets are open, netlink reports changes, so no timer is needed.
+        self.check_at = self.ports.is_none().then(|| now + self.config.downcheck);
     }
 
     fn open(&mut self, own: IpAddr, index: u32) {
@@ -337,7 +342,7 @@ impl Udp {
         match ports {
             Ok(ports) => {
                 self.reports.log(LogLevel::Notice, format!("The network interface [{own}] is now up."));
-                if let Ok(SocketBuffers { receive, send }) = ports.hearing().buffers() {
+                if let Ok(SocketBuffers { receive, send }) = ports.main_receiver().buffers() {
                     self.reports
                         .log(LogLevel::Debug, format!("Socket buffers: receive {receive} bytes, send {send} bytes"));
                 }
@@ -347,7 +352,7 @@ impl Udp {
                     self.reports.log(LogLevel::Warning, text);
                 }
                 self.index = index;
-                self.peers.aim(self.config.port, index);
+                self.peers.set_destinations(self.config.port, index);
             }
             Err(error) => {
                 self.reports.fault(format!("Cannot bind to {own}, port {}: {error}", self.config.port));
@@ -355,7 +360,7 @@ impl Udp {
         }
     }
 
-    /// Gives the sockets up, with what waits in them.
+    /// Closes the sockets, and counts their queued frames as lost.
     fn close(&mut self) {
         // Closing takes a socket out of the epoll set.
         let ports = self.ports.take();
@@ -398,20 +403,20 @@ impl Transport for Udp {
     }
 
     fn refresh(&mut self, now: Instant) {
-        self.ask(true, now);
-        self.look(now);
+        self.resolve(true, now);
+        self.check_interface(now);
     }
 
     fn deadline(&self) -> Option<Instant> {
-        [self.look_at, self.ask_at].into_iter().flatten().min()
+        [self.check_at, self.resolve_at].into_iter().flatten().min()
     }
 
     fn tick(&mut self, now: Instant) {
-        if self.ask_at.is_some_and(|at| at <= now) {
-            self.ask(false, now);
+        if self.resolve_at.is_some_and(|at| at <= now) {
+            self.resolve(false, now);
         }
-        if self.look_at.is_some_and(|at| at <= now) {
-            self.look(now);
+        if self.check_at.is_some_and(|at| at <= now) {
+            self.check_interface(now);
         }
     }
 
@@ -420,13 +425,13 @@ impl Transport for Udp {
         let count = self.epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
         for event in &events[..count] {
             match event.data() {
-                WATCH if self.interfaces.update() => self.look(now),
-                NAMES => self.hear(now),
-                ROOM => self.send_waiting(),
+                WATCH if self.interfaces.update() => self.check_interface(now),
+                NAMES => self.on_resolved(now),
+                WRITABLE => self.send_waiting(),
                 _ => {}
             }
         }
-        if let Some(from) = self.stranger.take() {
+        if let Some(from) = self.unlisted_sender.take() {
             self.reports.unlisted(from, self.stats.unlisted, now);
             self.reports.note(NodeId(0), LinkId(0), Symptom::unlisted(from));
         }
@@ -457,7 +462,7 @@ impl Transport for Udp {
             peers,
             config,
             held,
-            stranger,
+            unlisted_sender,
             foreign,
             identities,
             discovery,
@@ -467,7 +472,8 @@ impl Transport for Udp {
             return false;
         };
         let own = peers.own();
-        // Without a nodelist, multicast is open to all, and unicast can answer only its members.
+        // Without a nodelist, udp accepts any sender, while udpu accepts only the configured addresses, to which it can
+        // reply.
         let blocks = if config.discovery { config.transport == TransportKind::Udpu } else { config.block_unlisted };
         // With udpu an unlisted node receives nothing, so it could only disturb the ring.
         let takes_guests = config.transport == TransportKind::Udp;
@@ -478,7 +484,7 @@ impl Transport for Udp {
             }
             if blocks && !peers.has(from) {
                 stats.unlisted += 1;
-                *stranger = Some(from);
+                *unlisted_sender = Some(from);
                 return false;
             }
             true
@@ -524,7 +530,7 @@ impl Transport for Udp {
             return;
         }
         self.ports.iter_mut().for_each(|ports| ports.set_batching(outbox.batching()));
-        self.search(outbox);
+        self.send_to_unknown(outbox);
         if self.ports.is_none() {
             self.stats.lost(Errno::ENETDOWN, outbox.len());
         } else if matches!(self.ports, Some(Ports::Udp { .. })) {
@@ -549,7 +555,7 @@ impl Transport for Udp {
 
     fn socket_buffers(&self) -> Option<SocketBuffers> {
         // All sockets request the same sizes under the same limits.
-        self.ports.as_ref()?.hearing().buffers().ok()
+        self.ports.as_ref()?.main_receiver().buffers().ok()
     }
 
     fn take_symptoms(&mut self) -> Symptoms {

@@ -1,17 +1,18 @@
-//! The sockets of a transport: made when the own address is there, given up when it goes.
+//! The sockets of the udp and udpu transports. They are open while the local address exists.
 //!
 //! | transport | socket | bound to | use |
 //! |---|---|---|---|
 //! | udpu | main | own address, port | receives everything |
-//! | udpu | one for each peer | own address, any port | sends everything that goes there |
+//! | udpu | one for each peer | own address, any port | sends everything for that peer |
 //! | udp | group | the group, port | receives multicasts |
 //! | udp | token | own address, port | receives tokens |
-//! | udp | send | own address, port - 1 | sends everything; does not hear itself |
+//! | udp | send | own address, port - 1 | sends everything; multicast loopback is off |
 //!
-//! Frames to a neighbour that is off stay in the account of their socket for seconds, so with udpu each peer has
-//! a socket of its own, as in the original: others need not wait for its sake. The original sends tokens from a
-//! further one. Receivers look at the address only; from one socket, frames and the token behind them are one flow,
-//! which keeps its order in a network that spreads flows over paths, and may leave in one call.
+//! Frames to a host that is down count against their socket's send buffer for seconds. So with udpu each peer has its
+//! own socket, as in corosync, and a dead peer cannot block the others. corosync sends tokens from yet another socket;
+//! evensong does not, which is compatible because receivers check only the source address. From one socket, the frames
+//! and the token that follows them are one flow. They keep their order in a network that spreads flows over several
+//! paths, and can leave in one system call.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::io;
@@ -27,18 +28,18 @@ use crate::net::sender::Sender;
 
 /// The sockets.
 #[derive(Debug)]
-// There is one of it.
+// Only one value exists per transport, so its size does not matter.
 #[allow(clippy::large_enum_variant)]
 pub enum Ports {
     /// Unicast.
     Udpu {
-        /// Hears everything.
+        /// Receives all frames.
         main: Port,
-        /// Those that send, made when they are first needed.
+        /// The sending socket for each peer, created on first use.
         to: BTreeMap<NodeId, Sender>,
-        /// Where they are bound.
+        /// The local address of the sending sockets.
         from: SocketAddr,
-        /// Whether runs of frames may be cut by the kernel.
+        /// Whether GSO may be used.
         offload: bool,
         /// See [`Ports::set_batching`].
         batching: bool,
@@ -47,11 +48,11 @@ pub enum Ports {
     },
     /// Multicast.
     Udp {
-        /// Hears multicasts.
+        /// Receives multicasts.
         group: Port,
-        /// Hears tokens.
+        /// Receives tokens.
         token: Port,
-        /// Sends.
+        /// Sends all frames.
         send: Sender,
         /// Where multicasts go.
         to: Destination,
@@ -78,20 +79,20 @@ impl Ports {
         let Some(group) = config.group(own) else {
             return Err(io::Error::other("broadcast requires IPv4"));
         };
-        let hear = Port::unbound(own)?;
-        hear.set_reuse_address(true)?;
-        join(&hear, config, group, own, index)?;
-        hear.bind(&socket_address(group, config.port, index).into())?;
+        let receiver = Port::unbound(own)?;
+        receiver.set_reuse_address(true)?;
+        join(&receiver, config, group, own, index)?;
+        receiver.bind(&socket_address(group, config.port, index).into())?;
         let token = Port::unbound(own)?;
         token.bind(&at(config.port).into())?;
         let send = Port::unbound(own)?;
-        // Below port 1 is any.
+        // If the configured port is 1, this is port 0, and the kernel chooses one.
         send.bind(&at(config.port - 1).into())?;
-        sends(&send, config, own, index)?;
+        configure_sender(&send, config, own, index)?;
         let send = Port::new(send, config.offload)?;
         send.set_dscp(config.dscp)?;
         Ok(Ports::Udp {
-            group: Port::new(hear, config.offload)?,
+            group: Port::new(receiver, config.offload)?,
             token: Port::new(token, config.offload)?,
             send: Sender::new(send),
             to: Destination::new(socket_address(group, config.port, index)),
@@ -108,7 +109,7 @@ impl Ports {
                         let socket = Port::unbound(from.ip())?;
                         socket.bind(&(*from).into())?;
                         let port = Port::new(socket, *offload)?;
-                        port.is_not_read()?;
+                        port.shrink_receive_buffer()?;
                         port.set_dscp(*dscp)?;
                         place.insert(Sender::new(port))
                     }
@@ -128,7 +129,7 @@ impl Ports {
         }
     }
 
-    /// All that send.
+    /// All sending sockets.
     pub fn senders(&mut self) -> impl Iterator<Item = &mut Sender> {
         let (many, one) = match self {
             Ports::Udpu { to, .. } => (Some(to.values_mut()), None),
@@ -137,22 +138,22 @@ impl Ports {
         many.into_iter().flatten().chain(one)
     }
 
-    /// Gives up those that send to nodes which are not wanted any more.
+    /// Closes the sending sockets of the nodes for which `wanted` is false.
     pub fn retain(&mut self, wanted: impl Fn(NodeId) -> bool) {
         if let Ports::Udpu { to, .. } = self {
             to.retain(|node, _| wanted(*node));
         }
     }
 
-    /// The socket that most comes in by.
-    pub fn hearing(&self) -> &Port {
+    /// The socket that receives the data frames.
+    pub fn main_receiver(&self) -> &Port {
         match self {
             Ports::Udpu { main, .. } => main,
             Ports::Udp { group, .. } => group,
         }
     }
 
-    /// The sockets to wait for.
+    /// The sockets to poll for input.
     pub fn readable(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
         let list = match self {
             Ports::Udpu { main, .. } => [Some(main), None],
@@ -168,7 +169,8 @@ fn join(socket: &Socket, config: &NetConfig, group: IpAddr, own: IpAddr, index: 
     }
     match (group, own) {
         (IpAddr::V4(group), IpAddr::V4(own)) => {
-            // Without it, groups that others joined elsewhere are heard too; very old kernels lack it.
+            // Otherwise the socket also receives groups that other sockets have joined. Very old kernels lack the
+            // option.
             let _old = socket.set_multicast_all_v4(false);
             socket.join_multicast_v4(&group, &own)
         }
@@ -182,7 +184,7 @@ fn join(socket: &Socket, config: &NetConfig, group: IpAddr, own: IpAddr, index: 
     }
 }
 
-fn sends(socket: &Socket, config: &NetConfig, own: IpAddr, index: u32) -> io::Result<()> {
+fn configure_sender(socket: &Socket, config: &NetConfig, own: IpAddr, index: u32) -> io::Result<()> {
     if config.broadcast {
         return socket.set_broadcast(true);
     }

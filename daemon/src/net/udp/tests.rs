@@ -1,5 +1,5 @@
-//! Two transports in one process: over the loopback, and where the tests run as root, in a
-//! network namespace of their own for what needs the network changed.
+//! Tests of the udp and udpu transports, with several of them in one process. Most use the loopback. Tests that change
+//! the network need root, and run in their own network namespace.
 
 use std::net::UdpSocket;
 use std::os::fd::AsFd;
@@ -21,8 +21,8 @@ use crate::net::{IpVersion, Peer};
 use crate::sys::refuse::refuse;
 
 const ALL: NodeId = NodeId(0);
-/// Longest wait for what must come.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Longest wait for an expected result.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A configuration for udpu: this node, the others with ids 2, 3, ...
 pub fn config(own: &str, peers: &[&str], port: u16) -> NetConfig {
@@ -46,11 +46,11 @@ pub fn config(own: &str, peers: &[&str], port: u16) -> NetConfig {
 }
 
 fn start(config: NetConfig) -> Udp {
-    Udp::new(NodeId(1), config, Instant::now()).expect("sockets can be made")
+    Udp::new(NodeId(1), config, Instant::now()).expect("the transport opens")
 }
 
-/// A port for a test alone, below those that the kernel gives to sockets of other tests. It is not tried out: a process
-/// that another test starts at that moment would have the socket for a while.
+/// A port for one test, below the ephemeral range. It is not probed by binding: a child process that another test
+/// starts at that moment would inherit the socket for a while.
 pub fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = std::process::id() as u16 % 64 * 256;
@@ -69,7 +69,7 @@ fn pair(change: impl Fn(&mut NetConfig)) -> (Udp, Udp, u16) {
     (one, two, port)
 }
 
-/// A frame whose bytes tell its number.
+/// A frame whose contents are derived from `number`.
 fn frame(number: u32, len: usize) -> Bytes {
     let mut bytes = number.to_le_bytes().to_vec();
     bytes.extend((4..len).map(|at| (at as u32).wrapping_mul(31).wrapping_add(number) as u8));
@@ -84,16 +84,16 @@ fn send(net: &mut Udp, frames: impl IntoIterator<Item = (NodeId, Bytes)>) {
     assert!(outbox.is_empty());
 }
 
-/// All frames that are there, each by itself.
+/// Receives all waiting frames, and splits their runs into single frames.
 fn drain(net: &mut Udp) -> Vec<Bytes> {
     let mut runs = Vec::new();
     while net.receive(&mut runs) {}
     runs.iter().flat_map(|run| run.frames().map(|frame| run.bytes().slice_ref(frame))).collect()
 }
 
-/// Takes `count` frames, as the event loop would; the patience of a test is limited.
+/// Receives `count` frames as the event loop would, and fails after [`TIMEOUT`].
 fn take(net: &mut Udp, count: usize) -> Vec<Bytes> {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     let mut frames = Vec::new();
     while frames.len() < count && Instant::now() < end {
         net.handle_ready(Instant::now());
@@ -116,13 +116,13 @@ fn take_log(net: &mut Udp) -> Vec<String> {
 
 fn wait(net: &mut Udp, most: Duration) {
     let mut fds = [PollFd::new(net.as_fd(), PollFlags::POLLIN)];
-    let timeout = PollTimeout::try_from(most).expect("it is short");
-    poll(&mut fds, timeout).expect("it can be waited for");
+    let timeout = PollTimeout::try_from(most).expect("the timeout is in range");
+    poll(&mut fds, timeout).expect("poll succeeds");
 }
 
-/// Runs the transport's clock until `done`.
+/// Drives the transport's timers and events until `done` holds.
 fn until(net: &mut Udp, done: impl Fn(&Udp) -> bool) {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while !done(net) {
         assert!(Instant::now() < end, "{net:?}");
         wait(net, Duration::from_millis(20));
@@ -131,7 +131,7 @@ fn until(net: &mut Udp, done: impl Fn(&Udp) -> bool) {
     }
 }
 
-/// Runs a test in a thread with a network of its own; nothing without the privilege.
+/// Runs a test in a thread with its own network namespace. Skips the test without the privilege for that.
 fn in_own_network(test: impl FnOnce() + Send + 'static) {
     let name = std::thread::current().name().unwrap_or("test").to_owned();
     let thread = std::thread::spawn(move || {
@@ -139,7 +139,7 @@ fn in_own_network(test: impl FnOnce() + Send + 'static) {
             for require in ["EVENSONG_REQUIRE_LAB", "EVENSONG_REQUIRE_ALL"] {
                 assert!(std::env::var_os(require).is_none_or(|value| value != "1"), "{require}=1 needs root");
             }
-            // As `evensong_lab::skipped` does, on which the daemon cannot depend.
+            // Records the skip like `evensong_lab::skipped`; the daemon cannot depend on that crate.
             if let Some(log) = std::env::var_os("EVENSONG_SKIP_LOG") {
                 let report = format!("network namespaces need root: {name}\n");
                 let mut file = std::fs::File::options().create(true).append(true).open(log).expect("a writable log");
@@ -158,14 +158,13 @@ fn ip(arguments: &str) {
     assert!(status.success(), "ip {arguments}");
 }
 
-/// Connects two interfaces. The kernel lets frames through a moment after both are up; what is sent
-/// before is lost without a word.
+/// Configures both ends of the veth pair, and waits for the carrier. Until then the kernel silently drops frames.
 fn connect(addresses: [&str; 2]) {
     for (name, address) in ["d0", "d1"].iter().zip(addresses) {
         ip(&format!("address add {address} dev {name}"));
         ip(&format!("link set {name} up"));
     }
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     for name in ["d0", "d1"] {
         let carries = || {
             let shown = Command::new("ip").args(["-o", "link", "show", "dev", name]).output();
@@ -191,13 +190,13 @@ fn frames_arrive_whole_and_in_order() {
         assert_eq!(one.stats().sent, 201);
         assert_eq!(one.stats().runs > 0, offload, "{:?}", one.stats());
         assert_eq!(two.stats().merged > 0, offload, "{:?}", two.stats());
-        // The other way, from what has been received.
+        // Sends received frames back in the other direction.
         send(&mut two, got.iter().take(9).map(|frame| (ALL, frame.clone())));
         assert_eq!(take(&mut one, 9), sent[..9]);
     }
 }
 
-/// Runs longer than the kernel takes, some that end with a shorter frame, and single frames between them.
+/// Covers runs that exceed one GSO send, runs that end with a shorter frame, and single frames between them.
 #[test]
 fn runs_of_any_length_arrive_as_their_frames() {
     for offload in [true, false] {
@@ -218,7 +217,7 @@ fn runs_of_any_length_arrive_as_their_frames() {
 }
 
 #[test]
-fn sizes_that_do_not_fit_a_run_go_alone() {
+fn frames_of_mixed_sizes_arrive_without_gso_errors() {
     let (mut one, mut two, _) = pair(|_| ());
     let sizes = [1455, 1455, 1500, 1455, 100, 200, 200, 1, 65_000, 1455];
     let sent: Vec<Bytes> = (0..).zip(sizes).map(|(number, size)| frame(number, size)).collect();
@@ -242,22 +241,22 @@ fn a_token_goes_to_its_node_alone() {
 }
 
 #[test]
-fn packets_of_strangers_are_dropped_and_counted() {
+fn packets_from_unlisted_addresses_are_dropped_and_counted() {
     let (one, mut two, port) = pair(|_| ());
     drop(one);
-    let stranger = UdpSocket::bind("127.0.0.77:0").expect("loopback is there");
-    let listed = UdpSocket::bind("127.0.0.1:0").expect("loopback is there");
-    let myself = UdpSocket::bind("127.0.0.2:0").expect("loopback is there");
-    for (socket, bytes) in [(&stranger, &b"stranger"[..]), (&myself, b"mirror"), (&listed, b""), (&listed, b"garbage")]
+    let unlisted_sender = UdpSocket::bind("127.0.0.77:0").expect("a socket on loopback");
+    let listed = UdpSocket::bind("127.0.0.1:0").expect("a socket on loopback");
+    let myself = UdpSocket::bind("127.0.0.2:0").expect("a socket on loopback");
+    for (socket, bytes) in [(&unlisted_sender, &b"stranger"[..]), (&myself, b"mirror"), (&listed, b""), (&listed, b"garbage")]
     {
-        socket.send_to(bytes, ("127.0.0.2", port)).expect("loopback takes it");
+        socket.send_to(bytes, ("127.0.0.2", port)).expect("a send on loopback");
     }
-    assert_eq!(take(&mut two, 1), [Bytes::from_static(b"garbage")], "what is in a frame is not looked at here");
+    assert_eq!(take(&mut two, 1), [Bytes::from_static(b"garbage")], "the transport does not validate frames");
     two.handle_ready(Instant::now());
     assert_eq!((two.stats().unlisted, two.stats().own, two.stats().received), (1, 1, 1));
     assert!(take_log(&mut two).iter().any(|text| text.contains("127.0.0.77")));
     let (_, mut open, port) = pair(|config| config.block_unlisted = false);
-    stranger.send_to(b"hello", ("127.0.0.2", port)).expect("loopback takes it");
+    unlisted_sender.send_to(b"hello", ("127.0.0.2", port)).expect("a send on loopback");
     assert_eq!(take(&mut open, 1), [Bytes::from_static(b"hello")]);
 }
 
@@ -272,9 +271,9 @@ fn a_reader_that_does_not_read_costs_frames_and_nothing_else() {
     let numbers: Vec<u32> =
         got.iter().map(|frame| u32::from_le_bytes(frame[..4].try_into().expect("four bytes"))).collect();
     assert!(!numbers.is_empty() && numbers.len() < sent.len(), "{}", numbers.len());
-    assert!(numbers.is_sorted(), "what arrives is in order");
+    assert!(numbers.is_sorted(), "the received frames are in order");
     send(&mut one, [(ALL, frame(1, 100))]);
-    assert_eq!(take(&mut two, 1), [frame(1, 100)], "it goes on");
+    assert_eq!(take(&mut two, 1), [frame(1, 100)], "later frames arrive");
 }
 
 #[test]
@@ -284,8 +283,8 @@ fn ipv6_works_the_same() {
         ip("address add fd00::2/64 dev lo nodad");
         let mut one = start(config("fd00::1", &["fd00::2"], 5405));
         let mut two = start(config("fd00::2", &["fd00::1"], 5405));
-        // For a moment the kernel loses what goes to a new address, and says nothing.
-        let end = Instant::now() + PATIENCE;
+        // For a moment, the kernel silently drops packets to a new address.
+        let end = Instant::now() + TIMEOUT;
         while drain(&mut two).is_empty() {
             assert!(Instant::now() < end, "{one:?} {two:?}");
             send(&mut one, [(ALL, frame(0, 57))]);
@@ -299,7 +298,7 @@ fn ipv6_works_the_same() {
 }
 
 #[test]
-fn a_wire_that_is_too_narrow_gets_fragments() {
+fn frames_above_the_mtu_are_sent_as_ip_fragments() {
     in_own_network(|| {
         ip("link set lo mtu 1400");
         ip("address add 10.7.0.1/32 dev lo");
@@ -317,7 +316,7 @@ fn a_wire_that_is_too_narrow_gets_fragments() {
 }
 
 #[test]
-fn an_address_that_comes_later_and_goes() {
+fn sockets_follow_the_local_address() {
     in_own_network(|| {
         ip("link add d0 type veth peer name d1");
         ip("link set d0 up");
@@ -329,7 +328,7 @@ fn an_address_that_comes_later_and_goes() {
         assert!(take_log(&mut one).iter().any(|text| text.contains("10.7.0.1")));
         ip("address add 10.7.0.1/24 dev d0");
         until(&mut one, Udp::is_up);
-        // Nobody answers for the peer: frames are lost without an error, or with one.
+        // The peer does not exist, so the frame is lost, with or without a send error.
         send(&mut one, [(ALL, frame(1, 100))]);
         ip("link set d0 down");
         until(&mut one, |net| !net.is_up());
@@ -341,10 +340,10 @@ fn an_address_that_comes_later_and_goes() {
         ip("address add 10.7.0.1/24 dev d0");
         ip("link set d0 up");
         until(&mut one, Udp::is_up);
-        let said = take_log(&mut one);
-        assert_eq!(said.iter().filter(|text| text.contains("is now up")).count(), 3, "{said:?}");
-        let stranger = UdpSocket::bind("10.7.0.1:0").expect("the address is there");
-        stranger.send_to(b"mirror", "10.7.0.1:5405").expect("it can be reached");
+        let logged = take_log(&mut one);
+        assert_eq!(logged.iter().filter(|text| text.contains("is now up")).count(), 3, "{logged:?}");
+        let unlisted_sender = UdpSocket::bind("10.7.0.1:0").expect("the address is there");
+        unlisted_sender.send_to(b"mirror", "10.7.0.1:5405").expect("a send to the local address");
         until(&mut one, |net| net.stats().own == 0);
         let mut none = Vec::new();
         while one.stats().own == 0 {
@@ -354,25 +353,25 @@ fn an_address_that_comes_later_and_goes() {
     });
 }
 
-/// Frames to a neighbour that does not answer stay in the socket's account: that fills it.
+/// Frames that wait for an ARP reply count against the socket's send buffer, and so fill it.
 #[test]
-fn a_full_socket_keeps_some_and_goes_on() {
+fn a_full_socket_queues_frames_and_resumes() {
     in_own_network(|| {
         ip("link add d0 type veth peer name d1");
         ip("address add 10.7.0.1/24 dev d0");
         ip("link set d0 up");
         ip("link set d1 up");
-        std::fs::write("/proc/sys/net/ipv4/neigh/d0/unres_qlen_bytes", "100000000").expect("it can be set");
+        std::fs::write("/proc/sys/net/ipv4/neigh/d0/unres_qlen_bytes", "100000000").expect("the sysctl is writable");
         let mut one = start(config("10.7.0.1", &["10.7.0.9"], 5405));
         for number in 0..200 {
             send(&mut one, (0..50).map(|at| (ALL, frame(number * 50 + at, 1455))));
         }
         let full = *one.stats();
         assert!(full.lost_full > 0 && full.lost_full < 9000, "{full:?}");
-        assert!(full.sent + full.lost_full < 10_000, "some must wait: {full:?}");
+        assert!(full.sent + full.lost_full < 10_000, "some frames must be queued: {full:?}");
         ip("neighbour replace 10.7.0.9 lladdr 02:00:00:00:00:09 dev d0 nud permanent");
         until(&mut one, |net| net.stats().sent + net.stats().lost_full == 10_000);
-        assert_eq!(one.stats().lost_full, full.lost_full, "what waited was sent");
+        assert_eq!(one.stats().lost_full, full.lost_full, "the queued frames were sent");
         let before = one.stats().sent;
         send(&mut one, [(ALL, frame(1, 100))]);
         assert_eq!(one.stats().sent, before + 1);
@@ -383,8 +382,7 @@ fn multicast(own: &str, peer: &str) -> NetConfig {
     NetConfig { transport: TransportKind::Udp, block_unlisted: false, ..config(own, &[peer], 5405) }
 }
 
-/// Multicasts and a token behind them; the loopback brings own multicasts back, which are not
-/// taken.
+/// Sends multicasts and then a token. The loopback returns the sender's own multicasts, which it must drop.
 fn exchange(mut one: Udp, mut two: Udp, size: usize) {
     assert!(one.is_up() && two.is_up(), "{one:?}");
     let sent: Vec<Bytes> = (0..100).map(|number| frame(number, size)).collect();
@@ -411,7 +409,7 @@ fn multicast_reaches_the_group() {
     });
 }
 
-/// Nodes 1 and 2 have never heard each other, and are on no common ring.
+/// Exchanges status frames between nodes 1 and 2, which have had no contact and share no ring.
 fn exchange_status(configs: [NetConfig; 2]) {
     let mut ids = [NodeId(1), NodeId(2)].into_iter();
     let mut nets = configs.map(|config| Udp::new(ids.next().expect("two"), config, Instant::now()).expect("sockets"));
@@ -427,7 +425,7 @@ fn exchange_status(configs: [NetConfig; 2]) {
 }
 
 #[test]
-fn status_frames_reach_strangers_with_and_without_a_nodelist() {
+fn status_frames_reach_non_members_with_and_without_a_nodelist() {
     let name = |mut configs: [NetConfig; 2], ids: [u32; 2]| {
         for (config, id) in configs.iter_mut().zip(ids) {
             (config.peers[0].node, config.discovery) = (NodeId(id), id == 0);
@@ -453,28 +451,28 @@ fn status_frames_reach_strangers_with_and_without_a_nodelist() {
 }
 
 #[test]
-fn broadcast_reaches_the_wire() {
+fn broadcast_reaches_the_peer() {
     in_own_network(|| {
         ip("link add d0 type veth peer name d1");
         connect(["10.7.0.1/24", "10.7.0.2/24"]);
-        // Both ends are this machine, so that it is the kernel's copy for local sockets that is
-        // heard; what comes over the wire from a local address it drops.
+        // Both ends are on one host, so the receiver gets the kernel's copy for local sockets. The kernel drops the
+        // copy that crosses the veth pair, because it has a local source address.
         let broadcast = |own, peer| start(NetConfig { broadcast: true, ..multicast(own, peer) });
         exchange(broadcast("10.7.0.1", "10.7.0.2"), broadcast("10.7.0.2", "10.7.0.1"), 1455);
     });
 }
 
 #[test]
-fn names_are_looked_up_beside_the_loop() {
+fn names_are_resolved_in_the_background() {
     let port = free_port();
     let mut one = config("127.0.0.1", &["localhost"], port);
     one.ip_version = IpVersion::V4;
     one.own = "127.0.0.3".to_owned();
     let mut one = start(one);
-    let socket = UdpSocket::bind(("127.0.0.1", port)).expect("loopback is there");
-    socket.set_read_timeout(Some(PATIENCE)).expect("a time");
+    let socket = UdpSocket::bind(("127.0.0.1", port)).expect("a socket on loopback");
+    socket.set_read_timeout(Some(TIMEOUT)).expect("a valid timeout");
     until(&mut one, |net| net.deadline().is_some() || net.is_up());
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     loop {
         assert!(Instant::now() < end, "{one:?}");
         wait(&mut one, Duration::from_millis(20));
@@ -489,7 +487,7 @@ fn names_are_looked_up_beside_the_loop() {
     one.refresh(Instant::now());
 }
 
-/// When local clients have taken all descriptors, say.
+/// Local clients may have used up all descriptors, for example.
 #[test]
 fn checking_the_local_address_needs_no_descriptor() {
     let thread = std::thread::spawn(|| {
@@ -503,26 +501,26 @@ fn checking_the_local_address_needs_no_descriptor() {
     thread.join().expect("the test passes");
 }
 
-/// Whoever may send from a node's address, any user there, could fill the disk.
+/// Any user on a listed host can send from its address, and must not be able to fill the disk with log messages.
 #[test]
-fn a_node_that_speaks_this_and_that_does_not_fill_the_log() {
+fn a_node_that_alternates_protocols_does_not_fill_the_log() {
     let (one, mut two, port) = pair(|_| ());
     drop(one);
-    let listed = UdpSocket::bind("127.0.0.1:0").expect("loopback is there");
+    let listed = UdpSocket::bind("127.0.0.1:0").expect("a socket on loopback");
     for _ in 0..50 {
         for bytes in [[1, 0x81, 0], [9, 9, 9]] {
-            listed.send_to(&bytes, ("127.0.0.2", port)).expect("loopback takes it");
+            listed.send_to(&bytes, ("127.0.0.2", port)).expect("a send on loopback");
             take(&mut two, 1);
             two.handle_ready(Instant::now());
         }
     }
-    let said = take_log(&mut two);
-    assert_eq!(said.iter().filter(|text| text.contains("speaks")).count(), 2, "{said:?}");
+    let logged = take_log(&mut two);
+    assert_eq!(logged.iter().filter(|text| text.contains("speaks")).count(), 2, "{logged:?}");
 }
 
-/// Frames to neighbours that do not answer stay in the account of the socket that they were sent from.
+/// Frames that wait for an ARP reply count against the send buffer of their socket.
 #[test]
-fn nodes_that_are_off_do_not_hold_up_the_others() {
+fn dead_peers_do_not_block_sends_to_others() {
     in_own_network(|| {
         ip("link add d0 type veth peer name d1");
         connect(["10.7.0.1/16", "10.8.0.1/16"]);
@@ -538,7 +536,7 @@ fn nodes_that_are_off_do_not_hold_up_the_others() {
         assert_eq!(
             one.stats().sent,
             before + 1,
-            "what goes to one node waits for those who are off: {:?}",
+            "a frame for a live node was blocked by dead peers: {:?}",
             one.stats()
         );
     });
@@ -555,7 +553,7 @@ fn capped_socket_buffers_are_reported_with_the_remedy() {
 #[test]
 fn socket_buffers_are_those_that_the_kernel_granted() {
     let (one, _two, port) = pair(|_| ());
-    let socket = socket2::SockRef::from(one.ports.as_ref().expect("it is bound").hearing());
+    let socket = socket2::SockRef::from(one.ports.as_ref().expect("it is bound").main_receiver());
     socket.set_recv_buffer_size(10_000).expect("shrinking needs no privilege");
     socket.set_send_buffer_size(20_000).expect("shrinking needs no privilege");
     assert_eq!(one.socket_buffers(), Some(SocketBuffers { receive: 20_000, send: 40_000 }));

@@ -1,4 +1,4 @@
-//! Requests, replies and events of cpg.
+//! Requests, replies and events of cpg in the wire formats of openais and corosync 1.
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
 use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX, NODES_MAX};
@@ -37,8 +37,8 @@ enum Fields {
     Packed,
     /// 8 bytes apart.
     Aligned,
-    /// As `Aligned`, plus a flow-control state in deliveries and multicast replies. It is always sent as
-    /// "off": only a later delivery could clear it, and a client that stopped sending may never get one.
+    /// As `Aligned`, plus a flow-control state in deliveries and multicast replies. The daemon always sends "off": only
+    /// a later delivery could clear the state, and a client that has stopped sending may never get one.
     FlowControl,
 }
 
@@ -49,7 +49,8 @@ pub struct Cpg {
     fields: Fields,
     /// `None` for the stream protocol.
     library: Option<Library>,
-    /// Its join had flags, as from corosync 1.3.0. Older libraries fail on a totem configuration change.
+    /// The client's join request had flags, as it does from corosync 1.3.0. Older libraries fail on a totem
+    /// configuration change event.
     has_model: bool,
 }
 
@@ -204,7 +205,7 @@ impl Cpg {
 
     /// Appends a configuration change.
     pub fn confchg(&self, out: &mut Vec<u8>, change: &CpgConfchg) -> Result<(), Overflow> {
-        // The counts and the lists are in different orders.
+        // The counts are ordered members, joined, left, but the lists are ordered members, left, joined.
         let counts = [change.members.len(), change.joined.len(), change.left.len()];
         let lists = [&change.members, &change.left, &change.joined];
         expect_capacity(&counts, CPG_MEMBERS_MAX)?;

@@ -1,4 +1,4 @@
-//! Requests, replies and events of evs.
+//! Requests, replies and events of evs in the wire formats of openais and corosync 1.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -19,15 +19,16 @@ const REPLY: u32 = 2;
 const DELIVER: u32 = 0;
 const CONFCHG: u32 = 1;
 const GROUP_SIZE: usize = 32;
-/// Capacity of node lists in 2005.
+/// Capacity of node lists in the openais of 2005.
 const ADDRESS_LIST: usize = 16;
 /// Capacity of node lists from 0.76 to 0.80.
 const SHORT_LIST: usize = 32;
 
 /// The evs format of one client.
 ///
-/// Stream libraries with wide headers have lists of either 32 or 384 nodes and send identical requests. Frames
-/// for them have the long form, with the fields of the short form in the unused tail of the first list.
+/// The socket-based libraries with wide headers have node lists of either 32 entries (the short form) or 384 (the long
+/// form), and send identical requests. Until the form is known, frames have the long form, with the fields of the short
+/// form in the unused tail of the first list.
 #[derive(Clone, Debug)]
 pub struct Evs {
     headers: Headers,
@@ -54,7 +55,7 @@ impl Evs {
         Evs { capacity: Some(NODES_MAX), stride, event_max: library.event_max(), ..Evs::new(Headers::Wide) }
     }
 
-    /// Sets the addresses by which clients of 2005 know the nodes.
+    /// Sets the nodes' addresses, by which the openais of 2005 identifies nodes.
     pub fn set_addresses(&mut self, addresses: &[(NodeId, IpAddr)]) {
         // A node that was removed from the configuration may still have to be reported as left.
         if self.addresses.len() > 2 * NODES_MAX {

@@ -1,11 +1,12 @@
-//! The handshake. A client opens one socket, receives a cookie, and presents it on a second socket.
-//! openais 0.80.6 has one socket, and starts with a service id where the others have a size.
+//! The openais handshake messages. A client opens one socket, receives a cookie, and presents it on a second socket.
+//! openais 0.80.6 uses only one socket, and its handshake starts with a service id where the others have a size.
 
 use evensong_proto::{Service, Status};
 
 use super::{word, Headers, Malformed, Shape};
 
-/// Smallest cookie. Two handshakes have 24 bytes; one has a cookie where the other has a service id.
+/// Smallest cookie. Two different handshakes have 24 bytes, and one has a cookie where the other has a service id, so
+/// cookies must be larger than any service id.
 pub const COOKIE_MIN: u32 = 256;
 /// Largest handshake.
 pub const SETUP_MAX: usize = 32;

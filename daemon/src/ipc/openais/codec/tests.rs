@@ -1,4 +1,5 @@
-//! Offsets are literal here, as a C compiler lays out the structures of each release.
+//! Tests of the openais and corosync 1 wire formats. Offsets are literal numbers, as a C compiler lays out the
+//! structures of each release.
 
 use evensong_proto::ids::{EvsGroup, GroupName, NodeId, RingId};
 use evensong_proto::{CpgConfchg, CpgMember, Guarantee, TotemConfchg};

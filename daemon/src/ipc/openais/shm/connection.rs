@@ -1,4 +1,5 @@
-//! A client's buffers and semaphores as one [`Connection`]. The client makes one call at a time.
+//! The [`Connection`] of an openais 0.80.6 or corosync 1 client, which consists of shared buffers and semaphores. The
+//! client makes one call at a time.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -56,7 +57,7 @@ pub struct SharedMemory {
     buffers: ZeroCopyBuffers,
     /// A request has been taken from the semaphore, and not read yet.
     posted: bool,
-    /// `frame` holds its bytes.
+    /// The call that is being served. `frame` holds its bytes.
     current: Option<Current>,
     frame: Rc<Vec<u8>>,
     /// Found by a method that cannot fail; the next peek returns it.
@@ -112,7 +113,7 @@ impl SharedMemory {
     }
 
     fn publish(&mut self) -> Result<(), Fault> {
-        // An event whose memory was lost is incomplete.
+        // Fails if the mapping was truncated, because an event would then be incomplete.
         self.shared.ring.append(&[])?;
         if let count @ 1.. = self.shared.ring.publish() {
             self.shared.semaphores.post(Role::Event, count)?;
@@ -121,7 +122,8 @@ impl SharedMemory {
         Ok(())
     }
 
-    /// In these states the event loop may sleep without [`Connection::prepare_to_sleep`], which would delay every call.
+    /// Arms the waiter thread if there are several nodes or the client is blocked. The event loop may then sleep
+    /// without calling [`Connection::prepare_to_sleep`], and an unarmed waiter would delay every call.
     fn arm_if_unpolled(&self) {
         if self.current.is_none() && (self.multi_node || self.blocked) {
             self.waiter.arm();
@@ -240,7 +242,8 @@ impl Connection for SharedMemory {
     fn level(&mut self) -> Result<QueueLevel, Fault> {
         let ring = &mut self.shared.ring;
         let unread = ring.unread()?;
-        // No call keeps a lagging client from reading; see `Current::incoming`.
+        // A blocked call fails once events pile up (see `Current::incoming`), so it never keeps the client from
+        // reading.
         Ok(QueueLevel { unread, occupied: unread, quota: ring.capacity(), read: ring.read(), in_call: false })
     }
 

@@ -1,4 +1,4 @@
-//! Takes over the objects that a client names in its handshake.
+//! Takes over the shared memory and semaphores that an openais 0.80.6 or corosync 1 client names in its handshake.
 //!
 //! Most libraries leave them behind when they are refused. So for an authorized peer, every valid object is claimed,
 //! and thereby removed, before any error is reported.

@@ -1,6 +1,8 @@
-//! The socket of a connection, which carries one byte per event, and the descriptor that the event loop polls.
+//! The socket of a shared-memory openais or corosync 1 client, which carries one byte per event, and the descriptor
+//! that the event loop polls.
 //!
-//! The client frees the last event only after it has read the last byte, so a timer covers that step.
+//! The client frees the last event only after it has read the last byte, so the socket cannot signal that this space is
+//! free. A timer makes the daemon check for it.
 
 use std::io::{self, Read};
 use std::os::fd::AsFd;

@@ -1,4 +1,5 @@
-//! The event ring. Events follow each other and wrap around its end; the client publishes how far it has read.
+//! The event ring buffer of an openais 0.80.6 or corosync 1 client. Events follow each other and wrap around its end;
+//! the client publishes how far it has read.
 
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::Arc;
@@ -9,7 +10,8 @@ use crate::ipc::fault::Fault;
 use crate::ipc::shared::intact;
 use crate::sys::mapping::Mapping;
 
-/// Clients advance by an event's size, which they round up to this only from 1.3.1. A rounded size suits them all.
+/// Event sizes are rounded up to this. Clients advance by an event's size, but round it up themselves only from
+/// corosync 1.3.1, so a size that is already rounded works for all releases.
 const ALIGN: u32 = 8;
 
 /// A part of a mapping.

@@ -1,4 +1,4 @@
-//! The semaphores that count a connection's requests, responses and events.
+//! The semaphores that count the requests, responses and events of an openais 0.80.6 or corosync 1 connection.
 
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::Arc;
@@ -28,7 +28,8 @@ pub struct Posix {
     control: Arc<Mapping>,
     /// Indexed by [`Role`].
     roles: [Semaphore; 3],
-    /// From 1.2.7: posted after each request and on most dispatch calls, which fail if it overflows.
+    /// From corosync 1.2.7, the client also posts this semaphore after each request and on most dispatch calls, which
+    /// fail if it overflows.
     wake: Option<Semaphore>,
 }
 

@@ -1,4 +1,5 @@
-//! The thread that turns a request semaphore into a readable descriptor.
+//! A thread that blocks on a client's request semaphore and makes an eventfd readable, because epoll cannot wait for a
+//! semaphore.
 //!
 //! It reports once each time it is armed, so a client cannot keep it running, and it stays parked while the event loop
 //! polls the semaphore itself.
@@ -16,7 +17,8 @@ use crate::sys::futex::Timeout;
 use crate::sys::scheduling::share_class;
 
 const STACK_SIZE: usize = 128 * 1024;
-/// Too short for 2³¹ dispatch calls, each of which includes a system call.
+/// How long the client's wake semaphore is ignored; see [`Semaphores::wait_for_request`]. It cannot overflow in this
+/// time, which would take 2³¹ dispatch calls with a system call each.
 const LIMITED_SECS: i32 = 60;
 
 #[derive(Debug)]

@@ -1,6 +1,7 @@
-//! The messages of libcmap. A key is a 16-bit length@0 and 256 bytes@8.
+//! The messages of libcmap. A key name is a 16-bit length at offset 0 and 256 bytes at offset 8.
 //!
-//! The library's handle of a tracker serves as the daemon's too, so both tracking responses return their argument.
+//! The daemon identifies a tracker by the library's own handle (`mark`), so the responses to adding and deleting a
+//! tracker echo that handle.
 
 use evensong_proto::cmap::{Answer, Event, Request};
 use evensong_proto::{Status, Value, VALUE_MAX};

@@ -1,4 +1,5 @@
-//! The messages of libcpg. A group name is length@0 and 128 bytes@8; a member is node@0, pid@8 and reason@16.
+//! The messages of libcpg. A group name is a length at offset 0 and 128 bytes at offset 8. A member has its node id at
+//! offset 0, its pid at 8 and the reason at 16.
 
 use evensong_proto::event::CPG_MEMBERS_MAX;
 use evensong_proto::ids::{GroupName, NodeId, GROUP_NAME_MAX};
@@ -125,7 +126,7 @@ fn name<'a>(out: &'a mut Message, group: &GroupName) -> &'a mut Message {
     out.count(24, group.bytes().len()).bytes(32, group.bytes())
 }
 
-/// Encodes a change of the group. The counts and the lists are in different orders.
+/// Encodes a change of the group. The counts are ordered members, joined, left, but the lists members, left, joined.
 pub fn confchg(out: &mut Message, change: &CpgConfchg) {
     let lists @ [all, left, joined] = [&change.members, &change.left, &change.joined].map(|list| capped(list));
     name(out.start(CONFCHG, 184), &change.group).count(160, all.len()).count(168, joined.len()).count(176, left.len());

@@ -1,4 +1,5 @@
-//! The fuzz target. `make fuzz` runs it under libFuzzer, the unit tests with generated input.
+//! The fuzz target for the libqb decoders. `make fuzz` runs it under libFuzzer, and the unit tests run it with
+//! generated input.
 
 use evensong_proto::{Reply, Request, Status};
 

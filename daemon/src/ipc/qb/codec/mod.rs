@@ -1,7 +1,8 @@
 //! The messages of corosync 2 and 3, one module per service. No I/O.
 //!
-//! They are C structures in host byte order, given here by offset. A request starts with id@0 and size@8; responses and
-//! events also have error@16. Padding holds garbage. A response must not exceed the size that the library expects.
+//! They are C structures in host byte order, accessed here by offset. A request has its id at offset 0 and its size at
+//! 8; responses and events also have an error code at 16. Padding holds garbage. A response must not exceed the size
+//! that the library expects.
 
 pub mod cfg;
 pub mod cmap;

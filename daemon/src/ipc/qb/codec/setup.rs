@@ -1,4 +1,4 @@
-//! The two messages of the handshake.
+//! The request and the response of libqb's connection handshake.
 
 use super::{Fields, Message, MESSAGE_MAX};
 

@@ -8,7 +8,7 @@ use super::{Model, FRAME_MAX};
 use crate::log::contain_panic;
 
 /// The decoder buffers a whole window before it yields output. libknet's windows are no larger than the frame, and
-/// ours are 128 KiB.
+/// evensong's are 128 KiB.
 const ZSTD_WINDOW_MAX: u64 = 1 << 20;
 
 /// Why a compressed frame was dropped.

@@ -1,4 +1,4 @@
-//! Every model against frames that libknet 1.25 compressed, and against bad input.
+//! Tests every compression model with frames that libknet 1.25 compressed, and with bad input.
 
 use super::super::crypto::tests::golden;
 use super::*;

@@ -1,4 +1,5 @@
-//! Sealing and opening with one key.
+//! Seals (encrypts and authenticates) and opens (verifies and decrypts) packets with one key, in knet's standard
+//! format. That format is called the envelope here; the parent module describes it.
 
 use std::fmt;
 use std::ops::Range;
@@ -239,7 +240,7 @@ impl Authentic<'_> {
             }
         };
         // The HMAC does not cover the choice of cipher, and the wrong one yields valid padding once in 256 packets.
-        // While only the cipher is rotated, the header tells the two slots apart.
+        // During a rotation that changes only the cipher, the knet header shows which of the two configurations fits.
         let len = len.filter(|_| has_knet_header(&out[start..]));
         out.truncate(start + len.unwrap_or(0));
         len.map(|len| start..start + len).ok_or(OpenError::Cipher)

@@ -1,4 +1,7 @@
 //! Session keys: AES-256-GCM, derived with HKDF-SHA-256.
+//!
+//! In a ring of only evensong nodes, these keys replace knet's standard encryption. Each sender has its own key for
+//! each ring, and moves on to a new one (the next *phase*) after a fixed number of packets.
 
 use std::sync::Arc;
 
@@ -14,7 +17,7 @@ use crate::sys::secret::Secret;
 pub const SESSION_CIPHER: &str = "aes256-gcm";
 const LABEL: &[u8] = b"evensong ring key 1";
 
-/// The key of one sender and phase. `ring` calls it less safe because the caller chooses the nonces.
+/// The key of one sender and phase. The `ring` crate calls the type "less safe" because the caller chooses the nonces.
 #[derive(Clone, Debug)]
 pub struct GcmKey(Arc<Secret<LessSafeKey>>);
 
@@ -39,7 +42,7 @@ impl GcmKey {
 }
 
 impl SessionKey for GcmKey {
-    /// Half of the limit of RFC 9001, section 6.6.
+    /// One key encrypts 2²² packets, half of the limit in RFC 9001, section 6.6.
     const PHASE_BITS: u32 = 22;
 
     fn seal(&self, nonce: [u8; NONCE], packet: &mut [u8]) -> [u8; TAG] {

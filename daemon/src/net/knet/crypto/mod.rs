@@ -1,4 +1,4 @@
-//! knet's encrypt-then-MAC envelope.
+//! knet's standard encrypt-then-MAC packet format, called the envelope here.
 //!
 //! ```text
 //! with a CBC cipher: IV (16) | AES-CBC(packet | PKCS#7 padding) | HMAC(IV | ciphertext)
@@ -9,7 +9,8 @@
 //! AES uses the first 16, 24 or 32 bytes of the key and HMAC uses all of it. Nothing on the wire names the algorithm
 //! or the key, and the envelope does not prevent replay.
 //!
-//! [`EnvelopeKey`] seals and opens batches, and derives the [`GcmKey`]s that replace the envelope within a ring of evensong.
+//! [`EnvelopeKey`] seals (encrypts and authenticates) and opens batches of packets. It also derives the [`GcmKey`]s
+//! that replace the envelope in a ring of only evensong nodes.
 
 mod cbc;
 mod config;

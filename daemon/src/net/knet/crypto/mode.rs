@@ -1,4 +1,4 @@
-//! The envelope's cipher, chosen at run time, and its IVs.
+//! The AES mode and key size of knet's standard encryption, chosen at run time, and the generation of IVs.
 
 use std::cell::RefCell;
 
@@ -40,7 +40,8 @@ pub fn new(cipher: Cipher, key: &[u8]) -> Option<Box<dyn Mode>> {
     })
 }
 
-/// An IV for CTR. One that waited in memory would repeat the key stream after the revert of a virtual machine.
+/// Fetches a new IV for CTR from the kernel. A pooled IV could be used twice after a virtual machine is reverted to a
+/// snapshot, which would repeat the key stream.
 pub fn fresh_iv() -> [u8; BLOCK] {
     let mut iv = [0; BLOCK];
     fill(&mut iv);
@@ -49,7 +50,7 @@ pub fn fresh_iv() -> [u8; BLOCK] {
 
 thread_local!(static POOL: RefCell<Vec<[u8; BLOCK]>> = const { RefCell::new(Vec::new()) });
 
-/// An IV for CBC, where a repeated one shows only whether two packets begin alike.
+/// Takes an IV for CBC from a pool. In CBC, a repeated IV reveals only whether two packets begin alike.
 pub fn pooled_iv() -> [u8; BLOCK] {
     POOL.with_borrow_mut(|pool| {
         if pool.is_empty() {

@@ -1,4 +1,5 @@
-//! The envelope against packets captured from corosync 3.1.7 (libknet 1.25; node 1 with nss, node 2 with openssl).
+//! Tests knet's encryption with packets captured from corosync 3.1.7 (libknet 1.25; node 1 with nss, node 2 with
+//! openssl).
 
 use std::collections::HashSet;
 use std::io::Read;

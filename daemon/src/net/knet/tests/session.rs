@@ -1,4 +1,5 @@
-//! Session keys between two real transports. A socket on the peer's address records and replays datagrams.
+//! Tests session keys (the per-ring AES-GCM keys that replace knet's standard encryption, the envelope) between two
+//! real transports. A socket on the peer's address records and replays datagrams.
 
 use evensong_core::knet::session::Session;
 use evensong_core::knet::{Keyring, Opener, PacketKey, Protection};

@@ -1,4 +1,4 @@
-//! The output memory of one thread.
+//! The reusable buffers into which one thread writes encrypted datagrams.
 
 use std::collections::VecDeque;
 

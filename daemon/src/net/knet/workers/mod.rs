@@ -1,9 +1,10 @@
-//! Send workers (`totem.threads`): threads that seal the next bursts while the event loop sends earlier ones.
+//! Send workers (`totem.threads`): threads that encrypt the next bursts of packets while the event loop sends earlier
+//! ones.
 //!
 //! Only the event loop writes to the sockets. With transmit packet steering, the sending CPU selects the interface's
 //! queue, so a token from one thread would overtake data from another even if the system calls were in order.
 //!
-//! The event loop never blocks on a worker. It seals whatever no worker has claimed, and repeats the job of a worker
+//! The event loop never blocks on a worker. It runs any job that no worker has claimed, and repeats the job of a worker
 //! that has stalled. Workers therefore need no real-time priority, and a busy host cannot hold up the token.
 
 mod buffers;

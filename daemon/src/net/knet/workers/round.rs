@@ -1,4 +1,4 @@
-//! One list of jobs, shared by the event loop and the workers.
+//! A round: one list of encryption jobs, which the event loop and the send workers process together.
 
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;

@@ -1,4 +1,4 @@
-//! Order, stalls and memory bounds, with jobs whose timing the test controls.
+//! Tests the send workers' output order, stall handling and memory bounds, with jobs whose timing the test controls.
 
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;

@@ -1,4 +1,5 @@
-//! The loop's part about what the node wants done outside of it.
+//! The part of the event loop that carries out the node's requests to the rest of the daemon: configuration reloads,
+//! key changes, statistics and background tasks.
 
 use std::time::Instant;
 
@@ -7,36 +8,36 @@ use evensong_core::output::{Follower, LogLevel, Salt};
 use nix::sys::epoll::{EpollEvent, EpollFlags};
 
 use super::network::Network;
-use super::{EventLoop, Surroundings, TOKEN_NET};
+use super::{EventLoop, Environment, TOKEN_NET};
 use crate::config::{self, DaemonConfig};
-use crate::errands::{Done, Errand};
+use crate::errands::{Task, TaskResult};
 use crate::health::Setup;
 use crate::ipc::Router;
 use crate::net;
 use crate::{readings, watchdog};
 
-/// Whether the configuration is being read again.
+/// The state of a configuration reload.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Reading {
-    /// It is not.
+pub(super) enum ReloadState {
+    /// No reload is running.
     #[default]
     None,
-    /// It is.
+    /// A reload is running.
     Once,
-    /// It is, and somebody has asked for it since that began.
+    /// A reload is running, and another was requested after it began.
     Again,
 }
 
-impl<S: Surroundings> EventLoop<S> {
-    /// Begins what the last inputs asked for.
-    pub(super) fn begin_errands(&mut self) {
+impl<S: Environment> EventLoop<S> {
+    /// Carries out or starts the work that is pending in the effects.
+    pub(super) fn start_tasks(&mut self) {
         if std::mem::take(&mut self.outputs.effects.reload) {
             self.read_configuration();
         }
         let offers_session = || self.network.as_ref().is_some_and(|network| network.net.offers_session());
         if std::mem::take(&mut self.outputs.effects.wants_salt) && offers_session() {
             let mut salt = Salt::default();
-            // Without random bytes the ring keeps the envelope.
+            // Without random bytes there are no session keys, and the ring keeps using knet's standard encryption.
             if getrandom::fill(&mut salt).is_ok() {
                 self.node.handle(Input::Salt(Box::new(salt)), self.now().core);
                 self.route();
@@ -49,7 +50,7 @@ impl<S: Surroundings> EventLoop<S> {
         }
         for follower in self.outputs.effects.followers.drain(..) {
             match follower {
-                Follower::Log => self.around.follow_log(self.node.map()),
+                Follower::Log => self.env.follow_log(self.node.map()),
                 Follower::Network => {
                     if let Some(network) = &mut self.network {
                         network.net.apply_map(self.node.map());
@@ -66,7 +67,7 @@ impl<S: Surroundings> EventLoop<S> {
             self.delays.clear();
         }
         self.outputs.router(&mut self.network).apply_clear();
-        for key in std::mem::take(&mut self.outputs.effects.figures) {
+        for key in std::mem::take(&mut self.outputs.effects.stats_keys) {
             let now = self.now().core;
             let update = self.outputs.router(&mut self.network).refresh_stats(&key, &mut self.node, &mut self.ipc, now);
             self.input(update);
@@ -80,53 +81,53 @@ impl<S: Surroundings> EventLoop<S> {
         for recovery in std::mem::take(&mut self.outputs.effects.recoveries) {
             watchdog::recover(recovery, self.watchdog.as_ref());
         }
-        if std::mem::take(&mut self.outputs.effects.tell) {
-            self.tell_state();
+        if std::mem::take(&mut self.outputs.effects.log_stats) {
+            self.log_statistics();
         }
         for ticket in self.outputs.effects.dump.drain(..) {
-            self.errands.begin(Errand::Dump(ticket, self.around.state_dir()));
+            self.tasks.begin(Task::Dump(ticket, self.env.state_dir()));
         }
         for ticket in self.outputs.effects.reopen.drain(..) {
-            self.errands.begin(Errand::ReopenLogs(ticket));
+            self.tasks.begin(Task::ReopenLogs(ticket));
         }
     }
 
-    /// Begins to read the configuration again. One reading at a time: a slow one must not end after another
-    /// that began later, and put back what the file said before.
+    /// Starts a reload. Only one runs at a time: a slow one could otherwise finish after a later one, and restore the
+    /// file's previous contents.
     pub(super) fn read_configuration(&mut self) {
         match self.reading {
-            Reading::None => {
-                self.set_reading(Reading::Once);
+            ReloadState::None => {
+                self.set_reading(ReloadState::Once);
                 self.outputs.health.on_reading();
-                self.errands.begin(Errand::Read(self.around.source(), config::in_force(self.node.map())));
+                self.tasks.begin(Task::Read(self.env.source(), config::in_force(self.node.map())));
             }
-            Reading::Once | Reading::Again => self.reading = Reading::Again,
+            ReloadState::Once | ReloadState::Again => self.reading = ReloadState::Again,
         }
     }
 
-    fn set_reading(&mut self, reading: Reading) {
+    fn set_reading(&mut self, reading: ReloadState) {
         self.reading = reading;
         if let Some(network) = &mut self.network {
-            network.net.set_reloading(reading != Reading::None);
+            network.net.set_reloading(reading != ReloadState::None);
         }
     }
 
-    /// Tells the node what came of it.
-    pub(super) fn end_errands(&mut self) {
-        let finished = self.errands.take();
+    /// Passes the results of finished background tasks to the node, and answers the watchdog's probe.
+    pub(super) fn finish_tasks(&mut self) {
+        let finished = self.tasks.take();
         if let Some(watchdog) = &self.watchdog {
             watchdog.answer();
         }
         for done in finished {
             match done {
-                // The file may be another one by now: what comes of this is told after the next reading.
-                Done::Read(_) if self.reading == Reading::Again => {
-                    self.reading = Reading::None;
+                // The file may have changed since it was read, so this result is discarded and the file is read again.
+                TaskResult::Read(_) if self.reading == ReloadState::Again => {
+                    self.reading = ReloadState::None;
                     self.read_configuration();
                 }
-                Done::Read(config) => {
-                    self.set_reading(Reading::None);
-                    let result = config.and_then(|config| Ok((Setup::new(&config), self.take_on(*config)?)));
+                TaskResult::Read(config) => {
+                    self.set_reading(ReloadState::None);
+                    let result = config.and_then(|config| Ok((Setup::new(&config), self.apply_config(*config)?)));
                     let (setup, reload) = match result {
                         Ok((setup, reload)) => (Ok(setup), Some(reload)),
                         Err(error) => (Err(error), None),
@@ -134,20 +135,20 @@ impl<S: Surroundings> EventLoop<S> {
                     self.outputs.health.on_reloaded(setup, Instant::now());
                     self.input(Input::Reloaded(reload));
                 }
-                Done::Dumped(ticket, path) => {
+                TaskResult::Dumped(ticket, path) => {
                     let path = path.map(|path| path.to_string_lossy().into_owned()).unwrap_or_default();
                     self.input(Input::Dumped { ticket, path });
                 }
-                Done::RunDirRestored(result) => self.on_run_dir_restored(result),
-                Done::LogsReopened(ticket, done) => self.input(Input::LogsReopened { ticket, done }),
+                TaskResult::RunDirRestored(result) => self.on_run_dir_restored(result),
+                TaskResult::LogsReopened(ticket, done) => self.input(Input::LogsReopened { ticket, done }),
             }
         }
         self.ipc.clients.flush();
     }
 
-    /// Has the network go over to a configuration that was read; what is left for the node. After an
-    /// error nothing changes.
-    fn take_on(&mut self, config: DaemonConfig) -> Result<Box<Reload>, String> {
+    /// Applies a reloaded configuration to the transport, and returns the part that the node must apply. After an
+    /// error, the previous configuration stays active.
+    fn apply_config(&mut self, config: DaemonConfig) -> Result<Box<Reload>, String> {
         if config.net.is_none() {
             self.network = None;
             self.input(Input::Links(config::standalone_links(&config)));
@@ -165,7 +166,7 @@ impl<S: Surroundings> EventLoop<S> {
             };
             if let Err(error) = done {
                 let error = format!("cannot reconfigure the transport: {error}");
-                self.around.log(LogLevel::Error, "TOTEM", &format!("Reload failed: {error}"));
+                self.env.log(LogLevel::Error, "TOTEM", &format!("Reload failed: {error}"));
                 return Err(error);
             }
             if is_new {
