@@ -1,9 +1,10 @@
-//! What the C programs are expected to print, in `expected/`.
+//! Compares the output of the C test programs with the recordings in `c-tests/expected/`.
 //!
-//! `NAME.txt` was printed by the original, or, for programs that only run on ours, by ours.
-//! Where ours differs from the original on purpose, `NAME.differences` says so: lines that begin
-//! with `#` name the row of docs/QUIRKS.md, the others are those that `text::difference` finds.
-//! `EVENSONG_RECORD=1` writes the files instead of comparing; read what git shows afterwards.
+//! `NAME.txt` was recorded on corosync, or on evensong if the program runs only there. Where evensong differs from
+//! corosync on purpose, `NAME.differences` lists the difference. Its lines that begin with `#` name the row of
+//! docs/QUIRKS.md, and the other lines are the report of `text::difference`.
+//!
+//! `EVENSONG_RECORD=1` writes the files instead of comparing. Review the result with `git diff`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,55 +12,55 @@ use std::path::{Path, PathBuf};
 use crate::process::Finished;
 use crate::text;
 
-/// Set to 1 to write the files.
+/// The environment variable that, when set to 1, records output instead of comparing it.
 const RECORD: &str = "EVENSONG_RECORD";
 
 /// On which daemons a program runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// On the original and on ours.
+    /// On corosync and on evensong.
     Both,
-    /// On ours only: the original has no such library, or crashes, hangs or loses there.
-    Ours,
+    /// On evensong only, because corosync has no such library, or crashes, hangs or loses data in this case.
+    EvensongOnly,
 }
 
 impl Kind {
-    /// Its folder below `c-tests/c`.
-    pub fn folder(self) -> &'static str {
+    /// The directory below `c-tests/c` that holds the programs of this kind.
+    pub fn directory(self) -> &'static str {
         match self {
             Kind::Both => "behaviour",
-            Kind::Ours => "ours",
+            Kind::EvensongOnly => "ours",
         }
     }
 }
 
-/// Compares what a program printed on the original.
-pub fn original(name: &str, done: &Finished) {
+/// Compares a program's output on corosync with its recording.
+pub fn on_corosync(name: &str, done: &Finished) {
     let (path, got) = (file(&directory(), name, "txt"), transcript(done));
     if recording() {
         return write(&path, &got);
     }
     if let Some(report) = text::difference(&read(&path), &got) {
-        panic!("{name} on the original is not as recorded:\n{report}{}", done.stderr);
+        panic!("{name} on corosync differs from its recording:\n{report}{}", done.stderr);
     }
 }
 
-/// Compares with what was recorded on corosync. No listed difference applies, and nothing is recorded.
+/// Compares a program's output with the recording from corosync. Allows no listed difference, and never records.
 pub fn exactly(name: &str, done: &Finished) {
     if let Some(report) = text::difference(&read(&file(&directory(), name, "txt")), &transcript(done)) {
         panic!("{name} differs from corosync:\n{report}{}", done.stderr);
     }
 }
 
-/// Compares what a program printed on ours.
-pub fn ours(name: &str, kind: Kind, done: &Finished) {
-    ours_in(&directory(), name, kind, done);
+/// Compares a program's output on evensong with its recording, allowing for the listed differences.
+pub fn on_evensong(name: &str, kind: Kind, done: &Finished) {
+    on_evensong_in(&directory(), name, kind, done);
 }
 
-/// The same with the expected output in another directory, such as that of an earlier release.
-pub fn ours_in(directory: &Path, name: &str, kind: Kind, done: &Finished) {
+/// Like [`on_evensong`], with the recordings in another directory, such as that of an earlier release.
+pub fn on_evensong_in(directory: &Path, name: &str, kind: Kind, done: &Finished) {
     let (path, got) = (file(directory, name, "txt"), transcript(done));
-    if recording() && kind == Kind::Ours {
+    if recording() && kind == Kind::EvensongOnly {
         return write(&path, &got);
     }
     let report = text::difference(&read(&path), &got).unwrap_or_default();
@@ -75,10 +76,10 @@ pub fn ours_in(directory: &Path, name: &str, kind: Kind, done: &Finished) {
     if recording() {
         return write(&path, &format!("{reasons}{report}"));
     }
-    panic!("{name} differs from what is expected:\n{report}but these were to differ:\n{listed}{}", done.stderr);
+    panic!("{name} differs from its recording:\n{report}but the listed differences are:\n{listed}{}", done.stderr);
 }
 
-/// What counts of a run: the lines, and the end if it was no good one.
+/// The text that is compared: the program's standard output, followed by how it ended if it did not succeed.
 fn transcript(done: &Finished) -> String {
     match (done.code(), done.signal()) {
         (Some(0), _) => done.stdout.clone(),

@@ -1,5 +1,7 @@
-//! Programs of older generations: whose headers and library they are built with, and what their
-//! environment has to say.
+//! Builds and runs C programs for the older generations of the libraries.
+//!
+//! A generation is the API and ABI of one library in a range of openais or corosync releases. Evensong ships headers
+//! and a shared object for each. Where generations share a soname, an environment variable selects one.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,26 +9,26 @@ use std::time::Duration;
 use crate::compile::{compile_as, source};
 use crate::{stage, Program};
 
-/// How a program knows the interface.
+/// Where a test program gets its declarations of the library's interface from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Knows {
+pub enum AbiSource {
     /// From the generation's header.
     Header,
-    /// From measured facts alone: registers with rubbish in their unused halves, memory that ends
-    /// where a structure does.
+    /// From the recorded ABI of the historical library, without evensong's header (`-DFACTS`). Such a program puts
+    /// garbage into the unused halves of argument registers, and lets its memory end where a structure ends.
     Facts,
 }
 
-/// One interface of one generation.
+/// One generation of one library.
 #[derive(Clone, Copy, Debug)]
 pub struct Generation {
-    /// What the programs of `c/legacy` call it.
+    /// The value of the macro `GENERATION` in the programs of `c/legacy`.
     pub number: u32,
-    /// Folder of its headers.
+    /// The directory of its headers, below `include/evensong/legacy`.
     pub headers: &'static str,
-    /// Its library.
+    /// The soname of its library.
     pub soname: &'static str,
-    /// What its environment has to say: a variable and its value.
+    /// The environment variable and value that select this generation, if the soname alone does not.
     pub variable: Option<(&'static str, &'static str)>,
 }
 
@@ -34,8 +36,8 @@ const fn generation(number: u32, headers: &'static str, soname: &'static str) ->
     Generation { number, headers, soname, variable: None }
 }
 
-/// They call everything there is; a busy machine needs its time for that.
-const PATIENCE: Duration = Duration::from_secs(120);
+/// The programs call every function of their library, which takes a while on a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(120);
 const EVS1: &str = "EVENSONG_EVS1_RELEASE";
 const EVS4: &str = "EVENSONG_EVS4_RELEASE";
 const VOTEQUORUM7: &str = "EVENSONG_VOTEQUORUM7_RELEASE";
@@ -74,13 +76,13 @@ pub const CFG: [Generation; 3] = [
 pub const CONFDB: [Generation; 2] =
     [generation(80, "openais-0.80", "libcfg.so.2"), generation(140, "corosync-1.4", "libconfdb.so.4")];
 
-/// The load test.
+/// libpload, the load generator of corosync 1.
 pub const PLOAD: Generation = generation(140, "corosync-1.4", "libpload.so.4");
 
-/// Raw connections.
+/// libcoroipcc, the IPC client library of corosync 1.
 pub const COROIPCC: Generation = generation(140, "corosync-1.4", "libcoroipcc.so.4");
 
-/// Watched processes as corosync 1 had them.
+/// libsam, the process monitor, as in corosync 1.
 pub const SAM: Generation = generation(140, "corosync-1.4", "libsam.so.4");
 
 /// The older generation of quorum.
@@ -96,27 +98,27 @@ pub const VOTEQUORUM: [Generation; 5] = [
 ];
 
 impl Generation {
-    /// Builds a program below `c-tests/c` with the generation's header or with facts alone.
-    pub fn compile(&self, name: &str, knows: Knows) -> PathBuf {
-        self.compile_with(name, knows, &[])
+    /// Compiles a program below `c-tests/c` for this generation, and returns the path of the executable.
+    pub fn compile(&self, name: &str, abi: AbiSource) -> PathBuf {
+        self.compile_with(name, abi, &[])
     }
 
-    /// The same as a shared object that programs load.
+    /// Compiles a source file for this generation into a shared object that a program can load.
     pub fn compile_plugin(&self, name: &str) -> PathBuf {
-        self.compile_with(name, Knows::Header, &["-shared", "-fPIC"])
+        self.compile_with(name, AbiSource::Header, &["-shared", "-fPIC"])
     }
 
-    fn compile_with(&self, name: &str, knows: Knows, more: &[&str]) -> PathBuf {
-        let folder = format!("{}-{}-{knows:?}", self.soname, self.number);
-        compile_as(&source(name), &folder, |command| {
-            command.arg(format!("-DGENERATION={}", self.number)).args(more);
-            match knows {
-                Knows::Header => {
-                    // Its own headers first, then today's for what it does not have.
+    fn compile_with(&self, name: &str, abi: AbiSource, extra_arguments: &[&str]) -> PathBuf {
+        let directory = format!("{}-{}-{abi:?}", self.soname, self.number);
+        compile_as(&source(name), &directory, |command| {
+            command.arg(format!("-DGENERATION={}", self.number)).args(extra_arguments);
+            match abi {
+                AbiSource::Header => {
+                    // The current headers supply those that the generation's directory lacks.
                     command.arg("-I").arg(stage::include().join("evensong/legacy").join(self.headers));
                     command.arg("-I").arg(stage::include());
                 }
-                Knows::Facts => {
+                AbiSource::Facts => {
                     command.arg("-DFACTS");
                 }
             }
@@ -124,9 +126,9 @@ impl Generation {
         })
     }
 
-    /// What the environment of such a program has to say.
+    /// Gives a client the environment that selects this generation, and a longer timeout.
     pub fn environment(&self, client: Program) -> Program {
-        let client = client.env_remove(EVS1).env_remove(EVS4).env_remove(VOTEQUORUM7).timeout(PATIENCE);
+        let client = client.env_remove(EVS1).env_remove(EVS4).env_remove(VOTEQUORUM7).timeout(TIMEOUT);
         match self.variable {
             Some((name, value)) => client.env(name, value),
             None => client,

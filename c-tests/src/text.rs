@@ -1,7 +1,7 @@
-//! Compares what programs printed, and says where it differs.
+//! A line-based diff, for comparing the output of programs.
 
-/// Lines that differ, as a short report; none when both are equal. Lines that both have in the
-/// same order are left out, but for one before each difference.
+/// Returns a short report of the lines that differ, or `None` if the texts are equal. Of the common lines, the report
+/// shows only the one before each difference.
 pub fn difference(expected: &str, got: &str) -> Option<String> {
     if expected == got {
         return None;
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_differs_is_shown() {
+    fn the_report_shows_only_differences_and_one_line_of_context() {
         assert_eq!(difference("a\nb\n", "a\nb\n"), None);
         assert_eq!(difference("a\nb\nc\n", "a\nx\nc\n").as_deref(), Some("  a\n- b\n+ x\n"));
         assert_eq!(difference("a\n", "a\nb\n").as_deref(), Some("  a\n+ b\n"));

@@ -1,7 +1,7 @@
 //! The built libraries, as the dynamic linker, the static linker and pkg-config see them.
 //!
-//! What they are to export is in the `.versions` file of each library, which file they are in
-//! `ffi/abi/libraries.tsv`.
+//! `ffi/abi/libraries.tsv` lists the libraries and their file names. The `.versions` file of each library lists the
+//! symbols that it must export.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -12,8 +12,9 @@ use c_tests::{original, stage, Daemon, Program};
 use object::read::elf::{Dyn, ElfFile64, FileHeader, SectionHeader, Sym, VersionTable};
 use object::{elf, Endianness};
 
+/// One row of `ffi/abi/libraries.tsv`.
 struct Library {
-    folder: PathBuf,
+    source_directory: PathBuf,
     full_name: String,
     soname: String,
     link: Option<String>,
@@ -25,10 +26,10 @@ fn libraries() -> Vec<Library> {
     let rows = text.lines().filter(|line| !line.starts_with('#') && !line.is_empty());
     let libraries = rows.map(|row| {
         let columns: Vec<&str> = row.split('\t').collect();
-        let [_, _, full_name, soname, link, archive, folder, ..] = columns[..] else { panic!("seven columns: {row}") };
+        let [_, _, full_name, soname, link, archive, source_directory, ..] = columns[..] else { panic!("seven columns: {row}") };
         let [link, archive] = [link, archive].map(|name| (name != "-").then(|| name.to_owned()));
         let (full_name, soname) = (full_name.to_owned(), soname.to_owned());
-        Library { folder: stage::root().join(folder), full_name, soname, link, archive }
+        Library { source_directory: stage::root().join(source_directory), full_name, soname, link, archive }
     });
     libraries.collect()
 }
@@ -39,7 +40,7 @@ type Exports = BTreeMap<String, BTreeSet<String>>;
 /// The exports that the `.versions` file lists.
 fn listed(library: &Library) -> Exports {
     let (stem, _) = library.soname.split_once(".so.").expect("a soname");
-    let path = library.folder.join(format!("{stem}.versions"));
+    let path = library.source_directory.join(format!("{stem}.versions"));
     let text = fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
     let (mut node, mut functions) = (String::new(), Exports::new());
     for line in text.lines().map(|line| line.split('#').next().unwrap_or_default().trim()) {
@@ -53,7 +54,7 @@ fn listed(library: &Library) -> Exports {
     functions
 }
 
-/// What a shared object says about itself.
+/// The soname, dependencies and exported functions of an ELF file.
 #[derive(Default, Debug)]
 struct Shared {
     soname: String,
@@ -163,34 +164,35 @@ fn no_library_needs_more_than_the_c_library() {
     }
 }
 
-/// Whatever release of an original a program was linked with: what it asks for is there, under the
-/// version that it asks for.
+/// A program that was linked against any release of corosync or openais finds each of its symbols, with the symbol
+/// version that it needs.
 #[test]
-fn each_library_has_all_that_any_release_had() {
-    let text = fs::read_to_string(stage::root().join("ffi/abi/originals.tsv")).expect("the facts");
-    let mut asked: BTreeMap<&str, Vec<(&str, &str)>> = BTreeMap::new();
+fn each_library_exports_the_symbols_of_every_upstream_release() {
+    let text = fs::read_to_string(stage::root().join("ffi/abi/originals.tsv")).expect("the table of upstream symbols");
+    let mut upstream: BTreeMap<&str, Vec<(&str, &str)>> = BTreeMap::new();
     for row in text.lines().filter(|line| !line.starts_with('#')) {
         let columns: Vec<&str> = row.split('\t').collect();
-        asked.entry(columns[0]).or_default().push((columns[1], columns[2]));
+        upstream.entry(columns[0]).or_default().push((columns[1], columns[2]));
     }
     for library in libraries() {
         let exported = read(&stage::lib().join(&library.full_name)).exported;
-        let wanted = asked.get(library.soname.as_str()).unwrap_or_else(|| panic!("{} never was", library.soname));
+        let wanted = upstream.get(library.soname.as_str()).unwrap_or_else(|| panic!("{} is not an upstream soname", library.soname));
         for (function, node) in wanted {
             let own = exported.get(*function);
-            // A default version serves programs that know none, too.
-            let serves = own
+            // A default version also satisfies a program that was linked without symbol versions.
+            let is_provided = own
                 .into_iter()
                 .flatten()
                 .any(|own| own.trim_start_matches('@') == *node || (*node == "-" && !own.starts_with('@')));
-            assert!(serves, "{}: {function} of {node} is {own:?}", library.soname);
+            assert!(is_provided, "{}: {function} of {node} is {own:?}", library.soname);
         }
     }
 }
 
-/// Programs linked with the original's libraries find every function, with its version, in ours.
+/// A program that was linked against the installed corosync libraries finds every function, with its version, in
+/// evensong's.
 #[test]
-fn each_library_has_all_that_the_system_s_has() {
+fn each_library_exports_the_symbols_of_the_installed_corosync_library() {
     let mut uncompared = vec![
         "libcfg.so.7",
         "libcmap.so.4",
@@ -201,22 +203,23 @@ fn each_library_has_all_that_the_system_s_has() {
         "libvotequorum.so.8",
     ];
     for library in libraries() {
-        let original = ["/usr/lib/x86_64-linux-gnu", "/usr/lib64", "/usr/lib", "/lib/aarch64-linux-gnu"]
+        let corosync_path = ["/usr/lib/x86_64-linux-gnu", "/usr/lib64", "/usr/lib", "/lib/aarch64-linux-gnu"]
             .iter()
-            .map(|folder| Path::new(folder).join(&library.soname))
+            .map(|directory| Path::new(directory).join(&library.soname))
             .find(|path| path.exists());
-        let Some(original) = original else { continue };
-        let (theirs, ours) = (read(&original), read(&stage::lib().join(&library.full_name)));
-        for (function, version) in theirs.exported.iter().flat_map(|(name, all)| all.iter().map(move |one| (name, one)))
+        let Some(corosync_path) = corosync_path else { continue };
+        let (installed, staged) = (read(&corosync_path), read(&stage::lib().join(&library.full_name)));
+        for (function, version) in installed.exported.iter().flat_map(|(name, all)| all.iter().map(move |one| (name, one)))
         {
-            // Nodes are absolute symbols of their own; what libqb's macros leave is no interface.
+            // Version nodes appear as symbols of their own, and the symbols that libqb's macros create are no part of
+            // the API.
             if function == version || function.starts_with("qb_") || function.contains("__") {
                 continue;
             }
-            // A version where the original has none serves programs of both kinds.
-            let own = ours.exported.get(function);
-            let serves = own.is_some_and(|own| version.is_empty() || own.contains(version));
-            assert!(serves, "{}: {function} is {own:?}, not {version:?}", library.soname);
+            // Where corosync's symbol has no version, any version will do.
+            let own = staged.exported.get(function);
+            let is_provided = own.is_some_and(|own| version.is_empty() || own.contains(version));
+            assert!(is_provided, "{}: {function} is {own:?}, not {version:?}", library.soname);
             uncompared.retain(|soname| *soname != library.soname);
         }
     }
@@ -236,14 +239,15 @@ fn archives_hold_each_function_and_no_version() {
         for function in listed(&library).keys().filter(|name| !name.ends_with("_compat")) {
             assert!(defined.contains(function.as_str()), "{archive}: {function} is missing");
         }
-        assert!(!defined.iter().any(|name| name.contains('@')), "{archive}: versions in it");
+        assert!(!defined.iter().any(|name| name.contains('@')), "{archive} contains versioned symbols");
     }
 }
 
+/// The output of `harness/everything.c`, which calls into several libraries.
 const EVERYTHING: &str = "cpg success, evs success\nquorum success, votequorum success\nsuccess\nsuccess\n";
 
 #[test]
-fn a_program_can_use_all_of_them() {
+fn one_program_can_link_several_libraries_dynamically_or_statically() {
     let daemon = Daemon::start();
     let source = compile::source("harness/everything.c");
     let shared = daemon.client(&compile(&source, Against::Staged)).run();
@@ -258,11 +262,11 @@ fn read_needed(program: &Path) -> BTreeSet<String> {
     read(program).needed
 }
 
-/// Compiles a program as pkg-config says, and runs it.
+/// Compiles a program with the flags from pkg-config, and runs it.
 fn by_pkg_config(arguments: &[&str], name: &str) {
     let source = compile::source("harness/everything.c");
     let output = stage::scratch().join(format!("pkgconfig-{name}-{}", std::process::id()));
-    let said = Program::new("pkg-config")
+    let pkg_config = Program::new("pkg-config")
         .args(arguments)
         .args(["--cflags", "--libs"])
         .args(["libcpg", "libevs", "libquorum", "libvotequorum", "libcorosync_common", "corosync"])
@@ -271,16 +275,16 @@ fn by_pkg_config(arguments: &[&str], name: &str) {
         .command()
         .output()
         .expect("pkg-config runs");
-    assert!(said.status.success(), "{}", text(&said.stderr));
+    assert!(pkg_config.status.success(), "{}", text(&pkg_config.stderr));
     let mut command = compile::compiler(false);
-    command.arg("-o").arg(&output).arg(&source).args(text(&said.stdout).split_whitespace());
+    command.arg("-o").arg(&output).arg(&source).args(text(&pkg_config.stdout).split_whitespace());
     if name == "static" {
         command.arg("-static");
     }
     compile::run(command, &source);
     let daemon = Daemon::start();
     let done = daemon.client(&output).run();
-    // Nobody else knows the name.
+    // The file name contains this process's id, so no other test uses the file.
     let _removed = fs::remove_file(&output);
     assert!(done.expect_success().stdout.contains("cpg"), "{}", done.stdout);
 }
@@ -296,7 +300,7 @@ fn pkg_config_files_are_enough_to_link_a_static_program() {
 }
 
 #[test]
-fn the_daemon_answers_to_all_its_names() {
+fn the_daemon_runs_under_all_its_names() {
     for name in ["evensongd", "corosync", "aisexec"] {
         let done = Program::new(stage::usr().join("sbin").join(name)).arg("-v").run();
         assert!(done.expect_success().stdout.contains("evensong"), "{name}: {}", done.stdout);

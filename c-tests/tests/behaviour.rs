@@ -1,14 +1,17 @@
-//! The C programs of `c/behaviour` and `c/ours` on our daemon: what they print must be what the
-//! original printed, but for the listed differences.
+//! Runs the C programs of `c/behaviour` and `c/ours` on evensong, and compares their output with the recordings in
+//! `expected/`.
+//!
+//! The programs of `c/behaviour` were recorded on corosync, and may deviate only by their listed differences. Those of
+//! `c/ours` run only on evensong. `programs.in` lists them all.
 
 use c_tests::compile::{self, compile, Against};
 use c_tests::expected::{self, Kind};
 use c_tests::{Daemon, Setup};
 
 fn observe(name: &str, kind: Kind) {
-    let program = compile(&compile::source(&format!("{}/{name}.c", kind.folder())), Against::Staged);
+    let program = compile(&compile::source(&format!("{}/{name}.c", kind.directory())), Against::Staged);
     let daemon = Daemon::start();
-    expected::ours(name, kind, &daemon.client(&program).run());
+    expected::on_evensong(name, kind, &daemon.client(&program).run());
 }
 
 macro_rules! programs {
@@ -20,22 +23,22 @@ macro_rules! programs {
 
 include!("programs.in");
 
-/// A node that is alone gives messages back without packing them; here it packs them as for others.
+/// A single node normally delivers messages without packing them into frames. `always_frame` disables that shortcut.
 #[test]
-fn messages_are_cut_into_frames_and_come_whole() {
+fn messages_are_fragmented_and_reassembled() {
     let text = format!("{}evensong {{\n  always_frame: yes\n}}\n", c_tests::daemon::CONFIG);
     for name in ["case_b18", "case_b20", "cpg_mcast", "cpg_zcb"] {
-        let program = compile(&compile::source(&format!("{}/{name}.c", Kind::Both.folder())), Against::Staged);
+        let program = compile(&compile::source(&format!("{}/{name}.c", Kind::Both.directory())), Against::Staged);
         let daemon = Setup::default().config(&text).start();
-        expected::ours(name, Kind::Both, &daemon.client(&program).run());
+        expected::on_evensong(name, Kind::Both, &daemon.client(&program).run());
     }
 }
 
 #[test]
-fn no_program_is_forgotten() {
-    for (kind, list) in [(Kind::Both, BOTH), (Kind::Ours, OURS)] {
-        let sources = compile::sources(kind.folder());
+fn every_program_is_listed() {
+    for (kind, list) in [(Kind::Both, BOTH), (Kind::EvensongOnly, EVENSONG_ONLY)] {
+        let sources = compile::sources(kind.directory());
         let names: Vec<_> = sources.iter().filter_map(|path| path.file_stem()?.to_str()).collect();
-        assert_eq!(names, list, "tests/programs.in lists the files of c/{}", kind.folder());
+        assert_eq!(names, list, "tests/programs.in lists the files of c/{}", kind.directory());
     }
 }

@@ -1,11 +1,14 @@
-//! The benchmark programs with tiny input: their lines and figures are what scripts and the bench
-//! tool read, nothing gets lost, failures are seen, and no process stays behind.
+//! Runs the benchmark programs of `tools/bench/c` with tiny inputs.
+//!
+//! The tests check that the output has the format that scripts and the benchmark tool parse, that no message is lost,
+//! that failures are reported, and that no process is left behind. "Classic" output is the text format of the
+//! benchmark's namesake, such as corosync's cpgbench; `-j` and `-J` print JSON.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use c_tests::compile::{compile, source, Against};
-use c_tests::generation::{Knows, EVS};
+use c_tests::generation::{AbiSource, EVS};
 use c_tests::{Daemon, Finished};
 use nix::sys::signal::Signal;
 
@@ -13,7 +16,7 @@ fn program(name: &str) -> PathBuf {
     compile(&source(&format!("../../tools/bench/c/{name}.c")), Against::Staged)
 }
 
-/// The number behind a key of a JSON line.
+/// The numeric value of a key in a line of JSON.
 fn number(line: &str, key: &str) -> f64 {
     let start = line.find(&format!("\"{key}\": ")).unwrap_or_else(|| panic!("no {key} in {line}")) + key.len() + 4;
     let rest = &line[start..];
@@ -26,7 +29,7 @@ fn run(daemon: &Daemon, name: &str, arguments: &str) -> Finished {
 }
 
 #[test]
-fn classic_lines_have_their_classic_shape() {
+fn text_output_has_the_classic_format() {
     let daemon = Daemon::start();
     for (name, what) in [("cpgbench", "messages received"), ("cpgbenchzc", "messages received"), ("evsbench", "Writes")]
     {
@@ -47,12 +50,13 @@ fn classic_lines_have_their_classic_shape() {
     }
 }
 
-/// What the evsbench of each time says at its start: nodes by address, later by id.
+/// Each generation of evsbench begins with a configuration change. The oldest prints nodes by address, later ones by
+/// id.
 #[test]
-fn the_evsbench_of_each_generation_has_its_classic_head() {
+fn the_evsbench_of_each_generation_prints_its_classic_header() {
     let daemon = Daemon::start();
     for (generation, node, leaves) in [(EVS[0], "127.0.0.1", true), (EVS[3], "1", true), (EVS[4], "1", false)] {
-        let program = generation.compile("../../tools/bench/c/evsbench.c", Knows::Header);
+        let program = generation.compile("../../tools/bench/c/evsbench.c", AbiSource::Header);
         let done = daemon.client(&program).args(["-t", "0.05", "-s", "64"]).run();
         let leave = if leaves { "Leave result 1\n" } else { "" };
         let head = format!(
@@ -69,7 +73,7 @@ fn the_evsbench_of_each_generation_has_its_classic_head() {
 fn the_evsbench_of_openais_keeps_ten_messages_outstanding() {
     let daemon = Daemon::start();
     for generation in [EVS[0], EVS[3]] {
-        let program = generation.compile("../../tools/bench/c/evsbench.c", Knows::Header);
+        let program = generation.compile("../../tools/bench/c/evsbench.c", AbiSource::Header);
         let done = daemon.client(&program).args(["-t", "0.002", "-j"]).run();
         let lines: Vec<&str> = done.expect_success().stdout.lines().collect();
         assert_eq!((lines.len(), number(lines[49], "size")), (50, 49_001.0));
@@ -80,7 +84,7 @@ fn the_evsbench_of_openais_keeps_ten_messages_outstanding() {
 }
 
 #[test]
-fn chat_counts_every_delivery_and_says_when_it_is_cut_short() {
+fn chatbench_counts_every_delivery_and_reports_an_incomplete_run() {
     let daemon = Daemon::start();
     for (mode, copies) in [("cpg", 20.0), ("tcp", 19.0)] {
         let done = run(&daemon, "chatbench", &format!("-m {mode} -r 2 -n 10 -t 60 -J"));
@@ -97,7 +101,7 @@ fn chat_counts_every_delivery_and_says_when_it_is_cut_short() {
 }
 
 #[test]
-fn figures_are_complete_and_nothing_is_lost() {
+fn results_are_complete_and_no_message_is_lost() {
     let daemon = Daemon::start();
     for name in ["cpgbench", "cpgbenchzc", "evsbench"] {
         let done = run(&daemon, name, "-t 0.05 -s 1,1400,300000 -j");
@@ -117,15 +121,15 @@ fn figures_are_complete_and_nothing_is_lost() {
         let done = run(&daemon, "cpglat", &format!("-m {mode} -t 0.05 -s 100 -J"));
         let (classic, line) = done.expect_success().stdout.split_once('\n').expect("two lines");
         let words: Vec<&str> = classic.split_whitespace().collect();
-        let figure = |name| words.iter().skip_while(|word| **word != name).nth(1).and_then(|word| word.parse().ok());
-        let figures: Vec<f64> = ["p50", "p90", "p99", "p99.9", "max"].into_iter().filter_map(figure).collect();
-        assert!(figures.len() == 5 && figures[0] > 0.0 && figures.is_sorted(), "{classic}");
-        let (_, counted) = line.split_once("\"round_trips_ns\": ").expect("they are told one by one");
+        let percentile = |name| words.iter().skip_while(|word| **word != name).nth(1).and_then(|word| word.parse().ok());
+        let percentiles: Vec<f64> = ["p50", "p90", "p99", "p99.9", "max"].into_iter().filter_map(percentile).collect();
+        assert!(percentiles.len() == 5 && percentiles[0] > 0.0 && percentiles.is_sorted(), "{classic}");
+        let (_, counted) = line.split_once("\"round_trips_ns\": ").expect("a histogram of round trips");
         let counted = counted.trim_end().trim_end_matches('}').trim_matches(['[', ']']);
         let counted: Vec<[u64; 2]> = counted
             .split("], [")
             .map(|pair| {
-                let (time, count) = pair.split_once(", ").expect("a time and how often");
+                let (time, count) = pair.split_once(", ").expect("a time and a count");
                 [time, count].map(|number| number.parse().expect("a number"))
             })
             .collect();
@@ -167,7 +171,7 @@ fn many_processes_are_all_served() {
 }
 
 #[test]
-fn a_group_beside_one_that_stands_still_has_both_lines() {
+fn cpgbeside_prints_text_and_json_for_a_group_beside_a_blocked_one() {
     let daemon = Daemon::start();
     let done = run(&daemon, "cpgbeside", "-t 0.3 -s 1400 -J");
     let lines: Vec<&str> = done.expect_success().stdout.lines().collect();
@@ -178,7 +182,7 @@ fn a_group_beside_one_that_stands_still_has_both_lines() {
 }
 
 #[test]
-fn the_plain_loop_of_the_original_verifies_every_byte() {
+fn plainloop_built_against_corosync_verifies_every_byte() {
     if !std::path::Path::new("/usr/include/corosync/cpg.h").exists() {
         return c_tests::original::not_here("corosync's headers are not installed");
     }
@@ -191,14 +195,14 @@ fn the_plain_loop_of_the_original_verifies_every_byte() {
 }
 
 #[test]
-fn failures_are_said_and_counted_as_such() {
+fn failures_are_reported_with_an_exit_status() {
     let mut daemon = Daemon::start();
     let long = daemon.client(&program("cpgbench")).args(["-t", "30", "-s", "64"]).spawn();
     let many = daemon.client(&program("cpgmulti")).args(["-t", "30", "-p", "3", "-g", "3"]).spawn();
     std::thread::sleep(Duration::from_millis(300));
     daemon.kill();
     for mut running in [long, many] {
-        let status = running.wait_within(Duration::from_secs(60)).expect("it notices that the daemon is gone");
+        let status = running.wait_within(Duration::from_secs(60)).expect("the benchmark exits when the daemon is gone");
         assert_eq!(status.code(), Some(1));
         assert!(running.complaints().contains("CS_ERR_LIBRARY"), "{}", running.complaints());
     }
@@ -210,10 +214,10 @@ fn failures_are_said_and_counted_as_such() {
 }
 
 #[test]
-fn an_interrupted_crowd_leaves_nothing_behind() {
+fn an_interrupted_cpgmulti_leaves_no_process_behind() {
     let daemon = Daemon::start();
-    let mut crowd = daemon.client(&program("cpgmulti")).args(["-t", "30", "-p", "8", "-g", "2"]).spawn();
-    let children = format!("/proc/{0}/task/{0}/children", crowd.pid());
+    let mut cpgmulti = daemon.client(&program("cpgmulti")).args(["-t", "30", "-p", "8", "-g", "2"]).spawn();
+    let children = format!("/proc/{0}/task/{0}/children", cpgmulti.pid());
     let deadline = Instant::now() + Duration::from_secs(60);
     let mut pids: Vec<String> = Vec::new();
     while pids.len() < 8 {
@@ -224,8 +228,8 @@ fn an_interrupted_crowd_leaves_nothing_behind() {
             .map(|pid| format!("/proc/{pid}"))
             .collect();
     }
-    assert!(crowd.signal(Signal::SIGTERM));
-    let status = crowd.wait_within(Duration::from_secs(60)).expect("it ends");
+    assert!(cpgmulti.signal(Signal::SIGTERM));
+    let status = cpgmulti.wait_within(Duration::from_secs(60)).expect("cpgmulti exits");
     assert!(!status.success());
-    assert!(pids.iter().all(|pid| !std::path::Path::new(pid).exists()), "all were waited for");
+    assert!(pids.iter().all(|pid| !std::path::Path::new(pid).exists()), "cpgmulti did not reap all its children");
 }

@@ -1,4 +1,7 @@
-//! The pkg-config files as cc, CMake, meson and cgo use them.
+//! Builds clients with the pkg-config files, as cc, CMake, meson and cgo use them.
+//!
+//! Some clients call libqb but ask pkg-config only for libcpg, which works with corosync. Most tests therefore build
+//! two programs: `plain`, which must not depend on libqb, and `qb`, which calls it.
 
 use std::fs;
 use std::path::Path;
@@ -19,7 +22,7 @@ foreach(name plain qb)
 endforeach()
 ";
 
-/// The older style, which passes only the `-l` words to the linker.
+/// The older CMake style, which passes only the `-l` options to the linker.
 const CMAKE_LIBRARIES: &str = "cmake_minimum_required(VERSION 3.13)
 project(client C)
 find_package(PkgConfig REQUIRED)
@@ -121,7 +124,8 @@ fn case_api_1_cmake_with_only_the_library_names() {
     check("cmake", &[("CMakeLists.txt", CMAKE_LIBRARIES)], "cmake -B out; cmake --build out");
 }
 
-/// mold 1 does not look beside a linker script, and CMake passes the script by its path.
+/// mold 1 does not search the directory of a linker script for the files that it names, and CMake passes the script by
+/// its path.
 #[test]
 fn cmake_links_with_mold() {
     let files = [("CMakeLists.txt", &*CMAKE.replace("name plain qb", "name plain"))];
@@ -129,7 +133,7 @@ fn cmake_links_with_mold() {
     check("mold", &files, &format!("LDFLAGS=-fuse-ld=mold cmake -B out; cmake --build out; {qb}"));
 }
 
-/// `-L` for `libdir` stands for an installation in a default directory.
+/// Passing `libdir` with `-L` imitates an installation in one of the linker's default directories.
 #[test]
 fn case_api_1_every_linker_finds_the_libraries_in_libdir() {
     let flags = "-L$(pkg-config --variable=libdir libcpg) $(pkg-config --cflags --libs-only-l libcpg)";

@@ -1,5 +1,6 @@
-//! What the client library does beyond the functions it offers: forks, cancelled threads, limits.
-//! Programs of `c/client`, on our daemon.
+//! The client library under forks, thread cancellation, size limits and zero-copy buffers.
+//!
+//! The tests run the programs of `c/client` on evensong. Each program's header describes what it checks.
 
 use std::time::Duration;
 
@@ -21,12 +22,12 @@ fn parent_and_child_use_a_handle_in_turn() {
 }
 
 #[test]
-fn a_child_does_not_wait_for_ever_for_a_thread_that_it_does_not_have() {
+fn a_forked_child_does_not_deadlock_on_a_lock_of_another_thread() {
     assert_eq!(run("client/locked.c"), "40 children, 0 wrong\n");
 }
 
 #[test]
-fn evs_groups_up_to_what_a_message_carries() {
+fn evs_accepts_as_many_groups_as_fit_into_a_message() {
     assert_eq!(run("client/evs_limits.c"), "32766 groups: done\n");
 }
 
@@ -41,18 +42,18 @@ fn cancelled_threads_leave_nothing_behind() {
 }
 
 #[test]
-fn a_descriptor_is_readable_when_a_callback_is_due_and_only_then() {
+fn the_descriptor_is_readable_exactly_when_a_callback_is_pending() {
     assert_eq!(run("client/readable.c"), "420 messages, readable for nothing 0 times\n");
 }
 
 #[test]
-fn large_messages_of_ones_own_are_whole_whatever_happens_meanwhile() {
-    let said = run("client/own.c");
+fn a_client_receives_its_own_large_messages_intact() {
+    let output = run("client/own.c");
     let expected = "sent before reading: 180 messages, 0 wrong\n\
                     sent from the callback: 900 messages, 0 wrong\n\
                     with a visitor: 120 messages, 0 wrong\n\
                     read by another thread: 2000 messages, 0 wrong\n";
-    assert_eq!(said, expected);
+    assert_eq!(output, expected);
 }
 
 /// Runs `client/zcb.c` as the members of one group.
@@ -97,15 +98,15 @@ fn zero_copy_messages_reach_all_nodes_once_and_do_not_wait_for_a_paused_daemon()
 }
 
 #[test]
-fn offers_and_bursts_are_validated_and_delivered_once() {
+fn offered_buffers_and_bursts_are_validated_and_delivered_once() {
     assert_eq!(run("client/records.c"), "done\n");
 }
 
 #[test]
-fn calls_succeed_though_nobody_else_reads_the_programs_events() {
-    let said = run("client/wait.c");
+fn calls_succeed_while_the_client_has_unread_events() {
+    let output = run("client/wait.c");
     let expected = "alone: 1 member, 20 large messages, all came\ntwo at once: 0 wrong\namong threads: done\n";
-    assert_eq!(said, expected);
+    assert_eq!(output, expected);
 }
 
 #[test]
@@ -117,10 +118,10 @@ fn the_readmes_example_is_a_chat() {
     let mut bob = daemon.client(&program).spawn();
     bob.expect_line("2 in the room");
     bob.say("is anybody there?");
-    let [said, gone] =
+    let [output, gone] =
         ["1/{}: is anybody there?", "1/{} has left"].map(|line| line.replace("{}", &bob.pid().to_string()));
     for member in [&mut alice, &mut bob] {
-        member.expect_line(&said);
+        member.expect_line(&output);
     }
     bob.finish().expect_success();
     alice.expect_line(&gone);

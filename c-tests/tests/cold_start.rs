@@ -1,12 +1,13 @@
-//! A cold start under load.
+//! A cold start under load: all daemons start at once while their clients already send.
 
 use std::time::{Duration, Instant};
 
 use c_tests::lab::{Engine, Group, Lab};
 
-/// Members that answer each change of the group with a burst, ten on each node from the first moment on.
+/// Each node has ten group members from the start, and each member answers every configuration change with a burst of
+/// messages.
 #[test]
-fn case_b24_timed_a_storm_of_answers_at_a_cold_start_ends_in_one_order() {
+fn case_b24_timed_bursts_during_a_cold_start_are_delivered_in_one_order() {
     c_tests::timed(Duration::from_millis(500), || {
         let Some(lab) = Lab::new(5) else { return };
         let mut group = Group::join(&lab, "storm", &[]);
@@ -20,12 +21,12 @@ fn case_b24_timed_a_storm_of_answers_at_a_cold_start_ends_in_one_order() {
         group.wait_for_members(&members);
         group.settle(&members);
         let took = began.elapsed();
-        assert!(took < Duration::from_secs(30), "they agreed after {took:?}");
+        assert!(took < Duration::from_secs(30), "the members agreed only after {took:?}");
         group.check();
         for member in members {
             let rings = group.stream(member).rings();
-            let whole = rings.iter().find(|(_, nodes)| nodes.len() == 5);
-            assert_eq!(whole, rings.last(), "the storm broke the ring: {rings:?}");
+            let first_full_ring = rings.iter().find(|(_, nodes)| nodes.len() == 5);
+            assert_eq!(first_full_ring, rings.last(), "the load broke the ring: {rings:?}");
             let wait = group.end(member).longest_wait_ms;
             assert!(wait.is_some_and(|wait| wait < 10_000), "a message was refused for {wait:?} ms");
         }

@@ -15,7 +15,7 @@ use serde_json::Value;
 const RECORD: &str = "EVENSONG_RECORD_FIXTURES";
 const TRACKING: &str = "provider: corosync_votequorum\n  expected_votes_tracking: 1";
 
-/// Fixture and command, in the order in which they run.
+/// Pairs of a fixture's name and the command that produced it, in the order in which they run.
 const COMMANDS: [(&str, &str); 17] = [
     ("status", "evensong status"),
     ("report", "evensong report -c /run/edited.conf"),

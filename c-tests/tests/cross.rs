@@ -1,6 +1,8 @@
-//! Binaries cross over without being rebuilt: what was compiled and linked against Debian's
-//! libcpg-dev runs on our library and daemon by `LD_LIBRARY_PATH` alone, and what was built
-//! against ours runs on Debian's. `same_output` compares answers; here programs do real work.
+//! Binaries run on the other implementation without being rebuilt.
+//!
+//! A program that was built against Debian's libcpg-dev runs on evensong with only `LD_LIBRARY_PATH` changed, and one
+//! that was built against evensong runs on corosync. `same_output.rs` compares the results of single calls; here the
+//! programs exchange many messages.
 
 mod life;
 
@@ -10,7 +12,7 @@ use std::time::Duration;
 use c_tests::compile::{compile, source, Against};
 use c_tests::{skip, Daemon, Original, Program};
 
-/// Programs that need libcpg alone, with arguments for a short run.
+/// Programs that need only libcpg, with arguments for a short run.
 const BENCHES: [(&str, &[&str]); 4] = [
     ("cpgbench", &["-t", "0.2", "-s", "64,1400,70000,1500000"]),
     ("cpgbenchzc", &["-t", "0.2", "-s", "64,1400,70000"]),
@@ -18,7 +20,7 @@ const BENCHES: [(&str, &[&str]); 4] = [
     ("plainloop", &["-t", "0.2", "-s", "64,1400", "-V"]),
 ];
 
-/// Two members that send to each other, and every benchmark once.
+/// Runs two members that send to each other, and then every benchmark once.
 fn work(client: impl Fn(&Path) -> Program, against: Against) {
     let member = compile(&source("life/member.c"), against);
     let start = |args: &[&str]| {
@@ -37,7 +39,7 @@ fn work(client: impl Fn(&Path) -> Program, against: Against) {
     }
 }
 
-/// The library that a program would be given, by its full path.
+/// The line of `ldd` that shows which libcpg the program would load.
 fn library(program: Program) -> String {
     let done = program.under(&["ldd"]).run();
     let line = done.stdout.lines().find(|line| line.contains("libcpg.so.4"));
@@ -45,7 +47,7 @@ fn library(program: Program) -> String {
 }
 
 #[test]
-fn what_was_built_on_the_system_runs_on_ours() {
+fn programs_built_against_corosync_run_on_evensong() {
     if !Path::new("/usr/include/corosync/cpg.h").exists() {
         assert!(std::env::var_os(c_tests::original::REQUIRE).is_none_or(|value| value != "1"), "no libcpg-dev");
         skip!("libcpg-dev is not installed (`make deps COROSYNC=1` installs it)");
@@ -57,9 +59,9 @@ fn what_was_built_on_the_system_runs_on_ours() {
 }
 
 #[test]
-fn what_was_built_on_ours_runs_on_the_original() {
-    let Some(original) = Original::start() else { return };
+fn programs_built_against_evensong_run_on_corosync() {
+    let Some(corosync) = Original::start() else { return };
     let member = compile(&source("life/member.c"), Against::Staged);
-    assert!(!library(original.client(&member)).contains("stage/usr/lib"), "the wrong library");
-    work(|path| original.client(path), Against::Staged);
+    assert!(!library(corosync.client(&member)).contains("stage/usr/lib"), "the wrong library");
+    work(|path| corosync.client(path), Against::Staged);
 }

@@ -1,19 +1,21 @@
-//! Members that do not read (case B09): senders of their group are held back for a bounded time,
-//! then the one who does not read is disconnected; nobody else loses anything, other groups go
-//! on, and the daemon's memory stays bounded and comes back.
+//! Group members that do not read their events (case B09), called "deaf" after the option of `c/life/member.c`.
+//!
+//! The daemon blocks the senders of such a member's group for a bounded time, and then disconnects the member. No other
+//! client loses a message, and other groups continue. The daemon's memory use stays bounded and returns to its earlier
+//! level.
 
 mod life;
 
 use std::time::{Duration, Instant};
 
 use c_tests::{Daemon, Setup};
-use life::{config, finish, logged, member, number, sums, until};
+use life::{config, finish, logged, member, number, totals, until};
 use nix::sys::signal::Signal;
 
-/// Resident memory of the daemon, in KiB, whatever members do not read. Shared memory that it
-/// has touched counts: two rings of 8 MiB for each client.
+/// The limit on the daemon's resident memory in KiB, however much is unread. It includes the shared memory that the
+/// daemon has touched: two ring buffers of 8 MiB for each client.
 const RESIDENT_MAX: u64 = 200 << 10;
-/// What it may keep more than at its start once all are gone.
+/// How far the resident memory may stay above its initial value once all clients are gone, in KiB.
 const LEFT_MAX: u64 = 16 << 10;
 
 /// A daemon that blocks senders after 2 MiB of backlog.
@@ -27,18 +29,18 @@ fn with_medium_backlogs() -> Daemon {
     Setup::default().config(&config("reader_timeout_ms: 4000; reader_backlog_soft: 64M")).start()
 }
 
-/// Watches the daemon's memory until something holds; returns the most that was seen.
-fn most_resident(daemon: &Daemon, mut holds: impl FnMut() -> bool) -> u64 {
-    let mut most = 0;
+/// Samples the daemon's resident memory until the condition holds, and returns the peak in KiB.
+fn peak_resident(daemon: &Daemon, mut holds: impl FnMut() -> bool) -> u64 {
+    let mut peak = 0;
     until("the work is done", || {
-        most = most.max(daemon.resident_kib());
+        peak = peak.max(daemon.resident_kib());
         holds()
     });
-    most
+    peak
 }
 
 #[test]
-fn case_b09_timed_one_who_never_reads_is_disconnected_and_the_others_get_everything() {
+fn case_b09_timed_a_deaf_member_is_disconnected_and_the_others_get_every_message() {
     c_tests::timed(life::STALL, || {
         const COUNT: u64 = 52_000; // of 10 kB: 500 MB
         let daemon = with_medium_backlogs();
@@ -48,31 +50,31 @@ fn case_b09_timed_one_who_never_reads_is_disconnected_and_the_others_get_everyth
         let elsewhere = member(&daemon, &["free", "send=1000", "gap_us=200", "quiet=1"]);
         let count = format!("count={COUNT}");
         let mut sender = member(&daemon, &["held", "send=10000", &count]);
-        let buffering = most_resident(&daemon, || daemon.log().contains("Backpressure:"));
+        let buffering = peak_resident(&daemon, || daemon.log().contains("Backpressure:"));
         let began = Instant::now();
         assert_eq!(sender.expect_line("left"), format!("left {} 5", deaf.pid()));
         let held = began.elapsed();
         let sender_pid = sender.pid();
         let done = std::thread::spawn(move || finish(sender));
-        let most = most_resident(&daemon, || done.is_finished()).max(buffering);
-        assert_eq!(done.join().expect("the sender ends well"), COUNT);
-        c_tests::note(&format!("disconnected after {} ms, daemon at most {} MiB", held.as_millis(), most >> 10));
-        assert!(held < Duration::from_secs(5), "senders were held back for {held:?}");
-        assert!(most < RESIDENT_MAX, "{most} KiB");
+        let peak = peak_resident(&daemon, || done.is_finished()).max(buffering);
+        assert_eq!(done.join().expect("the sender succeeds"), COUNT);
+        c_tests::note(&format!("disconnected after {} ms, daemon at most {} MiB", held.as_millis(), peak >> 10));
+        assert!(held < Duration::from_secs(5), "senders were blocked for {held:?}");
+        assert!(peak < RESIDENT_MAX, "{peak} KiB");
         logged(&daemon, &format!("Connection of process {} closed: it has not read", deaf.pid()));
-        let told = daemon.log().lines().filter(|line| line.contains("[IPC")).count();
-        assert!(told <= 5, "a line for each event?\n{}", daemon.log());
+        let log_lines = daemon.log().lines().filter(|line| line.contains("[IPC")).count();
+        assert!(log_lines <= 5, "too many log lines about clients:\n{}", daemon.log());
         let done = healthy.finish();
-        assert_eq!(number(&sums(done.expect_success()), "others"), COUNT, "the healthy reader got all of {sender_pid}");
+        assert_eq!(number(&totals(done.expect_success()), "others"), COUNT, "messages from {sender_pid} at the healthy reader");
         assert!(finish(elsewhere) > 100);
-        assert!(deaf.ended().is_none(), "it is not hurt otherwise");
+        assert!(deaf.ended().is_none(), "the disconnected process must keep running");
         drop(deaf);
-        until("the memory is back", || daemon.resident_kib() < at_start + LEFT_MAX);
+        until("the memory is released", || daemon.resident_kib() < at_start + LEFT_MAX);
     });
 }
 
 #[test]
-fn case_b09_one_who_sleeps_too_long_finds_its_stream_without_a_gap_and_then_an_error() {
+fn case_b09_a_member_that_pauses_too_long_gets_a_gapless_prefix_and_then_an_error() {
     let daemon = with_medium_backlogs();
     let mut sleeper = member(&daemon, &["held", "quiet=1"]);
     assert!(sleeper.signal(Signal::SIGSTOP));
@@ -86,11 +88,12 @@ fn case_b09_one_who_sleeps_too_long_finds_its_stream_without_a_gap_and_then_an_e
 }
 
 #[test]
-fn one_who_does_not_read_what_it_sends_itself_is_told_to_try_again_and_stays() {
+fn a_sender_that_does_not_read_its_own_messages_is_blocked_but_stays_connected() {
     let daemon = with_small_backlogs(500);
     let watcher = member(&daemon, &["other", "quiet=1"]);
     let deaf = member(&daemon, &["own", "deaf=1", "send=10000"]);
-    std::thread::sleep(Duration::from_secs(2)); // four times as long as others would have to wait
+    // Four times the reader timeout.
+    std::thread::sleep(Duration::from_secs(2));
     assert!(daemon.resident_kib() < RESIDENT_MAX, "{} KiB", daemon.resident_kib());
     logged(&daemon, &format!("process {} cannot send until it has read its own backlog", deaf.pid()));
     assert!(!daemon.log().contains("closed:"), "{}", daemon.log());
@@ -99,11 +102,12 @@ fn one_who_does_not_read_what_it_sends_itself_is_told_to_try_again_and_stays() {
 }
 
 #[test]
-fn a_daemon_that_nobody_waits_for_any_more_is_idle() {
+fn the_daemon_is_idle_after_a_blocked_sender_is_killed() {
     let daemon = with_small_backlogs(500);
     let _deaf = member(&daemon, &["held", "deaf=1"]);
     let mut sender = member(&daemon, &["held", "send=10000", "quiet=1"]);
-    std::thread::sleep(Duration::from_millis(200)); // it is held back by now
+    // Long enough for the sender to be blocked.
+    std::thread::sleep(Duration::from_millis(200));
     assert!(sender.signal(Signal::SIGKILL));
     let wake_ups = || {
         let text = std::fs::read_to_string(format!("/proc/{}/status", daemon.pid())).unwrap_or_default();
@@ -115,11 +119,11 @@ fn a_daemon_that_nobody_waits_for_any_more_is_idle() {
         std::thread::sleep(Duration::from_millis(500));
         wake_ups() - before < 10
     };
-    until("it sleeps", idle);
+    until("the daemon is idle", idle);
 }
 
 #[test]
-fn timed_many_who_do_not_read_do_not_make_it_worse() {
+fn timed_many_deaf_members_block_senders_no_longer_than_one() {
     c_tests::timed(life::STALL, || {
         let daemon = with_small_backlogs(500);
         let at_start = daemon.resident_kib();
@@ -130,21 +134,21 @@ fn timed_many_who_do_not_read_do_not_make_it_worse() {
         for _ in &deaf {
             sender.expect_line("left");
         }
-        // All of them at the same time, not one after the other.
+        // Their timeouts run concurrently and do not add up.
         let held = began.elapsed();
-        assert!(held < Duration::from_secs(4), "held back for {held:?}");
+        assert!(held < Duration::from_secs(4), "the sender was blocked for {held:?}");
         let done = std::thread::spawn(move || finish(sender));
-        let most = most_resident(&daemon, || done.is_finished());
-        assert_eq!(done.join().expect("the sender ends well"), 5000);
-        assert!(most < RESIDENT_MAX, "{most} KiB");
-        assert_eq!(number(&sums(healthy.finish().expect_success()), "others"), 5000);
+        let peak = peak_resident(&daemon, || done.is_finished());
+        assert_eq!(done.join().expect("the sender succeeds"), 5000);
+        assert!(peak < RESIDENT_MAX, "{peak} KiB");
+        assert_eq!(number(&totals(healthy.finish().expect_success()), "others"), 5000);
         drop(deaf);
-        until("the memory is back", || daemon.resident_kib() < at_start + LEFT_MAX);
+        until("the memory is released", || daemon.resident_kib() < at_start + LEFT_MAX);
     });
 }
 
 #[test]
-fn other_groups_keep_going_while_one_is_held_back() {
+fn other_groups_continue_while_one_is_blocked() {
     let daemon = with_small_backlogs(3000);
     let rate = |seconds: u64| {
         let free = member(&daemon, &["free", "send=1000", "quiet=1"]);
@@ -154,20 +158,23 @@ fn other_groups_keep_going_while_one_is_held_back() {
     let before = rate(1);
     let deaf = member(&daemon, &["held", "deaf=1"]);
     let sender = member(&daemon, &["held", "send=10000", "quiet=1"]);
-    std::thread::sleep(Duration::from_millis(500)); // its ring is full by now
+    // Long enough for the deaf member's ring buffer to fill.
+    std::thread::sleep(Duration::from_millis(500));
     let during = rate(1);
-    assert!(!daemon.log().contains("has not read"), "it was gone before the measurement ended");
-    c_tests::note(&format!("another group beside a held one: {:.2} of its rate alone", during / before));
-    // The benchmark has a goal for the share; here other programs may be in the way.
-    assert!(during > 100.0, "it stands still: {during} messages a second, {before} before");
+    assert!(!daemon.log().contains("has not read"), "the deaf member was disconnected before the measurement ended");
+    c_tests::note(&format!("throughput beside a blocked group: {:.2} of the unloaded rate", during / before));
+    // The benchmark checks the ratio. Other tests compete for the CPUs here, so this test only requires progress.
+    assert!(during > 100.0, "the other group stalled: {during} messages a second, {before} before");
     drop(deaf);
     assert!(finish(sender) > 0);
 }
 
-/// What was sent counts, although its sender ended while it waited for one who does not read.
+/// Accepted messages are delivered even if their sender exits while a deaf member blocks it.
 #[test]
 fn messages_that_a_blocked_sender_left_behind_are_delivered() {
-    const COUNT: u64 = 1200; // of 10 kB: past the stalled reader's soft limit, by less than a request queue holds
+    // Messages of 10 kB. The total exceeds the deaf member's soft limit, but the excess fits into the sender's request
+    // queue.
+    const COUNT: u64 = 1200;
     let daemon = with_small_backlogs(60_000);
     let mut healthy = member(&daemon, &["held"]);
     let _deaf = member(&daemon, &["held", "deaf=1"]);
@@ -178,5 +185,5 @@ fn messages_that_a_blocked_sender_left_behind_are_delivered() {
     drop(sender);
     assert_eq!(healthy.expect_line("left"), format!("left {pid} 5"));
     logged(&daemon, &format!("process {pid} cannot send"));
-    assert_eq!(number(&sums(healthy.finish().expect_success()), "others"), COUNT);
+    assert_eq!(number(&totals(healthy.finish().expect_success()), "others"), COUNT);
 }

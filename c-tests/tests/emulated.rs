@@ -1,4 +1,5 @@
-//! Rings of an emulated node of another architecture and x86-64 nodes. `c-tests/emulated/run.sh` builds that node.
+//! Rings in which a node of another architecture, emulated by qemu-user, runs beside x86-64 nodes.
+//! `c-tests/emulated/run.sh` builds the emulated node.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,7 @@
-//! The event loop never waits, and no permitted use of a service keeps the token waiting.
+//! The daemon's event loop never blocks, and no permitted use of a service delays the token for long.
+//!
+//! The tests run the workloads of `c/lab/heavy.c`, and require every loop iteration to take less than a tenth of the
+//! token timeout.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,9 +13,10 @@ use c_tests::stage;
 
 /// corosync's default.
 const TOKEN_MS: u32 = 3000;
-/// A third of the longest permitted iteration.
+/// The margin for `c_tests::timed`, which repeats a failed test if the host stalled this long. It is a third of the
+/// longest permitted iteration.
 const STALL: Duration = Duration::from_millis(100);
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 const QUORUM: &str = "quorum {\n provider: corosync_votequorum\n}";
 
 /// Checks the longest iteration since the last check.
@@ -44,7 +48,7 @@ fn timed_no_iteration_takes_a_tenth_of_the_token_timeout() {
 
 #[test]
 #[ignore = "takes a minute: make verify"]
-fn timed_nor_does_a_checkpoint_with_the_most_sections() {
+fn timed_iterations_stay_short_with_the_most_checkpoint_sections() {
     c_tests::timed(STALL, || {
         heavy_use("sections list", "delete");
     });
@@ -52,7 +56,7 @@ fn timed_nor_does_a_checkpoint_with_the_most_sections() {
 
 #[test]
 #[ignore = "takes a minute: make verify"]
-fn timed_nor_does_a_whole_window_for_the_most_readers() {
+fn timed_iterations_stay_short_when_a_full_window_goes_to_the_most_readers() {
     c_tests::timed(STALL, || {
         heavy_use("evs-window", "lck");
     });
@@ -60,16 +64,16 @@ fn timed_nor_does_a_whole_window_for_the_most_readers() {
 
 #[test]
 #[ignore = "takes a minute: make verify"]
-fn timed_nor_does_a_merge_of_full_queues_and_channels() {
+fn timed_iterations_stay_short_when_full_queues_and_channels_merge() {
     c_tests::timed(STALL, || {
         let Some(lab) = Lab::new(2) else { return };
         lab.configure(Config::default().knet().token(TOKEN_MS).realtime().section(QUORUM));
         let heavy = compile_heavy();
         lab.cut(1, 2);
         lab.start(&[1, 2], Evensong);
-        let mut sides = [1, 2].map(|number| lab.node(number).client(&heavy).arg("merge").timeout(PATIENCE).spawn());
+        let mut sides = [1, 2].map(|number| lab.node(number).client(&heavy).arg("merge").timeout(TIMEOUT).spawn());
         for (side, node) in sides.iter_mut().zip(lab.nodes()) {
-            assert_eq!(side.line_within(PATIENCE).as_deref(), Some("full"));
+            assert_eq!(side.line_within(TIMEOUT).as_deref(), Some("full"));
             assert_responsive(node, "filling");
         }
         lab.heal();
@@ -87,13 +91,14 @@ fn compile_heavy() -> PathBuf {
     })
 }
 
-/// Runs the uses in `before`, transfers the SA Forum replica to a restarted node, and runs those in `after`.
+/// Runs the workloads named in `before`, restarts node 2 so that it receives the state of the SA Forum services, and
+/// runs the workloads named in `after`.
 fn heavy_use(before: &str, after: &str) {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().knet().token(TOKEN_MS).realtime().section(QUORUM));
     let heavy = compile_heavy();
     let run = |name| {
-        lab.node(1).client(&heavy).arg(name).timeout(PATIENCE).run().expect_success();
+        lab.node(1).client(&heavy).arg(name).timeout(TIMEOUT).run().expect_success();
         lab.nodes().iter().for_each(|node| assert_responsive(node, name));
     };
     let ring = lab.form(&[Evensong; 2]);
@@ -146,7 +151,8 @@ fn case_f12_unrelated_interfaces_start_no_mtu_search() {
     // The counter includes the replies to the peer's probes.
     let mtus = || [node.stat("stats.knet.node2.link0.mtu"), lab.node(2).stat("stats.knet.node1.link0.mtu")];
     lab.wait_until("both searches have ended", || mtus().iter().all(|mtu| *mtu > 1400));
-    // The next ping after the large frames of synchronization and of the health summaries comes with a probe.
+    // Synchronization and the health summaries send large frames, and the first ping after a large frame is accompanied
+    // by an MTU probe. Wait until those probes are over.
     let record = |(at, of)| lab.node(at).tool(&format!("corosync-cmapctl -m stats -g stats.health.nodes.{of}"));
     let has_summary = |pair| record(pair).contains(r#""version":""#);
     lab.wait_until("the summaries have arrived", || [(1, 2), (2, 1)].into_iter().all(has_summary));

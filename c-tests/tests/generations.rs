@@ -1,8 +1,8 @@
-//! Programs of different generations in one group at the same time: they see one order and the same
-//! members, on one node, on three, and through a partition.
+//! Clients of different library generations (see `src/generation.rs`) share one group. They must see the same message
+//! order and the same members: on one node, on three nodes, and across a partition.
 
 use c_tests::compile::{compile, source, Against};
-use c_tests::generation::{Generation, Knows, CPG, EVS};
+use c_tests::generation::{Generation, AbiSource, CPG, EVS};
 use c_tests::lab::{Engine, Lab};
 use c_tests::{text, Daemon, Program, Running};
 
@@ -14,7 +14,7 @@ struct Member {
     name: String,
     node: usize,
     running: Running,
-    /// What it has printed.
+    /// The lines that it has printed.
     seen: Vec<String>,
 }
 
@@ -25,11 +25,12 @@ impl Member {
         node: usize,
         client: impl Fn(&std::path::Path) -> Program,
     ) -> Member {
-        let built = generation.compile(&format!("legacy/{service}_stream.c"), Knows::Header);
+        let built = generation.compile(&format!("legacy/{service}_stream.c"), AbiSource::Header);
         let mut running = generation.environment(client(&built)).timeout(std::time::Duration::from_secs(120)).spawn();
-        // The first configuration, or the change by its own join: from then on it gets all messages.
+        // The first event is the initial configuration, or the change caused by this member's join. After it the member
+        // receives every message.
         running.expect_line("ready");
-        let first = running.line().expect("a change comes");
+        let first = running.line().expect("the first configuration change");
         Member { name: format!("{service}-{}-on-{node}", generation.number), node, running, seen: vec![first] }
     }
 
@@ -46,7 +47,7 @@ impl Member {
         }
     }
 
-    /// What it saw from one message to another.
+    /// The member's output from the message `from` to the message `to`.
     fn between(&self, from: &str, to: &str) -> String {
         let at = |text: &str| self.seen.iter().position(|line| line.ends_with(&format!(": {text}")));
         let (Some(from), Some(to)) = (at(from), at(to)) else { panic!("{} lacks {from} or {to}", self.name) };
@@ -54,13 +55,13 @@ impl Member {
     }
 }
 
-/// All send at the same time; then one says `after`, and everybody waits for it.
+/// All members send `COUNT` messages at once. The first member then sends the marker `after`, and all wait for it.
 fn round(members: &mut [Member], after: &str) {
     for member in members.iter_mut() {
         let line = format!("count {}-before-{after} {COUNT}", member.name);
         member.running.say(&line);
     }
-    // Whoever has seen all messages of the round says that it is over.
+    // The first member sends the marker once it has received the last message of every sender.
     let lasts: Vec<String> = members.iter().map(|member| format!("{}-before-{after} {COUNT}", member.name)).collect();
     if let Some(first) = members.first_mut() {
         let mut missing = lasts;
@@ -77,19 +78,20 @@ fn round(members: &mut [Member], after: &str) {
     members.iter_mut().for_each(|member| member.wait_for(after));
 }
 
-/// All of them saw the same, and everything.
-fn same(members: &[Member], from: &str, to: &str, rounds: usize) {
+/// Asserts that all members saw the same events between two markers, including `batches` times `COUNT` messages.
+fn assert_same_events(members: &[Member], from: &str, to: &str, batches: usize) {
     let first = members[0].between(from, to);
     let messages = first.lines().filter(|line| line.contains("-before-")).count();
-    assert_eq!(messages, rounds * COUNT, "from {from} to {to}");
+    assert_eq!(messages, batches * COUNT, "from {from} to {to}");
     for member in members {
         if let Some(report) = text::difference(&first, &member.between(from, to)) {
-            panic!("{} and {} see different things:\n{report}", members[0].name, member.name);
+            panic!("{} and {} saw different events:\n{report}", members[0].name, member.name);
         }
     }
 }
 
-fn begin(members: &mut [Member], text: &str) {
+/// The first member sends `text`, and all members wait for it.
+fn send_marker(members: &mut [Member], text: &str) {
     members[0].running.say(&format!("say {text}"));
     members.iter_mut().for_each(|member| member.wait_for(text));
 }
@@ -98,9 +100,9 @@ fn on_one_node(service: &str, generations: &[Generation]) {
     let daemon = Daemon::start();
     let start = |generation| Member::start(service, generation, 1, |path| daemon.client(path));
     let mut members: Vec<Member> = generations.iter().map(start).collect();
-    begin(&mut members, "begin");
+    send_marker(&mut members, "begin");
     round(&mut members, "over");
-    same(&members, "begin", "over", generations.len());
+    assert_same_events(&members, "begin", "over", generations.len());
 }
 
 #[test]
@@ -124,9 +126,9 @@ fn on_three_nodes(service: &str, generations: &[Generation]) {
     };
     let mut members: Vec<Member> = generations.iter().enumerate().map(start).collect();
     members.sort_by_key(|member| member.node);
-    begin(&mut members, "begin");
+    send_marker(&mut members, "begin");
     round(&mut members, "together");
-    same(&members, "begin", "together", generations.len());
+    assert_same_events(&members, "begin", "together", generations.len());
 
     let alone = members.iter().filter(|member| member.node == 1).count();
     lab.split(&[&[1], &[2, 3]]);
@@ -136,12 +138,12 @@ fn on_three_nodes(service: &str, generations: &[Generation]) {
     round(&mut members[alone..], "apart");
     lab.heal();
     lab.wait_for_ring(&[1, 2, 3]);
-    begin(&mut members, "again");
+    send_marker(&mut members, "again");
     round(&mut members, "over");
-    same(&members, "again", "over", generations.len());
-    // Whoever stayed together saw the same all the way, the changes included.
-    same(&members[..alone], "begin", "over", 2 * generations.len() + alone);
-    same(&members[alone..], "begin", "over", 3 * generations.len() - alone);
+    assert_same_events(&members, "again", "over", generations.len());
+    // Members that stayed in the same partition saw the same events throughout, including the configuration changes.
+    assert_same_events(&members[..alone], "begin", "over", 2 * generations.len() + alone);
+    assert_same_events(&members[alone..], "begin", "over", 3 * generations.len() - alone);
 }
 
 #[test]
@@ -154,32 +156,33 @@ fn cpg_on_three_nodes_and_through_a_partition() {
     on_three_nodes("cpg", &CPG);
 }
 
-/// A process with plug-ins of several generations: each calls its own library and gets what it
-/// expects of it.
-fn plugins(service: &str, generations: &[Generation], ways: &[&[&str]]) {
+/// Loads plug-ins of several generations into one process. Each must call its own library and get that generation's
+/// behaviour. The program runs once for each of `argument_lists`; with `-g` it loads the plug-ins with `RTLD_GLOBAL`.
+fn plugins(service: &str, generations: &[Generation], argument_lists: &[&[&str]]) {
     let daemon = Daemon::start();
     let program = compile(&source("legacy/plugins.c"), Against::Staged);
     let built: Vec<_> =
         generations.iter().map(|one| one.compile_plugin(&format!("legacy/plugin_{service}.c"))).collect();
     let expected: String =
         generations.iter().map(|one| format!("OK OK OK, 1 messages, 7 bytes, by {}\n", one.soname)).collect();
-    for visible in ways {
-        // A global .so.2 has the version name of .so.4 too: it receives those calls and forwards them.
-        let forwards = !visible.is_empty() && expected.contains(".so.2");
+    for arguments in argument_lists {
+        // A library `.so.2` also defines the symbol version of `.so.4`. If it is loaded globally, it receives the calls
+        // for `.so.4` and forwards them.
+        let forwards = !arguments.is_empty() && expected.contains(".so.2");
         let expected = if forwards { expected.replace(".so.4", ".so.2") } else { expected.clone() };
-        let done = daemon.client(&program).args(*visible).args(&built).run();
-        assert_eq!(done.expect_success().stdout, expected.repeat(2), "{visible:?}");
+        let done = daemon.client(&program).args(*arguments).args(&built).run();
+        assert_eq!(done.expect_success().stdout, expected.repeat(2), "{arguments:?}");
     }
 }
 
 #[test]
 fn plug_ins_of_different_generations_do_not_mix() {
-    // The callbacks of libevs.so.1 are chosen for a process, so one of its three is enough.
+    // The generation of libevs.so.1 is selected for the whole process, so only one of its three can be tested here.
     const BOTH: &[&[&str]] = &[&[], &["-g"]];
     plugins("evs", &[EVS[0], EVS[3], EVS[4]], BOTH);
     plugins("cpg", &[CPG[1], CPG[2]], BOTH);
     plugins("cpg", &[CPG[2], CPG[0]], BOTH);
-    // These two name their versions alike, so the loader can keep them apart only where plug-ins keep their
-    // libraries to themselves.
+    // These two libraries use the same symbol version names, so the dynamic linker can keep them apart only if the
+    // plug-ins are loaded with `RTLD_LOCAL`.
     plugins("cpg", &[CPG[0], CPG[1]], &[&[]]);
 }

@@ -1,4 +1,5 @@
-//! The harness itself: daemons come up, serve, stop, and leave nothing behind.
+//! Tests of the test harness: it starts and stops daemons, leaves nothing behind, reports skipped tests, and repeats
+//! timed tests only after a stall of the host.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::Path;
@@ -22,7 +23,7 @@ fn a_program_is_compiled_and_served() {
 }
 
 #[test]
-fn archives_serve_as_well() {
+fn a_statically_linked_program_is_served() {
     let program = compile(&source("harness/hello.c"), Against::Archives);
     let daemon = Daemon::start();
     let done = daemon.client(&program).env_remove("LD_LIBRARY_PATH").run();
@@ -35,7 +36,7 @@ fn nothing_is_left_behind_by_a_panic() {
     let result = catch_unwind(AssertUnwindSafe(|| {
         let daemon = Daemon::start();
         (pid, dir) = (daemon.pid(), daemon.dir().to_owned());
-        // No message: this panic is wanted.
+        // Unlike `panic!`, this prints no message for the intended panic.
         std::panic::resume_unwind(Box::new(()));
     }));
     assert!(result.is_err() && !dir.exists() && !Path::new(&format!("/proc/{pid}")).exists());
@@ -60,9 +61,9 @@ fn a_program_that_does_not_end_is_killed_with_its_children() {
 
 #[test]
 fn the_original_serves_a_program_of_the_system() {
-    let Some(original) = Original::start() else { return };
+    let Some(corosync) = Original::start() else { return };
     let program = compile(&source("harness/hello.c"), Against::System);
-    assert_eq!(original.client(&program).run().expect_success().stdout, "hello: world\n");
+    assert_eq!(corosync.client(&program).run().expect_success().stdout, "hello: world\n");
 }
 
 #[test]
@@ -92,10 +93,12 @@ fn only_a_test_that_runs_alone_may_measure_time() {
     assert!(is_accepted("timed_latency") && !is_accepted("latency"));
 }
 
-/// A measurement in which each run does the next word of the plan.
+/// Runs a timed test whose attempts follow `plan`, with one word for each attempt: `pass`, `fail`, or `stall`, which
+/// stops this process for a while and then fails.
 fn follow(plan: &str) {
     let steps = std::cell::RefCell::new(plan.split(' '));
-    // Only the planned stall can reach the first margin, and nothing reaches the second.
+    // With a margin of 1 s only the planned stall counts as a stall of the host. Without one in the plan, nothing may
+    // count.
     let margin = Duration::from_secs(if plan.contains("stall") { 1 } else { 3600 });
     c_tests::timed(margin, || {
         let step = steps.borrow_mut().next().expect("a planned run");
@@ -107,7 +110,7 @@ fn follow(plan: &str) {
     });
 }
 
-/// A test that fails its first runs, as its own process: stopping that process stands for a stall of the host.
+/// The timed test runs in a child process, so that stopping that process can imitate a stall of the host.
 #[test]
 fn a_measurement_is_repeated_only_after_a_stall_of_the_host() {
     const CHILD: &str = "EVENSONG_TEST_STALLS";

@@ -1,11 +1,12 @@
-//! The headers as compilers see them: each compiles alone, in every dialect that programs are
-//! written in, and says the same as the sources it is generated from.
+//! The installed headers compile alone and together in every common dialect of C and C++, define no unexpected macros,
+//! and equal the committed files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use c_tests::{compile, stage, Program};
 
+/// The compiler option, and whether it selects C++.
 const DIALECTS: [(&str, bool); 8] = [
     ("-std=gnu89", false),
     ("-std=c99", false),
@@ -18,8 +19,8 @@ const DIALECTS: [(&str, bool); 8] = [
 ];
 
 fn headers() -> Vec<PathBuf> {
-    let folder = stage::include().join("corosync");
-    let entries = fs::read_dir(&folder).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
+    let directory = stage::include().join("corosync");
+    let entries = fs::read_dir(&directory).unwrap_or_else(|e| panic!("{}: {e}", directory.display()));
     let mut headers: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     headers.retain(|path| path.extension().is_some_and(|extension| extension == "h"));
     headers.sort();
@@ -27,27 +28,28 @@ fn headers() -> Vec<PathBuf> {
     headers
 }
 
-/// Compiles a text that is nothing but these includes.
+/// Compiles a source file that only includes these headers from `corosync/`.
 fn includes(names: &[String], dialect: &str, cpp: bool) {
     let names: Vec<String> = names.iter().map(|name| format!("corosync/{name}")).collect();
     includes_from(&stage::include(), &names, dialect, cpp);
 }
 
-/// The same from the directory of a generation. As in its pkg-config files, the current headers supply the rest.
-fn includes_from(folder: &Path, names: &[String], dialect: &str, cpp: bool) {
+/// Compiles a source file that includes these headers from a library generation's directory. As in its pkg-config
+/// files, the current headers supply those that the directory lacks.
+fn includes_from(directory: &Path, names: &[String], dialect: &str, cpp: bool) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let source = dir.path().join(if cpp { "alone.cc" } else { "alone.c" });
     let mut text: String = names.iter().map(|name| format!("#include <{name}>\n")).collect();
     text.push_str("int main(void);\nint main(void) { return 0; }\n");
-    fs::write(&source, text).expect("it can be written");
+    fs::write(&source, text).expect("a writable file");
     let mut command = compile::compiler(cpp);
-    command.args([dialect, "-Wall", "-Wextra", "-Werror", "-fsyntax-only", "-I"]).arg(folder);
+    command.args([dialect, "-Wall", "-Wextra", "-Werror", "-fsyntax-only", "-I"]).arg(directory);
     command.arg("-I").arg(stage::include()).arg(&source);
     compile::run(command, &PathBuf::from(format!("{names:?} with {dialect}")));
 }
 
 #[test]
-fn each_compiles_alone_in_each_dialect() {
+fn each_header_compiles_alone_in_each_dialect() {
     for header in headers() {
         let name = header.file_name().unwrap_or_default().to_string_lossy().into_owned();
         for (dialect, cpp) in DIALECTS {
@@ -58,11 +60,11 @@ fn each_compiles_alone_in_each_dialect() {
 
 /// Headers of old generations, as their programs include them.
 #[test]
-fn each_old_one_compiles_alone_in_each_dialect() {
+fn each_legacy_header_compiles_alone_in_each_dialect() {
     let mut count = 0;
-    for (folder, name) in old_headers() {
+    for (directory, name) in old_headers() {
         for (dialect, cpp) in DIALECTS {
-            includes_from(&folder, std::slice::from_ref(&name), dialect, cpp);
+            includes_from(&directory, std::slice::from_ref(&name), dialect, cpp);
         }
         count += 1;
     }
@@ -70,7 +72,7 @@ fn each_old_one_compiles_alone_in_each_dialect() {
 }
 
 #[test]
-fn the_version_of_2005_has_both_field_names_without_macros() {
+fn sa_version_t_of_2005_has_both_field_names_without_macros() {
     let source = compile::source("harness/version_2005.c");
     let program = compile::compile_as(&source, "headers", |cc| {
         cc.args(["-std=c99", "-pedantic", "-I"]).arg(stage::include().join("evensong/legacy/openais-2005"));
@@ -78,10 +80,10 @@ fn the_version_of_2005_has_both_field_names_without_macros() {
     Program::new(program).run().expect_success();
 }
 
-/// Folder of a generation, and how a header in it is included.
+/// Every legacy header, as its include directory and its name in an `#include`.
 fn old_headers() -> Vec<(PathBuf, String)> {
-    let entries = |folder: &Path| {
-        let entries = fs::read_dir(folder).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
+    let entries = |directory: &Path| {
+        let entries = fs::read_dir(directory).unwrap_or_else(|e| panic!("{}: {e}", directory.display()));
         let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
         paths.sort();
         paths
@@ -91,22 +93,22 @@ fn old_headers() -> Vec<(PathBuf, String)> {
     let mut headers: Vec<_> = entries(&stage::include().join("openais")).iter().map(saf).collect();
     for generation in entries(&stage::include().join("evensong/legacy")) {
         let mut found = entries(&generation);
-        let folders: Vec<PathBuf> = found.iter().filter(|path| path.is_dir()).cloned().collect();
+        let directories: Vec<PathBuf> = found.iter().filter(|path| path.is_dir()).cloned().collect();
         found.retain(|path| path.is_file());
-        found.extend(folders.iter().flat_map(|folder| entries(folder)));
+        found.extend(directories.iter().flat_map(|directory| entries(directory)));
         for header in found {
-            let name = header.strip_prefix(&generation).expect("it is below").to_string_lossy().into_owned();
+            let name = header.strip_prefix(&generation).expect("a path in this directory").to_string_lossy().into_owned();
             headers.push((generation.clone(), name));
         }
     }
     headers
 }
 
-/// A header of ours names nothing that a program could call its own.
+/// A header must not define a macro whose name a program might use for something else.
 #[test]
-fn each_defines_names_of_its_interface_only() {
+fn each_header_defines_only_macros_of_its_interface() {
     let mut count = 0;
-    let old = old_headers().into_iter().map(|(folder, name)| folder.join(name));
+    let old = old_headers().into_iter().map(|(directory, name)| directory.join(name));
     for path in headers().into_iter().chain(old) {
         let text = fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
         for line in text.lines().filter_map(|line| line.strip_prefix("#define ")) {
@@ -119,7 +121,7 @@ fn each_defines_names_of_its_interface_only() {
     assert!(count > 100, "only {count}");
 }
 
-/// What names of the interfaces begin with.
+/// The prefixes of the macros that belong to the interfaces.
 const PREFIXES: [&str; 18] = [
     "EVENSONG_",
     "CS_",
@@ -140,7 +142,7 @@ const PREFIXES: [&str; 18] = [
     "COROSYNC_",
     "MAR_",
 ];
-/// Names that the originals had, whatever they begin with.
+/// Macros without such a prefix that the headers of corosync or openais define too.
 const PLAIN: [&str; 15] = [
     "_GNU_SOURCE",
     "DECLARE_HDB_DATABASE",
@@ -170,7 +172,7 @@ fn all_compile_together_in_any_order_and_twice() {
 }
 
 #[test]
-fn the_staged_ones_are_the_committed_ones() {
+fn the_staged_headers_equal_the_committed_ones() {
     for header in headers() {
         let name = header.file_name().unwrap_or_default();
         let committed = fs::read(stage::root().join("include/corosync").join(name)).expect("it is committed");

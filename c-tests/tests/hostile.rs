@@ -1,8 +1,8 @@
-//! Clients that do not use the library but write garbage and lies: into the socket, into the
-//! shared memory, while the daemon reads. It costs them their own connection and nobody else
-//! anything. Cases B07 (memory cut off under the daemon) and B93 (crash of the daemon) in part.
+//! Clients that bypass the library and write invalid data into the socket, or into the shared memory while the daemon
+//! reads it. Such a client loses its own connection, and no other client is affected.
 //!
-//! A run is repeated with `EVENSONG_SEED`; the programs print the seed of every round.
+//! This covers parts of the cases B07 (shared memory truncated under the daemon) and B93 (a crash of the daemon). The
+//! programs print the seed of every round; set `EVENSONG_SEED` to repeat a run.
 
 mod life;
 
@@ -12,14 +12,14 @@ use std::time::{Duration, Instant};
 use c_tests::{Daemon, Running, Setup};
 use life::{config, finish, member, program, seed, until};
 
-/// Resident memory that the daemon may have with a few clients, whatever they do, in KiB.
+/// The limit on the daemon's resident memory with a few clients, whatever they do, in KiB.
 const RESIDENT_MAX: u64 = 200 << 10;
 
 fn start() -> Daemon {
     Setup::default().config(&config("reader_timeout_ms: 300")).start()
 }
 
-/// Runs a hostile program to its end; it complains when the daemon does not do what it must.
+/// Starts a misbehaving client. The program fails if the daemon does not react as it must.
 fn attack(daemon: &Daemon, name: &str, args: &[&str]) -> Running {
     daemon.client(&program(name)).args(args).timeout(Duration::from_secs(60)).spawn()
 }
@@ -30,26 +30,26 @@ fn lines_about_clients(daemon: &Daemon) -> usize {
 }
 
 #[test]
-fn wrong_handshakes_are_refused_and_nothing_stays_of_them() {
+fn invalid_handshakes_are_refused_without_leaks() {
     let daemon = start();
     let witness = member(&daemon, &["good", "send=300", "gap_us=500"]);
     let descriptors = daemon.descriptors();
     let seed = seed().to_string();
     let done = attack(&daemon, "hostile/handshake.c", &[&seed, "30"]).finish();
     assert_eq!(done.code(), Some(0), "seed {seed}\n{}{}", done.stdout, done.stderr);
-    until("the descriptors are back", || daemon.descriptors() <= descriptors);
+    until("the descriptors are closed", || daemon.descriptors() <= descriptors);
     assert!(finish(witness) > 0);
-    // Each round has five connections worth a line; more than a few in a second are counted.
+    // Each round makes five connections that the daemon would log. It logs only a few per second and counts the rest.
     assert!(lines_about_clients(&daemon) < 100, "{}", daemon.log());
     assert!(daemon.resident_kib() < RESIDENT_MAX);
 }
 
 #[test]
-fn timed_peers_that_connect_and_say_nothing_keep_nobody_out() {
+fn timed_silent_connections_do_not_lock_out_other_clients() {
     c_tests::timed(life::STALL, || {
         let daemon = start();
         let socket = daemon.run_dir().join("ipc.sock");
-        let connect = |_| std::os::unix::net::UnixStream::connect(&socket).expect("it listens");
+        let connect = |_| std::os::unix::net::UnixStream::connect(&socket).expect("a listening socket");
         let _silent: Vec<_> = (0..400).map(connect).collect();
         let began = Instant::now();
         let done = daemon.client(&program("life/idle.c")).arg("5").run();
@@ -59,10 +59,11 @@ fn timed_peers_that_connect_and_say_nothing_keep_nobody_out() {
 }
 
 #[test]
-fn timed_peers_that_connect_without_end_keep_the_daemon_from_nothing() {
+fn timed_a_flood_of_connections_does_not_starve_clients() {
     c_tests::timed(life::STALL, || {
         const FLOOD: Duration = Duration::from_secs(10);
-        // On a machine with few processors it would take them faster than they come.
+        // Lower the daemon's priority. On a machine with few CPUs it would otherwise accept connections faster than
+        // they arrive.
         let daemon = Setup::default().config(&config("reader_timeout_ms: 4000")).under(&["nice", "-n", "5"]).start();
         let socket = daemon.run_dir().join("ipc.sock");
         let witness = member(&daemon, &["good", "send=100"]);
@@ -79,12 +80,12 @@ fn timed_peers_that_connect_without_end_keep_the_daemon_from_nothing() {
             assert!(finish(witness) > 0);
             done.store(true, Ordering::Relaxed);
         });
-        assert!(began.elapsed() < FLOOD, "nobody was served before they stopped");
+        assert!(began.elapsed() < FLOOD, "the client was not served until the flood ended");
     });
 }
 
 #[test]
-fn what_is_written_into_the_memory_costs_only_the_writers_connection() {
+fn corrupting_shared_memory_costs_only_the_writers_connection() {
     const ROUNDS: usize = 84;
     let mut daemon = start();
     let small = member(&daemon, &["good", "send=100", "gap_us=300", "quiet=1"]);
@@ -93,7 +94,7 @@ fn what_is_written_into_the_memory_costs_only_the_writers_connection() {
     let done = attack(&daemon, "hostile/scribble.c", &[&seed.to_string(), &ROUNDS.to_string(), "good"]).finish();
     assert_eq!(done.code(), Some(0), "{}{}\n{}", done.stdout, done.stderr, daemon.log());
     assert!(daemon.resident_kib() < RESIDENT_MAX, "{} KiB", daemon.resident_kib());
-    until("the descriptors are back", || daemon.descriptors() <= descriptors);
+    until("the descriptors are closed", || daemon.descriptors() <= descriptors);
     assert!(finish(small) > 100 && finish(large) > 10);
     let lines = lines_about_clients(&daemon);
     assert!(lines <= ROUNDS, "{lines} lines for {ROUNDS} connections:\n{}", daemon.log());
@@ -101,7 +102,7 @@ fn what_is_written_into_the_memory_costs_only_the_writers_connection() {
 }
 
 #[test]
-fn several_writers_of_nonsense_at_once_do_not_stop_the_others() {
+fn several_clients_that_corrupt_shared_memory_do_not_stop_the_others() {
     let mut daemon = start();
     let witness = member(&daemon, &["good", "send=1000", "gap_us=1000", "quiet=1"]);
     let apart = member(&daemon, &["apart", "send=1000", "gap_us=1000", "quiet=1"]);

@@ -1,5 +1,7 @@
-//! `make install` into a directory of its own: with libraries of all generations, with today's alone, and
-//! where a packager wants it; its units and data files; what it leaves of other software; `make deps`.
+//! Tests `make install` and `make uninstall` in a temporary directory, and `make deps`.
+//!
+//! They cover an installation with all library generations or only the current one, the directories that a packager
+//! chooses, the systemd units and data files, and that files of other software are left intact.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -24,7 +26,7 @@ fn try_make(target: &str, destdir: &Path, variables: &[&str]) -> Output {
     let mut command = Program::new("make").command();
     command.current_dir(stage::root()).args(["--no-print-directory", target]).args(variables);
     command.arg(format!("DESTDIR={}", destdir.display()));
-    // As under sudo: what is staged is installed, nothing is built.
+    // With `SUDO_UID` set, the Makefile installs the staged tree and builds nothing.
     command.env("SUDO_UID", "0").env_remove("MAKEFLAGS").output().expect("make runs")
 }
 
@@ -32,55 +34,56 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Sonames of the table: today's and the old ones.
+/// The sonames in `ffi/abi/libraries.tsv`: the current ones, and those of older generations.
 fn sonames() -> (BTreeSet<String>, BTreeSet<String>) {
     let table = fs::read_to_string(stage::root().join("ffi/abi/libraries.tsv")).expect("the table");
     let rows = table.lines().filter(|line| !line.starts_with('#'));
-    let (old, today): (Vec<&str>, Vec<&str>) = rows.partition(|row| row.ends_with("\told"));
+    let (old, current): (Vec<&str>, Vec<&str>) = rows.partition(|row| row.ends_with("\told"));
     let soname = |row: &&str| row.split('\t').nth(3).expect("a soname").to_owned();
-    (today.iter().map(soname).collect(), old.iter().map(soname).collect())
+    (current.iter().map(soname).collect(), old.iter().map(soname).collect())
 }
 
-fn files(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+fn files(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     entries.flat_map(|path| if path.is_dir() && !path.is_symlink() { files(&path) } else { vec![path] }).collect()
 }
 
-/// Builds a program of corosync 1 from its sources, as its configure script would; returns what it needs.
+/// Builds a corosync 1 client with the installed pkg-config files, as its configure script would. Returns its dynamic
+/// section, which lists the libraries that it needs.
 fn build_old(destdir: &Path, program: &str, package: &str) -> String {
     let packages = destdir.join("opt/evensong/lib/evensong/legacy/corosync-1.4/pkgconfig");
-    let said = Program::new("pkg-config")
+    let pkg_config = Program::new("pkg-config")
         .args(["--cflags", "--libs", package, "corosync"])
         .env("PKG_CONFIG_LIBDIR", packages)
         .env("PKG_CONFIG_SYSROOT_DIR", destdir)
         .command()
         .output()
         .expect("pkg-config runs");
-    assert!(said.status.success(), "{}", text(&said.stderr));
+    assert!(pkg_config.status.success(), "{}", text(&pkg_config.stderr));
     let (source, output) = (compile::source(program), destdir.join("program"));
     let mut command = compile::compiler(false);
     command.args(["-std=gnu11", "-DGENERATION=140", "-o"]).arg(&output).arg(&source);
     compile::run(
         {
-            command.args(text(&said.stdout).split_whitespace()).arg("-lpthread");
+            command.args(text(&pkg_config.stdout).split_whitespace()).arg("-lpthread");
             command
         },
         &source,
     );
     let needed = Program::new("readelf").command().arg("-d").arg(&output).output().expect("readelf runs");
-    fs::remove_file(&output).expect("it was just made");
+    fs::remove_file(&output).expect("the program was just built");
     text(&needed.stdout)
 }
 
 #[test]
-fn all_generations_or_only_today_s() {
+fn all_generations_or_only_the_current_one_are_installed() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let lib = dir.path().join("opt/evensong/lib");
-    let (today, old) = sonames();
-    assert!(today.len() >= 8 && old.len() >= 15, "{today:?} {old:?}");
+    let (current, old) = sonames();
+    assert!(current.len() >= 8 && old.len() >= 15, "{current:?} {old:?}");
 
     make("install", dir.path(), "all");
-    for soname in today.iter().chain(&old) {
+    for soname in current.iter().chain(&old) {
         assert!(lib.join(soname).exists(), "{soname}");
     }
     let include = dir.path().join("opt/evensong/include");
@@ -90,9 +93,9 @@ fn all_generations_or_only_today_s() {
         assert!(build_old(dir.path(), program, package).contains(&format!("[{package}.so.4]")), "{package}");
     }
 
-    // What the others had more goes away.
+    // Installing only the current generation removes the files of the older ones.
     make("install", dir.path(), "current");
-    for soname in &today {
+    for soname in &current {
         assert!(lib.join(soname).exists(), "{soname}");
     }
     let left: Vec<PathBuf> = files(dir.path());
@@ -109,7 +112,7 @@ fn all_generations_or_only_today_s() {
 }
 
 #[test]
-fn an_installation_is_where_it_was_told_to_be_and_can_be_taken_away() {
+fn an_installation_follows_prefix_and_libdir_and_can_be_removed() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let variables = ["PREFIX=/usr", "LIBDIR=/usr/lib/here"];
     make_with("install", dir.path(), &variables);
@@ -123,9 +126,9 @@ fn an_installation_is_where_it_was_told_to_be_and_can_be_taken_away() {
     ] {
         let found = fs::read_link(usr.join(link)).unwrap_or_else(|error| panic!("{link}: {error}"));
         assert_eq!(found, PathBuf::from(to), "{link}");
-        assert!(usr.join(link).exists(), "{link} leads nowhere");
+        assert!(usr.join(link).exists(), "{link} is a dangling link");
     }
-    let text = fs::read_to_string(usr.join("lib/here/pkgconfig/libcpg.pc")).expect("it is there");
+    let text = fs::read_to_string(usr.join("lib/here/pkgconfig/libcpg.pc")).expect("the file exists");
     assert!(text.contains("\nlibdir=/usr/lib/here\n"), "{text}");
     assert!(usr.join("include/corosync/cpg.h").exists());
     let unit = read(&usr.join("lib/systemd/system/corosync.service"));
@@ -143,14 +146,14 @@ fn an_installation_is_where_it_was_told_to_be_and_can_be_taken_away() {
         assert!(!unit.contains(&format!("\n{key}=")), "{key}: {unit}");
     }
     let foreign = usr.join("lib/here/foreign");
-    fs::write(&foreign, "stays").expect("the directory is ours");
+    fs::write(&foreign, "stays").expect("a writable directory");
     make_with("uninstall", dir.path(), &variables);
     assert_eq!(files(dir.path()), [foreign]);
 }
 
-/// As most people install it.
+/// This is how most users install.
 #[test]
-fn without_destdir_it_is_installed_where_the_prefix_says() {
+fn without_destdir_the_files_go_to_the_prefix() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let variables = [&format!("PREFIX={}", dir.path().display())[..]];
     make_with("install", Path::new(""), &variables);
@@ -163,9 +166,9 @@ fn without_destdir_it_is_installed_where_the_prefix_says() {
     assert_eq!(files(dir.path()), Vec::<PathBuf>::new());
 }
 
-/// Where root makes files for itself only, as on hardened machines.
+/// On hardened machines root has a umask of 077.
 #[test]
-fn everybody_can_read_what_is_installed() {
+fn installed_files_are_world_readable_whatever_the_umask() {
     let dir = tempfile::tempdir().expect("temporary directory");
     let line = format!("umask 077; make --no-print-directory install DESTDIR={}", dir.path().display());
     let mut command = Program::new("sh").command();
@@ -174,12 +177,12 @@ fn everybody_can_read_what_is_installed() {
     assert!(done.status.success(), "{}{}", text(&done.stdout), text(&done.stderr));
     let find = ["usr", "!", "-type", "l", "!", "-perm", "-444", "-o", "-type", "d", "!", "-perm", "-555"];
     let found = Program::new("find").command().current_dir(dir.path()).args(find).output().expect("find runs");
-    assert_eq!(text(&found.stdout), "", "not for everybody");
+    assert_eq!(text(&found.stdout), "", "these files are not world-readable");
 }
 
-/// Shells leave `PREFIX=~/evensong` as it is where it is an argument.
+/// Some shells do not expand the tilde in an argument such as `PREFIX=~/evensong`, so make would see a relative path.
 #[test]
-fn a_prefix_that_depends_on_the_folder_is_refused() {
+fn a_relative_prefix_is_refused() {
     let dir = tempfile::tempdir().expect("temporary directory");
     let mut command = Program::new("make").command();
     command.current_dir(stage::root()).args(["install", "PREFIX=~/evensong"]).env("SUDO_UID", "0");
@@ -193,7 +196,7 @@ fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// A path below `root` whose directory exists.
+/// Creates the parent directory of `root/name`, and returns that path.
 fn prepared(root: &Path, name: &str) -> PathBuf {
     let path = root.join(name);
     fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
@@ -223,7 +226,7 @@ fn settings_and_replaced_files_survive_install_and_uninstall() {
 }
 
 #[test]
-fn a_unit_enabled_by_0_1_0_stays_enabled_and_is_handed_back() {
+fn a_unit_enabled_by_0_1_0_stays_enabled_and_reverts_to_corosync_on_uninstall() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (root, links) = (dir.path(), dir.path().join("etc/systemd/system"));
     write(root, "lib/systemd/system/corosync.service", "theirs");
@@ -315,13 +318,13 @@ fn augeas_changes_one_setting_and_nothing_else() {
     assert_eq!(read(&file), read(&example()).replace("alice", "carol"));
 }
 
-/// Runs the script behind `make deps` on a machine that has nothing but cargo and apt-get, which here
-/// only notes what it is asked for.
+/// Runs the script behind `make deps` with a `PATH` that has only stubs of `id`, `cargo` and `apt-get`. Returns the
+/// result and the arguments with which `apt-get` was called.
 fn deps(user: u32, dir: &Path) -> (Finished, String) {
     let program = |name: &str, text: &str| {
         let path = dir.join(name);
-        fs::write(&path, format!("#!/bin/sh\n{text}\n")).expect("the directory is ours");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("it is ours");
+        fs::write(&path, format!("#!/bin/sh\n{text}\n")).expect("a writable directory");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("write access to the test's own files");
     };
     let asked = dir.join("asked");
     program("id", &format!("echo {user}"));
@@ -333,7 +336,7 @@ fn deps(user: u32, dir: &Path) -> (Finished, String) {
 }
 
 #[test]
-fn what_is_missing_is_installed_by_root_and_named_to_others() {
+fn missing_packages_are_installed_for_root_and_listed_for_other_users() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let (done, asked) = deps(1000, dir.path());
     assert_eq!((done.code(), asked.as_str()), (Some(1), ""), "{}", done.stderr);

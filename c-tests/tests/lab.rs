@@ -1,5 +1,5 @@
-//! Labs themselves: nodes are machines of their own, the wires do what they are told, and nothing is
-//! left behind.
+//! Tests the lab itself (`tools/lab`), the harness that runs a cluster in namespaces on one host. Each node is isolated
+//! like a machine of its own, partitions take effect, and nothing is left behind.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use c_tests::lab::{Config, Engine, Group, Lab};
 use c_tests::Program;
 
 #[test]
-fn nodes_form_a_ring_part_and_meet_again() {
+fn nodes_form_a_ring_split_and_merge() {
     let Some(lab) = Lab::new(3) else { return };
     lab.start(&[1, 2, 3], Engine::Evensong);
     let ring = lab.wait_for_ring(&[1, 2, 3]);
@@ -20,7 +20,7 @@ fn nodes_form_a_ring_part_and_meet_again() {
 }
 
 #[test]
-fn who_was_away_hears_the_last_word_too() {
+fn settle_also_waits_for_a_member_that_was_paused() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default().hasty());
     lab.form(&[Engine::Evensong; 3]);
@@ -33,12 +33,12 @@ fn who_was_away_hears_the_last_word_too() {
         nix::sys::signal::kill(paused, nix::sys::signal::Signal::SIGCONT)
     });
     group.settle(&[0, 1, 2]);
-    assert_eq!(resumes.join().expect("it only sleeps"), Ok(()));
+    assert_eq!(resumes.join().expect("the thread does not panic"), Ok(()));
     group.check();
 }
 
 #[test]
-fn a_node_is_a_machine_of_its_own_and_goes_with_the_lab() {
+fn a_node_is_isolated_and_ends_with_the_lab() {
     let Some(lab) = Lab::new(2) else { return };
     let node = lab.node(2);
     assert_eq!(
@@ -53,23 +53,23 @@ fn a_node_is_a_machine_of_its_own_and_goes_with_the_lab() {
     assert!(child.ended().is_none());
     drop(lab);
     assert!(child.wait_within(Duration::from_secs(60)).is_some(), "a program outlived its node");
-    is_gone(first);
+    wait_until_gone(first);
 }
 
 #[test]
 fn a_killed_test_leaves_nothing() {
     let Some(lab) = Lab::new(1) else { return };
     drop(lab);
-    let this = std::env::current_exe().expect("it runs");
+    let this = std::env::current_exe().expect("the path of this test binary");
     let mut other = Program::new(this).args(["--ignored", "--exact", "held", "--nocapture"]).spawn();
     let line = std::iter::from_fn(|| other.line()).find_map(|line| Some(line.split_once("first ")?.1.to_owned()));
     let first = line.and_then(|line| line.parse().ok()).expect("a process id");
     assert!(Path::new(&format!("/proc/{first}")).exists());
     other.signal(nix::sys::signal::Signal::SIGKILL);
-    is_gone(first);
+    wait_until_gone(first);
 }
 
-/// Run by the test above, to be killed.
+/// The child process of `a_killed_test_leaves_nothing`. It holds a lab until it is killed.
 #[test]
 #[ignore = "runs as a child process of a_killed_test_leaves_nothing"]
 fn held() {
@@ -78,9 +78,9 @@ fn held() {
     std::thread::sleep(Duration::from_secs(60));
 }
 
-fn is_gone(pid: u32) {
+fn wait_until_gone(pid: u32) {
     let deadline = Instant::now() + Duration::from_secs(60);
-    // A zombie has no root any more.
+    // A zombie keeps its `/proc` entry, but has no root directory.
     while Path::new(&format!("/proc/{pid}/root")).join("etc").exists() {
         assert!(Instant::now() < deadline, "process {pid} is still there");
         std::thread::sleep(Duration::from_millis(5));
@@ -88,7 +88,7 @@ fn is_gone(pid: u32) {
 }
 
 #[test]
-fn the_original_runs_in_a_lab_as_well() {
+fn corosync_runs_in_a_lab() {
     let Some(lab) = Lab::new(2).filter(|_| Engine::Corosync.is_here()) else { return };
     lab.start(&[1, 2], Engine::Corosync);
     lab.wait_for_ring(&[1, 2]);

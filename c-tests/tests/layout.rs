@@ -1,7 +1,8 @@
-//! The generated headers, read back by bindgen as a C compiler would read them: each struct has
-//! the size, alignment and offsets of the Rust type it was generated from, each constant its
-//! value. The same is asked of the original's headers where they are installed, which is what
-//! programs are compiled with.
+//! Checks that the generated C headers match the Rust types that they were generated from.
+//!
+//! bindgen parses the headers as a C compiler would. Each struct must have the size, alignment and field offsets of its
+//! Rust type, and each constant its value. Corosync's own headers must pass the same check if they are installed,
+//! because clients are compiled with them.
 
 use std::collections::BTreeMap;
 use std::mem::{align_of, offset_of, size_of};
@@ -52,15 +53,15 @@ mod votequorum {
 
 use evensong_types::{corodefs, corotypes, saais};
 
-/// `Size of X`, `Alignment of X`, `Offset of field: X::y`, and `const X`, to numbers.
-type Facts = BTreeMap<String, i64>;
+/// Maps `Size of X`, `Alignment of X`, `Offset of field: X::y` and `const X` to their values.
+type Layout = BTreeMap<String, i64>;
 
 macro_rules! structs {
-    ($facts:ident: $($module:ident::$name:ident { $($field:ident),* })*) => {$(
-        $facts.insert(format!("Size of {}", stringify!($name)), size_of::<$module::$name>() as i64);
-        $facts.insert(format!("Alignment of {}", stringify!($name)), align_of::<$module::$name>() as i64);
-        $($facts.insert(
-            // What is a keyword of Rust bindgen calls so.
+    ($layout:ident: $($module:ident::$name:ident { $($field:ident),* })*) => {$(
+        $layout.insert(format!("Size of {}", stringify!($name)), size_of::<$module::$name>() as i64);
+        $layout.insert(format!("Alignment of {}", stringify!($name)), align_of::<$module::$name>() as i64);
+        $($layout.insert(
+            // bindgen renames a field `type`, which is a Rust keyword, to `type_`.
             format!("Offset of field: {}::{}", stringify!($name), stringify!($field).replace("r#type", "type_")),
             offset_of!($module::$name, $field) as i64,
         );)*
@@ -68,21 +69,21 @@ macro_rules! structs {
 }
 
 macro_rules! enums {
-    ($facts:ident: $($module:ident::$name:ident { $($value:ident),* })*) => {$($(
-        $facts.insert(concat!("const ", stringify!($value)).to_owned(), $module::$name::$value as i64);
+    ($layout:ident: $($module:ident::$name:ident { $($value:ident),* })*) => {$($(
+        $layout.insert(concat!("const ", stringify!($value)).to_owned(), $module::$name::$value as i64);
     )*)*};
 }
 
 macro_rules! constants {
-    ($facts:ident: $($module:ident::$name:ident)*) => {$(
-        $facts.insert(concat!("const ", stringify!($name)).to_owned(), $module::$name as i64);
+    ($layout:ident: $($module:ident::$name:ident)*) => {$(
+        $layout.insert(concat!("const ", stringify!($name)).to_owned(), $module::$name as i64);
     )*};
 }
 
-/// What the Rust types say.
-fn ours() -> Facts {
-    let mut facts = Facts::new();
-    structs! { facts:
+/// The layouts and constants according to the Rust types.
+fn rust_layout() -> Layout {
+    let mut layout = Layout::new();
+    structs! { layout:
         corotypes::cs_name_t { length, value }
         corotypes::cs_version_t { releaseCode, majorVersion, minorVersion }
         cpg::cpg_address { nodeid, pid, reason }
@@ -115,13 +116,13 @@ fn ours() -> Facts {
             votequorum_quorum_notify_fn, votequorum_expectedvotes_notify_fn, votequorum_nodelist_notify_fn
         }
     }
-    facts.extend(our_values());
-    facts
+    layout.extend(rust_constants());
+    layout
 }
 
-fn our_values() -> Facts {
-    let mut facts = Facts::new();
-    enums! { facts:
+fn rust_constants() -> Layout {
+    let mut layout = Layout::new();
+    enums! { layout:
         corotypes::cs_dispatch_flags_t {
             CS_DISPATCH_ONE, CS_DISPATCH_ALL, CS_DISPATCH_BLOCKING, CS_DISPATCH_ONE_NONBLOCKING
         }
@@ -156,7 +157,7 @@ fn our_values() -> Facts {
         quorum::quorum_model_t { QUORUM_MODEL_V0, QUORUM_MODEL_V1 }
         evs::evs_guarantee_t { EVS_TYPE_UNORDERED, EVS_TYPE_FIFO, EVS_TYPE_AGREED, EVS_TYPE_SAFE }
     }
-    constants! { facts:
+    constants! { layout:
         corotypes::CS_MAX_NAME_LENGTH
         corotypes::CS_TRACK_CURRENT
         corotypes::CS_TRACK_CHANGES
@@ -192,11 +193,11 @@ fn our_values() -> Facts {
         votequorum::VOTEQUORUM_NODESTATE_DEAD
         votequorum::VOTEQUORUM_NODESTATE_LEAVING
     }
-    facts
+    layout
 }
 
-/// What a C compiler makes of the headers of a folder.
-fn read_back(include: Option<&Path>, directory: &str, names: &[&str]) -> Facts {
+/// The layouts and constants according to these C headers. Without `include`, the system's headers are used.
+fn read_back(include: Option<&Path>, directory: &str, names: &[&str]) -> Layout {
     let text: String = names.iter().map(|name| format!("#include <{directory}/{name}>\n")).collect();
     let mut builder = bindgen::builder()
         .header_contents("all.h", &text)
@@ -213,51 +214,51 @@ fn read_back(include: Option<&Path>, directory: &str, names: &[&str]) -> Facts {
         builder = builder.clang_arg("-I").clang_arg(include.display().to_string());
         builder = builder.clang_arg("-isystem").clang_arg(c_tests::decoys::include().display().to_string());
     }
-    facts(&builder.generate().expect("libclang reads the headers").to_string())
+    parse_bindings(&builder.generate().expect("libclang reads the headers").to_string())
 }
 
-/// The facts in bindgen's text: it states layouts as `["Size of x"][ ... - 12usize]`, constants
-/// as `pub const X : t = 12;`.
-fn facts(text: &str) -> Facts {
-    let mut facts = Facts::new();
+/// Extracts the values from bindgen's output, which states layouts as `["Size of x"][ ... - 12usize]` and constants as
+/// `pub const X : t = 12;`.
+fn parse_bindings(text: &str) -> Layout {
+    let mut layout = Layout::new();
     for part in text.split("[\"").skip(1) {
         let Some((what, rest)) = part.split_once("\"]") else { continue };
         let Some((_, number)) = rest.split_once("- ") else { continue };
         let number = number.split("usize").next().and_then(|digits| digits.trim().parse().ok());
-        facts.extend(number.map(|number| (what.to_owned(), number)));
+        layout.extend(number.map(|number| (what.to_owned(), number)));
     }
     for part in text.split("pub const ").skip(1) {
         let Some((name, rest)) = part.split_once(':') else { continue };
         let Some(value) = rest.split(';').next().and_then(|item| item.split_once('=')) else { continue };
         let number = value.1.trim().parse();
-        facts.extend(number.ok().map(|number| (format!("const {}", name.trim()), number)));
+        layout.extend(number.ok().map(|number| (format!("const {}", name.trim()), number)));
     }
-    facts
+    layout
 }
 
-/// Names that have no Rust type: they are literal text of the headers.
+/// Whether a constant has no Rust counterpart, because it is literal text in the headers.
 fn is_literal(name: &str) -> bool {
     name.starts_with("const CS_TIME_")
         || ["const CS_FALSE", "const CS_IPC_TIMEOUT_MS", "const CMAP_MAP_DEFAULT"].contains(&name)
 }
 
 #[test]
-fn our_headers_are_as_our_types() {
+fn the_generated_headers_match_the_rust_types() {
     let names = ["corotypes.h", "corodefs.h", "cpg.h", "evs.h", "cmap.h", "quorum.h", "votequorum.h"];
     let read = read_back(Some(&stage::include()), "corosync", &names);
-    let ours = ours();
-    for (name, value) in &ours {
+    let rust = rust_layout();
+    for (name, value) in &rust {
         assert_eq!(read.get(name), Some(value), "{name}");
     }
     for name in read.keys().filter(|name| !is_literal(name)) {
-        assert!(ours.contains_key(name), "{name} is in no list of this test");
+        assert!(rust.contains_key(name), "{name} is missing from the lists in this test");
     }
 }
 
 #[test]
-fn the_sa_forum_headers_match_our_structures() {
-    let mut ours = Facts::new();
-    structs! { ours:
+fn the_sa_forum_headers_match_the_rust_types() {
+    let mut rust = Layout::new();
+    structs! { rust:
         saais::SaNameT { length, value }
         ckpt::SaCkptCheckpointCreationAttributesT {
             creationFlags, checkpointSize, retentionDuration, maxSections, maxSectionSize, maxSectionIdSize
@@ -299,24 +300,24 @@ fn the_sa_forum_headers_match_our_structures() {
     let names = ["saCkpt.h", "saClm.h", "saEvt.h", "saLck.h", "saMsg.h", "saTmr.h"];
     let mut read = read_back(Some(&stage::include()), "openais", &names);
     read.retain(|name, _| !name.starts_with("const "));
-    assert_eq!(read, ours);
+    assert_eq!(read, rust);
 }
 
 #[test]
-fn the_original_s_headers_are_as_our_types() {
+fn the_headers_of_corosync_match_the_rust_types() {
     if !Path::new("/usr/include/corosync/cpg.h").exists() {
         return original::not_here("corosync's headers are not installed");
     }
     let names = ["corotypes.h", "corodefs.h", "cpg.h", "cmap.h", "quorum.h", "votequorum.h"];
-    let (theirs, ours) = (read_back(None, "corosync", &names), ours());
+    let (corosync, rust) = (read_back(None, "corosync", &names), rust_layout());
     let mut compared = 0;
-    for (name, value) in theirs.iter().filter(|(name, _)| !is_literal(name)) {
-        if let Some(own) = ours.get(name) {
+    for (name, value) in corosync.iter().filter(|(name, _)| !is_literal(name)) {
+        if let Some(own) = rust.get(name) {
             assert_eq!(own, value, "{name}");
             compared += 1;
         } else {
-            panic!("{name} = {value} is missing in ours");
+            panic!("{name} = {value} is missing from the Rust types");
         }
     }
-    assert!(compared > 60, "only {compared} facts");
+    assert!(compared > 60, "only {compared} values were compared");
 }

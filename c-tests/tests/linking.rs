@@ -1,4 +1,5 @@
-//! Building clients with the pkg-config files of each generation: shared, static, 32-bit, and with mismatched headers.
+//! Builds clients with the pkg-config files of each library generation (see `src/generation.rs`): shared, static and
+//! 32-bit. Headers of one generation must not link with an incompatible library of another.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -28,11 +29,11 @@ fn directory(libdir: &Path, generation: &Generation) -> PathBuf {
     libdir.join("evensong/legacy").join(generation.headers)
 }
 
-/// Runs a client without any `EVENSONG_*_RELEASE` variable, and compares its output.
+/// Runs a client without any `EVENSONG_*_RELEASE` variable, and compares its output with the recording `name`.
 fn expect(program: &Path, libdir: &Path, name: &str, kind: Kind) {
     let daemon = Daemon::start();
     let client = daemon.client(program).env("LD_LIBRARY_PATH", libdir).timeout(Duration::from_secs(120));
-    expected::ours(name, kind, &client.run());
+    expected::on_evensong(name, kind, &client.run());
 }
 
 /// Builds the client that calls every function of a generation, with a compiler `option`, and runs it.
@@ -42,7 +43,7 @@ fn exercise(libdir: &Path, family: &str, generation: &Generation, option: &str) 
     let program = compile_as(&source(&format!("legacy/{family}.c")), &format!("linking-{number}{option}"), |cc| {
         cc.arg(format!("-DGENERATION={number}")).arg(option).args(&flags);
     });
-    expect(&program, libdir, &format!("legacy_{family}_{number}"), Kind::Ours);
+    expect(&program, libdir, &format!("legacy_{family}_{number}"), Kind::EvensongOnly);
 }
 
 #[test]
@@ -146,8 +147,8 @@ fn case_a13_32_bit_clients_of_the_current_libraries() {
     let packages = "libcpg libcmap libcfg libsam libquorum libvotequorum libcorosync_common";
     let flags = pkg_config(&libdir, &format!("--cflags --libs {packages}"));
     let both = "cfg_calls cmap_track cpg_mcast cpg_totem_cb cpg_endings quorum_calls sam_calls votequorum_calls";
-    for (kind, name) in both.split(' ').map(|name| (Kind::Both, name)).chain([(Kind::Ours, "cpg_large")]) {
-        let program = compile_as(&source(&format!("{}/{name}.c", kind.folder())), "linking-m32", |cc| {
+    for (kind, name) in both.split(' ').map(|name| (Kind::Both, name)).chain([(Kind::EvensongOnly, "cpg_large")]) {
+        let program = compile_as(&source(&format!("{}/{name}.c", kind.directory())), "linking-m32", |cc| {
             cc.args(["-m32", "-pthread"]).args(&flags);
         });
         expect(&program, &libdir, name, kind);

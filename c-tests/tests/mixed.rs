@@ -1,8 +1,9 @@
-//! Debian's corosync and ours in one ring: no program on either notices who else is there.
+//! Mixed rings of Debian's corosync and evensong. Clients on either daemon cannot tell which daemon the other nodes
+//! run.
 
 use std::time::{Duration, Instant};
 
-use c_tests::generation::{Knows, PLOAD};
+use c_tests::generation::{AbiSource, PLOAD};
 use c_tests::lab::{Config, Engine, Group, Lab};
 use Engine::{Corosync, Evensong};
 
@@ -16,8 +17,8 @@ fn ring(transport: &str, engines: &[Engine]) -> Option<(Lab, Group)> {
     Some((lab, group))
 }
 
-/// Each node in turn is paused, cut off and killed while all talk, and returns.
-fn life(transport: &str, engines: &[Engine]) {
+/// Each node in turn is paused, cut off and killed while all members send, and then rejoins.
+fn each_node_fails(transport: &str, engines: &[Engine]) {
     let Some((lab, mut group)) = ring(transport, engines) else { return };
     let mut present = vec![0, 1, 2];
     group.talk(&present, 300, 0);
@@ -47,26 +48,26 @@ fn life(transport: &str, engines: &[Engine]) {
 }
 
 #[test]
-fn one_of_ours_over_udpu() {
-    life("udpu", &[Corosync, Evensong, Corosync]);
+fn one_evensong_node_over_udpu() {
+    each_node_fails("udpu", &[Corosync, Evensong, Corosync]);
 }
 
 #[test]
-fn two_of_ours_over_udpu() {
-    life("udpu", &[Evensong, Corosync, Evensong]);
+fn two_evensong_nodes_over_udpu() {
+    each_node_fails("udpu", &[Evensong, Corosync, Evensong]);
 }
 
 #[test]
-fn one_of_ours_over_udp() {
-    life("udp", &[Evensong, Corosync, Corosync]);
+fn one_evensong_node_over_udp() {
+    each_node_fails("udp", &[Evensong, Corosync, Corosync]);
 }
 
 #[test]
-fn two_of_ours_over_udp() {
-    life("udp", &[Corosync, Evensong, Evensong]);
+fn two_evensong_nodes_over_udp() {
+    each_node_fails("udp", &[Corosync, Evensong, Evensong]);
 }
 
-/// Replaces the daemons one by one while all talk; those who stay must miss nothing.
+/// Replaces the daemons one by one while all members send. The members on the other nodes must miss no message.
 fn replace(from: Engine, to: Engine) {
     let Some((lab, mut group)) = ring("udpu", &[from; 3]) else { return };
     let mut present = vec![0, 1, 2];
@@ -81,7 +82,7 @@ fn replace(from: Engine, to: Engine) {
         let stayed: Vec<_> = present.iter().map(|member| group.stream(*member).own).collect();
         for member in &present {
             let gone = group.stream(*member).departures();
-            assert!(stayed.iter().all(|other| !gone.contains(other)), "one that stayed was missed: {gone:?}");
+            assert!(stayed.iter().all(|other| !gone.contains(other)), "a member that stayed was reported as gone: {gone:?}");
         }
         present.push(group.add(node));
         group.wait_for_members(&present);
@@ -92,28 +93,28 @@ fn replace(from: Engine, to: Engine) {
 }
 
 #[test]
-fn originals_are_replaced_one_by_one() {
+fn corosync_is_replaced_node_by_node() {
     replace(Corosync, Evensong);
 }
 
 #[test]
-fn the_way_back_is_open_as_well() {
+fn evensong_is_replaced_node_by_node() {
     replace(Evensong, Corosync);
 }
 
-/// Reasons of `cpg.h`.
+/// The values of `CPG_REASON_*` in `cpg.h`.
 const JOINED: u32 = 1;
 const LEFT: u32 = 2;
 const NODE_DOWN: u32 = 3;
 const NODE_UP: u32 = 4;
-const DIED: u32 = 5;
+const PROC_DOWN: u32 = 5;
 
-/// What happens to members has the same reasons on both kinds of daemons.
+/// Both daemons report the same reason for each join and departure.
 #[test]
 fn members_come_and_go_for_the_same_reasons() {
     let Some((lab, mut group)) = ring("udpu", &[Corosync, Evensong, Evensong]) else { return };
     for number in [1, 2] {
-        for (ends, reason) in [("leave", LEFT), ("kill", DIED)] {
+        for (ends, reason) in [("leave", LEFT), ("kill", PROC_DOWN)] {
             let guest = group.add(lab.node(number));
             group.wait_for_members(&[0, 1, 2, guest]);
             let address = group.stream(guest).own;
@@ -138,8 +139,8 @@ fn members_come_and_go_for_the_same_reasons() {
     }
 }
 
-/// Large messages are under way and datagrams get lost when the representative crashes, then when another
-/// node does. At last the representative dies while all are silent: it keeps the token then.
+/// Crashes first the representative and then another node, while large messages are in flight and datagrams are lost.
+/// Finally crashes the representative while the ring is idle, when it holds the token.
 fn crash(engines: &[Engine]) {
     let Some((lab, mut group)) = ring("udpu", engines) else { return };
     let mut present = vec![0, 1, 2];
@@ -150,7 +151,7 @@ fn crash(engines: &[Engine]) {
         group.wait_for_messages(&present, 30);
         if silent {
             group.settle(&present);
-            // Rotations without a message until the token is kept, many times over.
+            // Many times as long as an idle ring takes to start holding the token.
             std::thread::sleep(Duration::from_millis(300));
         }
         let node = lab.node(number);
@@ -168,16 +169,17 @@ fn crash(engines: &[Engine]) {
 }
 
 #[test]
-fn an_original_leads_and_crashes_amid_large_messages() {
+fn corosync_as_representative_crashes_amid_large_messages() {
     crash(&[Corosync, Evensong, Corosync]);
 }
 
 #[test]
-fn one_of_ours_leads_and_crashes_amid_large_messages() {
+fn evensong_as_representative_crashes_amid_large_messages() {
     crash(&[Evensong, Corosync, Evensong]);
 }
 
-/// The configurations that node 1 delivers within 20 s in which it cannot reach node 3. A mixed ring must recover afterwards.
+/// Counts the configurations that node 1 installs during 20 s in which it cannot reach node 3. A mixed ring must
+/// recover afterwards.
 fn configurations_during_a_cut(engines: &[Engine]) -> Option<usize> {
     // Over udp, corosync can abort when a join arrives during recovery.
     let (lab, mut group) = ring("udpu", engines)?;
@@ -196,7 +198,8 @@ fn configurations_during_a_cut(engines: &[Engine]) -> Option<usize> {
     Some(configurations)
 }
 
-/// B30: corosync's gather admits every node that some member hears, so the ring forms and breaks again and again.
+/// Corosync's gather phase admits every node from which any member receives joins, so the ring forms and breaks
+/// repeatedly.
 #[test]
 fn case_b30_a_broken_path_to_corosync_changes_the_ring_no_more_often_than_among_corosync_nodes() {
     let counts = std::thread::scope(|scope| {
@@ -204,13 +207,15 @@ fn case_b30_a_broken_path_to_corosync_changes_the_ring_no_more_often_than_among_
         let threads = rings.map(|engines| scope.spawn(move || configurations_during_a_cut(&engines)));
         threads.map(|thread| thread.join().expect("the ring recovers"))
     });
-    let [Some(ours), Some(theirs)] = counts else { return };
-    println!("{ours} configurations, and {theirs} on corosync alone");
-    assert!(ours <= 2 * theirs.max(2), "{ours} configurations, and {theirs} on corosync alone");
+    let [Some(evensong), Some(corosync)] = counts else { return };
+    println!("{evensong} configurations, and {corosync} on corosync alone");
+    assert!(evensong <= 2 * corosync.max(2), "{evensong} configurations, and {corosync} on corosync alone");
 }
 
-/// Where one direction between two nodes fails, whoever is left out comes back when it works again. What
-/// originals deliver then differs now and then, also if no node of ours is there.
+/// Cuts each pair of nodes in one direction and then in both. An excluded node must rejoin when the path works again.
+///
+/// Only the members on evensong nodes are compared. Corosync nodes sometimes deliver differing messages in this
+/// situation, even in a ring without evensong.
 fn one_way(transport: &str, engines: &[Engine]) {
     let Some((lab, mut group)) = ring(transport, engines) else { return };
     group.talk(&[0, 1, 2], 100, 100);
@@ -229,17 +234,17 @@ fn one_way(transport: &str, engines: &[Engine]) {
 }
 
 #[test]
-fn one_way_cuts_heal_beside_an_original() {
+fn one_way_cuts_heal_beside_one_corosync() {
     one_way("udp", &[Evensong, Corosync, Evensong]);
 }
 
 #[test]
-fn one_way_cuts_heal_beside_two_originals() {
+fn one_way_cuts_heal_beside_two_corosyncs() {
     one_way("udpu", &[Corosync, Evensong, Corosync]);
 }
 
 /// How long it takes from the start of all daemons until a client on each node sees three members.
-fn forms(lab: &Lab, engines: [Engine; 3]) -> Duration {
+fn formation_time(lab: &Lab, engines: [Engine; 3]) -> Duration {
     lab.nodes().iter().for_each(|node| node.kill());
     let began = Instant::now();
     lab.launch(&engines);
@@ -247,9 +252,11 @@ fn forms(lab: &Lab, engines: [Engine; 3]) -> Duration {
     began.elapsed()
 }
 
-/// All kinds of rings in turn, so that whatever else the machine does concerns them alike. One that had to wait for
-/// one more timeout, of the token or of consensus, would be later by three seconds at least; half of that is far more
-/// than what starting processes on a busy machine makes of a median.
+/// Asserts that a mixed ring needs no more timeouts to form than a ring of one kind of daemon.
+///
+/// The kinds of ring take turns, so that other load on the machine affects them alike. One extra token or consensus
+/// timeout would add at least 3 s. The test allows half of that, which is far more than a busy machine adds to the
+/// median.
 fn forms_in_time(transport: &str) {
     const TOKEN_MS: u32 = 3000;
     const ROUNDS: usize = 5;
@@ -263,12 +270,12 @@ fn forms_in_time(transport: &str) {
     ];
     let mut times = kinds.map(|_| Vec::new());
     for _ in 0..ROUNDS {
-        times.iter_mut().zip(kinds).for_each(|(times, engines)| times.push(forms(&lab, engines)));
+        times.iter_mut().zip(kinds).for_each(|(times, engines)| times.push(formation_time(&lab, engines)));
     }
     times.iter_mut().for_each(|times| times.sort_unstable());
-    let [originals, ours, mixed @ ..] = times.each_ref().map(|times| times[ROUNDS / 2]);
-    println!("{originals:?} for originals, {ours:?} for ours, {mixed:?} for mixed ones");
-    let latest = originals.max(ours) + Duration::from_millis(TOKEN_MS.into()) / 2;
+    let [corosync, evensong, mixed @ ..] = times.each_ref().map(|times| times[ROUNDS / 2]);
+    println!("{corosync:?} for corosync, {evensong:?} for evensong, {mixed:?} for mixed ones");
+    let latest = corosync.max(evensong) + Duration::from_millis(TOKEN_MS.into()) / 2;
     assert!(mixed.iter().all(|median| *median < latest), "{kinds:?}: {times:?}");
 }
 
@@ -282,11 +289,11 @@ fn a_mixed_ring_forms_as_soon_as_a_pure_one_over_udp() {
     forms_in_time("udp");
 }
 
-/// The load test of the original ends its daemon, so none begins where there is one.
+/// Corosync's pload service exits the daemon after a load test, so evensong starts none in a ring with corosync.
 #[test]
 fn a_load_test_is_refused() {
     let Some((lab, _group)) = ring("udpu", &[Corosync, Evensong]) else { return };
-    let program = PLOAD.compile("legacy/pload.c", Knows::Header);
+    let program = PLOAD.compile("legacy/pload.c", AbiSource::Header);
     let done = lab.node(2).client(&program).arg("10").run();
     assert_eq!(done.expect_success().stdout, "initialize: OK\nstart: NOT_SUPPORTED\n");
     assert!(lab.node(1).is_running());

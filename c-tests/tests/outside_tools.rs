@@ -1,5 +1,5 @@
-//! What other programs take from the log, the map and the process. Each row names a program that reads it, and must hold
-//! for corosync too.
+//! Log phrases, cmap keys and process properties on which external tools rely. Each check names such a tool, and runs
+//! on corosync too.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use c_tests::lab::{Config, Engine, Lab};
 
 const ENGINES: [Engine; 2] = [Engine::Evensong, Engine::Corosync];
 
-/// A reader, and the parts of a line that it searches for.
+/// The tools that search the log for a line, and the parts of that line.
 type Phrase = (&'static str, &'static [&'static str]);
 
 const START: [Phrase; 6] = [
@@ -18,7 +18,7 @@ const START: [Phrase; 6] = [
     ("log monitors", &["This node is within the primary component"]),
     ("log monitors", &["Completed service synchronization, ready to provide service."]),
 ];
-/// corosync logs the second one only if it happens to read a join before its timers run.
+/// Corosync logs the second phrase only if it happens to read a join before its timers run.
 const PAUSE: [Phrase; 2] =
     [("log monitors", &["Corosync main process was not scheduled"]), ("crm_report", &["Process pause detected"])];
 const FAILURE: [Phrase; 4] = [
@@ -68,15 +68,15 @@ fn case_ops_2_the_runtime_configuration_is_that_of_corosync() {
     let config = Config::default().token(5000).totem("max_messages: 20").totem("window_size: 70").totem("join: 60");
     let keys =
         ENGINES.map(|engine| Some(form(engine, config.clone())?.node(1).tool("corosync-cmapctl runtime.config.")));
-    let [Some(ours), theirs] = keys else { return };
-    assert!(ours.contains("totem.max_messages (u32) = 20\n") && ours.contains("window_size (u32) = 70\n"), "{ours}");
-    let missing = theirs.iter().flat_map(|keys| keys.lines()).filter(|line| !ours.lines().any(|own| own == *line));
-    assert_eq!(Vec::from_iter(missing), [""; 0], "{ours}");
+    let [Some(evensong), corosync] = keys else { return };
+    assert!(evensong.contains("totem.max_messages (u32) = 20\n") && evensong.contains("window_size (u32) = 70\n"), "{evensong}");
+    let missing = corosync.iter().flat_map(|keys| keys.lines()).filter(|line| !evensong.lines().any(|own| own == *line));
+    assert_eq!(Vec::from_iter(missing), [""; 0], "{evensong}");
 }
 
-/// cts-lab and crm_report look for core files there.
+/// cts-lab and crm_report look for core files in the state directory.
 #[test]
-fn case_ops_11_a_daemon_in_the_foreground_works_in_its_state_directory() {
+fn case_ops_11_a_daemon_in_the_foreground_changes_to_its_state_directory() {
     for lab in ENGINES.into_iter().filter_map(|engine| form(engine, Config::default())) {
         let directory = std::fs::read_link(format!("/proc/{}/cwd", lab.node(1).pid())).expect("the daemon runs");
         assert!(directory.ends_with("var/lib/corosync"), "{}", directory.display());

@@ -1,4 +1,5 @@
-//! What can be checked of the packages without building them; `make test-packages` and `make test-rpm` do the rest.
+//! Checks of the Debian and RPM packaging that need no package build. `make test-packages` and `make test-rpm` do the
+//! rest.
 
 use std::fs;
 
@@ -22,7 +23,8 @@ fn packages_and_changelog_have_the_version_of_the_programs() {
     assert!(read("CHANGELOG.md").contains(&format!("\n## {version} - ")));
 }
 
-/// Pacemaker, dlm and sbd of Debian 13 need corosync 3.1.9. Debian's own packages provide it, so evensong's must not displace them.
+/// Pacemaker, dlm and sbd of Debian 13 depend on corosync 3.1.9. Debian's own packages satisfy that dependency, so
+/// evensong's must not conflict with them or replace them.
 #[test]
 fn case_c03_the_packages_satisfy_clients_of_corosync_3_1_10() {
     assert_eq!(field("pkgconfig/corosync.pc", "Version:"), "3.1.10");
@@ -70,13 +72,14 @@ fn shell(script: &str) -> String {
 }
 
 #[test]
-fn case_ops_13_the_apt_hook_may_be_gone_but_not_fail() {
+fn case_ops_13_a_missing_apt_hook_is_tolerated_but_a_failing_one_is_not() {
     let line = field("debian/apt/apt.conf", "DPkg::Pre-Install-Pkgs");
     let command = line.split('"').nth(1).expect("a command").replace("/usr/share/evensong", "$root");
     let status = format!("if {command}; then echo 0; else echo 1; fi");
     assert_eq!(shell(&format!("{status}; echo 'exit 1' >apt-hook; chmod +x apt-hook; {status}")), "0\n1\n");
 }
 
+/// `hold_unit` in `debian/shared.sh` installs a temporary `policy-rc.d`. Its exit status 101 forbids an action.
 #[test]
 fn case_ops_13_the_policy_denies_only_starts_by_the_scripts_of_corosync() {
     let hold = format!("{}\npolicy=$root/policy keep_disabled=$root/disabled; hold_unit", read("debian/shared.sh"));
@@ -86,12 +89,13 @@ fn case_ops_13_the_policy_denies_only_starts_by_the_scripts_of_corosync() {
     }
 }
 
-/// Runs the real dpkg programs on a database that has corosync with two of the three files.
+/// Runs the preinst script with the real dpkg programs, on a database in which the package corosync owns two of the
+/// three files to divert. Wrappers count the calls of dpkg-query and dpkg-divert.
 #[test]
 fn case_vm_9_the_preinst_searches_once_and_renames_what_others_own() {
     let preinst = read("debian/evensong.preinst").replace("#DIVERTED#", "/usr/sbin/a /usr/sbin/ab /usr/lib/systemd/c");
     let preinst = preinst.replace("#SHARED#", "runs_corosync() { false; }; is_installed() { true; }");
-    let told = shell(&format!(
+    let output = shell(&format!(
         r#"mkdir -p db/info db/updates bin usr/sbin lib/systemd usr/lib/systemd
         printf 'Package: corosync\nStatus: install ok installed\nVersion: 3\nArchitecture: all\nMaintainer: m\nDescription: d\n' >db/status
         printf '/usr/sbin/ab\n/lib/systemd/c\n' >db/info/corosync.list
@@ -108,5 +112,5 @@ fn case_vm_9_the_preinst_searches_once_and_renames_what_others_own() {
         find usr lib -type f | LC_ALL=C sort"#
     ));
     let expected = ["6", "2", "lib/systemd/c.distrib.usr-is-merged", "usr/sbin/a", "usr/sbin/ab.distrib"];
-    assert_eq!(Vec::from_iter(told.lines()), expected);
+    assert_eq!(Vec::from_iter(output.lines()), expected);
 }

@@ -1,5 +1,5 @@
-//! The configuration at run time: both maps under many programs, and files that are read again on one
-//! node and on several (cases B38 B57 B59 B60 B62).
+//! Changes of the configuration at run time: many clients of the configuration and statistics maps, and reloads on one
+//! node and on several (cases B38, B57, B59, B60 and B62).
 
 use std::io::Write;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use c_tests::{stage, Daemon, Finished};
 use nix::sys::signal::Signal;
 use nix::sys::stat::Mode;
 
-/// Resident memory that fifty files may leave behind, in KiB: allocators keep some.
+/// How much resident memory fifty reloads may add, in KiB. The allocator keeps some freed memory.
 const LEFT_MAX: u64 = 4 << 10;
 
 fn tool(lab: &Lab, number: usize, line: &str) -> Finished {
@@ -19,14 +19,14 @@ fn tool(lab: &Lab, number: usize, line: &str) -> Finished {
     lab.node(number).program(stage::usr().join("sbin").join(name)).args(arguments).run()
 }
 
-/// All keys of a node but for counts and the state of reloads.
+/// All cmap keys of a node, except counters and the status of reloads.
 fn keys(lab: &Lab, number: usize) -> String {
     let shown = tool(lab, number, "corosync-cmapctl");
     let counted = |line: &&str| line.starts_with("runtime.services.") || line.starts_with("config.");
     shown.expect_success().stdout.lines().filter(|line| !counted(line)).map(|line| format!("{line}\n")).collect()
 }
 
-/// Has all nodes read their files.
+/// Requests a cluster-wide reload on node 1.
 fn reload(lab: &Lab) -> Finished {
     tool(lab, 1, "corosync-cfgtool -R")
 }
@@ -41,18 +41,18 @@ fn lab(nodes: usize) -> Option<Lab> {
 fn case_b57_many_programs_use_both_maps_while_keys_vanish() {
     let mut daemon = Daemon::start();
     let program = compile(&source("life/maps.c"), Against::Archives);
-    // Seconds on an idle machine.
+    // This takes a few seconds on an idle machine.
     let done = daemon.client(&program).args(["20", "20"]).timeout(Duration::from_secs(120)).run();
     assert_eq!(done.expect_success().stdout, "ok\n");
     assert!(daemon.is_running());
     let cmapctl = stage::usr().join("sbin/corosync-cmapctl");
     let shown = daemon.client(&cmapctl).args(["-m", "stats", "stats.ipcs."]).run();
     let connections = shown.stdout.lines().filter(|line| line.contains(".procname ")).count();
-    assert_eq!(connections, 1, "only who asks is left:\n{}", shown.stdout);
+    assert_eq!(connections, 1, "only the connection of cmapctl itself is left:\n{}", shown.stdout);
 }
 
 #[test]
-fn case_b60_a_file_counts_as_a_whole_or_not_at_all() {
+fn case_b60_a_reload_applies_the_whole_file_or_nothing() {
     let Some(lab) = lab(2) else { return };
     let ring = lab.wait_for_ring(&[1, 2]);
     let good = Config::default().text(2);
@@ -61,7 +61,7 @@ fn case_b60_a_file_counts_as_a_whole_or_not_at_all() {
         good.replace("udpu", "pigeons"),
         good.replace("token: 1000", "token: -5"),
         good.replace("nodeid: 2", "nodeid: 1"),
-        // Stands for no file at all.
+        // The empty string stands for a missing file.
         String::new(),
     ];
     let before = [1, 2].map(|number| keys(&lab, number));
@@ -70,7 +70,7 @@ fn case_b60_a_file_counts_as_a_whole_or_not_at_all() {
         let text = bad.get(round % 6);
         for node in lab.nodes() {
             match text.unwrap_or(&good).as_str() {
-                "" => std::fs::remove_file(node.path("/etc/corosync/corosync.conf")).expect("it was written before"),
+                "" => std::fs::remove_file(node.path("/etc/corosync/corosync.conf")).expect("the test wrote the file"),
                 text => node.write("/etc/corosync/corosync.conf", text),
             }
         }
@@ -88,7 +88,7 @@ fn case_b60_a_file_counts_as_a_whole_or_not_at_all() {
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
 }
 
-/// All nodes go on listening there, so nobody must send anywhere else.
+/// The daemons keep listening on the old port, so none of them may start sending to the default port.
 #[test]
 fn a_port_that_is_taken_out_of_the_file_stays_in_use() {
     let Some(lab) = lab(2) else { return };
@@ -104,27 +104,27 @@ fn a_port_that_is_taken_out_of_the_file_stays_in_use() {
     let ring = lab.wait_for_ring(&[1, 2]);
     write(&plain);
     reload(&lab).expect_success();
-    // Longer than the token may be away.
+    // Longer than the token timeout.
     std::thread::sleep(Duration::from_secs(3));
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
 }
 
-/// A reading that takes long, as when no name server answers, must not put back what the file said then.
+/// A reload that is slow, as when no name server answers, must not overwrite the result of a later reload.
 #[test]
-fn the_last_of_several_readings_counts() {
+fn the_last_of_several_overlapping_reloads_wins() {
     let mut daemon = Daemon::start();
-    let good = std::fs::read_to_string(daemon.config_path()).expect("it is there");
+    let good = std::fs::read_to_string(daemon.config_path()).expect("the file exists");
     let text = |token: u32| good.replacen("version: 2\n", &format!("version: 2\n  token: {token}\n"), 1);
     let tool = |name: &str| daemon.client(&stage::usr().join("sbin").join(name));
     let (reload, token) = (tool("corosync-cfgtool").arg("-R"), tool("corosync-cmapctl").args(["-g", "totem.token"]));
     let path = daemon.config_path();
-    std::fs::remove_file(&path).expect("it was written before");
-    nix::unistd::mkfifo(&path, Mode::S_IRWXU).expect("the directory is ours");
+    std::fs::remove_file(&path).expect("the test wrote the file");
+    nix::unistd::mkfifo(&path, Mode::S_IRWXU).expect("a writable directory");
     daemon.signal(Signal::SIGHUP);
-    // Opened as soon as the daemon reads it.
-    let mut slow = std::fs::OpenOptions::new().write(true).open(&path).expect("it is there");
-    std::fs::remove_file(&path).expect("it is there");
-    std::fs::write(&path, text(3000)).expect("the directory is ours");
+    // Opening the FIFO blocks until the daemon has opened it for the first reload.
+    let mut slow = std::fs::OpenOptions::new().write(true).open(&path).expect("the file exists");
+    std::fs::remove_file(&path).expect("the file exists");
+    std::fs::write(&path, text(3000)).expect("a writable directory");
     let reload = reload.spawn();
     std::thread::sleep(Duration::from_millis(500));
     slow.write_all(text(2000).as_bytes()).expect("the daemon reads it");
@@ -135,11 +135,11 @@ fn the_last_of_several_readings_counts() {
 }
 
 #[test]
-fn case_b62_what_follows_from_a_timeout_is_as_after_a_fresh_start() {
+fn case_b62_derived_timeouts_after_a_reload_equal_those_of_a_fresh_start() {
     let Some(lab) = lab(1) else { return };
     let plain = Config::default().text(1);
     let token = |line| plain.replace("  token: 1000\n", line);
-    // Timeouts grow with the list of nodes.
+    // The timeouts grow with the number of nodes in the nodelist.
     let more = Config::default().text(4);
     for text in [token("  token: 10000\n"), token("  token: 500\n"), token(""), more, plain.clone()] {
         lab.node(1).write("/etc/corosync/corosync.conf", &text);
@@ -153,12 +153,12 @@ fn case_b62_what_follows_from_a_timeout_is_as_after_a_fresh_start() {
 }
 
 #[test]
-fn case_b62_nodes_are_missed_by_the_new_timeout() {
+fn case_b62_failure_detection_uses_the_reloaded_timeout() {
     let Some(lab) = lab(2) else { return };
     let before = lab.wait_for_ring(&[1, 2]);
     lab.configure(Config::default().token(3000));
     reload(&lab).expect_success();
-    // A ring with the same members applies the new failure timeout.
+    // The new failure timeout takes effect with a new ring of the same members.
     lab.node(1).wait_for_log(&format!("A new membership (1.{:x}) was formed", before.seq + 4));
     let ring = lab.wait_for_ring(&[1, 2]);
     lab.node(2).pause();
@@ -169,14 +169,14 @@ fn case_b62_nodes_are_missed_by_the_new_timeout() {
     lab.configure(Config::default().token(500));
     reload(&lab).expect_success();
     lab.node(1).wait_for_log(&format!("A new membership (1.{:x}) was formed", ring.seq + 4));
-    // The promises of the previous ring remain binding.
+    // The leases granted in the previous ring still run for the old failure timeout, so wait until they have expired.
     std::thread::sleep(Duration::from_millis(6600));
     lab.node(2).kill();
     assert!(lab.ring_within(&[1], Duration::from_secs(60)).is_ok(), "{}", lab.node(1).log());
 }
 
 #[test]
-fn case_b59_nodes_find_themselves_wherever_they_stand_and_keep_their_ids() {
+fn case_b59_nodes_find_themselves_in_a_reordered_nodelist_and_keep_their_ids() {
     let Some(lab) = lab(2) else { return };
     let ring = lab.wait_for_ring(&[1, 2]);
     lab.configure(Config::default().members(&[2, 1]));
@@ -192,7 +192,7 @@ fn case_b59_nodes_find_themselves_wherever_they_stand_and_keep_their_ids() {
 }
 
 #[test]
-fn case_b38_a_node_that_was_taken_off_the_list_disturbs_nobody() {
+fn case_b38_a_node_removed_by_a_reload_does_not_disturb_the_ring() {
     let Some(lab) = lab(4) else { return };
     lab.wait_for_ring(&[1, 2, 3, 4]);
     assert!(lab.node(4).stop().0.success());
@@ -204,7 +204,7 @@ fn case_b38_a_node_that_was_taken_off_the_list_disturbs_nobody() {
     let ring = lab.wait_for_ring(&[1, 2, 3]);
     let mut group = Group::join(&lab, "talk", &[1, 2, 3]);
     group.talk(&[0, 1, 2], 300, 0);
-    // With the list of long ago.
+    // Node 4 still has the old nodelist.
     lab.node(4).restart();
     lab.wait_for_ring(&[4]);
     let count = group.stream(0).count();

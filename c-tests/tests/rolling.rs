@@ -1,4 +1,5 @@
-//! Rolling changes to this build and back, with default timers and priority: only the node that restarts ever leaves.
+//! Rolling upgrades from corosync or an earlier release to this build, and back, with default timers and priority. Only
+//! the node that restarts may ever leave the ring.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,12 +8,12 @@ use c_tests::lab::{Config, Engine, Group, Lab, Node};
 use c_tests::observer::Observer;
 
 const ALL: [usize; 3] = [1, 2, 3];
-/// How long each mix of daemons runs: longer than the short failure timeout.
+/// How long each mix of daemons runs. It is longer than the short failure timeout of 1 s.
 const DWELL: Duration = Duration::from_secs(2);
 /// Longer than the default failure timeout of three nodes, 8.03 s.
 const FINAL_DWELL: Duration = Duration::from_secs(9);
 
-/// A running node, and the nodes that were restarted since its own start.
+/// The clients that observe one running node, and the nodes that were restarted since that node's own start.
 struct Witness {
     observer: Observer,
     member: usize,
@@ -20,7 +21,8 @@ struct Witness {
 }
 
 impl Witness {
-    /// Joins the group once the node is in the ring: corosync can omit a join from the views of a merge.
+    /// Starts the clients. The member joins its group only once the node is in the ring, because corosync can omit a
+    /// join from the configuration changes of a merge.
     fn new(lab: &Lab, node: &Node, group: &mut Group) -> Witness {
         node.ready();
         let mut observer = Observer::start(node);
@@ -46,7 +48,8 @@ fn converge(lab: &Lab, group: &mut Group, witnesses: &mut [Witness], dwell: Dura
     witnesses.iter_mut().for_each(|witness| witness.check(lab));
 }
 
-/// A node gets `upgraded` as its file together with this build, and keeps it on the way back.
+/// Upgrades the nodes one by one and downgrades them again. A node gets the configuration `upgraded` along with this
+/// build, and keeps it after the downgrade.
 fn roll(config: &Config, upgraded: &Config, launch_old: &impl Fn(&Node)) {
     let Some(lab) = Lab::new(ALL.len()) else { return };
     lab.configure(config.clone());
@@ -54,7 +57,7 @@ fn roll(config: &Config, upgraded: &Config, launch_old: &impl Fn(&Node)) {
     let mut group = Group::join(&lab, "rolling", &[]);
     let mut witnesses = ALL.map(|number| Witness::new(&lab, lab.node(number), &mut group));
     converge(&lab, &mut group, &mut witnesses, DWELL);
-    // The representative is first on the way there and last on the way back.
+    // The representative is upgraded first and downgraded last.
     for (forward, order) in [(true, ALL), (false, [3, 2, 1])] {
         for number in order {
             let node = lab.node(number);
@@ -67,7 +70,8 @@ fn roll(config: &Config, upgraded: &Config, launch_old: &impl Fn(&Node)) {
                 launch_old(node);
             }
             witnesses[number - 1] = Witness::new(&lab, node, &mut group);
-            // Leases begin with the last old daemon's exit, and end with the first one's return.
+            // The ring uses membership leases only while all nodes run this build. Node 3 is the last to be upgraded
+            // and the first to be downgraded, so its restarts switch them on and off.
             converge(&lab, &mut group, &mut witnesses, if number == 3 { FINAL_DWELL } else { DWELL });
         }
     }
@@ -75,7 +79,7 @@ fn roll(config: &Config, upgraded: &Config, launch_old: &impl Fn(&Node)) {
     group.check();
 }
 
-/// With the default failure timeout and with 1 s, side by side.
+/// Runs `roll` twice in parallel: with the default failure timeout, and with one of 1 s.
 fn roll_both(config: Config, launch_old: impl Fn(&Node) + Sync) {
     let config = config.token(3000).realtime().section("quorum {\n  provider: corosync_votequorum\n}");
     let short = config.clone().section("evensong {\n  failure_timeout_ms: 1000\n}");

@@ -54,7 +54,8 @@ fn a_cpg_client_joins_sends_receives_and_leaves() {
     retry(|| cpg::join(&connection, &group, 0));
     expect_change(&connection, &group, [1, 0, 1]);
 
-    // In the ring buffer, in a zero-copy block once the first long message has enabled that, and in fragments.
+    // These sizes cover a message in the ring buffer, one in a zero-copy buffer (which the first long message enables),
+    // and one in fragments.
     let atomic = connection.max_atomic() as usize;
     for len in [0, 1, 100, 50_000, 50_001, atomic, atomic + 1, 3 * atomic] {
         let sent: Vec<u8> = (0..len).map(|at| ((at + len) % 251) as u8).collect();

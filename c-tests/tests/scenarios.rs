@@ -1,4 +1,5 @@
-//! The membership contract on real daemons, beside corosync. The scenarios and checks are those of the simulator.
+//! Checks the membership contract (docs/CONTRACT.md) on real daemons, with corosync as the reference. The scenarios and
+//! checks are those of the simulator.
 //!
 //! `EVENSONG_SCENARIO` names one file to play instead of all in `tools/contract/scenarios`. `EVENSONG_SEED` and
 //! `EVENSONG_SCHEDULES` choose the random schedules.
@@ -12,9 +13,9 @@ use evensong_contract::known::{self, Findings};
 use evensong_contract::{draw, judge, judge_reference, parse, summary, Engine, Repeats, Scenario, Violation};
 
 /// The clusters are nearly idle, so many run side by side.
-const SIDE_BY_SIDE: usize = 12;
+const PARALLEL: usize = 12;
 
-/// A scenario, and its place in the list of known faults.
+/// A scenario, with the suite and number under which the list of known faults refers to it.
 struct Case {
     suite: String,
     number: u64,
@@ -57,14 +58,15 @@ fn schedules(suite: &str) -> Vec<Case> {
         .collect()
 }
 
-/// Fails for each violation that is not listed. Real timing varies, so a listed one need not appear.
+/// Fails for each violation that the list of known faults lacks. Real timing varies, so a listed violation need not
+/// occur.
 fn assert_only_known(cases: Vec<Case>, check: fn(&Case) -> Vec<Violation>) {
     if Lab::new(1).is_none() || !lab::Engine::Corosync.is_here() {
         return;
     }
     assert!(!cases.is_empty());
     let (count, waiting, new) = (cases.len(), Mutex::new(cases.iter()), Mutex::new(Vec::new()));
-    let next = || waiting.lock().expect("no thread panics with it").next();
+    let next = || waiting.lock().expect("not poisoned").next();
     let work = || {
         while let Some(case @ Case { suite, number, scenario }) = next() {
             let listed = [suite, &format!("lab/{suite}")].map(|suite| Findings::listed(suite, &known::read()));
@@ -72,12 +74,12 @@ fn assert_only_known(cases: Vec<Case>, check: fn(&Case) -> Vec<Violation>) {
                 let is_known = listed.iter().any(|listed| listed.has(*number, &violation));
                 println!("{} {suite} {number}: {violation}", if is_known { "known" } else { "NEW" });
                 let text = (!is_known).then(|| format!("# {suite} {number}: {violation}\n{scenario}"));
-                new.lock().expect("no thread panics with it").extend(text);
+                new.lock().expect("not poisoned").extend(text);
             }
         }
     };
-    std::thread::scope(|scope| (0..SIDE_BY_SIDE.min(count)).for_each(|_| drop(scope.spawn(work))));
-    let new = new.into_inner().expect("no thread panics with it");
+    std::thread::scope(|scope| (0..PARALLEL.min(count)).for_each(|_| drop(scope.spawn(work))));
+    let new = new.into_inner().expect("not poisoned");
     note(&format!("{count} scenarios, {} new violations", new.len()));
     assert!(new.is_empty(), "replay one with make lab-scenarios SCENARIO=FILE\n\n{}", new.join("\n"));
 }
@@ -88,7 +90,8 @@ fn files_on_evensong() {
     assert_only_known(files(), Case::check);
 }
 
-/// The simulator's stand-in meets the same expectations, which ties it to the real corosync.
+/// The simulator's model of corosync has to meet the same expectations, so this test ties that model to the real
+/// corosync.
 #[test]
 #[ignore = "takes up to 20 minutes: make lab-scenarios"]
 fn files_on_corosync() {
@@ -107,7 +110,7 @@ fn corosync_beside_itself_raises_no_alarm() {
     assert_only_known(schedules("self-check"), Case::check_reference);
 }
 
-/// Each kind of step has its effect. Only the order of events is checked, so the machine may be busy.
+/// Checks that each kind of step takes effect. Only the order of events is checked, so the machine may be busy.
 #[test]
 fn the_lab_carries_out_a_scenario() {
     if Lab::new(1).is_none() {

@@ -1,4 +1,5 @@
-//! The sentinel process.
+//! Tests the sentinel, a child process of the daemon that notifies the other nodes when the daemon dies. They can then
+//! remove the node at once, without waiting for the failure timeout.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -9,18 +10,20 @@ use nix::sys::signal::{kill, Signal};
 use nix::unistd::Pid;
 
 const ALL: [usize; 3] = [1, 2, 3];
+/// The longest time in which the other nodes must remove a crashed daemon.
 const CRASH_MAX: Duration = Duration::from_millis(500);
-/// The shortest stall of the host that the limits on time do not allow for.
+/// The margin for `c_tests::timed`: a stall of the host this long could break the time limits of these tests.
 const STALL: Duration = Duration::from_millis(200);
 const RUNNING: &str = "stats.sentinel.running";
 
 /// A failure timeout of 8 s.
-fn patient() -> Config {
+fn long_timeout() -> Config {
     Config::default().token(3000)
 }
 
-fn hasty() -> Config {
-    patient().section("evensong {\n  failure_timeout_ms: 1000\n}")
+/// A failure timeout of 1 s.
+fn short_timeout() -> Config {
+    long_timeout().section("evensong {\n  failure_timeout_ms: 1000\n}")
 }
 
 fn encrypted(config: Config) -> Config {
@@ -34,7 +37,7 @@ fn ring(config: Config) -> Option<Lab> {
     Some(lab)
 }
 
-/// The daemon's only child, dead or alive.
+/// The process id of the sentinel, which is the daemon's only child. It may be a zombie.
 fn sentinel(node: &Node) -> Option<Pid> {
     let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", node.pid())).expect("the daemon runs");
     (!children.is_empty()).then(|| Pid::from_raw(children.trim().parse().expect("one child")))
@@ -42,7 +45,7 @@ fn sentinel(node: &Node) -> Option<Pid> {
 
 fn descriptors(pid: Pid) -> Vec<String> {
     let target = |fd: fs::DirEntry| Some(fs::read_link(fd.path()).ok()?.to_string_lossy().into_owned());
-    fs::read_dir(format!("/proc/{pid}/fd")).expect("it runs").flatten().filter_map(target).collect()
+    fs::read_dir(format!("/proc/{pid}/fd")).expect("the process runs").flatten().filter_map(target).collect()
 }
 
 fn wait_for_end(lab: &Lab, pid: Pid) {
@@ -61,7 +64,7 @@ fn removal(lab: &Lab, fail: impl FnOnce(&Node)) -> Duration {
 
 /// Kills only the daemon, and then signals its sentinel as systemd does.
 #[track_caller]
-fn crash_is_out_at_once(lab: &Lab) {
+fn assert_crash_is_detected_at_once(lab: &Lab) {
     let pid = sentinel(lab.node(3)).expect("a sentinel");
     let took = removal(lab, |node| {
         node.signal(Signal::SIGKILL);
@@ -72,11 +75,11 @@ fn crash_is_out_at_once(lab: &Lab) {
 }
 
 #[test]
-fn timed_a_crash_is_out_at_once_on_every_transport() {
+fn timed_a_crash_is_detected_at_once_on_every_transport() {
     c_tests::timed(STALL, || {
-        for config in [encrypted(patient()), patient().knet().ipv6(), patient(), patient().transport("udp")] {
+        for config in [encrypted(long_timeout()), long_timeout().knet().ipv6(), long_timeout(), long_timeout().transport("udp")] {
             let Some(lab) = ring(config) else { return };
-            crash_is_out_at_once(&lab);
+            assert_crash_is_detected_at_once(&lab);
         }
     });
 }
@@ -84,41 +87,41 @@ fn timed_a_crash_is_out_at_once_on_every_transport() {
 #[test]
 fn timed_the_sentinel_follows_a_new_key_and_a_new_link() {
     c_tests::timed(STALL, || {
-        let Some(lab) = ring(encrypted(patient())) else { return };
-        lab.reload(encrypted(patient()).key(7).links(&[0, 1]));
+        let Some(lab) = ring(encrypted(long_timeout())) else { return };
+        lab.reload(encrypted(long_timeout()).key(7).links(&[0, 1]));
         lab.nodes().iter().for_each(|node| drop(node.wait_for_log("crypto reconfigured")));
         lab.wait_for_links();
-        lab.reload(encrypted(patient()).key(7).links(&[1]));
+        lab.reload(encrypted(long_timeout()).key(7).links(&[1]));
         for node in lab.nodes() {
             lab.wait_until("link 0 is gone", || !node.tool("corosync-cfgtool -s").contains("LINK ID 0"));
         }
-        crash_is_out_at_once(&lab);
+        assert_crash_is_detected_at_once(&lab);
     });
 }
 
 #[test]
 fn timed_a_crash_is_noticed_without_pidfd() {
     c_tests::timed(STALL, || {
-        let Some(lab) = ring(patient()) else { return };
+        let Some(lab) = ring(long_timeout()) else { return };
         let (node, wrapper) = (lab.node(3), compile(&source("lab/no_pidfd.c"), Against::Staged));
         node.stop();
         node.launch_program(Engine::Evensong, node.program(wrapper).arg(Engine::Evensong.path()));
         node.ready();
         lab.wait_for_ring(&ALL);
         assert!(!descriptors(sentinel(node).expect("a sentinel")).concat().contains("pidfd"));
-        crash_is_out_at_once(&lab);
+        assert_crash_is_detected_at_once(&lab);
     });
 }
 
 #[test]
 fn timed_without_the_sentinel_the_timeout_applies() {
     c_tests::timed(STALL, || {
-        let Some(lab) = ring(hasty()) else { return };
+        let Some(lab) = ring(short_timeout()) else { return };
         let node = lab.node(3);
         assert_eq!((node.stat(RUNNING), node.stat("stats.membership.failure_timeout_ms")), (1, 1000));
         node.tool("corosync-cmapctl -s evensong.failure_timeout_ms u32 0");
         node.wait_for_log("evensong.failure_timeout_ms: is 0 ms, must be between 500 and 3600000 ms");
-        kill(sentinel(node).expect("a sentinel"), Signal::SIGKILL).expect("it runs");
+        kill(sentinel(node).expect("a sentinel"), Signal::SIGKILL).expect("the process runs");
         node.wait_for_log("The sentinel has ended");
         assert_eq!((node.stat(RUNNING), sentinel(node)), (0, None));
         let took = removal(&lab, |node| node.signal(Signal::SIGKILL));
@@ -128,9 +131,9 @@ fn timed_without_the_sentinel_the_timeout_applies() {
 }
 
 #[test]
-fn timed_a_stopped_daemon_stays_and_a_dead_host_goes() {
+fn timed_a_stopped_daemon_stays_a_member_and_a_dead_host_is_removed() {
     c_tests::timed(STALL, || {
-        for config in [encrypted(hasty()), hasty()] {
+        for config in [encrypted(short_timeout()), short_timeout()] {
             let Some(lab) = ring(config) else { return };
             let mut group = Group::join(&lab, "stopped", &ALL);
             lab.node(3).pause();
@@ -148,11 +151,11 @@ fn timed_a_stopped_daemon_stays_and_a_dead_host_goes() {
     });
 }
 
-/// The old sentinel is held up, so that it outlives the start of the next daemon and then announces the old one's end.
-/// The sentinel reports a crash only when the core is written, which took seconds with the memory of a few clients.
+/// The sentinel can report a crash only after the core dump is written. With the shared memory of a few clients, that
+/// would take seconds.
 #[test]
 fn case_mem_13_a_core_dump_leaves_out_the_memory_of_clients() {
-    let Some(lab) = ring(patient()) else { return };
+    let Some(lab) = ring(long_timeout()) else { return };
     let mut group = Group::join(&lab, "core", &ALL);
     group.settle(&[0, 1, 2]);
     let maps = fs::read_to_string(format!("/proc/{}/smaps", lab.node(3).pid())).expect("the daemon runs");
@@ -163,19 +166,21 @@ fn case_mem_13_a_core_dump_leaves_out_the_memory_of_clients() {
     assert!(shared.iter().all(|(_, flags)| flags.contains(" dd")), "{shared:#?}");
 }
 
+/// The old sentinel is stopped, so that it outlives the start of the next daemon and only then announces the old
+/// daemon's death.
 #[test]
 fn an_old_sentinel_does_not_disturb_the_next_daemon() {
-    let Some(lab) = ring(encrypted(patient())) else { return };
+    let Some(lab) = ring(encrypted(long_timeout())) else { return };
     let node = lab.node(3);
     let old = sentinel(node).expect("a sentinel");
-    kill(old, Signal::SIGSTOP).expect("it runs");
+    kill(old, Signal::SIGSTOP).expect("the process runs");
     node.signal(Signal::SIGKILL);
     node.ends();
     let next = node.program(Engine::Evensong.path()).arg("-f").spawn();
     lab.wait_until("the next daemon is ready", || next.complaints().contains("Ready for clients"));
     let ring = lab.wait_for_ring(&ALL);
     let mut group = Group::join(&lab, "restart", &ALL);
-    kill(old, Signal::SIGCONT).expect("it waits");
+    kill(old, Signal::SIGCONT).expect("the stopped sentinel exists");
     wait_for_end(&lab, old);
     group.settle(&[0, 1, 2]);
     assert_eq!(lab.wait_for_ring(&ALL), ring);
@@ -183,9 +188,9 @@ fn an_old_sentinel_does_not_disturb_the_next_daemon() {
 }
 
 #[test]
-fn timed_the_sentinel_has_nothing_of_the_daemon_and_ends_with_it() {
+fn timed_the_sentinel_shares_no_descriptor_with_the_daemon_and_ends_with_it() {
     c_tests::timed(STALL, || {
-        let Some(lab) = ring(encrypted(patient()).realtime()) else { return };
+        let Some(lab) = ring(encrypted(long_timeout()).realtime()) else { return };
         let (node, pid) = (lab.node(3), sentinel(lab.node(3)).expect("a sentinel"));
         let daemon = Pid::from_raw(node.pid() as i32);
         let mut shared = descriptors(pid);
@@ -193,7 +198,7 @@ fn timed_the_sentinel_has_nothing_of_the_daemon_and_ends_with_it() {
         assert_eq!(shared, [""; 0]);
         // The fields rt_priority and policy.
         let class = |pid| {
-            let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("it runs");
+            let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("the process runs");
             stat.split(' ').skip(39).take(2).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(class(pid), class(daemon));
@@ -202,7 +207,8 @@ fn timed_the_sentinel_has_nothing_of_the_daemon_and_ends_with_it() {
         assert!(node.ends().success());
         wait_for_end(&lab, pid);
 
-        // In the background, it keeps neither the starter's output nor an inherited descriptor open.
+        // When the daemon runs in the background, the sentinel keeps neither the starter's output nor an inherited
+        // descriptor open.
         let daemon = Engine::Evensong.path();
         node.shell(&format!("{} 2>&1 9>/run/inherited | cat", daemon.display()));
         lab.wait_for_ring(&ALL);

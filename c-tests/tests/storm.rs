@@ -1,13 +1,13 @@
-//! Storms: three nodes on which something fails every other second, for as long as one likes (cases B32 and B36).
+//! Storms: long runs of random faults on three nodes, about one every two seconds (cases B32 and B36).
 //!
-//! A round is a few faults, then all is mended. Then there must be one
-//! ring, which lasts; every node must tell the same of nodes, votes and groups. Members of cpg and evs talk all the
-//! while, and what they got is compared: those who stayed have missed nothing. No daemon ends by itself, and the
-//! memory of one that lives through it all does not grow.
+//! A round injects a few faults and then repairs everything. The nodes must then form one stable ring and report the
+//! same members, votes and groups. Members of cpg and evs send throughout, and their deliveries are compared: a member
+//! that stayed must have missed nothing. No daemon may exit by itself, and the memory of a daemon that is never killed
+//! must not grow.
 //!
-//! `make test` runs a fixed number of rounds beside other tests, and leaves the bound on a ring's formation to the
-//! simulator. `make soak` has the machine to itself: with `EVENSONG_STORM_SECONDS=1800`, a storm lasts for half an hour, and
-//! each ring must form within the time that follows from the timeouts. `EVENSONG_SEED=7` draws other faults.
+//! `make test` runs a fixed number of rounds beside other tests, and leaves the time limit for forming a ring to the
+//! simulator. `make soak` has the machine to itself and sets `EVENSONG_STORM_SECONDS=1800`. A storm then lasts half an
+//! hour, and each ring must form within the time that follows from the timeouts. Set `EVENSONG_SEED` for other faults.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -17,51 +17,52 @@ use c_tests::lab::{Config, Engine, Group, Lab};
 use c_tests::stage;
 use serde_json::Value;
 
-/// Token timeout and consensus, and three seconds for all the rest.
+/// The time in which a ring must form: the token and consensus timeouts, plus three seconds for everything else.
 const SETTLE: Duration = Duration::from_millis(1000 + 1200 + 3000);
 /// The limit instead of `SETTLE` on a machine that may be busy.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// The length of a storm without `EVENSONG_STORM_SECONDS`.
+/// The number of rounds without `EVENSONG_STORM_SECONDS`.
 const ROUNDS: usize = 4;
-/// As long as a ring must stand to be the one.
-const LASTS: Duration = Duration::from_secs(1);
-/// What a daemon may hold, in KiB: two clients with their rings, and what a change of membership needs.
+/// How long a ring must last to count as stable.
+const STABLE_AFTER: Duration = Duration::from_secs(1);
+/// The limit on a daemon's resident memory, in KiB. It covers the ring buffers of two clients and what a membership
+/// change needs.
 const RESIDENT_MAX: u64 = 100 << 10;
-/// How much more memory of its own it may have in the end than after the first rounds.
+/// How much the survivor's private memory may grow after the warm-up, in KiB.
 const GROWTH_MAX: u64 = 8 << 10;
-/// Rounds in which buffers find their size.
-const WARM: usize = 10;
+/// The rounds in which buffers grow to their working size.
+const WARM_UP_ROUNDS: usize = 10;
 const NODES: [usize; 3] = [1, 2, 3];
 
-/// Daemons die, stop in order, stand still, and return, often at once.
+/// Daemons crash, stop cleanly, pause and restart, often immediately.
 #[test]
 fn case_b32_a_storm_of_restarts_ends_in_one_ring_each_time() {
     storm(32, SETTLE, Storm::restarts);
 }
 
-/// Wires are cut and healed, interfaces go down and up, and now and then a daemon dies.
+/// Links are cut and healed, interfaces go down and up, and sometimes a daemon crashes.
 #[test]
 fn case_b36_a_storm_of_partitions_ends_in_one_ring_each_time() {
     storm(36, 2 * SETTLE, Storm::partitions);
 }
 
-/// Rounds of faults, each followed by a check.
-fn storm(case: u64, settle: Duration, strike: fn(&mut Storm) -> String) {
+/// Runs rounds of faults, each followed by a repair and a check. `inject` causes one fault and returns its description.
+fn storm(case: u64, settle: Duration, inject: fn(&mut Storm) -> String) {
     let seconds: Option<u64> = std::env::var("EVENSONG_STORM_SECONDS").ok().and_then(|text| text.parse().ok());
     let Some(mut storm) = Storm::new(case, seed(1)) else { return };
     let end = seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds));
     let limit = if end.is_some() { settle } else { TIMEOUT };
     while end.map_or(storm.took.len() < ROUNDS, |end| Instant::now() < end) {
         for _ in 0..=storm.dice.below(5) {
-            let what = strike(&mut storm);
+            let what = inject(&mut storm);
             storm.say(&what);
             storm.faults += 1;
             std::thread::sleep(Duration::from_millis(storm.dice.below(3000) as u64));
-            storm.nobody_fell();
+            storm.assert_daemons_run();
         }
-        storm.calm(limit);
+        storm.repair_and_check(limit);
     }
-    storm.sum_up();
+    storm.summarize();
 }
 
 struct Storm {
@@ -69,18 +70,18 @@ struct Storm {
     lab: Lab,
     dice: Dice,
     began: Instant,
-    /// Members of cpg and of evs; a node's have the same number in both groups.
+    /// The cpg group and the evs group. The two members on a node have the same number in both.
     groups: [Group; 2],
-    /// Numbers of those whose daemon was not killed.
+    /// The numbers of the members whose daemon is still running.
     present: Vec<usize>,
     paused: BTreeSet<usize>,
     /// The node whose daemon no partition storm kills.
     survivor: usize,
     faults: usize,
     messages: u64,
-    /// How long it took each time until there was one ring.
+    /// For each round, the time from the repair until one ring had formed.
     took: Vec<Duration>,
-    /// Memory of the survivor's own in KiB, after each round.
+    /// The survivor's private memory after each round, in KiB.
     private: Vec<u64>,
 }
 
@@ -114,12 +115,12 @@ impl Storm {
         Some(storm)
     }
 
-    /// Both storms may rage at once, so each line says which it is of.
+    /// Prints a line with the case number, because both storms may run at once.
     fn say(&self, what: &str) {
         println!("B{} {:8.3} {what}", self.case, self.began.elapsed().as_secs_f64());
     }
 
-    /// Whether a daemon is there, paused or not.
+    /// Whether a node's daemon has been started and not ended since. It may be paused.
     fn is_up(&self, number: usize) -> bool {
         self.present.iter().any(|member| self.groups[0].node(*member) == number)
     }
@@ -138,7 +139,7 @@ impl Storm {
             true => assert!(node.stop().0.success(), "node {number}:\n{}", node.log()),
             false => node.kill(),
         }
-        // Members that had not found it yet would meet the next one.
+        // End the node's members. One that had not connected yet would otherwise connect to the next daemon.
         let on_it = |member: &usize| self.groups[0].node(*member) == number;
         let (gone, present): (Vec<usize>, Vec<usize>) = self.present.iter().partition(|member| on_it(member));
         self.present = present;
@@ -158,7 +159,7 @@ impl Storm {
             (_, true, 0 | 1) => {
                 self.lab.node(number).resume();
                 self.paused.remove(&number);
-                "goes on"
+                "resumes"
             }
             (_, _, 0) => {
                 self.end(number, false);
@@ -167,7 +168,7 @@ impl Storm {
             (_, false, 1) => {
                 self.lab.node(number).pause();
                 self.paused.insert(number);
-                "stands still"
+                "is paused"
             }
             (_, false, 2) => {
                 self.end(number, true);
@@ -188,11 +189,11 @@ impl Storm {
         match self.dice.below(7) {
             0 => {
                 self.lab.cut(one, other);
-                format!("nodes {one} and {other} do not hear each other")
+                format!("nodes {one} and {other} are cut off from each other")
             }
             1 => {
                 self.lab.cut_one_way(one, other);
-                format!("node {other} does not hear node {one}")
+                format!("node {other} receives nothing from node {one}")
             }
             2 => {
                 self.lab.split(&[&[one], &[other, third]]);
@@ -200,7 +201,7 @@ impl Storm {
             }
             3 => {
                 self.lab.heal();
-                "no wire is cut".to_owned()
+                "all links are healed".to_owned()
             }
             4 => {
                 self.lab.unplug(one);
@@ -219,31 +220,31 @@ impl Storm {
         }
     }
 
-    fn nobody_fell(&self) {
+    fn assert_daemons_run(&self) {
         for node in self.lab.nodes().iter().filter(|node| self.is_up(node.number())) {
             assert!(node.is_running(), "the daemon of node {} ended by itself:\n{}", node.number(), node.log());
         }
     }
 
-    /// Mends everything. All must be as if nothing had been, and nothing may have been lost.
-    fn calm(&mut self, limit: Duration) {
+    /// Repairs every fault. Then checks that the cluster recovers completely and that no message was lost.
+    fn repair_and_check(&mut self, limit: Duration) {
         self.lab.heal();
         NODES.iter().for_each(|number| self.lab.plug(*number));
-        let mended = Instant::now();
+        let repaired = Instant::now();
         std::mem::take(&mut self.paused).iter().for_each(|number| self.lab.node(*number).resume());
         for number in NODES {
             if !self.is_up(number) {
                 self.start(number);
             }
         }
-        let took = self.one_ring(mended, limit);
-        self.one_story(mended + limit);
+        let took = self.await_stable_ring(repaired, limit);
+        self.await_agreement(repaired + limit);
         for group in &mut self.groups {
             group.settle(&self.present);
             group.check();
             self.messages += group.forget();
         }
-        self.nobody_fell();
+        self.assert_daemons_run();
         let resident = NODES.map(|number| self.lab.node(number).resident_kib());
         self.say(&format!("one ring after {took:?}, {resident:?} KiB"));
         assert!(resident.iter().all(|kib| *kib < RESIDENT_MAX), "{resident:?} KiB");
@@ -252,8 +253,8 @@ impl Storm {
         talk(&mut self.groups, &self.present);
     }
 
-    /// Waits for a ring of all that lasts; how long it took until it was there.
-    fn one_ring(&mut self, mended: Instant, limit: Duration) -> Duration {
+    /// Waits for a stable ring of all nodes, and returns how long after the repair it formed.
+    fn await_stable_ring(&mut self, repaired: Instant, limit: Duration) -> Duration {
         let mut last = None;
         loop {
             let now = Instant::now();
@@ -261,15 +262,15 @@ impl Storm {
             let ring = rings[0].filter(|_| rings[0] == rings[1]);
             match (ring, last) {
                 (Some(ring), Some((same, since))) if ring == same => {
-                    if now - since > LASTS {
-                        return since - mended;
+                    if now - since > STABLE_AFTER {
+                        return since - repaired;
                     }
                 }
                 _ => last = ring.map(|ring| (ring, now)),
             }
-            let late = last.map_or(now, |(_, since)| since) - mended > limit;
+            let late = last.map_or(now, |(_, since)| since) - repaired > limit;
             if late {
-                self.nobody_fell();
+                self.assert_daemons_run();
                 let logs = self.lab.nodes().iter().map(|node| format!("node {}:\n{}", node.number(), node.log()));
                 panic!("no lasting ring within {limit:?}: {rings:?}\n{}", logs.collect::<String>());
             }
@@ -277,30 +278,30 @@ impl Storm {
         }
     }
 
-    /// Waits until all nodes say the same about the cluster, and the right thing.
-    fn one_story(&self, deadline: Instant) {
+    /// Waits until all nodes report the same state, with three members, three votes and three group members.
+    fn await_agreement(&self, deadline: Instant) {
         let evensong = stage::usr().join("bin/evensong");
         loop {
             let ask = |number| self.lab.node(number).program(&evensong).args(["status", "--json"]).spawn();
-            let told = NODES.map(ask).map(|asked| story(&asked.finish().stdout));
-            let whole = ["true true true", "3", "3"].map(str::to_owned);
-            if told.iter().all(|one| one.1 == whole && *one == told[0]) {
+            let states = NODES.map(ask).map(|asked| cluster_state(&asked.finish().stdout));
+            let expected = ["true true true", "3", "3"].map(str::to_owned);
+            if states.iter().all(|one| one.1 == expected && *one == states[0]) {
                 return;
             }
-            assert!(Instant::now() < deadline, "the nodes do not agree:\n{told:#?}");
+            assert!(Instant::now() < deadline, "the nodes do not agree:\n{states:#?}");
         }
     }
 
-    fn sum_up(&mut self) {
+    fn summarize(&mut self) {
         self.took.sort_unstable();
         let (rounds, private) = (self.took.len(), &self.private);
         let (faults, messages, median, most) =
             (self.faults, self.messages, self.took[rounds / 2], self.took[rounds - 1]);
         self.say(&format!("{rounds} rounds, {faults} faults, {messages} messages compared"));
-        self.say(&format!("one ring after {median:?} in the middle, {most:?} at most"));
-        if let (Some(warm), Some(last)) = (private.get(WARM), private.last()) {
+        self.say(&format!("one ring after {median:?} (median), {most:?} at most"));
+        if let (Some(warm), Some(last)) = (private.get(WARM_UP_ROUNDS), private.last()) {
             self.say(&format!(
-                "node {}: {warm} KiB of its own after {WARM} rounds, {last} KiB in the end",
+                "node {}: {warm} KiB of private memory after {WARM_UP_ROUNDS} rounds, {last} KiB at the end",
                 self.survivor
             ));
             assert!(*last < warm + GROWTH_MAX, "{private:?} KiB");
@@ -308,15 +309,16 @@ impl Storm {
     }
 }
 
-/// Messages of all sizes: a few all the time, and from members of cpg a burst now and after each change of the
-/// group. So much is under way when something fails, and little processor time goes by in between.
+/// Makes the members send messages of all sizes at a low rate. The cpg members also send a burst now and after each
+/// configuration change. Many messages are thus in flight during a fault, and little CPU time is used in between.
 fn talk(groups: &mut [Group; 2], members: &[usize]) {
     groups.iter_mut().zip([30, 3]).for_each(|(group, rate)| group.talk(members, rate, 0));
     members.iter().for_each(|member| groups[0].say(*member, "answer 100"));
 }
 
-/// The ring and the groups as a node tells of them; which nodes are members, votes, and members of the storm's group.
-fn story(shown: &str) -> ([Value; 2], [String; 3]) {
+/// Extracts two parts from `evensong status --json`. The first is the ring id and the groups. The second is each node's
+/// member flag, the total votes, and the size of the storm's group.
+fn cluster_state(shown: &str) -> ([Value; 2], [String; 3]) {
     let shown: Value = serde_json::from_str(shown).expect("JSON");
     let nodes = shown["nodes"].as_array().into_iter().flatten();
     let members: Vec<String> = nodes.map(|node| node["member"].to_string()).collect();

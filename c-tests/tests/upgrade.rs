@@ -1,5 +1,5 @@
-//! A release together with this build: the clients of each on the daemon of the other, and both
-//! daemons in one ring. `make test-upgrade` builds each release and runs these tests with it.
+//! Compatibility of this build with an earlier evensong release: the clients of each run on the daemon of the other,
+//! and both daemons share a ring. `make test-upgrade` builds each release and runs these tests with it.
 
 #[path = "saf/client.rs"]
 mod saf;
@@ -48,7 +48,7 @@ impl Build {
         self.usr().join("sbin/evensongd")
     }
 
-    /// Compiles one of the release's C programs with the headers and libraries of this build.
+    /// Compiles one of the release's C programs with the headers and libraries of `self`.
     fn compile(self, source: impl AsRef<Path>, linkage: Against) -> PathBuf {
         let source = release_tree().join("c-tests/c").join(source);
         // Compiled programs are cached, and each release needs its own.
@@ -64,8 +64,8 @@ fn api_programs(client: Build, linkage: Against, daemon: Build) {
     let tests = release_tree().join("c-tests");
     let libraries = if linkage == Against::Archives { client } else { daemon }.usr().join("lib");
     let mut failed = Vec::new();
-    for kind in [Kind::Both, Kind::Ours] {
-        let sources = c_tests::compile::sources_in(&tests.join("c").join(kind.folder()));
+    for kind in [Kind::Both, Kind::EvensongOnly] {
+        let sources = c_tests::compile::sources_in(&tests.join("c").join(kind.directory()));
         assert!(!sources.is_empty());
         for source in sources {
             let name = source.file_stem().expect("a file").to_string_lossy().into_owned();
@@ -73,7 +73,7 @@ fn api_programs(client: Build, linkage: Against, daemon: Build) {
                 let program = client.compile(&source, linkage);
                 let daemon = Setup::default().executable(daemon.daemon()).start();
                 let done = daemon.client(&program).env("LD_LIBRARY_PATH", &libraries).run();
-                expected::ours_in(&tests.join("expected"), &name, kind, &done);
+                expected::on_evensong_in(&tests.join("expected"), &name, kind, &done);
             };
             if catch_unwind(run).is_err() {
                 failed.push(name);
@@ -215,7 +215,8 @@ fn expect_quorum(lab: &Lab, ring: &[usize], quorate: bool, expected: u32) {
     }
 }
 
-/// The release must count nodeinfo messages that carry a trailer. Each build wins and loses a tie, alone and mixed.
+/// This build appends data to votequorum's nodeinfo messages, and the release must still accept them. Each build wins
+/// and loses a tie, in a partition of its own and in a mixed one.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn a_mixed_ring_agrees_on_quorum() {
@@ -238,7 +239,7 @@ fn a_mixed_ring_agrees_on_quorum() {
     }
 }
 
-/// The node is alone, so only its state directory can tell it the ring sequence number and expected votes.
+/// The node is alone, so it can get the ring sequence number and the expected votes only from its state directory.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn the_state_directory_is_carried_over_both_ways() {
@@ -270,7 +271,8 @@ fn the_state_directory_is_carried_over_both_ways() {
     }
 }
 
-/// Release 0.1.0 ignores the services. Later ones hold a replica, which they receive from this build and pass on to it.
+/// Release 0.1.0 ignores the SA Forum services. Later releases hold a replica of the checkpoint, which they receive
+/// from this build and pass on to it.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn a_checkpoint_is_replicated_in_a_mixed_ring() {
@@ -298,7 +300,7 @@ fn a_checkpoint_is_replicated_in_a_mixed_ring() {
     assert!(lab.node(1).log().lines().count() < 200, "{}", lab.log_tails());
 }
 
-/// Builds the release's example of a replicated counter, unchanged, with the crate of this build.
+/// Builds the release's example of a replicated counter, unchanged, with the crate `evensong-client` of `client`.
 fn counter(client: Build) -> PathBuf {
     let tree = if matches!(client, Release) { release_tree() } else { stage::root() };
     let project = stage::scratch().join(format!("upgrade/counter-{client:?}"));
@@ -353,7 +355,7 @@ fn replicas_of_the_crate_are_upgraded_and_downgraded_one_by_one() {
             sum += 1;
             assert_eq!(ask(&mut counters[0], "1"), format!("counter: {sum}"));
             assert!(counters[2].signal(Signal::SIGCONT));
-            lab.wait_until("it catches up", || ask(&mut counters[2], "") == format!("counter: {sum}"));
+            lab.wait_until("the stopped replica catches up", || ask(&mut counters[2], "") == format!("counter: {sum}"));
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Above the soft limit the heavy senders of the reader's group are blocked, on all nodes, until the hold ends.
+//! Backpressure. When a reader's backlog exceeds the soft limit, its node announces a hold on the group. The hold
+//! blocks the group's heavy senders on all nodes until it ends.
 
 use c_tests::lab::Engine::{Corosync, Evensong};
 use c_tests::lab::{Config, Lab};
@@ -6,14 +7,14 @@ use c_tests::lab::{Config, Lab};
 use crate::client::{group, Api, Client, CS_OK};
 use crate::{assert_undisturbed, bulk, defaults, limits, ring, status, MIB, NEVER};
 
-/// More than the hard limit, its allowance and all ring buffers together.
+/// More data than fits into a backlog at the hard limit, the permitted overshoot and all ring buffers together.
 const VOLUME: u64 = 64 * MIB;
 
 fn config() -> Config {
     defaults().section(&limits(2, 16, NEVER))
 }
 
-/// A sender that is blocked by a stalled reader, on these nodes.
+/// Starts a sender on the first of `nodes` and a stalled reader on the second. Returns both once the sender is blocked.
 fn blocked<'a>(lab: &'a Lab, api: Api, name: &str, nodes: [usize; 2], size: u64) -> [Client<'a>; 2] {
     let [mut sender, mut reader] = group(lab, api, name, nodes);
     let (reader_pid, sender_pid) = (reader.run("stall").pid, sender.state().pid);
@@ -69,7 +70,7 @@ fn case_r04_light_senders_pass_a_reader_that_blocks_their_group() {
 }
 
 #[test]
-fn status_tells_a_local_reader_from_a_remote_one() {
+fn status_distinguishes_a_local_reader_from_a_remote_one() {
     let Some(lab) = ring(&[Evensong; 2], config()) else { return };
     for node in [1, 2] {
         let [mut sender, mut reader] = blocked(&lab, Api::Cpg, &format!("to{node}"), [1, node], 10_000);
@@ -102,7 +103,7 @@ fn a_hold_reaches_a_new_node_and_ends_with_the_node_of_its_reader() {
     let [mut sender, _reader] = blocked(&lab, Api::Evs, "held", [1, 2], MIB / 16);
     lab.node(3).start(Evensong);
     lab.wait_for_ring(&[1, 2, 3]);
-    // It misses the start of the other sender's messages, so it does not read.
+    // This client has missed the first messages of the other sender and would report a gap, so it does not read.
     let mut late = Client::connect(&lab, Api::Evs, "held", 3, 2);
     late.run("stall");
     assert_eq!(late.run("join").result, CS_OK);

@@ -1,4 +1,4 @@
-//! Below the soft limit, with default settings, nobody waits for a reader.
+//! Buffering. While a reader's backlog is below the soft limit, the daemon queues its events and blocks no sender.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::client::{group, Api};
 use crate::{assert_undisturbed, bulk, defaults, logs, ring, status, until, MIB};
 
 #[test]
-fn case_p3_a_stalled_reader_delays_nobody_and_catches_up() {
+fn case_p3_a_stalled_reader_delays_no_other_client_and_catches_up() {
     let config = defaults().section("evensong {\n  reader_timeout_ms: 1000\n}");
     let Some(lab) = ring(&[Evensong; 2], config) else { return };
     let mut stalled = Vec::new();
@@ -33,7 +33,7 @@ fn case_p3_a_stalled_reader_delays_nobody_and_catches_up() {
     assert!(shown.contains("is behind") && !shown.to_lowercase().contains("restart"), "{shown}");
 }
 
-/// The simulator covers the 30 s of the stall.
+/// pmxcfs is the cluster file system of Proxmox VE. The stall is short here; the simulator tests one of 30 s.
 #[test]
 fn case_r03_the_largest_transfer_of_pmxcfs_passes_a_stalled_member() {
     let Some(lab) = ring(&[Evensong; 2], defaults()) else { return };
@@ -58,7 +58,7 @@ fn case_p4_a_slow_reader_does_not_delay_other_groups() {
         sender.flood(2000, 10_000);
         sender.receives(2000);
         slow.run("read 10000");
-        // The backlog keeps growing. Within the test's patience, the round trips must average under 50 ms.
+        // The backlog keeps growing. To finish within `TIMEOUT`, the round trips must average under 50 ms.
         sender.run("send 5000 10000 6000");
         light.pings(600, 100);
         let sent = sender.run("send 0 0 0").sent;
@@ -98,6 +98,6 @@ fn memory_returns_when_a_backlog_drains_or_its_reader_exits() {
     drop(exiting);
     reader.run("read 0");
     reader.receives(1000);
-    // Less than the cache of free chunks, which an idle daemon must release too.
+    // The threshold is below the size of the daemon's cache of free chunks, which an idle daemon must release too.
     until(&lab, "the memory returns", || grown_mib() < 14);
 }

@@ -1,4 +1,7 @@
 //! Clients that send from a deliver callback, and so cannot read until their messages are accepted.
+//!
+//! The client command `transfer` does this. It imitates the state transfer of pmxcfs, the cluster file system of
+//! Proxmox VE.
 
 use c_tests::lab::Engine::{Corosync, Evensong};
 
@@ -8,7 +11,8 @@ use crate::{assert_undisturbed, bulk, defaults, limits, ring, status, until};
 #[test]
 fn case_d1_a_single_node_takes_the_largest_state_of_pmxcfs() {
     let Some(lab) = ring(&[Evensong], defaults()) else { return };
-    // Few large files, files of the largest size, and the most files; the latter two with headers.
+    // The rows are: a few large files, files of the maximum size, and the maximum number of files. The sizes of the
+    // last two include pmxcfs's headers.
     for (count, size) in [(128, 1_000_000), (128, 1_048_700), (262_144, 640)] {
         let [mut leader] = group(&lab, Api::Cpg, &format!("state{size}"), [1]);
         leader.run(&format!("transfer {count} {size}"));

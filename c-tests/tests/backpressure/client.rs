@@ -1,4 +1,4 @@
-//! Drives `c/lab/flow.c`, which lists the commands.
+//! Controls the test client `c/lab/flow.c` through its standard input. That file documents the commands.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,7 @@ use c_tests::compile::{compile_as, source};
 use c_tests::lab::Lab;
 use c_tests::{compile, stage, Against, Running};
 
-use crate::PATIENCE;
+use crate::TIMEOUT;
 
 pub const CS_OK: u64 = 1;
 pub const CS_ERR_LIBRARY: u64 = 2;
@@ -63,7 +63,7 @@ impl<'a> Client<'a> {
                 compile_as(&source, "staged-evs", |cc| Against::Staged.arguments(&stage::usr(), cc.arg("-DEVS")))
             }
         };
-        let process = lab.node(node).client(program).args([group, &id.to_string()]).timeout(PATIENCE * 4).spawn();
+        let process = lab.node(node).client(program).args([group, &id.to_string()]).timeout(TIMEOUT * 4).spawn();
         Client { lab, process }
     }
 
@@ -72,7 +72,7 @@ impl<'a> Client<'a> {
     pub fn run(&mut self, command: &str) -> State {
         self.process.forget();
         self.process.say(command);
-        let line = self.process.line_within(PATIENCE).unwrap_or_default();
+        let line = self.process.line_within(TIMEOUT).unwrap_or_default();
         let numbers: Vec<u64> = line.split(' ').filter_map(|word| word.parse().ok()).collect();
         let [pid, sent, received, refused, damaged, members, result, failure, flow_control] = numbers[..] else {
             panic!("no answer to {command:?}: {}\n{}", self.process.complaints(), crate::logs(self.lab));
@@ -94,7 +94,7 @@ impl<'a> Client<'a> {
     /// Waits for a state. Panics if the client is disconnected first.
     #[track_caller]
     pub fn until(&mut self, what: &str, mut holds: impl FnMut(State) -> bool) -> State {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let state = self.state();
             if holds(state) {
@@ -129,7 +129,8 @@ impl<'a> Client<'a> {
         })
     }
 
-    /// Completes round trips one after the other, all within one wait. It must be the only sender of its group.
+    /// Completes `count` round trips, one after the other, within `TIMEOUT`. The client must be the only sender of its
+    /// group.
     #[track_caller]
     pub fn pings(&mut self, count: u64, size: u64) {
         let before = self.run(&format!("ping {count} {size}"));

@@ -1,4 +1,5 @@
-//! A reader is disconnected only by the timeout or the hard limit, and never sees a gap.
+//! The daemon disconnects a reader only after the reader timeout or at the hard limit of its backlog. The reader never
+//! sees a gap in its messages.
 
 use std::time::{Duration, Instant};
 
@@ -45,7 +46,8 @@ fn a_reader_that_makes_any_progress_outlasts_the_timeout() {
     assert_undisturbed(&lab);
 }
 
-/// What a client has sent before it exits cannot be refused, so each node lets a limited amount past a hold.
+/// Messages that a client sent before it exited cannot be refused, so each node delivers a limited amount of them even
+/// while the group is blocked. Many short-lived senders can thus push a backlog to the hard limit.
 #[test]
 fn a_reader_is_disconnected_at_the_hard_limit() {
     let Some(lab) = ring(&[Evensong; 2], defaults().section(&limits(2, 8, NEVER))) else { return };
@@ -65,9 +67,11 @@ fn a_reader_is_disconnected_at_the_hard_limit() {
     assert_disconnected(&lab, 1, &mut reader, "evensong.reader_backlog_max");
 }
 
+/// A corosync node knows nothing of backpressure, so evensong nodes slow it down by delaying the token.
 #[test]
 fn the_token_is_held_for_a_corosync_sender_near_the_hard_limit() {
-    // In knet's frames, one visit of the larger window would exceed the distance between the two limits.
+    // With knet's large frames, corosync could send more in one token visit with the larger window than fits between
+    // the soft and the hard limit.
     let window = if is_rerun() { defaults() } else { bulk(&[Corosync]) };
     let config = window.token(3000).section(&limits(2, 8, NEVER));
     let Some(lab) = ring(&[Corosync, Evensong, Evensong], config) else { return };

@@ -1,6 +1,10 @@
 //! Flow control of clients, with real daemons and C clients: buffering, backpressure, disconnects and fairness.
 //!
-//! Tests wait for counts and states. Where an operation must not wait for something, that lasts longer than the test.
+//! The daemon queues the events that a client has not read in a backlog. Above the soft limit it blocks senders, and at
+//! the hard limit it disconnects the reader (docs/FLOW-CONTROL.md).
+//!
+//! The tests wait for counts and states and measure no time. To show that an operation does not wait for some event,
+//! they delay that event for longer than the test runs.
 
 mod blocking;
 mod buffering;
@@ -15,15 +19,16 @@ use c_tests::lab::{Config, Engine, Lab};
 use c_tests::stage;
 
 /// Longest wait for any one condition.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const MIB: u64 = 1 << 20;
 
-/// Default limits, and a token timeout that a loaded machine meets.
+/// The default limits, with a token timeout that is long enough for a loaded machine.
 fn defaults() -> Config {
     Config::default().token(5000)
 }
 
-/// The same with a larger window for corosync, whose default makes bulk transfers slow on a loaded machine.
+/// Like `defaults`, with a larger window if a node runs corosync, whose default makes bulk transfers slow on a loaded
+/// machine.
 fn bulk(engines: &[Engine]) -> Config {
     match engines.contains(&Engine::Corosync) {
         true => defaults().totem("window_size: 300").totem("max_messages: 100"),
@@ -56,7 +61,7 @@ fn logs(lab: &Lab) -> String {
 
 #[track_caller]
 fn until(lab: &Lab, what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !holds() {
         assert!(Instant::now() < deadline, "expected that {what}\n{}", logs(lab));
         std::thread::sleep(Duration::from_millis(10));

@@ -1,4 +1,4 @@
-//! `corosync-blackbox`, and libqb's program on the same file.
+//! Tests `corosync-blackbox`, and compares it with libqb's `qb-blackbox` on the same file.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use c_tests::lab::{Config, Engine, Lab};
 use c_tests::{skip, stage};
 
 #[test]
-fn the_record_has_what_the_log_does_not_show() {
+fn the_blackbox_has_records_that_the_log_omits() {
     let Some(lab) = Lab::new(2) else { return };
     lab.start(&[1, 2], Engine::Evensong);
     lab.wait_for_ring(&[1, 2]);
@@ -17,7 +17,7 @@ fn the_record_has_what_the_log_does_not_show() {
         assert!(done.stdout.contains(part), "{part}:\n{}", done.stdout);
     }
     assert!(!lab.node(1).log().contains("join from 2"));
-    // The link is there as soon as a program that asked for a dump has its answer.
+    // The symbolic link `fdata` exists as soon as the request for a dump has been answered.
     lab.node(1).shell("ls /var/lib/corosync/fdata || ls /var/lib/evensong/fdata");
     lab.node(1).kill();
     let done = lab.node(1).program(&program).run();
@@ -33,14 +33,14 @@ fn libqb_reads_the_file() {
     let Some(lab) = Lab::new(1) else { return };
     lab.start(&[1], Engine::Evensong);
     let program = stage::usr().join("bin/corosync-blackbox");
-    let ours = lab.node(1).program(&program).run();
+    let evensong = lab.node(1).program(&program).run();
     let file = lab.node(1).shell("readlink -f /var/lib/corosync/fdata || readlink -f /var/lib/evensong/fdata");
-    let theirs = lab.node(1).program("/usr/sbin/qb-blackbox").arg(file.trim()).run();
+    let libqb = lab.node(1).program("/usr/sbin/qb-blackbox").arg(file.trim()).run();
     assert!(
-        !ours.stdout.is_empty() && theirs.stdout.contains(ours.stdout.trim_end()),
+        !evensong.stdout.is_empty() && libqb.stdout.contains(evensong.stdout.trim_end()),
         "{}\n{}",
-        ours.stdout,
-        theirs.stdout
+        evensong.stdout,
+        libqb.stdout
     );
 }
 
@@ -56,17 +56,17 @@ fn case_a15_a_file_of_corosync_reads_as_with_libqb() {
     node.shell("corosync-cmapctl -s runtime.blackbox.dump_flight_data str yes");
     node.stop();
     let show = |program: &Path| node.program(program).arg("/var/lib/corosync/fdata").run();
-    let (ours, theirs) = (show(&stage::usr().join("bin/corosync-blackbox")), show(Path::new("/usr/sbin/qb-blackbox")));
-    assert!(ours.stdout.contains("A new membership (1."), "{ours:?}");
+    let (evensong, libqb) = (show(&stage::usr().join("bin/corosync-blackbox")), show(Path::new("/usr/sbin/qb-blackbox")));
+    assert!(evensong.stdout.contains("A new membership (1."), "{evensong:?}");
     // qb-blackbox describes the ring buffer first.
-    let records: Vec<&str> = theirs.stdout.lines().skip_while(|line| !line.contains("):")).collect();
+    let records: Vec<&str> = libqb.stdout.lines().skip_while(|line| !line.contains("):")).collect();
     // It also prints stale text after a percent sign.
     let percent = " ms (75% of Token Timeout)";
-    assert!(ours.stdout.contains(percent), "{ours:?}");
-    ours.stdout
+    assert!(evensong.stdout.contains(percent), "{evensong:?}");
+    evensong.stdout
         .lines()
         .zip(&records)
-        .filter(|(ours, _)| !ours.ends_with(percent))
-        .for_each(|(ours, theirs)| assert_eq!(ours, *theirs));
-    assert_eq!(ours.stdout.lines().count(), records.len());
+        .filter(|(evensong, _)| !evensong.ends_with(percent))
+        .for_each(|(evensong, libqb)| assert_eq!(evensong, *libqb));
+    assert_eq!(evensong.stdout.lines().count(), records.len());
 }

@@ -1,4 +1,4 @@
-//! `corosync-cfgtool`.
+//! Tests `corosync-cfgtool`, mostly by comparing its output with corosync's (see `same.rs`).
 
 use std::time::Duration;
 
@@ -7,38 +7,39 @@ use c_tests::{stage, Running};
 
 use crate::same::Twins;
 
-const SHOWS: [&str; 9] = ["-s", "-sb", "-s -i 0", "-n", "--nodes", "-a 1", "-a 3", "-a 9", "-k 9"];
+/// The options that change nothing in these clusters.
+const QUERIES: [&str; 9] = ["-s", "-sb", "-s -i 0", "-n", "--nodes", "-a 1", "-a 3", "-a 9", "-k 9"];
 
-fn all(twins: &mut Twins, when: &str, number: usize) {
-    for switches in SHOWS {
-        twins.compare(when, number, &format!("corosync-cfgtool {switches}"), str::to_owned);
+fn compare_queries(twins: &mut Twins, when: &str, number: usize) {
+    for options in QUERIES {
+        twins.compare(when, number, &format!("corosync-cfgtool {options}"), str::to_owned);
     }
 }
 
 #[test]
-fn case_b83_shows_the_same_alone() {
+fn case_b83_output_matches_corosync_on_a_single_node() {
     let Some(mut twins) = Twins::new(1, &Config::default()) else { return };
-    all(&mut twins, "one node", 1);
+    compare_queries(&mut twins, "one node", 1);
     twins.both(|lab| lab.node(1).kill());
-    for switches in ["-s", "-n", "-a 1", "-R", "-L", "-k 1", "-H", "-X", "-k 0", "-a x"] {
-        twins.compare("no daemon", 1, &format!("corosync-cfgtool {switches}"), str::to_owned);
+    for options in ["-s", "-n", "-a 1", "-R", "-L", "-k 1", "-H", "-X", "-k 0", "-a x"] {
+        twins.compare("no daemon", 1, &format!("corosync-cfgtool {options}"), str::to_owned);
     }
 }
 
 #[test]
-fn case_b83_shows_the_same_among_others() {
+fn case_b83_output_matches_corosync_in_a_cluster() {
     let Some(mut twins) = Twins::new(3, &Config::default()) else { return };
-    all(&mut twins, "three nodes", 2);
+    compare_queries(&mut twins, "three nodes", 2);
     twins.both(|lab| {
         lab.node(1).kill();
         lab.wait_for_ring(&[2, 3]);
     });
-    all(&mut twins, "node 1 is dead", 3);
+    compare_queries(&mut twins, "node 1 is dead", 3);
 }
 
-/// A node that has only links 1 and 3. The original of today cannot start so.
+/// The node has only links 1 and 3. Corosync 3.1 cannot start with such a configuration, so there is no comparison.
 #[test]
-fn case_b55_addresses_are_those_that_there_are() {
+fn case_b55_only_the_configured_links_are_shown() {
     let Some(lab) = Lab::new(1) else { return };
     let text = Config::default().transport("knet").section("quorum {\n  provider: corosync_votequorum\n}").text(1);
     let links = "ring1_addr: 10.88.0.1\n    ring3_addr: fd88::1";
@@ -56,9 +57,9 @@ fn case_b55_addresses_are_those_that_there_are() {
     assert!(quorum.contains(" 1          1 10.88.0.1 (local)\n"), "{quorum}");
 }
 
-/// Our program on a node, started.
-fn cfgtool(lab: &Lab, number: usize, switches: &str) -> Running {
-    lab.node(number).program(stage::usr().join("sbin/corosync-cfgtool")).args(switches.split(' ')).spawn()
+/// Starts evensong's `corosync-cfgtool` on a node.
+fn cfgtool(lab: &Lab, number: usize, options: &str) -> Running {
+    lab.node(number).program(stage::usr().join("sbin/corosync-cfgtool")).args(options.split(' ')).spawn()
 }
 
 #[test]
@@ -76,7 +77,7 @@ fn an_operator_kills_a_node_and_shuts_one_down() {
     assert_eq!((stopped.stdout.as_str(), stopped.code()), ("Shutting down corosync\n", Some(0)));
     let status = lab.node(2).ended_within(Duration::from_secs(60));
     assert_eq!(status.and_then(|status| status.code()), Some(0), "{}", lab.node(2).log());
-    // When the others are one ring, whatever came before is in their logs.
+    // Once node 1 has formed a ring without node 2, the messages about the shutdown are in the logs.
     lab.wait_for_ring(&[1]);
     for number in [1, 2] {
         assert!(lab.node(number).log().contains("Node 2 was shut down by sysadmin"), "{}", lab.node(number).log());

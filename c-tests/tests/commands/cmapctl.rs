@@ -1,4 +1,4 @@
-//! `corosync-cmapctl`.
+//! Tests `corosync-cmapctl`, mostly by comparing its output with corosync's (see `same.rs`).
 
 use std::time::Duration;
 
@@ -8,18 +8,19 @@ use c_tests::{stage, Program};
 use crate::same::Twins;
 use crate::schema::Schema;
 
-/// Takes out what is counted, and the process and address of a connection.
-pub fn tidy(shown: &str) -> String {
+/// Removes what differs between two clusters: the values of counters, the process id and address in the key of an IPC
+/// connection, and the statistics that only evensong has.
+pub fn normalize(shown: &str) -> String {
     let mut out = String::new();
     for line in shown.lines() {
-        let counted =
+        let is_counter =
             line.starts_with("stats.") || line.starts_with("runtime.services.") && !line.contains("service_id");
-        let line = line.split(" = ").next().filter(|_| counted).unwrap_or(line);
+        let line = line.split(" = ").next().filter(|_| is_counter).unwrap_or(line);
         let parts = line.split('.').enumerate();
         let connection = line.starts_with("stats.ipcs.service");
         // corosync lacks these keys.
-        let own = ["api.", "token.", "window.", "health.", "loop.", "membership.", "sentinel."];
-        if line.strip_prefix("stats.").is_some_and(|rest| own.iter().any(|own| rest.starts_with(own))) {
+        let evensong_only = ["api.", "token.", "window.", "health.", "loop.", "membership.", "sentinel."];
+        if line.strip_prefix("stats.").is_some_and(|rest| evensong_only.iter().any(|evensong_only| rest.starts_with(evensong_only))) {
             continue;
         }
         let kept: Vec<&str> =
@@ -30,7 +31,7 @@ pub fn tidy(shown: &str) -> String {
     out
 }
 
-/// One after another: later ones see what earlier ones did.
+/// The command lines, in the order in which they run. Later ones see the changes of earlier ones.
 const LINES: &str = "
     corosync-cmapctl
     corosync-cmapctl -m stats
@@ -63,32 +64,32 @@ const LINES: &str = "
     corosync-cmapctl";
 
 #[test]
-fn keys_are_shown_set_and_deleted_the_same() {
+fn keys_are_shown_set_and_deleted_as_on_corosync() {
     let Some(mut twins) = Twins::new(1, &Config::default()) else { return };
     twins.both(|lab| {
         lab.node(1).write("/run/bytes", "a\\b\0c");
         lab.node(1).write("/run/load", "# lines\n\n tests.x u8 5\ntests.y str hello\ntests.z u8 1\n^tests.x\n");
     });
     for line in LINES.lines().map(str::trim).filter(|line| !line.is_empty()) {
-        twins.compare("one node", 1, line, tidy);
+        twins.compare("one node", 1, line, normalize);
     }
     twins.both(|lab| lab.node(1).kill());
-    twins.compare("no daemon", 1, "corosync-cmapctl", tidy);
+    twins.compare("no daemon", 1, "corosync-cmapctl", normalize);
 }
 
-/// Our program on a node.
-fn cmapctl(lab: &Lab, switches: &str) -> Program {
-    lab.node(1).program(stage::usr().join("sbin/corosync-cmapctl")).args(switches.split(' '))
+/// Evensong's `corosync-cmapctl` on node 1.
+fn cmapctl(lab: &Lab, options: &str) -> Program {
+    lab.node(1).program(stage::usr().join("sbin/corosync-cmapctl")).args(options.split(' '))
 }
 
 #[test]
-fn changes_are_told_as_they_come_and_everything_as_json() {
+fn tracked_changes_are_printed_as_text_and_as_json() {
     let Some(lab) = Lab::new(1) else { return };
     lab.start(&[1], Engine::Evensong);
     let mut lines = cmapctl(&lab, "-T tests.").spawn();
     let mut json = cmapctl(&lab, "--json -t tests.a").spawn();
     lines.expect_line("Type \"q\" to finish");
-    // It says nothing before the first change, so it is given one until it tells.
+    // The JSON tracker does not report when it is ready, so the key is changed until the tracker prints a line.
     let mut first = None;
     for value in 0..200 {
         cmapctl(&lab, &format!("-s tests.a u8 {value}")).run().expect_success();
@@ -97,17 +98,17 @@ fn changes_are_told_as_they_come_and_everything_as_json() {
             break;
         }
     }
-    let first = first.unwrap_or_else(|| panic!("nothing is told: {}", json.complaints()));
+    let first = first.unwrap_or_else(|| panic!("the tracker printed nothing: {}", json.complaints()));
     assert!(first.contains(r#""key":"tests.a""#), "{first}");
     Schema::of(&lab).check("change", &first);
     cmapctl(&lab, "-s tests.a str text").run().expect_success();
     cmapctl(&lab, "-d tests.a").run().expect_success();
     lines.expect_line("delete> tests.a");
     lines.say("q");
-    let told = lines.finish();
-    assert_eq!(told.code(), Some(0));
+    let tracked = lines.finish();
+    assert_eq!(tracked.code(), Some(0));
     assert!(
-        told.stdout.contains("create> tests.a (u8) = 0\n") && told.stdout.contains("modify> tests.a (str) = text\n")
+        tracked.stdout.contains("create> tests.a (u8) = 0\n") && tracked.stdout.contains("modify> tests.a (str) = text\n")
     );
     let shown = cmapctl(&lab, "--json -g totem.version").run();
     let shown: serde_json::Value = serde_json::from_str(&shown.stdout).expect("JSON");

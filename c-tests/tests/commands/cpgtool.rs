@@ -1,4 +1,4 @@
-//! `corosync-cpgtool`.
+//! Compares the output of `corosync-cpgtool` with corosync's (see `same.rs`).
 
 use c_tests::compile::{compile, source, Against};
 use c_tests::lab::{Config, Lab};
@@ -6,7 +6,8 @@ use c_tests::Running;
 
 use crate::same::Twins;
 
-/// Takes out the group of the lab's ring watchers, which corosync sometimes still lists after they have ended.
+/// Removes the group `lab.ring`, which the lab's helper clients join to observe the ring. Corosync sometimes still
+/// lists it after they have exited.
 fn without_watchers(text: &str) -> String {
     let mut is_watcher = false;
     let is_wanted = |line: &&str| {
@@ -17,7 +18,8 @@ fn without_watchers(text: &str) -> String {
     text.lines().filter(is_wanted).map(|line| line.replace("lab.ring:", "") + "\n").collect()
 }
 
-/// Also takes process ids out: the number before the node's, or the one between two delimiters.
+/// Like `without_watchers`, and also replaces the process ids: the first column of a table row, or the middle field of
+/// a delimited row.
 pub fn without_pids(text: &str) -> String {
     let line = |line: &str| match line.strip_prefix("\t\t") {
         Some(row) => row.trim_start().split_once('\t').map_or_else(String::new, |(_pid, rest)| format!("PID {rest}")),
@@ -29,6 +31,7 @@ pub fn without_pids(text: &str) -> String {
     without_watchers(text).lines().map(|text| line(text) + "\n").collect()
 }
 
+/// Starts a client on a node, and waits until it has joined `group`.
 pub fn member(lab: &Lab, number: usize, group: &str) -> Running {
     let program = compile(&source("lab/member.c"), Against::Staged);
     let mut running = lab.node(number).client(&program).arg(group).spawn();
@@ -43,7 +46,7 @@ fn the_watchers_are_left_out_of_every_format() {
 }
 
 #[test]
-fn case_b83_shows_the_same_groups() {
+fn case_b83_groups_are_listed_as_on_corosync() {
     let Some(mut twins) = Twins::new(2, &Config::default()) else { return };
     let lines = ["", "-n", "-e", "-d :", "-n -d :", "-d : -e", "-X"].map(|s| format!("corosync-cpgtool {s}"));
     for line in &lines {

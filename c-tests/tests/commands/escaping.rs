@@ -1,13 +1,14 @@
-//! Users' text cannot control a terminal or forge a line, in any command or in the log.
+//! Text that users supply, such as names and cmap values, is escaped in every command and in the log. It therefore
+//! cannot control a terminal or forge a line.
 
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::stage;
 use serde_json::Value;
 
-/// Short enough for a process name.
+/// Text with control characters that is short enough for a process name.
 const TEXT: &str = "a\x1b[2J\nb\u{9b}";
 const ESCAPED: &str = r"a\x1B[2J\x0Ab\xC2\x9B";
-/// The same for places that cannot hold a line end.
+/// Such text for places that cannot hold a newline, such as values in corosync.conf.
 const WORD: &str = "w\x1b[2J";
 const WORD_ESCAPED: &str = r"w\x1B[2J";
 

@@ -1,4 +1,4 @@
-//! `evensong status` and `evensong top`.
+//! Tests `evensong status`, `evensong report` and `evensong top`.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -8,15 +8,15 @@ use c_tests::{stage, Finished, Program};
 use serde_json::Value;
 
 pub const PROVIDER: &str = "quorum {\n  provider: corosync_votequorum\n}";
-/// What terminals understand as: go to the other screen, and back.
+/// The escape sequences that switch a terminal to the alternate screen and back.
 const SCREEN: [&str; 2] = ["\u{1b}[?1049h", "\u{1b}[?1049l"];
 
-pub fn evensong(lab: &Lab, switches: &str) -> Program {
-    lab.node(1).program(stage::usr().join("bin/evensong")).args(switches.split(' '))
+pub fn evensong(lab: &Lab, options: &str) -> Program {
+    lab.node(1).program(stage::usr().join("bin/evensong")).args(options.split(' '))
 }
 
-/// What `status` says once the exit status is this one and the text has `part`: nodes, and the services of each, learn of
-/// changes one after another.
+/// Repeats `evensong status` until it exits with `code` and its output contains `part`. One call is not enough, because
+/// nodes and their services learn of a change at different times.
 fn status(lab: &Lab, code: i32, part: &str) -> Finished {
     let deadline = Instant::now() + Duration::from_secs(60);
     loop {
@@ -29,7 +29,7 @@ fn status(lab: &Lab, code: i32, part: &str) -> Finished {
 }
 
 #[test]
-fn says_how_the_cluster_is() {
+fn status_reports_the_health_of_the_cluster() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default().section(PROVIDER));
     lab.start(&[1, 2, 3], Engine::Evensong);
@@ -75,16 +75,19 @@ fn knet_links_and_encryption_are_shown() {
     assert!(shown.starts_with("Cluster lab: degraded; 2 of 2 nodes online\n"), "{shown}");
 }
 
-/// `top` with what comes after it on a terminal of its own; `keys` are typed there.
+/// Runs a shell command on a pseudo-terminal and types `keys`. The output ends with the command's exit status and the
+/// terminal's settings.
 pub fn terminal(lab: &Lab, line: &str, keys: &str) -> Finished {
-    // Until a program takes it over, Ctrl-Z would stop the shell.
+    // Disable Ctrl-Z, which would suspend the shell if it arrived before the program has put the terminal into raw
+    // mode.
     let line = format!("stty rows 24 cols 80 susp undef; echo ready; {line}; echo status $?; stty -a");
     let mut terminal = lab.node(1).program("script").args(["-qec", &line, "/dev/null"]).env("TERM", "xterm").spawn();
     terminal.expect_line("ready");
     if !keys.is_empty() {
         terminal.say(keys);
     }
-    // The end of its input would be one for the terminal too.
+    // `finish` closes the input of `script`, which the terminal would see as end of file. So wait for the output of
+    // `stty -a` first.
     while let Some(line) = terminal.line() {
         if line.contains("echo") {
             break;
@@ -94,31 +97,31 @@ pub fn terminal(lab: &Lab, line: &str, keys: &str) -> Finished {
 }
 
 #[test]
-fn top_gives_the_terminal_back() {
+fn top_restores_the_terminal() {
     let Some(lab) = Lab::new(1) else { return };
     lab.start(&[1], Engine::Evensong);
     lab.wait_for_ring(&[1]);
     let top = stage::usr().join("bin/evensong").display().to_string() + " top";
-    let told = evensong(&lab, "top").run();
-    assert!(told.code() == Some(1) && told.stderr.contains("needs a terminal"), "{told:?}");
+    let done = evensong(&lab, "top").run();
+    assert!(done.code() == Some(1) && done.stderr.contains("needs a terminal"), "{done:?}");
     for (line, keys, status) in [
         (top.clone(), "gsq", 0),
         (format!("timeout --foreground -s TERM 1 {top}"), "", 124),
         (format!("timeout --foreground -s HUP 1 {top}"), "", 124),
     ] {
         let shown = terminal(&lab, &line, keys).stdout;
-        let [there, back] =
+        let [enter, leave] =
             SCREEN.map(|code| shown.find(code).unwrap_or_else(|| panic!("{line}: no {code:?}: {shown:?}")));
-        assert!(there < back && shown[there..back].contains("healthy"), "{shown:?}");
-        let after = &shown[back..];
+        assert!(enter < leave && shown[enter..leave].contains("healthy"), "{shown:?}");
+        let after = &shown[leave..];
         assert!(after.contains(&format!("status {status}")), "{line}: {after:?}");
         assert!(after.contains(" icanon") && after.contains(" echo "), "{line}: {after:?}");
     }
 }
 
-/// Ctrl-Z is a key like others for it, so it has to stop itself.
+/// In raw mode Ctrl-Z is an ordinary key and raises no signal, so `top` has to suspend itself.
 #[test]
-fn top_stops_and_goes_on() {
+fn top_suspends_and_resumes() {
     let Some(lab) = Lab::new(1) else { return };
     lab.start(&[1], Engine::Evensong);
     lab.wait_for_ring(&[1]);
@@ -131,9 +134,9 @@ fn top_stops_and_goes_on() {
     assert!(parts[2].contains("status 0"), "{shown:?}");
 }
 
-/// Also where nobody tells it by a signal.
+/// `top` must exit even if SIGHUP is ignored.
 #[test]
-fn top_ends_with_its_terminal() {
+fn top_exits_when_its_terminal_closes() {
     let Some(lab) = Lab::new(1) else { return };
     lab.start(&[1], Engine::Evensong);
     lab.wait_for_ring(&[1]);
@@ -152,21 +155,21 @@ fn top_ends_with_its_terminal() {
         if let Some(process) = find() {
             break process;
         }
-        assert!(Instant::now() < deadline, "it does not start");
+        assert!(Instant::now() < deadline, "top did not start");
         std::thread::sleep(Duration::from_millis(20));
     };
-    // Long enough for its first screen; earlier it must end all the same.
+    // Give `top` time to draw its first screen. It must also exit if it has not got that far.
     std::thread::sleep(Duration::from_millis(300));
     terminal.kill();
     let deadline = Instant::now() + Duration::from_secs(60);
     while process.exists() {
-        assert!(Instant::now() < deadline, "it runs on without a terminal");
+        assert!(Instant::now() < deadline, "top keeps running without a terminal");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
 
 #[test]
-fn case_f07_one_report_tells_what_is_in_force_and_where_the_file_differs() {
+fn case_f07_report_shows_the_active_configuration_and_where_the_file_differs() {
     let Some(lab) = Lab::new(1) else { return };
     lab.start(&[1], Engine::Evensong);
     lab.wait_for_ring(&[1]);
@@ -205,9 +208,9 @@ fn case_a12_a_report_hides_the_key() {
     }
 }
 
-/// An instance with its own run directory and file, whose port another program has taken.
+/// The daemon has its own run directory and configuration file, and another program has bound its port.
 #[test]
-fn says_what_keeps_an_instance_from_reaching_others() {
+fn status_explains_why_a_second_instance_is_isolated() {
     let Some(lab) = Lab::new(1) else { return };
     let config = Config::default().members(&[1, 2]);
     lab.configure(config.clone());
@@ -230,15 +233,15 @@ fn says_what_keeps_an_instance_from_reaching_others() {
     let shown = second(evensong(&lab, "report")).run();
     assert!(shown.stdout.contains("\n/run/second.conf matches the active configuration\n"), "{shown:?}");
     drop(taken);
-    // It is tried again once a second.
+    // The daemon retries the bind once a second.
     let deadline = Instant::now() + Duration::from_secs(60);
     while second(evensong(&lab, "status")).run().stdout.contains("is isolated") {
-        assert!(Instant::now() < deadline, "the port is free: {}", daemon.complaints());
+        assert!(Instant::now() < deadline, "still isolated although the port is free: {}", daemon.complaints());
     }
 }
 
 #[test]
-fn case_f19_packets_that_are_too_long_for_the_way_to_a_node_are_named() {
+fn case_f19_a_path_mtu_below_the_packet_size_is_reported() {
     let Some(lab) = Lab::new(2) else { return };
     for (config, route, fits) in [
         (Config::default(), "ip route replace 10.88.0.2/32 dev eth0 mtu 1400", 1400),
@@ -268,7 +271,7 @@ fn case_f19_packets_that_are_too_long_for_the_way_to_a_node_are_named() {
 }
 
 #[test]
-fn case_f13_a_node_that_speaks_something_else_is_told_from_one_that_is_off() {
+fn case_f13_a_node_with_another_transport_is_distinguished_from_an_offline_one() {
     if !Engine::Corosync.is_here() {
         return;
     }
@@ -309,7 +312,7 @@ fn case_vm_3_status_needs_few_calls() {
         node.signal(nix::sys::signal::Signal::SIGUSR1);
         let count = || node.log().split(" connected, ").nth(line)?.split_once(" requests")?.0.parse::<u64>().ok();
         lab.wait_until("the counters are logged", || count().is_some());
-        count().expect("they were")
+        count().expect("the logged counters")
     };
     let before = requests(1);
     assert!(node.shell("evensong status || :").contains("node3"));

@@ -1,4 +1,5 @@
-//! Stalls show in `evensong status` and in the log, and end there when they are repaired. `diagnosis` has the other faults.
+//! A stall of message delivery shows in `evensong status` and in the log, and disappears when its cause is repaired.
+//! The test binary `diagnosis` covers the other faults.
 
 use std::time::{Duration, Instant};
 
@@ -40,7 +41,8 @@ fn await_problem(lab: &Lab, node: usize, phrase: &str) {
     assert!(matches!(shown.code(), Some(2 | 3)) && !shown.stdout.contains("healthy"), "{shown:?}");
 }
 
-/// Waits until no problem is left but those about the recent past, which a loaded machine also causes.
+/// Waits until status lists no problem, except reports of past pauses and unstable membership, which a loaded machine
+/// also causes.
 #[track_caller]
 fn await_recovery(lab: &Lab) {
     await_status(lab, 1, "recovery", |shown| {
@@ -50,7 +52,8 @@ fn await_recovery(lab: &Lab) {
     });
 }
 
-/// With classic membership, no ring forms beside such a node.
+/// Node 3 drops all unicast packets. With corosync's membership algorithm (`fast_membership: no`), no ring can form
+/// while it runs.
 #[test]
 fn a_stall_shows_in_the_status_and_the_log() {
     let Some(lab) = Lab::new(3) else { return };
@@ -66,7 +69,7 @@ fn a_stall_shows_in_the_status_and_the_log() {
 #[test]
 fn a_member_that_gets_only_the_token_is_named() {
     let Some(lab) = Lab::new(3) else { return };
-    // It stays, so that only the lack of delivery reveals it.
+    // The high limit keeps node 3 in the ring, so that only the stalled delivery reveals the fault.
     lab.configure(config("udpu").totem("fail_recv_const: 10000000"));
     lab.single();
     lab.form(&[Evensong; 3]);
@@ -109,6 +112,7 @@ fn stuck_synchronization_names_what_it_waits_for() {
     lab.node(2).wait_for_log("Message delivery resumed");
 }
 
+/// A stray node sends to the cluster although the cluster's nodelist lacks it, or lists it with another id.
 #[test]
 fn case_s1_a_stray_node_does_not_disturb_a_cluster() {
     let udp = || config("udp").token(3000);

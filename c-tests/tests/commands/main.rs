@@ -1,5 +1,8 @@
-//! The commands: those of Debian on our daemon, ours on it, and both against what Debian's print on the
-//! original, in the same states of the same cluster.
+//! Tests the command-line tools: `evensong` and the `corosync-*` commands.
+//!
+//! Most tests of a `corosync-*` command put a corosync cluster and an evensong cluster into the same state. Debian's
+//! command on corosync gives the reference output. Both Debian's command and evensong's must print the same on evensong
+//! (see `same.rs`).
 
 mod blackbox;
 mod cfgtool;

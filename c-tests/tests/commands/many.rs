@@ -1,4 +1,5 @@
-//! Every command on a cluster of 256 nodes. A bare majority of them runs, which takes a quarter of the CPU time.
+//! Runs every command on a cluster of 256 nodes. Only a bare majority of the daemons is started, which needs a quarter
+//! of the CPU time of the full cluster.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +12,8 @@ use crate::evensong::{evensong, terminal, PROVIDER};
 
 const NODES: usize = 256;
 const RUNNING: usize = NODES / 2 + 1;
-/// For the addresses of nodes 130 to 256, whose packets the bridge would otherwise flood to every port.
+/// Makes the addresses of nodes 130 to 256 unreachable. The bridge would otherwise flood packets for them to every
+/// port.
 const UNREACHABLE: &str = "ip route replace 10.88.0.128/31 dev eth0 && ip route replace unreachable 10.88.0.128/25 \
     && ip route replace unreachable 10.89.0.0/24";
 
@@ -38,7 +40,8 @@ fn all_commands_show_256_nodes() {
     for node in lab.nodes() {
         node.shell(UNREACHABLE);
     }
-    // A command makes thousands of calls. Node 1's programs must not queue behind 128 other daemons for each.
+    // A command makes thousands of IPC calls, and each would wait for the CPU behind 128 other daemons. So raise the
+    // priority of the thread that starts node 1's programs, which inherit it.
     let starter = lab.node(1).within(nix::unistd::gettid).to_string();
     Program::new("renice").args(["-n", "-20", "-p", &starter]).run().expect_success();
     // Not `knet()`, whose short ping interval would overload the host.

@@ -72,7 +72,7 @@ impl Exporter {
         body(self.send(SCRAPE))
     }
 
-    /// Its descriptors (`fd`) or threads (`task`).
+    /// The number of the exporter's open descriptors (`fd`) or threads (`task`).
     fn count(&self, what: &str) -> usize {
         std::fs::read_dir(format!("/proc/{}/{what}", self.process.pid())).expect("a process").count()
     }
@@ -168,7 +168,7 @@ fn idle_and_invalid_requests_do_not_block_scrapes() {
 }
 
 #[test]
-fn client_names_stay_text_and_leave_with_the_client() {
+fn client_names_are_escaped_and_their_series_end_with_the_client() {
     let daemon = Daemon::start();
     let exporter = Exporter::start(&daemon, NEVER);
     // A process is named after the path by which it was started.

@@ -1,4 +1,4 @@
-//! `corosync-notifyd`.
+//! Tests `corosync-notifyd`, and compares its events on standard error and on D-Bus with those of Debian's build.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::net::UnixDatagram;
@@ -9,28 +9,28 @@ use c_tests::{stage, text, Program, Running};
 
 use crate::same::Twins;
 
-/// How long events may take to be told.
-const SETTLES: Duration = Duration::from_secs(60);
+/// The longest wait for an event.
+const TIMEOUT: Duration = Duration::from_secs(60);
 const PROVIDER: &str = "quorum {\n  provider: corosync_votequorum\n}";
 
-/// Our program on a node.
-fn notifyd(lab: &Lab, switches: &str) -> Program {
-    lab.node(1).program(stage::usr().join("sbin/corosync-notifyd")).args(switches.split(' '))
+/// Evensong's `corosync-notifyd` on node 1.
+fn notifyd(lab: &Lab, options: &str) -> Program {
+    lab.node(1).program(stage::usr().join("sbin/corosync-notifyd")).args(options.split(' '))
 }
 
-/// Waits until something is so; panics with `shown` when it does not become so.
-fn wait_for(what: &str, shown: impl Fn() -> String, is_so: impl Fn(&str) -> bool) {
-    let deadline = Instant::now() + SETTLES;
-    while !is_so(&shown()) {
+/// Waits until `holds` accepts the text that `shown` returns. Panics with that text after the timeout.
+fn wait_for(what: &str, shown: impl Fn() -> String, holds: impl Fn(&str) -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !holds(&shown()) {
         assert!(Instant::now() < deadline, "{what}:\n{}", shown());
         std::thread::sleep(Duration::from_millis(5));
     }
 }
 
-/// What was told, in order of the words: which of several things that happen at once is told first is
-/// chance. Without numbers of connections and processes, and what libqb says of itself. A ring that
-/// broke once more on a busy machine does not count.
-fn tidy(told: &str) -> String {
+/// Makes notifyd's output comparable. Sorts the lines, because simultaneous events are reported in any order. Removes
+/// connection and process ids, and libqb's debug lines. Drops repeated membership and quorum events, because a ring may
+/// form once more on a busy machine.
+fn normalize(output: &str) -> String {
     let line = |line: &str| {
         let words: Vec<&str> = line.split(' ').collect();
         let words = words.iter().map(|word| match word.strip_prefix("0x") {
@@ -39,41 +39,42 @@ fn tidy(told: &str) -> String {
         });
         words.collect::<Vec<_>>().join(" ")
     };
-    let mut lines: Vec<String> = told.lines().filter(|line| !line.starts_with("[debug]")).map(line).collect();
+    let mut lines: Vec<String> = output.lines().filter(|line| !line.starts_with("[debug]")).map(line).collect();
     lines.sort_unstable();
     lines.dedup_by(|one, other| one == other && !one.contains("connected"));
     lines.join("\n")
 }
 
-/// Both clusters see the same, and on each two that listen: on ours Debian's program and ours.
+/// Both clusters go through the same events, each with two listeners. On corosync both are Debian's notifyd. On
+/// evensong one is Debian's and the other is evensong's.
 #[test]
-fn events_are_told_the_same() {
+fn events_are_reported_as_on_corosync() {
     let Some(twins) = Twins::new(3, &Config::default().section(PROVIDER)) else { return };
     let debians = || twins.both(|lab| lab.node(1).client("/usr/sbin/corosync-notifyd").args(["-f", "-o"]).spawn());
-    let is_up = |told: &Running| {
+    let is_up = |output: &Running| {
         wait_for(
-            "it does not begin",
-            || told.complaints(),
-            |told| told.contains("quorate") && told.contains("disconn"),
+            "notifyd did not start",
+            || output.complaints(),
+            |output| output.contains("quorate") && output.contains("disconn"),
         );
     };
     let first = debians();
     first.iter().for_each(is_up);
-    let original = twins.both(|lab| match lab.node(1).engine() {
+    let second = twins.both(|lab| match lab.node(1).engine() {
         Some(Engine::Evensong) => notifyd(lab, "-f -o").spawn(),
         _ => lab.node(1).client("/usr/sbin/corosync-notifyd").args(["-f", "-o"]).spawn(),
     });
-    original.iter().for_each(is_up);
-    let mut listeners = [first, original];
-    let told = |[original, ours]: &[Running; 2]| [original, ours].map(|told| tidy(&told.complaints()));
+    second.iter().for_each(is_up);
+    let mut listeners = [first, second];
+    let outputs = |[reference, actual]: &[Running; 2]| [reference, actual].map(|listener| normalize(&listener.complaints()));
     let agree = |listeners: &[[Running; 2]; 2], words: &str| {
-        for (pair, whose) in listeners.iter().zip(["Debian's program", "our program"]) {
+        for (pair, label) in listeners.iter().zip(["Debian's program", "evensong's program"]) {
             let compared = || {
-                let [original, ours] = told(pair);
-                let same = text::difference(&original, &ours);
-                same.unwrap_or_else(|| if original.contains(words) { String::new() } else { original })
+                let [reference, actual] = outputs(pair);
+                let same = text::difference(&reference, &actual);
+                same.unwrap_or_else(|| if reference.contains(words) { String::new() } else { reference })
             };
-            wait_for(&format!("{whose}, {words:?}"), compared, str::is_empty);
+            wait_for(&format!("{label}, {words:?}"), compared, str::is_empty);
         }
     };
     twins.both(|lab| lab.node(1).client("/usr/sbin/corosync-quorumtool").run());
@@ -87,11 +88,11 @@ fn events_are_told_the_same() {
     twins.both(|lab| lab.node(1).kill());
     agree(&listeners, "Could not dispatch");
     for pair in &mut listeners {
-        assert_eq!(pair.each_mut().map(|one| one.wait_within(SETTLES).and_then(|status| status.code())), [Some(1); 2]);
+        assert_eq!(pair.each_mut().map(|one| one.wait_within(TIMEOUT).and_then(|status| status.code())), [Some(1); 2]);
     }
 }
 
-/// Signals by their senders, as `dbus-monitor` shows them; each as one line.
+/// Parses the output of `dbus-monitor` into one line per signal, grouped by sender.
 fn signals(shown: &str) -> BTreeMap<String, BTreeSet<String>> {
     let mut by_sender: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for block in shown.split("signal time=").skip(1).filter(|block| block.contains("path=/org/corosync")) {
@@ -104,7 +105,7 @@ fn signals(shown: &str) -> BTreeMap<String, BTreeSet<String>> {
 }
 
 #[test]
-fn signals_of_d_bus_are_the_same() {
+fn d_bus_signals_match_those_of_corosync_notifyd() {
     if !Engine::Corosync.is_here() {
         return;
     }
@@ -126,42 +127,42 @@ fn signals_of_d_bus_are_the_same() {
         }
         shown.clone()
     };
-    let told = |words: &str, by: usize| {
-        let tell =
-            |shown: &str| signals(shown).values().filter(|told| told.iter().any(|one| one.contains(words))).count();
-        wait_for(&format!("no {words:?} by {by}"), seen, |shown| tell(shown) == by);
+    let await_signal = |words: &str, count: usize| {
+        let senders =
+            |shown: &str| signals(shown).values().filter(|sent| sent.iter().any(|one| one.contains(words))).count();
+        wait_for(&format!("no {words:?} by {count}"), seen, |shown| senders(shown) == count);
     };
     let system = ("DBUS_SYSTEM_BUS_ADDRESS", bus);
     let _debians = lab.node(1).client("/usr/sbin/corosync-notifyd").args(["-f", "-d"]).env(system.0, system.1).spawn();
-    told("quorate", 1);
-    let _ours = notifyd(&lab, "-f -d").env(system.0, system.1).spawn();
-    told("quorate", 2);
+    await_signal("quorate", 1);
+    let _evensongs = notifyd(&lab, "-f -d").env(system.0, system.1).spawn();
+    await_signal("quorate", 2);
     lab.node(1).client("/usr/sbin/corosync-quorumtool").run();
     lab.node(2).kill();
-    told("NodeStateChange", 2);
-    told("not quorate", 2);
-    told("corosync-quorum", 2);
-    // One of them has seen the other come.
-    let about_others = |told: &BTreeSet<String>| -> BTreeSet<String> {
-        told.iter().filter(|signal| !signal.contains("corosync-notify")).cloned().collect()
+    await_signal("NodeStateChange", 2);
+    await_signal("not quorate", 2);
+    await_signal("corosync-quorum", 2);
+    // The first notifyd has reported the connection of the second, so signals about notifyd itself are not compared.
+    let about_others = |sent: &BTreeSet<String>| -> BTreeSet<String> {
+        sent.iter().filter(|signal| !signal.contains("corosync-notify")).cloned().collect()
     };
-    let told: Vec<BTreeSet<String>> = signals(&seen()).values().map(about_others).collect();
-    assert_eq!(told[0], told[1]);
-    assert!(told[0].iter().any(|signal| signal.contains(r#"string "10.88.0.2", string "left""#)), "{told:?}");
+    let sent: Vec<BTreeSet<String>> = signals(&seen()).values().map(about_others).collect();
+    assert_eq!(sent[0], sent[1]);
+    assert!(sent[0].iter().any(|signal| signal.contains(r#"string "10.88.0.2", string "left""#)), "{sent:?}");
 }
 
 #[test]
 fn runs_in_the_background_and_writes_to_the_system_log() {
     let Some(lab) = Lab::new(1) else { return };
     lab.start(&[1], Engine::Evensong);
-    // The machine's own system log is none of this test's business.
+    // Keep this test's messages out of the host's system log.
     lab.node(1).shell("[ ! -e /dev/log ] || mount --bind /dev/null /dev/log");
     let log = lab.node(1).within(|| UnixDatagram::bind("/run/syslog")).expect("a system log");
-    log.set_read_timeout(Some(SETTLES)).expect("a timeout");
-    // In a session of its own: what is left of this process group ends with the program that was started, which
-    // may be before the background process has left it.
-    let begun = notifyd(&lab, "-l").under(&["setsid", "--wait"]).run();
-    assert_eq!((begun.code(), begun.stderr.as_str()), (Some(0), ""));
+    log.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+    // Start it in its own session. The harness kills the process group when the parent exits, which may happen before
+    // the background process has left that group.
+    let started = notifyd(&lab, "-l").under(&["setsid", "--wait"]).run();
+    assert_eq!((started.code(), started.stderr.as_str()), (Some(0), ""));
     let mut line = [0; 1024];
     let mut next = || {
         let len = log.recv(&mut line).expect("a line for the log");
@@ -175,9 +176,9 @@ fn runs_in_the_background_and_writes_to_the_system_log() {
 }
 
 #[test]
-fn says_what_it_cannot_do() {
+fn unsupported_options_and_failures_are_reported() {
     let Some(lab) = Lab::new(1) else { return };
-    for (switches, words) in [
+    for (options, words) in [
         ("-f -s", "Not compiled with SNMP support"),
         ("-m 192.0.2.1", "Not compiled with SNMP support"),
         ("-f", "no event type enabled"),
@@ -186,7 +187,7 @@ fn says_what_it_cannot_do() {
         ("-h", "-f"),
         ("-x", "-x"),
     ] {
-        let done = notifyd(&lab, switches).run();
-        assert!(done.code() == Some(1) && done.stderr.contains(words), "{switches}: {done:?}");
+        let done = notifyd(&lab, options).run();
+        assert!(done.code() == Some(1) && done.stderr.contains(words), "{options}: {done:?}");
     }
 }

@@ -1,15 +1,16 @@
-//! `corosync-quorumtool`.
+//! Tests `corosync-quorumtool`, mostly by comparing its output with corosync's (see `same.rs`).
 
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::stage;
 
 use crate::same::Twins;
 
-const SHOWS: [&str; 12] =
+/// The options that only display the state.
+const QUERIES: [&str; 12] =
     ["", "-s", "-l", "-sp", "-lp", "-sH", "-li", "-la", "-lai", "-l -o i", "-l -o n", "-s -l -s -o a"];
 
-/// Without the date and the number of the ring, which depends on how often it broke.
-pub fn tidy(text: &str) -> String {
+/// Masks the date and the ring sequence number, which depends on how many rings have formed.
+pub fn normalize(text: &str) -> String {
     let line = |line: &str| match line.split_once(':') {
         Some(("Date", _)) => "Date: now\n".to_owned(),
         Some(("Ring ID", ring)) => format!("Ring ID: {}.n\n", ring.trim().split('.').next().unwrap_or_default()),
@@ -22,38 +23,38 @@ fn votes(nodes: usize, more: &str) -> Option<Twins> {
     Twins::new(nodes, &Config::default().section(&format!("quorum {{\n  provider: corosync_votequorum\n{more}\n}}")))
 }
 
-fn compare(twins: &mut Twins, when: &str, number: usize, switches: &[&str]) {
-    for switches in switches {
-        twins.compare(when, number, format!("corosync-quorumtool {switches}").trim_end(), tidy);
+fn compare(twins: &mut Twins, when: &str, number: usize, options: &[&str]) {
+    for options in options {
+        twins.compare(when, number, format!("corosync-quorumtool {options}").trim_end(), normalize);
     }
 }
 
 #[test]
-fn case_b83_shows_quorum_and_says_it_with_its_status() {
+fn case_b83_output_and_exit_status_match_corosync() {
     let Some(mut twins) = votes(3, "") else { return };
-    compare(&mut twins, "three nodes", 2, &SHOWS);
+    compare(&mut twins, "three nodes", 2, &QUERIES);
     twins.both(|lab| {
         lab.node(1).kill();
         lab.wait_for_ring(&[2, 3]);
     });
-    compare(&mut twins, "two of three", 3, &SHOWS);
+    compare(&mut twins, "two of three", 3, &QUERIES);
     twins.both(|lab| {
         lab.node(2).kill();
         lab.wait_for_ring(&[3]);
     });
-    compare(&mut twins, "one of three", 3, &SHOWS);
+    compare(&mut twins, "one of three", 3, &QUERIES);
     twins.both(|lab| lab.node(3).kill());
     compare(&mut twins, "no daemon", 3, &["-s", "-l", "-m", "-e 3", "-v 1", "-f", "-o x"]);
 }
 
-/// Case B49: what the tool refuses, and what the daemon does; the old value is shown afterwards.
+/// Case B49: both the tool and the daemon refuse invalid vote counts, and the old values stay active.
 #[test]
 fn case_b49_changes_votes() {
     let Some(mut twins) = votes(3, "") else { return };
     let bad = ["-e 0", "-e 1", "-e 2", "-e 100", "-e -1", "-e abc", "-e 4294967296", "-v -1", "-v x -n 1", "-n 9 -v 1"];
     compare(&mut twins, "three nodes", 1, &bad);
     for number in 1..=3 {
-        compare(&mut twins, "after what was refused", number, &["-s"]);
+        compare(&mut twins, "after the refused changes", number, &["-s"]);
     }
     compare(&mut twins, "three nodes", 1, &["-e 4", "-s", "-e 3", "-v 2", "-s", "-v 3 -n 2", "-s", "-f"]);
     compare(&mut twins, "with other votes", 3, &["-s"]);
@@ -81,13 +82,13 @@ fn without_a_provider() {
 }
 
 #[test]
-fn monitors_and_speaks_json() {
+fn monitor_mode_and_json_output() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().section("quorum {\n  provider: corosync_votequorum\n}"));
     lab.start(&[1, 2], Engine::Evensong);
     lab.wait_for_ring(&[1, 2]);
     let tool =
-        |switches: &str| lab.node(1).program(stage::usr().join("sbin/corosync-quorumtool")).args(switches.split(' '));
+        |options: &str| lab.node(1).program(stage::usr().join("sbin/corosync-quorumtool")).args(options.split(' '));
     let mut monitor = tool("-m").spawn();
     monitor.expect_line("Quorate:          Yes");
     let shown = tool("-s --json").run();

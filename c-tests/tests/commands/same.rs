@@ -1,34 +1,36 @@
-//! Comparing commands: one lab runs the original, another ours, and both go through the same.
+//! Compares commands between two labs that go through the same steps. One lab runs corosync, the other evensong.
 
 use std::time::{Duration, Instant};
 
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::{original, stage, text, Finished, Program};
 
-/// How long two clusters may take to be in the same state.
-const SETTLES: Duration = Duration::from_secs(20);
+/// How long the two clusters may take to reach the same state.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Two labs in the same state.
+/// A corosync lab and an evensong lab in the same state. Dropping it fails the test if any comparison found a
+/// difference.
 pub struct Twins {
-    original: Lab,
-    ours: Lab,
+    corosync: Lab,
+    evensong: Lab,
     differences: String,
 }
 
-/// Of a command line, and whether errors are compared too: ours say more than the original's.
+/// Which build of a command runs. Standard error is compared only for Debian's, because evensong's commands print more
+/// detailed errors.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Tool {
     Debian,
-    Ours,
+    Evensong,
 }
 
-/// A command line on a node. Debian's program stands for itself on either daemon.
+/// A command line on a node. Debian's build gets the libraries that belong to the node's daemon.
 fn command(lab: &Lab, number: usize, line: &str, tool: Tool) -> Program {
     let (name, arguments) = line.split_once(' ').unwrap_or((line, ""));
     let arguments = arguments.split(' ').filter(|word| !word.is_empty());
     match tool {
         Tool::Debian => lab.node(number).client(original::command(name)).args(arguments),
-        Tool::Ours => lab.node(number).program(stage::usr().join("sbin").join(name)).args(arguments),
+        Tool::Evensong => lab.node(number).program(stage::usr().join("sbin").join(name)).args(arguments),
     }
 }
 
@@ -38,8 +40,8 @@ fn shown(done: &Finished, errors: bool) -> String {
 }
 
 impl Twins {
-    /// Two labs with as many nodes and the same configuration, all daemons running. None where the
-    /// original or labs are not to be had.
+    /// Starts two labs with the same number of nodes and the same configuration. Returns `None` if corosync is not
+    /// installed or this machine cannot run a lab.
     pub fn new(nodes: usize, config: &Config) -> Option<Twins> {
         if !Engine::Corosync.is_here() {
             return None;
@@ -52,50 +54,53 @@ impl Twins {
             lab.wait_for_ring(&all);
             Some(lab)
         };
-        // On a busy machine the original now and then loses a node while its ring forms, and counts that.
-        let mut original = lab(Engine::Corosync)?;
+        // On a busy machine, corosync sometimes loses a node while its ring forms. That shows in `join_count`, so start
+        // again.
+        let mut corosync = lab(Engine::Corosync)?;
         for _ in 0..3 {
-            if formed_at_once(&original, nodes) {
+            if formed_without_rejoin(&corosync, nodes) {
                 break;
             }
-            drop(original);
-            original = lab(Engine::Corosync)?;
+            drop(corosync);
+            corosync = lab(Engine::Corosync)?;
         }
-        Some(Twins { original, ours: lab(Engine::Evensong)?, differences: String::new() })
+        Some(Twins { corosync, evensong: lab(Engine::Evensong)?, differences: String::new() })
     }
 
-    /// Does the same to both.
+    /// Applies an action to the corosync lab and then to the evensong lab.
     pub fn both<T>(&self, act: impl Fn(&Lab) -> T) -> [T; 2] {
-        [&self.original, &self.ours].map(act)
+        [&self.corosync, &self.evensong].map(act)
     }
 
-    /// Runs a command line on a node of both: Debian's program, and on ours also our own. `tidy` takes
-    /// out what differs from run to run. Nodes learn of changes one after another, so what differs is
-    /// looked at again for a while.
-    pub fn compare(&mut self, when: &str, number: usize, line: &str, tidy: impl Fn(&str) -> String) {
-        for tool in [Tool::Debian, Tool::Ours] {
+    /// Runs a command line on one node of each lab, and records any difference from Debian's build on corosync. On
+    /// evensong it runs both Debian's build and evensong's.
+    ///
+    /// `normalize` removes the parts of the output that vary from run to run. Nodes learn of a change at different
+    /// times, so a comparison that fails is repeated until `SETTLE_TIMEOUT`.
+    pub fn compare(&mut self, when: &str, number: usize, line: &str, normalize: impl Fn(&str) -> String) {
+        for tool in [Tool::Debian, Tool::Evensong] {
             let errors = tool == Tool::Debian;
-            let deadline = Instant::now() + SETTLES;
+            let deadline = Instant::now() + SETTLE_TIMEOUT;
             let (report, got) = loop {
-                let wanted = command(&self.original, number, line, Tool::Debian).run();
-                let got = command(&self.ours, number, line, tool).run();
-                let report = text::difference(&tidy(&shown(&wanted, errors)), &tidy(&shown(&got, errors)));
+                let wanted = command(&self.corosync, number, line, Tool::Debian).run();
+                let got = command(&self.evensong, number, line, tool).run();
+                let report = text::difference(&normalize(&shown(&wanted, errors)), &normalize(&shown(&got, errors)));
                 if report.is_none() || Instant::now() > deadline {
                     break (report, got);
                 }
                 std::thread::sleep(Duration::from_millis(100));
             };
             if let Some(report) = report {
-                let whose = if errors { "Debian's program on our daemon" } else { "our program" };
-                self.differences += &format!("\n{when}, node {number}, {line}: {whose}\n{report}");
+                let label = if errors { "Debian's program on evensong" } else { "evensong's program" };
+                self.differences += &format!("\n{when}, node {number}, {line}: {label}\n{report}");
                 self.differences += if errors { "" } else { &got.stderr };
             }
         }
     }
 }
 
-/// Whether every node has seen each of them join once.
-fn formed_at_once(lab: &Lab, nodes: usize) -> bool {
+/// Whether every node has counted exactly one join of each member.
+fn formed_without_rejoin(lab: &Lab, nodes: usize) -> bool {
     (1..=nodes).all(|number| {
         let shown = command(lab, number, "corosync-cmapctl runtime.members", Tool::Debian).run().stdout;
         let mut counts = shown.lines().filter(|line| line.contains(".join_count "));

@@ -1,4 +1,4 @@
-//! What commands print with `--json` is what `evensong schema` says.
+//! Validates the `--json` output of every command against the JSON Schema that `evensong schema` prints.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use c_tests::lab::{Config, Engine, Lab};
 use c_tests::{stage, Program};
 use serde_json::{json, Value};
 
-/// The schema that comes with the commands.
+/// The output of `evensong schema`.
 pub struct Schema(Value);
 
-/// Definitions, and commands that print such a thing.
+/// Pairs of a definition in the schema and a command whose output must match it.
 const COMMANDS: [(&str, &str); 20] = [
     ("history", "evensong history"),
     ("status", "evensong status"),
@@ -32,7 +32,7 @@ const COMMANDS: [(&str, &str); 20] = [
     ("status", "evensong status"),
     ("outcome", "corosync-cfgtool -H"),
 ];
-/// Definitions that are parts of others, and one that another test has.
+/// The definitions that no command above prints: `process` is part of others, and `cmapctl.rs` tests `change`.
 const PARTS: [&str; 2] = ["process", "change"];
 
 fn run(lab: &Lab, line: &str) -> Program {
@@ -62,7 +62,7 @@ impl Schema {
         Schema(schema)
     }
 
-    /// Panics with all that does not fit.
+    /// Validates a command's output against the definition `name`, and panics with all errors.
     pub fn check(&self, name: &str, printed: &str) {
         let value: Value = serde_json::from_str(printed).unwrap_or_else(|error| panic!("{name}: {error}: {printed}"));
         let faults = self.faults(name, &value);
@@ -99,7 +99,7 @@ fn case_ops_4_the_schema_allows_new_fields_and_rejects_missing_and_mistyped_ones
 
 /// Case F07.
 #[test]
-fn case_f07_json_of_all_commands_is_as_the_schema_says() {
+fn case_f07_the_json_of_all_commands_matches_the_schema() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().section("quorum {\n  provider: corosync_votequorum\n}"));
     lab.start(&[1, 2], Engine::Evensong);

@@ -1,5 +1,8 @@
-//! States that nobody thought of: a seed makes a cluster live through ten of them, and all commands show
-//! the same in each, all keys of both maps included. `EVENSONG_SEED=7` tries others.
+//! Compares the commands with corosync's in random cluster states.
+//!
+//! A seed chooses ten events, such as crashes, partitions and reloads. After each event every command must print the
+//! same on both clusters, including all keys of the configuration and statistics maps. Set `EVENSONG_SEED` to try other
+//! events.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -14,8 +17,8 @@ use crate::{cmapctl, cpgtool, quorumtool};
 const NODES: usize = 4;
 const STATES: usize = 10;
 
-/// Where a cluster is in its life.
-struct Story {
+/// The random generator and the current state of the two clusters.
+struct RandomWalk {
     dice: Dice,
     alive: BTreeSet<usize>,
     parts: Vec<Vec<usize>>,
@@ -23,13 +26,13 @@ struct Story {
     votes: String,
 }
 
-impl Story {
+impl RandomWalk {
     fn config(&self) -> Config {
         let quorum = format!("quorum {{\n  provider: corosync_votequorum\n{}}}", self.votes);
         Config::default().token(self.token_ms).section(&quorum)
     }
 
-    /// Waits until those who can talk are one ring.
+    /// Waits until the running nodes of each partition have formed a ring.
     fn settle(&self, twins: &Twins) {
         twins.both(|lab| {
             for part in &self.parts {
@@ -41,8 +44,8 @@ impl Story {
         });
     }
 
-    /// The next thing that happens; returns what.
-    fn go_on(&mut self, twins: &Twins, members: &RefCell<Vec<Running>>) -> String {
+    /// Applies one random event to both clusters, and returns its description.
+    fn step(&mut self, twins: &Twins, members: &RefCell<Vec<Running>>) -> String {
         let alive: Vec<usize> = self.alive.iter().copied().collect();
         let number = *self.dice.of(&alive);
         let run = |line: &str| {
@@ -69,14 +72,14 @@ impl Story {
             3 | 4 if self.parts.len() > 1 => {
                 twins.both(Lab::heal);
                 self.parts = vec![(1..=NODES).collect()];
-                "the network is whole".to_owned()
+                "the partition heals".to_owned()
             }
             3 | 4 => {
                 let (one, other) = (1..=NODES).partition(|number| *number == 1 || self.dice.below(2) == 0);
                 self.parts = vec![one, other];
                 self.parts.retain(|part| !part.is_empty());
                 twins.both(|lab| lab.split(&self.parts.iter().map(Vec::as_slice).collect::<Vec<_>>()));
-                format!("the network falls into {:?}", self.parts)
+                format!("the network splits into {:?}", self.parts)
             }
             5 => {
                 self.token_ms = 1000 + 100 * self.dice.below(10) as u32;
@@ -108,38 +111,38 @@ impl Story {
     }
 }
 
-/// Without what the original gets wrong when it reads its file again (`docs/QUIRKS.md`).
-fn tidy(shown: &str) -> String {
+/// Also removes the keys that corosync gets wrong after a reload (`docs/QUIRKS.md`).
+fn normalize(shown: &str) -> String {
     let wrong = [".bindnetaddr ", ".knet_ping_interval ", ".knet_ping_timeout "];
-    let lines = cmapctl::tidy(shown);
+    let lines = cmapctl::normalize(shown);
     lines.lines().filter(|line| !wrong.iter().any(|key| line.contains(key))).map(|line| format!("{line}\n")).collect()
 }
 
 #[test]
-fn ten_states_of_a_seed_look_the_same() {
+fn output_matches_corosync_in_ten_random_states() {
     let seed = seed(4);
     let parts = vec![(1..=NODES).collect()];
     let alive = (1..=NODES).collect();
-    let mut story = Story { dice: Dice(seed), alive, parts, token_ms: 1000, votes: String::new() };
-    let Some(mut twins) = Twins::new(NODES, &story.config()) else { return };
+    let mut walk = RandomWalk { dice: Dice(seed), alive, parts, token_ms: 1000, votes: String::new() };
+    let Some(mut twins) = Twins::new(NODES, &walk.config()) else { return };
     let members = RefCell::new(Vec::new());
-    let mut past = format!("seed {seed}");
+    let mut history = format!("seed {seed}");
     for _ in 0..STATES {
-        past = format!("{past}; {}", story.go_on(&twins, &members));
-        story.settle(&twins);
-        let alive: Vec<usize> = story.alive.iter().copied().collect();
-        let number = *story.dice.of(&alive);
+        history = format!("{history}; {}", walk.step(&twins, &members));
+        walk.settle(&twins);
+        let alive: Vec<usize> = walk.alive.iter().copied().collect();
+        let number = *walk.dice.of(&alive);
         for line in ["-s", "-li", "-lai"] {
-            twins.compare(&past, number, &format!("corosync-quorumtool {line}"), quorumtool::tidy);
+            twins.compare(&history, number, &format!("corosync-quorumtool {line}"), quorumtool::normalize);
         }
         for line in ["-s", "-n", "-a 2"] {
-            twins.compare(&past, number, &format!("corosync-cfgtool {line}"), str::to_owned);
+            twins.compare(&history, number, &format!("corosync-cfgtool {line}"), str::to_owned);
         }
         for line in ["-e", "-n"] {
-            twins.compare(&past, number, &format!("corosync-cpgtool {line}"), cpgtool::without_pids);
+            twins.compare(&history, number, &format!("corosync-cpgtool {line}"), cpgtool::without_pids);
         }
         for line in ["", " -m stats"] {
-            twins.compare(&past, number, &format!("corosync-cmapctl{line}"), tidy);
+            twins.compare(&history, number, &format!("corosync-cmapctl{line}"), normalize);
         }
     }
 }

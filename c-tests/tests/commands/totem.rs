@@ -1,10 +1,10 @@
-//! What `totem { }` says has the same consequences on both daemons: defaults, what follows from them, bounds.
+//! The `totem` section has the same effect on corosync and evensong: the same defaults, derived values and bounds.
 
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::stage;
 
-/// How many nodes are on the list, and lines of `totem { }`. 0 stands for the default; of a key that stands
-/// twice the last one counts.
+/// Valid configurations: the number of nodes, and the lines of the `totem` section. The value 0 selects the default. If
+/// a key appears twice, the last value applies.
 const GOOD: [(usize, &[&str]); 18] = [
     (1, &["token: 0"]),
     (2, &["token: 0"]),
@@ -26,7 +26,7 @@ const GOOD: [(usize, &[&str]); 18] = [
     (2, &["token_warning: 0", "cancel_token_hold_on_retransmit: yes", "block_unlisted_ips: no"]),
 ];
 
-/// Lines of `totem { }` that are refused, and ones that are just good enough.
+/// Lines of the `totem` section at or near a bound, and whether they are accepted.
 const BOUNDS: [(&str, bool); 37] = [
     ("token: 29", false),
     ("token: 125", false),
@@ -73,15 +73,15 @@ fn with(nodes: usize, lines: &[&str]) -> Config {
 }
 
 #[test]
-fn the_same_follows_from_every_option() {
+fn every_option_yields_the_same_runtime_values() {
     let Some(lab) = Lab::new(1).filter(|_| Engine::Corosync.is_here()) else { return };
     for (nodes, lines) in GOOD {
         lab.configure(with(nodes, lines));
         let [wanted, got] = [Engine::Corosync, Engine::Evensong].map(|engine| {
             lab.node(1).start(engine);
-            let told = lab.node(1).shell("/usr/sbin/corosync-cmapctl runtime.config.totem.");
+            let values = lab.node(1).shell("/usr/sbin/corosync-cmapctl runtime.config.totem.");
             lab.node(1).kill();
-            told
+            values
         });
         assert!(wanted.contains("runtime.config.totem.consensus (u32) = "), "{wanted}");
         assert_eq!(got, wanted, "{nodes} nodes, {lines:?}");

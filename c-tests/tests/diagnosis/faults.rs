@@ -1,4 +1,7 @@
-//! The table of single faults. Unless a row says otherwise, the fault is on node 3 of an encrypted ring with two links.
+//! The table of faults that `main.rs` injects one at a time, each with the diagnosis that it expects.
+//!
+//! Unless a row says otherwise, the fault is on node 3 of an encrypted ring with two links. A name that begins with an
+//! id such as `F07` refers to docs/CASES.md.
 
 use std::time::Duration;
 
@@ -7,7 +10,7 @@ use nix::sys::signal::Signal;
 
 use crate::scene::{knet, one_link, udpu, Scene, FILE, KEY};
 
-/// The kind of a problem, and its nodes.
+/// A problem as `evensong status --json` lists it: its kind, and the nodes that it names.
 pub type Shown = (&'static str, &'static [u32]);
 
 pub struct Fault {
@@ -16,25 +19,31 @@ pub struct Fault {
     pub prepare: fn(&mut Scene),
     pub inject: fn(&mut Scene),
     pub repair: fn(&mut Scene),
-    /// What the members show, with these words in the text or the advice.
+    /// The problem that all members must list.
     pub shown: Shown,
+    /// Text that must appear in the problem's description or advice.
     pub words: &'static str,
-    /// The words in the log, if they differ.
+    /// Text that must appear in the log, if it differs from `words`.
     pub logged: Option<&'static str>,
-    /// Other kinds that the fault causes.
+    /// Other kinds of problem that the fault may cause.
     pub also: &'static [&'static str],
-    /// If node 3 is no member: what it shows, unless it cannot be asked.
+    /// `None` if node 3 stays a member. Otherwise the problem that node 3 itself must list, or `Some(None)` if it
+    /// cannot be queried.
     pub third: Option<Option<Shown>>,
 }
 
+/// Node 3 cannot be queried.
 const GONE: Option<Option<Shown>> = Some(None);
+/// Node 3 reports that it has no contact with the others.
 const CUT_OFF: Option<Option<Shown>> = Some(Some(("no_contact", &[3])));
 
-const fn same(shown: Shown) -> Option<Option<Shown>> {
+/// Node 3 is outside the ring and lists this problem.
+const fn third_shows(shown: Shown) -> Option<Option<Shown>> {
     Some(Some(shown))
 }
 
-/// A fault that a restart of node 3 with the right files repairs.
+/// The template for a fault that is repaired by restarting node 3 with the correct files. The rows of the table take
+/// their defaults from this template or one of the following.
 const RESTART: Fault = Fault {
     name: "",
     config: knet,
@@ -55,7 +64,7 @@ const RELOAD: Fault = Fault {
     },
     ..RESTART
 };
-/// A change that stays, and is applied as status advises.
+/// The template for a configuration change that is kept, and applied in the way that status advises.
 const ADVISED: Fault = Fault { repair: Scene::apply_as_advised, ..RESTART };
 const NETWORK: Fault = Fault {
     repair: |scene| {
@@ -90,12 +99,12 @@ const OUTDATED: Fault = Fault {
     ..RESTART
 };
 const WRONG_KEY: Fault =
-    Fault { shown: ("wrong_key", &[3]), words: "from node1 to node3", third: same(("wrong_key", &[3])), ..RESTART };
+    Fault { shown: ("wrong_key", &[3]), words: "from node1 to node3", third: third_shows(("wrong_key", &[3])), ..RESTART };
 const PAIR: Fault = Fault {
     inject: |scene| scene.lab.cut(1, 3),
     shown: ("partial_connectivity", &[1, 3]),
     words: "no two-way connectivity between node1 and node3",
-    third: same(("partial_connectivity", &[1, 3])),
+    third: third_shows(("partial_connectivity", &[1, 3])),
     ..NETWORK
 };
 const CABLE: Fault = Fault {
@@ -109,7 +118,7 @@ const BLACK_HOLE: Fault = Fault {
     prepare: Scene::talk,
     inject: |scene| scene.lab.drop_above(3, 1000),
     shown: ("data_path", &[3]),
-    third: same(("data_path", &[3])),
+    third: third_shows(("data_path", &[3])),
     ..NETWORK
 };
 
@@ -117,7 +126,8 @@ fn classic(config: Config) -> Config {
     config.section("evensong {\n  fast_membership: no\n}")
 }
 
-/// Node 3 knows node 1's second address by this name.
+/// Restarts node 3 with the host name `second` as node 1's address on link 1, and with `hosts` added to its
+/// `/etc/hosts`.
 fn name_link(scene: &Scene, hosts: &str) {
     scene.shell(&format!("sed -i /second/d /etc/hosts; echo '{hosts}' >> /etc/hosts"));
     scene.restart_edited("ring1_addr: 10.88.1.1", "ring1_addr: second");
@@ -145,7 +155,7 @@ pub static FAULTS: &[Fault] = &[
         name: "flapping link",
         inject: |scene| for _ in 0..3 {
             scene.lab.cut_link(3, 1);
-            scene.lab.wait_until("it is down", || scene.lab.node(3).tool("corosync-cfgtool -n").matches(" connected").count() == 2);
+            scene.lab.wait_until("the link is down", || scene.lab.node(3).tool("corosync-cfgtool -n").matches(" connected").count() == 2);
             std::thread::sleep(Duration::from_millis(500));
             scene.lab.heal();
             scene.lab.wait_for_links();
@@ -228,8 +238,8 @@ pub static FAULTS: &[Fault] = &[
         name: "OPS-5 new cluster name in all files",
         inject: |scene| {
             scene.change_all(knet().totem("cluster_name: other"));
-            let told = scene.reload().expect_success().stderr.clone();
-            assert!(told.contains("node2 keeps its previous totem.cluster_name until its daemon restarts"), "{told}");
+            let errors = scene.reload().expect_success().stderr.clone();
+            assert!(errors.contains("node2 keeps its previous totem.cluster_name until its daemon restarts"), "{errors}");
         },
         shown: ("file_changed", &[1, 2, 3]), words: "totem.cluster_name, which a reload cannot apply", ..ADVISED
     },
@@ -246,15 +256,15 @@ pub static FAULTS: &[Fault] = &[
     Fault { name: "F08 old config_version, classic", config: || classic(knet().totem("config_version: 2")), ..OUTDATED },
     Fault {
         name: "udpu beside knet", inject: |scene| scene.restart_with(|scene| scene.lab.configure_node(3, &udpu())),
-        shown: ("incompatible", &[3]), words: "using udp or udpu", third: same(("incompatible", &[3])), ..RESTART
+        shown: ("incompatible", &[3]), words: "using udp or udpu", third: third_shows(("incompatible", &[3])), ..RESTART
     },
     Fault {
         name: "knet beside udpu", config: udpu, inject: |scene| scene.restart_edited("transport: udpu", "transport: knet"),
-        shown: ("incompatible", &[3]), words: "Give node3 the totem.transport", third: same(("incompatible", &[3])), ..RESTART
+        shown: ("incompatible", &[3]), words: "Give node3 the totem.transport", third: third_shows(("incompatible", &[3])), ..RESTART
     },
     Fault {
         name: "wrong nodeid", inject: |scene| scene.restart_edited("nodeid: 3", "nodeid: 7"),
-        shown: ("misaddressed", &[3]), words: "node 7 is not a peer", third: same(("one_way", &[7])), ..RESTART
+        shown: ("misaddressed", &[3]), words: "node 7 is not a peer", third: third_shows(("one_way", &[7])), ..RESTART
     },
     Fault { name: "state directory read-only", inject: |scene| scene.shell("mount -t tmpfs -o ro none /var/lib/corosync"), words: "EROFS", ..MOUNT },
     Fault {
@@ -319,7 +329,7 @@ pub static FAULTS: &[Fault] = &[
     Fault {
         name: "MEM-14 pair cut beside the representative", config: one_link, inject: |scene| scene.lab.cut(2, 3),
         shown: ("partial_connectivity", &[2, 3]), words: "no two-way connectivity between node2 and node3",
-        third: same(("partial_connectivity", &[2, 3])), ..NETWORK
+        third: third_shows(("partial_connectivity", &[2, 3])), ..NETWORK
     },
     Fault {
         name: "packet loss, udpu", config: udpu, prepare: Scene::talk, inject: |scene| scene.lab.loss(3, 10),
@@ -357,7 +367,7 @@ pub static FAULTS: &[Fault] = &[
     },
     Fault {
         name: "F09 all output rejected", inject: |scene| scene.firewall("output", "udp dport 5405-5406 reject"),
-        shown: ("silent", &[3]), words: "firewalls admit UDP ports 5405, 5406", third: same(("refused", &[3])), ..FIREWALL
+        shown: ("silent", &[3]), words: "firewalls admit UDP ports 5405, 5406", third: third_shows(("refused", &[3])), ..FIREWALL
     },
     Fault {
         name: "multicast blocked", config: || udpu().transport("udp"),
@@ -373,7 +383,7 @@ pub static FAULTS: &[Fault] = &[
     },
     Fault {
         name: "only interface down", config: udpu, inject: |scene| scene.lab.unplug(3), repair: |scene| scene.lab.plug(3),
-        third: same(("local_link", &[3])), ..CABLE
+        third: third_shows(("local_link", &[3])), ..CABLE
     },
     Fault {
         name: "port of link 1 taken",
@@ -392,7 +402,7 @@ pub static FAULTS: &[Fault] = &[
         name: "OPS-8 name of another node",
         inject: |scene| scene.restart_with(|scene| { scene.shell("hostname node2"); scene.assert_test_warns("selects node \"node2\"") }),
         repair: |scene| scene.restart_with(|scene| scene.shell("hostname node3")),
-        shown: ("stopped", &[3]), words: "clean shutdown", third: same(("wrong_name", &[2])), ..RESTART
+        shown: ("stopped", &[3]), words: "clean shutdown", third: third_shows(("wrong_name", &[2])), ..RESTART
     },
     Fault {
         name: "name unknown", inject: |scene| name_link(scene, ""), repair: repair_name,

@@ -1,4 +1,4 @@
-//! The history of real daemons.
+//! Tests `evensong history`, the event log that each daemon keeps in its state directory, with real daemons.
 
 use std::fs;
 use std::os::fd::AsRawFd;
@@ -27,11 +27,11 @@ fn await_event(scene: &Scene, node: usize, fields: &Value) -> Value {
     scene.await_ok(&fields.to_string(), |scene| {
         find(scene).map(drop).ok_or_else(|| scene.evensong(node, "history").stdout)
     });
-    find(scene).expect("it was there")
+    find(scene).expect("the event was just found")
 }
 
 #[test]
-fn a_fenced_node_tells_its_side_and_the_files_merge() {
+fn a_fenced_node_records_its_own_view_and_the_files_merge() {
     let Some(scene) = Scene::form(knet().token(4000)) else { return };
     let lab = &scene.lab;
     lab.wait_for_links();
@@ -144,7 +144,8 @@ fn case_vm_2_the_sentinel_records_a_crash_and_no_orderly_stop() {
     let Some(scene) = Scene::form(knet()) else { return };
     let crashes = |node| scene.history(node).iter().filter(|event| event["event"] == "crash").count();
     scene.lab.node(1).stop();
-    // The second one is alone by then, so its sentinel has nobody to tell.
+    // Node 2 is alone when it is killed, so its sentinel (the process that reports the daemon's death) has no peer to
+    // notify.
     for node in [3, 2] {
         scene.lab.wait_for_ring(&Vec::from_iter(2..=node));
         scene.lab.node(node).signal(Signal::SIGKILL);
@@ -160,7 +161,8 @@ fn case_vm_2_the_sentinel_records_a_crash_and_no_orderly_stop() {
 fn case_vm_2_the_sentinel_waits_for_a_slow_disk() {
     const F_SETSIG: i32 = 10;
     let Some(scene) = Scene::form(knet()) else { return };
-    // A lease on the file keeps the sentinel from opening it. Its holder gets a signal that is ignored.
+    // A file lease blocks the sentinel's `open`. The kernel signals the lease holder, so choose SIGURG, which is
+    // ignored by default.
     let file = fs::File::open(scene.lab.node(3).path(&format!("{STATE}/history_3"))).expect("a history");
     // SAFETY: both commands take an integer.
     let set = |command: i32, value: i32| unsafe { libc::fcntl(file.as_raw_fd(), command, value) } == 0;

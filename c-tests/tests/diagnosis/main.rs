@@ -1,4 +1,7 @@
-//! `evensong status`, `evensong history` and `corosync-cfgtool -R` name the node and the cause.
+//! `evensong status`, `evensong history` and `corosync-cfgtool -R` name the faulty node and the cause.
+//!
+//! The main test injects each fault of the table in `faults.rs` into a cluster of its own, checks the diagnosis on
+//! every node, and repairs the fault.
 
 mod faults;
 mod history;
@@ -29,7 +32,8 @@ fn find<'a>(problems: &'a [Value], (kind, nodes): (&str, &[u32])) -> Option<&'a 
 }
 
 impl Fault {
-    /// Whether the members list the fault and nothing unrelated, all alike, and node 3 lists its side of it.
+    /// Checks that all members list the same problems, which include this fault and nothing unrelated. If node 3 has
+    /// left the ring, checks its own diagnosis too. Stores the advice in `advice`.
     fn check(&self, scene: &Scene, advice: &RefCell<String>) -> Result<(), String> {
         let answers = scene.problems(if self.third.is_some() { &[1, 2] } else { &[1, 2, 3] }, self.shown.0 == "paused");
         let is_related =
@@ -43,7 +47,7 @@ impl Fault {
                 return Err(format!("{answers:#?}"));
             }
         }
-        advice.replace(find(&answers[0], self.shown).expect("it was found")["advice"].to_string());
+        advice.replace(find(&answers[0], self.shown).expect("the problem was just found")["advice"].to_string());
         let Some(Some(shown)) = self.third else { return Ok(()) };
         let problems = scene.problems(&[3], false).remove(0);
         find(&problems, shown).map(drop).ok_or_else(|| format!("on node 3: {problems:#?}"))

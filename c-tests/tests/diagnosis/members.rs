@@ -1,4 +1,5 @@
-//! Reloads and versions in a ring whose members differ.
+//! Diagnostics for a ring whose members differ in their configuration or version, and the shell completion of cmap
+//! keys.
 
 use c_tests::lab::Engine::{Corosync, Evensong};
 use c_tests::lab::Lab;
@@ -58,7 +59,7 @@ fn case_u08_status_shows_each_build_and_what_is_unknown() {
 }
 
 #[test]
-fn case_u05_the_check_fails_where_the_unit_would() {
+fn case_u05_the_configuration_check_fails_where_the_systemd_unit_would() {
     let Some(lab) = Lab::new(1) else { return };
     lab.node(1).shell(&format!("rm {FILE}"));
     let check = |name: &str| lab.node(1).program(stage::usr().join("sbin").join(name)).arg("-t").run();

@@ -1,4 +1,5 @@
-//! A cluster of three nodes, the means to damage it, and what the commands say about it.
+//! `Scene`: a cluster of three nodes, with methods to inject faults and to query the diagnostic commands. Methods that
+//! take no node act on node 3, where most faults are injected, unless they concern the whole cluster.
 
 use std::time::{Duration, Instant};
 
@@ -10,8 +11,8 @@ use serde_json::Value;
 
 pub const FILE: &str = "/etc/corosync/corosync.conf";
 pub const KEY: &str = "/etc/corosync/authkey";
-/// Longer than any problem outlasts its repair.
-const PATIENCE: Duration = Duration::from_secs(120);
+/// Longer than any problem stays listed after its repair.
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub fn udpu() -> Config {
     Config::default().token(2000).totem("token_coefficient: 0").section("quorum {\n  provider: corosync_votequorum\n}")
@@ -46,7 +47,7 @@ impl Scene {
     }
 
     fn command(&self, node: usize, line: &str) -> Program {
-        self.lab.node(node).program(stage::usr().join("bin/evensong")).args(line.split(' ')).timeout(PATIENCE)
+        self.lab.node(node).program(stage::usr().join("bin/evensong")).args(line.split(' ')).timeout(TIMEOUT)
     }
 
     pub fn evensong(&self, node: usize, line: &str) -> Finished {
@@ -57,8 +58,8 @@ impl Scene {
         serde_json::from_str(&self.evensong(node, "history --json").expect_success().stdout).expect("JSON")
     }
 
-    /// The problems that each node lists. A busy machine really pauses daemons, so unless those `pauses` count, this
-    /// follows the advice and clears them.
+    /// The problems that each of `nodes` lists. A busy machine causes real scheduling pauses. Unless the caller expects
+    /// `pauses`, this clears their record as status advises, so that the next call does not list them.
     pub fn problems(&self, nodes: &[usize], pauses: bool) -> Vec<Vec<Value>> {
         let running: Vec<Running> = nodes.iter().map(|node| self.command(*node, "status --json").spawn()).collect();
         let problems = |running: Running| {
@@ -77,7 +78,7 @@ impl Scene {
 
     #[track_caller]
     pub fn await_ok(&self, what: &str, check: impl Fn(&Scene) -> Result<(), String>) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while let Err(found) = check(self) {
             assert!(Instant::now() < deadline, "{what}: {found}\n{}", self.lab.log_tails());
             std::thread::sleep(Duration::from_millis(700));
@@ -96,14 +97,14 @@ impl Scene {
         self.lab.node(3).shell(command);
     }
 
-    /// `corosync -t` on node 3 passes, with a warning that has these words.
+    /// Asserts that `corosync -t` on node 3 succeeds with a warning that contains `words`.
     pub fn assert_test_warns(&self, words: &str) {
         let done = self.lab.node(3).program(stage::daemon()).arg("-t").run();
         let is_warning = |line: &str| line.contains("warning: ") && line.contains(words);
         assert!(done.expect_success().stderr.lines().any(is_warning), "{done:?}");
     }
 
-    /// Replaces text in node 3's file.
+    /// Replaces text in node 3's corosync.conf.
     pub fn edit(&self, from: &str, to: &str) {
         let text = std::fs::read_to_string(self.lab.node(3).path(FILE)).expect("the file");
         assert!(text.contains(from), "{from}");
@@ -129,7 +130,7 @@ impl Scene {
     }
 
     pub fn reload(&self) -> Finished {
-        self.lab.node(1).program(stage::usr().join("sbin/corosync-cfgtool")).arg("-R").timeout(PATIENCE).run()
+        self.lab.node(1).program(stage::usr().join("sbin/corosync-cfgtool")).arg("-R").timeout(TIMEOUT).run()
     }
 
     /// Puts this configuration on all nodes.
@@ -138,7 +139,7 @@ impl Scene {
         self.restore_files();
     }
 
-    /// Applies the files in the way that the advice names, and in no other.
+    /// Applies the changed files by a reload or by restarts, whichever the advice names.
     pub fn apply_as_advised(&mut self) {
         match ["corosync-cfgtool -R", " and reload", "restart"].map(|words| self.advice.contains(words)) {
             [false, false, false] => panic!("the advice does not say how to apply the change: {}", self.advice),
@@ -165,7 +166,7 @@ impl Scene {
     }
 
     pub fn client(&self, node: usize, name: &str) -> Program {
-        self.lab.node(node).client(compile(&source(name), Against::Staged)).timeout(3 * PATIENCE)
+        self.lab.node(node).client(compile(&source(name), Against::Staged)).timeout(3 * TIMEOUT)
     }
 
     /// Starts a quorum device on a node.
@@ -173,7 +174,7 @@ impl Scene {
         self.running.push(self.client(node, "lab/device.c").arg(vote).spawn());
     }
 
-    /// Node 3 gets a member of a group that never reads, and node 1 sends it this many megabytes.
+    /// Starts a group member on node 3 that never reads, and sends it this many megabytes from node 1.
     pub fn stall_reader(&mut self, megabytes: usize) {
         for (node, commands) in [(3, ["stall", "join"]), (1, ["join", &format!("send {} 100000 0", 10 * megabytes)])] {
             let mut client = self.client(node, "lab/flow.c").args(["held", &node.to_string()]).spawn();

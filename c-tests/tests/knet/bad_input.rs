@@ -12,7 +12,7 @@ use crate::cluster::{config, lab, link_stat, Cluster};
 
 /// Allowed growth of the daemon's private memory.
 const GROWTH_KIB: u64 = 16 << 10;
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Nodes 1 (the receiver under test) and 2 under load. Node 3 is not in the nodelist.
 fn pair(config: Config) -> Option<Cluster> {
@@ -23,6 +23,7 @@ fn pair(config: Config) -> Option<Cluster> {
     Some(cluster)
 }
 
+/// A configuration without encryption or authentication.
 fn clear(links: &[u8]) -> Config {
     config(links).crypto("none", "none")
 }
@@ -53,7 +54,7 @@ impl Sender {
     }
 }
 
-/// A data packet that claims to be from node 2.
+/// A knet data packet that claims to be from node 2: fragment `number` of `count`, with `len` bytes of payload.
 fn data(seq: u16, number: u8, count: u8, len: usize) -> Vec<u8> {
     [&[1, 0, 0, 2][..], &[0, 0], &seq.to_be_bytes(), &[0, 0, 1, count, number, 0], &vec![0; len]].concat()
 }
@@ -73,24 +74,24 @@ fn capture(node: &Node, count: usize) -> Vec<Vec<u8>> {
 
 fn receive(socket: &UdpSocket) -> Vec<u8> {
     let mut buffer = [0; 2048];
-    socket.set_read_timeout(Some(PATIENCE)).expect("a valid timeout");
+    socket.set_read_timeout(Some(TIMEOUT)).expect("a valid timeout");
     let len = socket.recv(&mut buffer).expect("traffic");
     buffer[..len].to_vec()
 }
 
 #[test]
 fn a_peer_with_other_crypto_is_dropped_counted_and_named() {
-    let sealed = || config(&[0]);
+    let encrypted = || config(&[0]);
     let cases = [
-        (sealed(), sealed().key(1), "key"),
-        (sealed(), sealed().crypto("aes256", "sha1"), "hash"),
-        (sealed(), sealed().crypto("aes128", "sha256"), "cipher"),
-        (sealed(), clear(&[0]), "encrypt"),
-        (clear(&[0]), sealed(), "encrypt"),
+        (encrypted(), encrypted().key(1), "key"),
+        (encrypted(), encrypted().crypto("aes256", "sha1"), "hash"),
+        (encrypted(), encrypted().crypto("aes128", "sha256"), "cipher"),
+        (encrypted(), clear(&[0]), "encrypt"),
+        (clear(&[0]), encrypted(), "encrypt"),
     ];
-    let start = |(ours, theirs, cause)| {
-        let lab = lab(2, ours)?;
-        lab.configure_node(2, &theirs);
+    let start = |(evensong_config, corosync_config, cause)| {
+        let lab = lab(2, evensong_config)?;
+        lab.configure_node(2, &corosync_config);
         lab.node(1).start(Evensong);
         lab.node(2).start(Corosync);
         Some((lab, cause))
@@ -154,9 +155,9 @@ fn case_b75_spoofed_nodes_and_links() {
     // Swapped cables look like this.
     Sender::on(cluster.node(2)).assert_dropped(&cluster, "unlisted", &[1; 5].map(heartbeats).concat());
     [2, 8, 255].map(heartbeats).concat().iter().for_each(|packet| Sender::on(cluster.node(2)).send(packet));
-    let stranger = Sender::on(cluster.node(3));
-    stranger.assert_dropped(&cluster, "unlisted", &[0, 1].map(heartbeats).concat());
-    stranger.assert_dropped(&cluster, "unlisted", &capture(cluster.node(1), 50));
+    let unlisted = Sender::on(cluster.node(3));
+    unlisted.assert_dropped(&cluster, "unlisted", &[0, 1].map(heartbeats).concat());
+    unlisted.assert_dropped(&cluster, "unlisted", &capture(cluster.node(1), 50));
     cluster.node(1).wait_for_log("10.88.0.3");
     assert_eq!(link_1(), before);
     cluster.assert_undisturbed();
@@ -186,7 +187,8 @@ fn case_b77_impossible_and_unfinished_fragments() {
     cluster.assert_undisturbed();
 }
 
-/// A relay takes every fifth large packet for node 1 and cuts off its end.
+/// Diverts every fifth large packet for node 1 to a relay socket, which truncates it and sends it on. `cause` is the
+/// counter of dropped packets that truncated headers must raise.
 fn truncation(config: Config, cause: &str) {
     let Some(mut cluster) = pair(config) else { return };
     let sender = Sender::on(cluster.node(2));

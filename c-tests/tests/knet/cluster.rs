@@ -1,4 +1,4 @@
-//! A knet ring with a checked group member on each node.
+//! `Cluster`: a knet ring with a cpg group member on each node. The members' messages are checked for order and gaps.
 
 use c_tests::lab::{Config, Engine, Group, Lab, Node, RingId};
 
@@ -98,7 +98,7 @@ impl Cluster {
         self.lab.wait_until(&what, || link_stat(self.node(node), peer, link, name) == value);
     }
 
-    /// Waits until the others have noticed that a node's daemon has ended.
+    /// Waits until the other members have noticed that the daemon of this node has ended.
     pub fn left(&mut self, number: usize) {
         self.members.retain(|member| self.group.node(*member) != number);
         self.group.wait_for_members(&self.members);
@@ -125,7 +125,8 @@ impl Cluster {
         }
     }
 
-    /// Ends the load. Asserts one order without gaps or duplicates, and no unintended membership change.
+    /// Ends the load. Asserts that all members got the messages in one order without gaps or duplicates, and that no
+    /// unintended membership change happened.
     #[track_caller]
     pub fn assert_undisturbed(&mut self) {
         self.group.settle(&self.members);

@@ -21,12 +21,12 @@ const HASHES: [(&str, [u64; 2]); 5] = [
 fn every_cipher_and_hash(engines: [Engine; 2], model: &str) {
     let base = config(&[0]).totem(&format!("crypto_model: {model}"));
     let Some(mut cluster) = Cluster::form(&engines, base.clone()) else { return };
-    let (ours, peer) = if engines[0] == Evensong { (1, 2) } else { (2, 1) };
+    let (evensong, peer) = if engines[0] == Evensong { (1, 2) } else { (2, 1) };
     cluster.load();
     for cipher in ["none", "aes128", "aes192", "aes256"] {
         for (hash, mtu) in HASHES {
             cluster.rotate(base.clone().crypto(cipher, hash));
-            cluster.wait_for_stat(ours, peer, 0, "mtu", mtu[usize::from(cipher != "none")]);
+            cluster.wait_for_stat(evensong, peer, 0, "mtu", mtu[usize::from(cipher != "none")]);
             cluster.progress(8);
         }
     }
@@ -59,7 +59,7 @@ fn a_reload_switches_encryption_on_and_off() {
 fn rotations(engines: [Engine; 3]) {
     let Some(mut cluster) = Cluster::form(&engines, config(&[0, 1])) else { return };
     for key in 1..=2 {
-        // Long enough for the token to come to rest, and for a rotation to end without the help of traffic.
+        // Long enough for the idle ring to hold the token, and for a key rotation to complete without any traffic.
         std::thread::sleep(Duration::from_millis(600));
         cluster.rotate(config(&[0, 1]).key(key));
     }
@@ -117,7 +117,7 @@ fn keys_rotate_when_each_node_reloads_by_itself() {
 #[test]
 fn every_compression_model() {
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config(&[0])) else { return };
-    // libknet's bzip2 cannot keep up with more.
+    // libknet's bzip2 cannot keep up with a higher rate.
     cluster.group.talk(&[0, 1], 20, 4000);
     for model in ["zlib", "lz4", "lz4hc", "lzo2", "lzma", "zstd", "bzip2"] {
         let setting = format!("knet_compression_model: {model}");
@@ -127,11 +127,11 @@ fn every_compression_model() {
         cluster.progress(4);
         for node in cluster.lab.nodes() {
             let bytes = |what| node.stat(&format!("stats.knet.handle.rx_compressed_{what}_bytes"));
-            let (size, original) = (bytes("size"), bytes("original"));
-            assert!(size > 0 && original > 2 * size, "{model}, node {}: {original} to {size}", node.number());
+            let (size, uncompressed) = (bytes("size"), bytes("original"));
+            assert!(size > 0 && uncompressed > 2 * size, "{model}, node {}: {uncompressed} to {size}", node.number());
         }
     }
-    // More than bzip2 can compress in time.
+    // These messages are more than bzip2 can compress in time.
     cluster.group.talk(&[0], 10, 1_000_000);
     cluster.progress(10);
     assert_eq!(cluster.node(1).stat("stats.network.dropped.malformed"), 0);
@@ -152,7 +152,8 @@ fn send_workers_keep_the_order_of_large_messages() {
     }
 }
 
-/// Also covers the three sources of a key. corosync ignores what follows the first 4096 bytes of a file.
+/// Also covers the three sources of a key: the default file, `keyfile` and `key`. Corosync uses only the first 4096
+/// bytes of a key file.
 #[test]
 fn keys_stay_out_of_logs_reports_and_the_blackbox() {
     const SECRET: &str = "Xq7secretZ";
@@ -191,7 +192,7 @@ fn keys_stay_out_of_logs_reports_and_the_blackbox() {
     }
 }
 
-/// How often `needle` occurs in the writable memory that a core dump of the process would have.
+/// How often `needle` occurs in the writable memory that a core dump of the process would contain.
 fn occurrences_in_dump(pid: u32, needle: &[u8]) -> usize {
     let memory = std::fs::File::open(format!("/proc/{pid}/mem")).expect("the daemon runs");
     let maps = std::fs::read_to_string(format!("/proc/{pid}/smaps")).expect("the daemon runs");
@@ -202,7 +203,7 @@ fn occurrences_in_dump(pid: u32, needle: &[u8]) -> usize {
         range = bounds.and_then(|(start, end)| Some(address(start)?..address(end)?)).unwrap_or(range);
         if line.starts_with("VmFlags:") && line.contains(" wr") && !line.contains(" dd") {
             let mut bytes = vec![0; (range.end - range.start) as usize];
-            // A mapping may have gone meanwhile.
+            // The mapping may have been removed since `smaps` was read.
             let _read = std::os::unix::fs::FileExt::read_at(&memory, &mut bytes, range.start);
             count += bytes.windows(needle.len()).filter(|window| window[0] == needle[0] && *window == needle).count();
         }
@@ -219,12 +220,13 @@ fn case_key_3_a_core_dump_has_neither_the_key_nor_its_predecessor() {
     cluster.load();
     cluster.progress(10);
     let count = |cluster: &Cluster, text: &str| occurrences_in_dump(cluster.node(1).pid(), &text.as_bytes()[..16]);
-    // The check of the next start reads the key now and then.
+    // The daemon periodically checks whether its next start would succeed. That check reads the key file, so a copy may
+    // exist for a moment.
     cluster.lab.wait_until("no copy of the key file", || count(&cluster, secrets[0]) == 0);
     cluster.rotate(config(&[0]).totem(&format!("key: {}", secrets[1].repeat(10))));
     cluster.progress(10);
     cluster.lab.wait_until("no copy of either key", || secrets.map(|secret| count(&cluster, secret)) == [0; 2]);
-    assert!(count(&cluster, "runtime.config.totem.token") > 0, "the search finds what is there");
+    assert!(count(&cluster, "runtime.config.totem.token") > 0, "the search must find a string that is in memory");
 }
 
 fn wait_for_session_keys(cluster: &Cluster, nodes: &[usize], used: bool) {

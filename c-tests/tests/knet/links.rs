@@ -79,6 +79,8 @@ fn passive_mode_follows_the_priorities() {
     cluster.assert_undisturbed();
 }
 
+/// Tests a link mode that uses all links. Each link must carry `of_three` percent of the messages, and `of_two` percent
+/// after one of the three has failed.
 fn shared_mode(mode: &str, of_three: u64, of_two: u64) {
     let config = config(&[0, 1, 2]).totem(&format!("link_mode: {mode}"));
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config) else { return };
@@ -250,7 +252,7 @@ fn a_black_hole_lowers_the_path_mtu() {
     cluster.assert_undisturbed();
 }
 
-/// The next periodic discovery is 30 s away.
+/// The next periodic path MTU discovery is 30 s away, so the daemon must notice the black hole by other means.
 #[test]
 fn a_black_hole_appears_under_load() {
     let Some(mut cluster) = Cluster::form(&[Evensong; 2], config(&[0])) else { return };

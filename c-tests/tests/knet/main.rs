@@ -1,4 +1,4 @@
-//! The knet transport in rings with Debian's corosync.
+//! Tests the knet transport, mostly in rings that contain Debian's corosync.
 
 mod bad_input;
 mod cluster;

@@ -1,4 +1,4 @@
-//! Nodes of both kinds start, fail and replace each other.
+//! Membership over knet: evensong and corosync nodes start, fail and replace each other.
 
 use c_tests::lab::Config;
 use c_tests::lab::Engine::{self, Corosync, Evensong};
@@ -15,7 +15,7 @@ fn kills_and_restarts(engines: [Engine; 3]) {
         cluster.left(number);
         cluster.join(number, engine);
     }
-    // Restarts that are over before a link times out: the peers still hold the old sequence numbers.
+    // These restarts complete before a link times out, so the peers still hold the old daemon's knet sequence numbers.
     for (number, engine) in (1..=2).zip(engines) {
         cluster.progress(10);
         cluster.members.retain(|member| cluster.group.node(*member) != number);
@@ -80,7 +80,7 @@ fn a_reload_adds_and_removes_a_node() {
     cluster.assert_undisturbed();
 }
 
-/// How Proxmox VE builds a cluster.
+/// Proxmox VE builds a cluster in this way.
 #[test]
 fn a_single_node_grows_into_a_cluster() {
     let Some(lab) = lab(2, config(&[0, 1]).members(&[1])) else { return };
@@ -107,7 +107,7 @@ fn case_b69_an_address_and_a_name_appear_after_the_start() {
     lab.wait_for_ring(&[1, 2, 3]);
 }
 
-/// The files keep their default timers. Only the logging and the scheduling class are the lab's.
+/// The files in `configs/` keep their default timers. The test adds only logging and scheduling settings.
 #[test]
 fn files_of_cluster_tools_start_and_join_corosync() {
     const LAB: &str = "logging {\n  to_stderr: yes\n  to_syslog: no\n}\nsystem {\n  sched_rr: no\n}\n";

@@ -1,4 +1,4 @@
-//! What tools and logs show of the links, compared with corosync.
+//! Compares what the tools and the log show about knet links with corosync.
 
 use c_tests::lab::Engine::{Corosync, Evensong};
 use c_tests::{stage, text};
@@ -14,7 +14,7 @@ const COMMANDS: [&str; 6] = [
     "corosync-cmapctl -m stats stats.knet.",
 ];
 
-/// Keeps the name and type of counters, and all of any other line.
+/// Removes the values of counters, and keeps their names and types. Other lines stay as they are.
 fn without_counts(output: &str) -> String {
     let is_state = |line: &str| [".connected ", ".enabled ", ".mtu "].iter().any(|name| line.contains(name));
     let lines = output.lines().map(|line| match line.split_once(" = ") {
@@ -31,17 +31,17 @@ fn without_scopes(output: &str) -> String {
     first.into_iter().chain(parts.map(|part| part.trim_start_matches(char::is_numeric))).collect()
 }
 
-/// On node 1, Debian's tools and ours print on our daemon what Debian's print on corosync.
+/// Asserts that on node 1 of the evensong cluster, Debian's tools and evensong's print what Debian's print on corosync.
 #[track_caller]
-fn assert_same([reference, ours]: &[Cluster; 2]) {
+fn assert_same([reference, evensong]: &[Cluster; 2]) {
     for command in COMMANDS {
         let difference = || {
             let expected = without_counts(&without_scopes(&reference.node(1).tool(command)));
-            let outputs = [ours.node(1).tool(command), ours.node(1).shell(command)];
+            let outputs = [evensong.node(1).tool(command), evensong.node(1).shell(command)];
             outputs.iter().find_map(|output| text::difference(&expected, &without_counts(output)))
         };
         if let Some(first) = difference() {
-            ours.lab.wait_until(&format!("{command} agrees:\n{first}"), || difference().is_none());
+            evensong.lab.wait_until(&format!("{command} agrees:\n{first}"), || difference().is_none());
         }
     }
 }
@@ -49,10 +49,10 @@ fn assert_same([reference, ours]: &[Cluster; 2]) {
 #[test]
 fn links_are_shown_and_logged_as_by_corosync() {
     let form = |first| Cluster::form(&[first, Evensong, Evensong], config(&[0, 1]).link_ipv6(1));
-    let [Some(reference), Some(ours)] = [Corosync, Evensong].map(form) else { return };
-    // corosync shows all addresses in the family of the first.
-    assert_eq!(ours.node(1).tool("corosync-cfgtool -a 2"), "10.88.0.2 fd88:1::2\n");
-    let both = [reference, ours];
+    let [Some(reference), Some(evensong)] = [Corosync, Evensong].map(form) else { return };
+    // Corosync prints all addresses of a node in the family of the first, so this output is not compared with it.
+    assert_eq!(evensong.node(1).tool("corosync-cfgtool -a 2"), "10.88.0.2 fd88:1::2\n");
+    let both = [reference, evensong];
     assert_same(&both);
     both.iter().for_each(|cluster| cluster.lab.cut_link(2, 0));
     both.iter().for_each(|cluster| cluster.wait_for_link([1, 2], 0, false));
@@ -84,20 +84,20 @@ fn counters_match_the_peer_and_can_be_tracked_and_cleared() {
     cluster.progress(30);
     cluster.assert_undisturbed();
     let node = cluster.node(1);
-    let ours = |name: &str| link_stat(node, 2, 0, name);
+    let stat = |name: &str| link_stat(node, 2, 0, name);
     for (name, mirror) in [("tx_data", "rx_data"), ("rx_data", "tx_data"), ("tx_total", "rx_total")] {
         for unit in ["packets", "bytes"] {
-            let here = ours(&format!("{name}_{unit}"));
+            let here = stat(&format!("{name}_{unit}"));
             let there = link_stat(cluster.node(2), 1, 0, &format!("{mirror}_{unit}"));
-            // Sent bytes include the envelope, and the token keeps circulating.
+            // The counts are approximate: sent bytes include the packet overhead, and the token keeps circulating.
             assert!(here.abs_diff(there) < there / 4, "{name}_{unit}: {here}, but {there} at the peer");
         }
     }
     for name in ["tx_ping_bytes", "rx_ping_bytes", "tx_pong_bytes", "rx_pong_bytes", "tx_pmtu_bytes", "latency_ave"] {
-        assert!(ours(name) > 0, "{name}");
+        assert!(stat(name) > 0, "{name}");
     }
-    assert!(ours("latency_min") <= ours("latency_max") && ours("latency_max") <= 1_000_000);
-    cluster.lab.wait_until("the link was down as often as up", || ours("down_count") == ours("up_count"));
+    assert!(stat("latency_min") <= stat("latency_max") && stat("latency_max") <= 1_000_000);
+    cluster.lab.wait_until("the link was down as often as up", || stat("down_count") == stat("up_count"));
     let handle = |name: &str| node.stat(&format!("stats.knet.handle.{name}"));
     for name in ["rx_crypt_packets", "tx_crypt_byte_overhead", "tx_crypt_time_ave", "rx_crypt_time_max"] {
         assert!(handle(name) > 0, "{name}");
@@ -107,11 +107,11 @@ fn counters_match_the_peer_and_can_be_tracked_and_cleared() {
     let mut tracker = node.client("stdbuf").args(["-oL", "corosync-cmapctl", "-m", "stats", "-t", key]).spawn();
     tracker.expect_line(&format!("modify> {key}"));
 
-    let (bytes, sealed) = (ours("rx_data_bytes"), handle("tx_crypt_packets"));
+    let (bytes, encrypted) = (stat("rx_data_bytes"), handle("tx_crypt_packets"));
     node.tool("corosync-cmapctl -C ipc");
-    assert!(ours("rx_data_bytes") >= bytes);
+    assert!(stat("rx_data_bytes") >= bytes);
     node.tool("corosync-cmapctl -C knet");
-    assert!(ours("rx_data_bytes") < bytes / 4 && handle("tx_crypt_packets") < sealed / 4);
+    assert!(stat("rx_data_bytes") < bytes / 4 && handle("tx_crypt_packets") < encrypted / 4);
 }
 
 #[test]
@@ -119,18 +119,18 @@ fn notifyd_reports_links_including_those_of_a_reload() {
     let Some(cluster) = Cluster::form(&[Evensong; 2], config(&[0, 1])) else { return };
     let programs = [stage::usr().join("sbin/corosync-notifyd"), "corosync-notifyd".into()];
     let listeners = programs.map(|program| cluster.node(1).client(program).args(["-f", "-o"]).spawn());
-    let told = |event: &str| listeners.iter().all(|listener| listener.complaints().contains(event));
+    let all_report = |event: &str| listeners.iter().all(|listener| listener.complaints().contains(event));
     cluster.lab.wait_until("notifyd listens", || {
         cluster.node(1).tool("corosync-cfgtool -s");
-        told("connected to corosync")
+        all_report("connected to corosync")
     });
     cluster.lab.reload(config(&[0, 1, 2]));
     cluster.lab.wait_for_links();
     for link in [1, 2] {
         cluster.lab.cut_link(2, link);
         let event = format!("node1[1] link {link} to node 2 is now disconnected");
-        cluster.lab.wait_until(&event, || told(&event));
+        cluster.lab.wait_until(&event, || all_report(&event));
     }
     cluster.lab.heal();
-    cluster.lab.wait_until("link 1 is reported up", || told("node1[1] link 1 to node 2 is now operational"));
+    cluster.lab.wait_until("link 1 is reported up", || all_report("node1[1] link 1 to node 2 is now operational"));
 }

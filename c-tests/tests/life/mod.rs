@@ -1,5 +1,6 @@
-//! What the tests about faults share: the programs of `c/life`, configurations, waiting.
-#![allow(dead_code)] // every test target uses a part of it
+//! Helpers for the tests of faults and of the daemon's life cycle: they run the programs of `c/life`, build
+//! configurations and wait for conditions.
+#![allow(dead_code)] // Each test binary uses only some of the helpers.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -7,62 +8,63 @@ use std::time::{Duration, Instant};
 use c_tests::compile::{compile, source, Against};
 use c_tests::{daemon, Daemon, Finished, Running};
 
-/// A program below `c-tests/c`, against our shared objects.
+/// Compiles a program below `c-tests/c` against evensong's shared libraries.
 pub fn program(name: &str) -> PathBuf {
     compile(&source(name), Against::Staged)
 }
 
-/// The usual configuration with a section `evensong`.
+/// The default test configuration plus an `evensong` section with these settings, which are separated by `; `.
 pub fn config(more: &str) -> String {
     format!("{}evensong {{\n  {}\n}}\n", daemon::CONFIG, more.replace("; ", "\n  "))
 }
 
-/// Starts `member` with these arguments and waits until it has joined.
+/// Starts `c/life/member.c` with these arguments, and waits until it has joined its group.
 pub fn member(daemon: &Daemon, args: &[&str]) -> Running {
     let mut running = daemon.client(&program("life/member.c")).args(args).timeout(Duration::from_secs(60)).spawn();
     running.expect_line("joined");
     running
 }
 
-/// Ends a member and checks that it lost nothing and saw nothing wrong; returns what it sent.
+/// Ends a member and asserts that it lost no message and saw no damaged one. Returns how many it sent.
 pub fn finish(member: Running) -> u64 {
     let done = member.finish();
     done.expect_success();
-    let sums = sums(&done);
-    assert_eq!(number(&sums, "sent"), number(&sums, "own"), "{sums}");
-    assert_eq!(number(&sums, "wrong"), 0, "{sums}");
-    number(&sums, "sent")
+    let totals = totals(&done);
+    assert_eq!(number(&totals, "sent"), number(&totals, "own"), "{totals}");
+    assert_eq!(number(&totals, "wrong"), 0, "{totals}");
+    number(&totals, "sent")
 }
 
-/// The last line of a member.
-pub fn sums(done: &Finished) -> String {
+/// The last line of a member's output, which has its totals.
+pub fn totals(done: &Finished) -> String {
     let last = done.stdout.lines().rfind(|line| line.starts_with("sent "));
-    last.unwrap_or_else(|| panic!("no sums:\n{}{}", done.stdout, done.stderr)).to_owned()
+    last.unwrap_or_else(|| panic!("no totals:\n{}{}", done.stdout, done.stderr)).to_owned()
 }
 
-/// The number behind a word.
+/// The number that follows `word` in `line`.
 pub fn number(line: &str, word: &str) -> u64 {
     let mut words = line.split_whitespace();
     let found = words.by_ref().find(|one| *one == word).and_then(|_| words.next()?.parse().ok());
-    found.unwrap_or_else(|| panic!("no number behind {word:?} in {line:?}"))
+    found.unwrap_or_else(|| panic!("no number after {word:?} in {line:?}"))
 }
 
 /// A timeout for what normally takes a moment. Only a fault reaches it, even on a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
-/// The shortest stall of the host that a limit of a second or more does not allow for.
+/// The margin for `c_tests::timed` in tests whose time limits are a second or more: a stall of the host this long could
+/// break such a limit.
 pub const STALL: Duration = Duration::from_millis(500);
 
-/// Waits until something holds; panics with what it waited for.
+/// Waits until the condition holds, and returns how long that took. Panics with `what` after `TIMEOUT`.
 pub fn until(what: &str, mut holds: impl FnMut() -> bool) -> Duration {
     let began = Instant::now();
     while !holds() {
-        assert!(began.elapsed() < TIMEOUT, "waited {TIMEOUT:?} in vain until {what}");
+        assert!(began.elapsed() < TIMEOUT, "timed out after {TIMEOUT:?} waiting until {what}");
         std::thread::sleep(Duration::from_millis(5));
     }
     began.elapsed()
 }
 
-/// Waits until the daemon has logged a text: the log is written by a thread of its own.
+/// Waits until the daemon has logged a text. A separate thread writes the log, so a line can appear late.
 pub fn logged(daemon: &Daemon, text: &str) {
     let began = Instant::now();
     while !daemon.log().contains(text) {
@@ -71,7 +73,7 @@ pub fn logged(daemon: &Daemon, text: &str) {
     }
 }
 
-/// Seconds of processor time that a process has used.
+/// The CPU time that a process has used, in seconds.
 pub fn cpu_seconds(pid: u32) -> f64 {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let rest = stat.rsplit(')').next().unwrap_or_default();

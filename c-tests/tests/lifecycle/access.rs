@@ -1,4 +1,5 @@
-//! Who may connect: root, the daemon's own user, and what `uidgid` sections add, also later.
+//! Access control: root and the daemon's own user may connect, and so may the users and groups that `uidgid` adds, at
+//! the start or at run time.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -10,19 +11,19 @@ use nix::sys::signal::Signal;
 
 use crate::life::{logged, until};
 
-/// A user that is nobody's.
-const STRANGER: [&str; 4] = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
+/// Runs a program as the user `nobody`, which has no access by default.
+const NOBODY: [&str; 4] = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
 
-/// A program that any user can run, in the daemon's directory, which any user can pass.
+/// Copies the test client into the daemon's directory, and makes both accessible to every user.
 fn public(daemon: &Daemon) -> PathBuf {
     let copy = daemon.dir().join("idle");
     install(&compile(&source("life/idle.c"), Against::Archives), &copy, "0755");
-    std::fs::set_permissions(daemon.dir(), PermissionsExt::from_mode(0o755)).expect("it is ours");
+    std::fs::set_permissions(daemon.dir(), PermissionsExt::from_mode(0o755)).expect("write access to the test's own files");
     copy
 }
 
-/// Copies a program, by another process: one that this process wrote could be held open by a child
-/// of another test for a moment, and would be busy.
+/// Copies a program with a child process. If this process wrote the file, a child forked by another test could hold it
+/// open for a moment, and running it would fail with `ETXTBSY`.
 fn install(program: &Path, copy: &Path, mode: &str) {
     if !copy.exists() {
         c_tests::Program::new("install").args(["-m", mode]).arg(program).arg(copy).run().expect_success();
@@ -38,7 +39,7 @@ fn is_root() -> bool {
 }
 
 #[test]
-fn others_are_refused_with_access_and_can_tell_that_from_a_missing_daemon() {
+fn other_users_get_err_access_and_a_missing_daemon_gives_err_library() {
     if !is_root() {
         skip!("switching users needs root");
     }
@@ -47,63 +48,63 @@ fn others_are_refused_with_access_and_can_tell_that_from_a_missing_daemon() {
     assert_eq!(socket.permissions().mode() & 0o777, 0o666);
     assert_eq!(connect(&daemon, &[]).stdout, "open 1\n");
     // 11 is CS_ERR_ACCESS, 2 is CS_ERR_LIBRARY
-    assert_eq!(connect(&daemon, &STRANGER).stdout, "initialize 11\nopen 0\n");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "initialize 11\nopen 0\n");
     logged(&daemon, "65534:65534");
     daemon.kill();
-    assert_eq!(connect(&daemon, &STRANGER).stdout, "initialize 2\nopen 0\n");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "initialize 2\nopen 0\n");
 }
 
-/// Five lines a second, and how many more there were.
+/// The daemon logs five refusals per second, and counts the rest.
 #[test]
-fn who_tries_again_and_again_does_not_fill_the_log() {
+fn repeated_refusals_do_not_flood_the_log() {
     if !is_root() {
         skip!("switching users needs root");
     }
     let daemon = Daemon::start();
     let began = Instant::now();
-    let tried = daemon.client(&public(&daemon)).arg("1000").under(&STRANGER).run();
+    let tried = daemon.client(&public(&daemon)).arg("1000").under(&NOBODY).run();
     assert_eq!(tried.stdout.matches("initialize 11\n").count(), 1000);
-    let most = 5 * (began.elapsed().as_secs() as usize + 2);
-    let told = daemon.log().matches("Denied connection attempt").count();
-    assert!((1..=most).contains(&told), "{told} lines, {most} at most");
-    // The rest is counted, and told with the next one that is refused.
+    let limit = 5 * (began.elapsed().as_secs() as usize + 2);
+    let logged_lines = daemon.log().matches("Denied connection attempt").count();
+    assert!((1..=limit).contains(&logged_lines), "{logged_lines} lines, {limit} at most");
+    // The count of suppressed refusals is logged with the next refusal.
     std::thread::sleep(Duration::from_secs(1));
-    connect(&daemon, &STRANGER);
+    connect(&daemon, &NOBODY);
     logged(&daemon, "further connections were refused");
 }
 
 #[test]
-fn a_mask_that_the_daemon_was_started_with_keeps_nobody_out() {
+fn the_umask_of_the_daemon_does_not_lock_clients_out() {
     if !is_root() {
         skip!("switching users needs root");
     }
     let with = format!("{}uidgid {{\n  uid: 65534\n}}\n", c_tests::daemon::CONFIG);
     let daemon = Setup::default().config(&with).under(&["sh", "-c", "umask 077; exec \"$@\"", "sh"]).start();
-    assert_eq!(connect(&daemon, &STRANGER).stdout, "open 1\n");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "open 1\n");
 }
 
 #[test]
-fn uidgid_lets_a_user_or_a_group_in_at_start_and_later() {
+fn uidgid_admits_a_user_or_a_group_at_start_and_after_a_reload() {
     if !is_root() {
         skip!("switching users needs root");
     }
     let with = |section: &str| format!("{}uidgid {{\n  {section}\n}}\n", c_tests::daemon::CONFIG);
     let daemon = Setup::default().config(&with("uid: 65534")).start();
-    assert_eq!(connect(&daemon, &STRANGER).stdout, "open 1\n");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "open 1\n");
     let mut daemon = Setup::default().config(&with("gid: 65534")).start();
-    assert_eq!(connect(&daemon, &STRANGER).stdout, "open 1\n");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "open 1\n");
     let other = ["setpriv", "--reuid=65533", "--regid=65533", "--clear-groups"];
     assert_eq!(connect(&daemon, &other).stdout, "initialize 11\nopen 0\n");
-    let text = std::fs::read_to_string(daemon.config_path()).expect("it was written by the test");
-    std::fs::write(daemon.config_path(), text.replace("gid: 65534", "uid: 65533")).expect("it is ours");
+    let text = std::fs::read_to_string(daemon.config_path()).expect("the test wrote the file");
+    std::fs::write(daemon.config_path(), text.replace("gid: 65534", "uid: 65533")).expect("write access to the test's own files");
     daemon.signal(Signal::SIGHUP);
-    until("the other one is let in", || connect(&daemon, &other).stdout == "open 1\n");
-    assert_eq!(connect(&daemon, &STRANGER).stdout, "initialize 11\nopen 0\n");
+    until("the other user is admitted", || connect(&daemon, &other).stdout == "open 1\n");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "initialize 11\nopen 0\n");
 }
 
-/// As pacemaker does it for its own group.
+/// Pacemaker admits its own group in this way.
 #[test]
-fn a_key_of_the_map_lets_a_group_in_at_once_and_as_long_as_it_is_there() {
+fn a_uidgid_key_in_cmap_admits_a_group_until_it_is_deleted() {
     if !is_root() {
         skip!("switching users needs root");
     }
@@ -112,20 +113,20 @@ fn a_key_of_the_map_lets_a_group_in_at_once_and_as_long_as_it_is_there() {
         let tool = stage::usr().join("sbin/corosync-cmapctl");
         daemon.client(&tool).args(arguments).run().expect_success();
     };
-    assert_eq!(connect(&daemon, &STRANGER).stdout, "initialize 11\nopen 0\n");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "initialize 11\nopen 0\n");
     map(&["-s", "uidgid.gid.65534", "u8", "1"]);
-    assert_eq!(connect(&daemon, &STRANGER).stdout, "open 1\n");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "open 1\n");
     map(&["-d", "uidgid.gid.65534"]);
-    assert_eq!(connect(&daemon, &STRANGER).stdout, "initialize 11\nopen 0\n");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "initialize 11\nopen 0\n");
 }
 
 #[test]
-fn case_b05_rings_of_a_client_are_not_reachable_by_name() {
+fn case_b05_ring_buffers_have_no_name_in_the_file_system() {
     let daemon = Daemon::start();
     let mut idle = daemon.client(&public(&daemon)).arg("3").spawn();
     idle.expect_line("open 3");
     let names: Vec<String> = std::fs::read_dir(daemon.run_dir())
-        .expect("it is there")
+        .expect("the file exists")
         .flatten()
         .map(|entry| entry.file_name().to_string_lossy().into_owned())
         .collect();
@@ -136,7 +137,7 @@ fn case_b05_rings_of_a_client_are_not_reachable_by_name() {
 }
 
 #[test]
-fn set_uid_programs_do_not_listen_to_the_environment() {
+fn set_uid_programs_ignore_the_environment() {
     if !is_root() {
         skip!("only root can make a set-uid program of another user");
     }
@@ -145,17 +146,17 @@ fn set_uid_programs_do_not_listen_to_the_environment() {
     }
     let daemon = Setup::default().config(&format!("{}uidgid {{\n  uid: 65534\n}}\n", c_tests::daemon::CONFIG)).start();
     let program = public(&daemon);
-    assert_eq!(connect(&daemon, &STRANGER).stdout, "open 1\n", "without the bit the variable counts");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "open 1\n", "without the set-uid bit, EVENSONG_RUN_DIR applies");
     let setuid = daemon.dir().join("setuid");
     install(&program, &setuid, "4755");
-    let done = daemon.client(&setuid).under(&STRANGER).run();
+    let done = daemon.client(&setuid).under(&NOBODY).run();
     if done.stdout == "open 1\n" && nosuid(daemon.dir()) {
         skip!("set-uid programs do not work on this file system");
     }
-    assert_eq!(done.stdout, "initialize 2\nopen 0\n", "it must look at the usual place, where nobody is");
+    assert_eq!(done.stdout, "initialize 2\nopen 0\n", "it must use the default run directory, which has no daemon");
 }
 
-/// Whether the file system of a directory takes no notice of the bit.
+/// Whether the file system of a directory ignores the set-uid bit.
 fn nosuid(dir: &Path) -> bool {
     use nix::sys::statvfs::{statvfs, FsFlags};
     statvfs(dir).is_ok_and(|data| data.flags().contains(FsFlags::ST_NOSUID))

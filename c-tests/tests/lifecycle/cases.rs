@@ -1,12 +1,12 @@
-//! The table of cases names tests that exist.
+//! Every test that docs/CASES.md names exists.
 
 use std::path::Path;
 
 use c_tests::stage::root;
 
-/// All Rust sources below a folder, and the list of C programs that are tests.
-fn sources(folder: &Path, into: &mut String) {
-    for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+/// Appends all Rust sources below a directory to `into`, and `programs.in`, which lists the C programs that are tests.
+fn sources(directory: &Path, into: &mut String) {
+    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
         let path = entry.path();
         if path.is_dir() {
             sources(&path, into);
@@ -19,12 +19,12 @@ fn sources(folder: &Path, into: &mut String) {
 #[test]
 fn every_test_in_the_table_of_cases_exists() {
     let mut text = String::new();
-    for folder in ["c-tests/tests", "core/src", "core/tests", "daemon/src", "ipc", "cmd", "tools"] {
-        sources(&root().join(folder), &mut text);
+    for directory in ["c-tests/tests", "core/src", "core/tests", "daemon/src", "ipc", "cmd", "tools"] {
+        sources(&root().join(directory), &mut text);
     }
     let table = std::fs::read_to_string(root().join("docs/CASES.md")).expect("docs/CASES.md is there");
     let names: Vec<&str> = table.split('`').filter(|word| word.contains("::")).collect();
-    assert!(names.len() > 20, "the table was not understood");
+    assert!(names.len() > 20, "too few test names were found in the table");
     for name in names {
         let function = name.rsplit("::").next().unwrap_or_default();
         let listed = text.lines().any(|line| line.trim() == function);

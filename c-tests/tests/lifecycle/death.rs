@@ -1,4 +1,6 @@
-//! Death without warning: of the daemon, of clients, and a daemon that is frozen.
+//! What happens when the daemon or a client is killed or frozen.
+//!
+//! The C programs print error codes as numbers: 1 is `CS_OK`, 2 is `CS_ERR_LIBRARY` and 6 is `CS_ERR_TRY_AGAIN`.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -9,37 +11,38 @@ use nix::unistd::Pid;
 
 use crate::life::{config, cpu_seconds, finish, member, program, until};
 
-/// How soon clients must notice.
-const NOTICE: Duration = Duration::from_secs(2);
+/// How soon clients must notice a death.
+const DETECTION_LIMIT: Duration = Duration::from_secs(2);
 
 #[test]
-fn case_b11_timed_a_killed_daemon_is_noticed_by_every_kind_of_wait_and_the_next_one_is_found() {
+fn case_b11_timed_every_kind_of_wait_notices_a_killed_daemon_and_clients_reconnect() {
     c_tests::timed(crate::life::STALL, || {
         let mut daemon = Daemon::start();
-        let ways = ["blocked", "polling", "calling", "sending", "zerocopy", "evs", "later"];
+        let modes = ["blocked", "polling", "calling", "sending", "zerocopy", "evs", "later"];
         let start =
-            |way: &&str| daemon.client(&program("life/gone.c")).arg(way).timeout(Duration::from_secs(30)).spawn();
-        let mut programs: Vec<Running> = ways.iter().map(start).collect();
+            |mode: &&str| daemon.client(&program("life/gone.c")).arg(mode).timeout(Duration::from_secs(30)).spawn();
+        let mut programs: Vec<Running> = modes.iter().map(start).collect();
         programs.iter_mut().for_each(|program| drop(program.expect_line("ready")));
-        std::thread::sleep(Duration::from_millis(100)); // all of them wait
+        // Let all of them reach their waiting call.
+        std::thread::sleep(Duration::from_millis(100));
         daemon.kill();
         let killed = Instant::now();
-        for (program, way) in programs.iter_mut().zip(ways) {
-            if way == "later" {
+        for (program, mode) in programs.iter_mut().zip(modes) {
+            if mode == "later" {
                 program.say("now");
             }
-            assert_eq!(program.expect_line("gone"), "gone 2", "{way}");
-            assert!(killed.elapsed() < NOTICE, "{way}: {:?}", killed.elapsed());
+            assert_eq!(program.expect_line("gone"), "gone 2", "{mode}");
+            assert!(killed.elapsed() < DETECTION_LIMIT, "{mode}: {:?}", killed.elapsed());
         }
-        // Without a daemon they try again and again, and must not spin.
+        // Without a daemon the clients keep retrying, which must not be a busy loop.
         let before: f64 = programs.iter().map(|program| cpu_seconds(program.pid())).sum();
         std::thread::sleep(Duration::from_millis(500));
         let used = programs.iter().map(|program| cpu_seconds(program.pid())).sum::<f64>() - before;
-        assert!(used < 1.0, "{used} s of processor time in half a second of waiting");
+        assert!(used < 1.0, "{used} s of CPU time in half a second of waiting");
         daemon.restart();
-        for (program, way) in programs.into_iter().zip(ways) {
+        for (program, mode) in programs.into_iter().zip(modes) {
             let done = program.finish();
-            assert!(done.code() == Some(0) && done.stdout.contains("again\n"), "{way}: {}{}", done.stdout, done.stderr);
+            assert!(done.code() == Some(0) && done.stdout.contains("again\n"), "{mode}: {}{}", done.stdout, done.stderr);
         }
     });
 }
@@ -51,7 +54,7 @@ fn case_b03_calls_wait_for_a_frozen_daemon_without_spinning_and_then_succeed() {
     let before: f64 = programs.iter().map(|program| cpu_seconds(program.pid())).sum();
     std::thread::sleep(Duration::from_secs(2));
     let used = programs.iter().map(|program| cpu_seconds(program.pid())).sum::<f64>() - before;
-    assert!(used < 0.1, "{used} s of processor time in two seconds of waiting");
+    assert!(used < 0.1, "{used} s of CPU time in two seconds of waiting");
     daemon.signal(Signal::SIGCONT);
     for program in &mut programs {
         let codes = program.expect_line("codes");
@@ -64,19 +67,20 @@ fn case_b03_timed_calls_that_wait_for_a_frozen_daemon_fail_when_it_is_killed() {
     c_tests::timed(crate::life::STALL, || {
         let mut daemon = Daemon::start();
         let mut programs = frozen(&mut daemon);
-        std::thread::sleep(Duration::from_millis(300)); // they wait
+        // Let the clients reach their calls.
+        std::thread::sleep(Duration::from_millis(300));
         daemon.kill();
         let killed = Instant::now();
         for program in &mut programs {
             let codes = program.expect_line("codes");
-            // evs_initialize says 6 where there is no daemon.
+            // `evs_initialize` returns `CS_ERR_TRY_AGAIN` if there is no daemon.
             assert!(codes.starts_with("codes 2 2") || codes == "codes 2 6", "{codes}");
-            assert!(killed.elapsed() < NOTICE, "{:?}", killed.elapsed());
+            assert!(killed.elapsed() < DETECTION_LIMIT, "{:?}", killed.elapsed());
         }
     });
 }
 
-/// Five programs that connect to a daemon that is stopped, five that were connected before.
+/// Freezes the daemon and lets ten clients call it. The first five connect only then; the others were connected before.
 fn frozen(daemon: &mut Daemon) -> Vec<Running> {
     let mut programs: Vec<Running> = (0..10)
         .map(|number| {
@@ -87,10 +91,11 @@ fn frozen(daemon: &mut Daemon) -> Vec<Running> {
         .collect();
     programs.iter_mut().for_each(|program| drop(program.expect_line("ready")));
     daemon.signal(Signal::SIGSTOP);
-    std::thread::sleep(Duration::from_millis(50)); // the signal arrives
+    // Let the signal take effect.
+    std::thread::sleep(Duration::from_millis(50));
     programs.iter_mut().for_each(|program| program.say("go"));
     for program in &mut programs[5..] {
-        assert_eq!(program.expect_line("readable"), "readable 0", "nothing is due");
+        assert_eq!(program.expect_line("readable"), "readable 0", "no callback is pending");
     }
     programs
 }
@@ -109,18 +114,18 @@ fn timed_a_killed_client_is_reported_as_procdown_at_once() {
             assert_eq!(watcher.expect_line("left"), format!("left {pid} 5"), "5 is CPG_REASON_PROCDOWN");
             assert!(killed.elapsed() < Duration::from_secs(1), "{:?}", killed.elapsed());
         }
-        // One that leaves properly is not mistaken for it: finalize without leave is a procdown, too,
-        // as in the original; what it sent before counts.
-        let polite = member(&daemon, &["pair", "send=100", "count=500"]);
-        let pid = polite.pid();
+        // A client that finalizes without `cpg_leave` is also reported with `CPG_REASON_PROCDOWN`, as in corosync. The
+        // messages that it sent before are delivered.
+        let exiting = member(&daemon, &["pair", "send=100", "count=500"]);
+        let pid = exiting.pid();
         watcher.expect_line("member");
-        assert_eq!(finish(polite), 500);
+        assert_eq!(finish(exiting), 500);
         assert_eq!(watcher.expect_line("left"), format!("left {pid} 5"));
     });
 }
 
 #[test]
-fn timed_busy_members_that_die_together_hold_up_nobody() {
+fn timed_busy_members_that_die_together_are_removed_promptly() {
     c_tests::timed(crate::life::STALL, || {
         let daemon = Daemon::start();
         let mut watcher = member(&daemon, &["busy"]);
@@ -130,29 +135,33 @@ fn timed_busy_members_that_die_together_hold_up_nobody() {
             for _ in &victims {
                 watcher.expect_line("member");
             }
-            std::thread::sleep(Duration::from_millis(200 + round * 30)); // each waits for the other now and then
+            // Vary the moment of the kill, because each of the two is at times blocked by the other.
+            std::thread::sleep(Duration::from_millis(200 + round * 30));
             let killed = Instant::now();
             assert!(victims.iter_mut().all(|victim| victim.signal(Signal::SIGKILL)));
             for _ in &victims {
                 watcher.expect_line("left");
             }
-            assert!(killed.elapsed() < NOTICE, "{:?}", killed.elapsed());
+            assert!(killed.elapsed() < DETECTION_LIMIT, "{:?}", killed.elapsed());
         }
     });
 }
 
 #[test]
-fn a_machine_that_stands_still_costs_no_member_its_connection() {
+fn a_pause_of_the_whole_machine_disconnects_no_member() {
     let mut daemon = Setup::default().config(&config("reader_timeout_ms: 300")).start();
     let flood = ["still", "send=60000", "quiet=1"];
     let mut members = [member(&daemon, &flood), member(&daemon, &flood), member(&daemon, &flood)];
     for _ in 0..6 {
-        std::thread::sleep(Duration::from_millis(150)); // they send
+        // Let the members send.
+        std::thread::sleep(Duration::from_millis(150));
         assert!(members.iter_mut().all(|member| member.signal(Signal::SIGSTOP)));
         daemon.signal(Signal::SIGSTOP);
-        std::thread::sleep(Duration::from_millis(600)); // longer than readers may take
+        // Longer than the reader timeout.
+        std::thread::sleep(Duration::from_millis(600));
         daemon.signal(Signal::SIGCONT);
-        std::thread::sleep(Duration::from_millis(50)); // it is back first
+        // The daemon resumes before its clients.
+        std::thread::sleep(Duration::from_millis(50));
         assert!(members.iter_mut().all(|member| member.signal(Signal::SIGCONT)));
     }
     assert!(members.into_iter().map(finish).all(|sent| sent > 0));
@@ -179,28 +188,29 @@ fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
     daemon.restart();
     assert!(clients.finish().code().is_some());
     assert_eq!(shared_memory(), before.0);
-    until("a fresh daemon has as few descriptors", || daemon.descriptors() <= before.1);
-    // Switches that do not start a daemon leave nothing either.
+    until("the new daemon has no more descriptors than the first", || daemon.descriptors() <= before.1);
+    // Options that do not start a daemon leave nothing behind either.
     let run = daemon.dir().join("other");
-    for switch in ["-v", "-X"] {
-        daemon.program_line().arg(switch).env("EVENSONG_RUN_DIR", &run).run();
-        assert!(!run.exists(), "{switch} made a directory");
+    for option in ["-v", "-X"] {
+        daemon.program_line().arg(option).env("EVENSONG_RUN_DIR", &run).run();
+        assert!(!run.exists(), "{option} made a directory");
     }
 }
 
 fn shared_memory() -> BTreeSet<String> {
     let entries = std::fs::read_dir("/dev/shm").into_iter().flatten().flatten();
     let names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
-    // The original, where a test runs it, keeps its files there.
+    // These files belong to corosync, which another test may be running.
     names.filter(|name| !name.starts_with("qb-")).collect()
 }
 
 #[test]
-fn two_daemons_side_by_side_know_nothing_of_each_other() {
+fn two_daemons_on_one_host_are_independent() {
     let (mut first, second) = (Daemon::start(), Daemon::start());
     let here = member(&first, &["same", "send=200", "gap_us=500"]);
     let there = member(&second, &["same", "send=200", "gap_us=500"]);
-    std::thread::sleep(Duration::from_millis(300)); // both send
+    // Let both members send.
+    std::thread::sleep(Duration::from_millis(300));
     first.kill();
     let alone = here.finish();
     assert!(alone.stdout.contains("error 2 "), "{}", alone.stdout);
@@ -210,14 +220,15 @@ fn two_daemons_side_by_side_know_nothing_of_each_other() {
 }
 
 #[test]
-fn a_stopped_client_stays_a_member_and_goes_on() {
+fn a_stopped_client_stays_a_member_and_resumes() {
     let daemon = Daemon::start();
     let mut watcher = member(&daemon, &["nap"]);
     let mut sleeper = member(&daemon, &["nap", "send=100", "gap_us=1000"]);
     let pid = Pid::from_raw(sleeper.pid() as i32);
     assert!(sleeper.signal(Signal::SIGSTOP));
-    std::thread::sleep(Duration::from_millis(1500)); // longer than readers may take
-    kill(pid, Signal::SIGCONT).expect("it is there");
+    // The member stays stopped for a while.
+    std::thread::sleep(Duration::from_millis(1500));
+    kill(pid, Signal::SIGCONT).expect("the process exists");
     assert!(finish(sleeper) > 0);
     // The reply to cpg_finalize precedes the delivery of the leave.
     watcher.expect_line("left");
@@ -226,7 +237,7 @@ fn a_stopped_client_stays_a_member_and_goes_on() {
 }
 
 #[test]
-fn commands_say_that_a_daemon_hangs() {
+fn commands_report_a_hung_daemon() {
     let mut daemon = Daemon::start();
     daemon.signal(Signal::SIGSTOP);
     let commands =

@@ -54,7 +54,7 @@ fn case_a14_state_directory_is_used_and_earlier_state_is_imported_once() {
         assert!(seq(new) > 5000 && seq(&old) == 5000);
     }
     fs::remove_file(new.join("expected_votes")).expect("the imported file");
-    assert!(is_quorate_after_restart(&mut daemon), "a reset is not undone");
+    assert!(is_quorate_after_restart(&mut daemon), "deleted state must not be imported again");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use nix::sys::signal::Signal::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGWINC
 
 use crate::life::{logged, until};
 
-/// A daemon whose event loop fails on SIGWINCH.
+/// A daemon whose event loop fails on SIGWINCH, in the way that `fault` names (see `c/life/fault.c`).
 fn faulty(fault: &str) -> Setup {
     let shim = compile_as(&source("life/fault.c"), "shared", |command| _ = command.args(["-shared", "-fPIC"]));
     Setup::default().env("LD_PRELOAD", shim).env("FAULT", fault).under(&["prlimit", "--core=0", "--stack=8388608"])
@@ -38,7 +38,8 @@ fn case_a08_keepalives_stop_as_soon_as_the_loop_hangs() {
     let mut daemon = with_watchdog(faulty(&resume.to_string_lossy()), CONFIG);
     daemon.signal(SIGWINCH);
     logged(&daemon, "hanging");
-    // The loop may have answered a probe just before it hung.
+    // The watchdog thread checks that the loop responds before each keepalive. The loop may have responded just before
+    // it hung, which allows one more.
     let limit = keepalives(&daemon) + 1;
     logged(&daemon, "The event loop is stalled");
     std::thread::sleep(Duration::from_millis(1100));
@@ -92,7 +93,8 @@ fn case_a15_fatal_signals_leave_a_blackbox() {
     let sent = [SIGABRT, SIGSEGV, SIGBUS, SIGILL, SIGFPE].map(|signal| ("", signal));
     for (fault, signal) in sent.into_iter().chain([("abort", SIGABRT), ("null", SIGSEGV), ("overflow", SIGSEGV)]) {
         let mut daemon = faulty(fault).start();
-        // A fault within one of the last log calls of the start would keep the lock that the report needs.
+        // Wait until the start has finished logging. A fault inside a log call would hold the lock that the crash
+        // report needs.
         logged(&daemon, "Ready for clients");
         let state = format!("/proc/{}/stat", daemon.pid());
         until("the event loop sleeps", || fs::read_to_string(&state).is_ok_and(|stat| stat.contains(") S ")));
@@ -109,7 +111,8 @@ fn case_a15_fatal_signals_leave_a_blackbox() {
 fn a_stalled_disk_does_not_keep_a_crashed_daemon_alive() {
     let crashed = [SIGWINCH, SIGSEGV].map(|signal| {
         let mut daemon = faulty("null").start();
-        // Pipes without a reader take the temporary names of all dumps of the next minute.
+        // Create a FIFO under the temporary name of every dump of the next minute. Opening one blocks, like a stalled
+        // disk.
         let block = "cd \"$0\" && seq -f '%g seconds' 0 60 | date -f - +.fdata-%FT%T-$1 | xargs mkfifo";
         Program::new("sh").args(["-c", block]).arg(daemon.dir()).arg(daemon.pid().to_string()).run().expect_success();
         daemon.signal(signal);

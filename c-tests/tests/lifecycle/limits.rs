@@ -1,4 +1,4 @@
-//! Limits: of connections, of memory, of descriptors; a daemon without rights.
+//! Limits on connections, memory and descriptors, and a daemon without privileges.
 
 use std::time::Duration;
 
@@ -7,23 +7,24 @@ use nix::sys::signal::Signal;
 
 use crate::life::{config, cpu_seconds, finish, logged, member, number, program, until};
 
+/// Opens this many connections, and returns the client's output: a line for each failure, then `open N`.
 fn open(daemon: &Daemon, count: u32) -> String {
     let done = daemon.client(&program("life/idle.c")).arg(count.to_string()).run();
     done.expect_success().stdout.clone()
 }
 
 #[test]
-fn a_connection_too_many_is_refused_and_the_others_go_on() {
+fn a_connection_beyond_the_limit_is_refused_and_the_others_continue() {
     let daemon = Setup::default().config(&config("ipc_clients_max: 4")).start();
     let witness = member(&daemon, &["good", "send=100", "gap_us=500"]);
     // 18 is CS_ERR_NO_RESOURCES
     assert_eq!(open(&daemon, 4), "initialize 18\nopen 3\n");
-    assert_eq!(open(&daemon, 3), "open 3\n", "places are free again");
+    assert_eq!(open(&daemon, 3), "open 3\n", "closed connections no longer count");
     assert!(finish(witness) > 0);
 }
 
 #[test]
-fn case_b07_a_connection_beyond_the_memory_is_refused_and_memory_is_free_again() {
+fn case_b07_a_connection_beyond_the_memory_limit_is_refused_until_memory_is_freed() {
     let daemon = Setup::default().config(&config("ipc_memory_max: 36M; ipc_ring_size: 4M")).start();
     let witness = member(&daemon, &["good", "send=100", "gap_us=500"]);
     let text = open(&daemon, 10);
@@ -34,21 +35,22 @@ fn case_b07_a_connection_beyond_the_memory_is_refused_and_memory_is_free_again()
 }
 
 #[test]
-fn who_has_to_read_first_learns_that_the_daemon_is_gone() {
+fn a_sender_blocked_by_its_own_backlog_notices_that_the_daemon_is_gone() {
     let daemon = Setup::default().config(&config("ipc_memory_max: 60M")).start();
     let done = daemon.client(&program("life/unread.c")).timeout(Duration::from_secs(30)).run();
+    // 6 is CS_ERR_TRY_AGAIN, 2 is CS_ERR_LIBRARY
     assert_eq!(done.expect_success().stdout, "unread: 6\nkilled: 2\na large one: 2\n");
 }
 
 #[test]
-fn a_limit_of_file_sizes_costs_connections_and_not_the_daemon() {
+fn a_file_size_limit_refuses_connections_but_does_not_kill_the_daemon() {
     if !nix::unistd::geteuid().is_root() {
         skip!("dropping capabilities needs root");
     }
-    // The memory of a connection is a file to the kernel.
+    // The shared memory of a connection is a file, so `RLIMIT_FSIZE` applies to it.
     let none = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"];
     let under = |limit: &str| Setup::default().under(&[&["prlimit", limit][..], &none[..]].concat()).start();
-    assert_eq!(open(&under("--fsize=65536:unlimited"), 1), "open 1\n", "a limit that can be raised is");
+    assert_eq!(open(&under("--fsize=65536:unlimited"), 1), "open 1\n", "the daemon raises a soft limit");
     let mut daemon = under("--fsize=65536:65536");
     // 18 is CS_ERR_NO_RESOURCES
     assert_eq!(open(&daemon, 1), "initialize 18\nopen 0\n");
@@ -57,7 +59,7 @@ fn a_limit_of_file_sizes_costs_connections_and_not_the_daemon() {
 }
 
 #[test]
-fn a_program_without_room_for_a_connection_is_told_and_keeps_those_it_has() {
+fn a_client_without_address_space_gets_no_memory_and_keeps_its_connections() {
     let daemon = Daemon::start();
     let limited = daemon.client(&program("life/idle.c")).arg("20").under(&["prlimit", "--as=100000000"]).run();
     let text = &limited.expect_success().stdout;
@@ -66,12 +68,12 @@ fn a_program_without_room_for_a_connection_is_told_and_keeps_those_it_has() {
 }
 
 #[test]
-fn in_a_crowd_nobody_has_more_than_its_share_under_way() {
+fn with_many_connections_each_may_queue_only_its_quota() {
     let mut daemon = Daemon::start();
     let mut took = |others: u32| {
         let mut client = daemon.client(&program("life/share.c")).arg(others.to_string()).spawn();
         client.expect_line("ready");
-        // What it sends now, it could send while others had the processor.
+        // With the daemon stopped, the client queues as much as it could while other processes have the CPU.
         daemon.signal(Signal::SIGSTOP);
         client.say("go");
         let line = client.expect_line("took");
@@ -83,30 +85,31 @@ fn in_a_crowd_nobody_has_more_than_its_share_under_way() {
 }
 
 #[test]
-fn case_b87_without_descriptors_new_connections_are_refused_and_nobody_spins() {
+fn case_b87_without_descriptors_new_connections_are_refused_without_a_busy_loop() {
     if !nix::unistd::geteuid().is_root() {
         skip!("dropping capabilities needs root");
     }
-    // Without the right to raise the limit again.
+    // Drop the capabilities too, so that the daemon cannot raise the limit again.
     let limit = ["prlimit", "--nofile=40:40", "setpriv", "--bounding-set=-all", "--inh-caps=-all"];
     let daemon = Setup::default().under(&limit).start();
     let witness = member(&daemon, &["good", "send=100", "gap_us=1000"]);
     let mut many = daemon.client(&program("life/idle.c")).arg("60").timeout(Duration::from_secs(20)).spawn();
     let line = many.expect_line("open");
     let served = number(&line, "open");
-    // 18 is CS_ERR_NO_RESOURCES: every one of them has got an answer.
+    // The client prints its total only after every attempt has been answered; the refused ones get
+    // `CS_ERR_NO_RESOURCES`.
     assert!((10..40).contains(&served), "{line}");
     let before = cpu_seconds(daemon.pid());
     std::thread::sleep(Duration::from_secs(1));
     let used = cpu_seconds(daemon.pid()) - before;
-    assert!(used < 0.5, "{used} s of processor time in one second with all descriptors in use");
+    assert!(used < 0.5, "{used} s of CPU time in one second with all descriptors in use");
     drop(many);
-    until("there is room again", || open(&daemon, 3) == "open 3\n");
+    until("connections are accepted again", || open(&daemon, 3) == "open 3\n");
     assert!(finish(witness) > 0);
 }
 
 #[test]
-fn case_b87_without_rights_it_warns_and_serves() {
+fn case_b87_without_privileges_the_daemon_warns_and_serves() {
     if !nix::unistd::geteuid().is_root() {
         skip!("dropping capabilities needs root");
     }
@@ -118,13 +121,14 @@ fn case_b87_without_rights_it_warns_and_serves() {
     let second = member(&daemon, &["good", "send=50000", "gap_us=1000", "quiet=1"]);
     let mut many = daemon.client(&program("life/idle.c")).arg("50").spawn();
     assert_eq!(many.expect_line("open"), "open 50");
-    std::thread::sleep(Duration::from_secs(1)); // load for a while
+    // Keep the load up for a while.
+    std::thread::sleep(Duration::from_secs(1));
     assert!(finish(first) > 1000 && finish(second) > 10);
     logged(&daemon, "Could not set scheduling class SCHED_RR");
     logged(&daemon, "Memory is not locked");
-    // It has tried that in place of the class, and has no right to it either.
+    // The daemon falls back from SCHED_RR to a nice level, which is not permitted either.
     logged(&daemon, "Could not set nice level -20");
-    let status = std::fs::read_to_string(format!("/proc/{}/status", daemon.pid())).expect("it runs");
+    let status = std::fs::read_to_string(format!("/proc/{}/status", daemon.pid())).expect("the process runs");
     assert!(status.lines().any(|line| line.split_whitespace().eq(["VmLck:", "0", "kB"])), "{status}");
     assert!(daemon.stop().0.success());
 }
@@ -138,8 +142,8 @@ fn case_b87_as_an_ordinary_user_with_directories_of_its_own() {
     let user = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
     let mut daemon = Setup::default().under(&user).prepare();
     let dir = daemon.dir().to_owned();
-    std::fs::set_permissions(&dir, PermissionsExt::from_mode(0o755)).expect("it is ours");
-    nix::unistd::chown(&dir, Some(65534.into()), Some(65534.into())).expect("root may");
+    std::fs::set_permissions(&dir, PermissionsExt::from_mode(0o755)).expect("write access to the test's own files");
+    nix::unistd::chown(&dir, Some(65534.into()), Some(65534.into())).expect("root may change the owner");
     // The program must be where that user can read it.
     let copy = dir.join("evensongd");
     install(&c_tests::stage::daemon(), &copy);
@@ -153,7 +157,7 @@ fn case_b87_as_an_ordinary_user_with_directories_of_its_own() {
     let socket = daemon.run_dir().join("ipc.sock");
     until("its socket is there", || socket.exists() || running.ended().is_some());
     assert!(running.ended().is_none(), "{}", running.complaints());
-    // Root, and its own user.
+    // Both root and the daemon's own user can connect.
     daemon.client(&program("harness/hello.c")).run().expect_success();
     let own = c_tests::compile(&c_tests::compile::source("harness/hello.c"), c_tests::Against::Archives);
     let hello = dir.join("hello");
@@ -164,7 +168,7 @@ fn case_b87_as_an_ordinary_user_with_directories_of_its_own() {
     daemon.kill();
 }
 
-/// Copies a program by another process, see `access`.
+/// Copies a program with a child process; `install` in `access.rs` explains why.
 fn install(program: &std::path::Path, copy: &std::path::Path) {
     c_tests::Program::new("install").args(["-m", "0755"]).arg(program).arg(copy).run().expect_success();
 }

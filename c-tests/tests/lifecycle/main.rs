@@ -1,8 +1,7 @@
-//! The daemon as real processes see it: start and stop, a daemon or a client that is killed or
-//! frozen, who may connect, limits, what the command line and the configuration answer.
+//! The daemon's life cycle, tested with real processes: start and stop, killed or frozen daemons and clients, access
+//! control, limits, the command line and the configuration check.
 //!
-//! Cases B01 B03 B05 B07 B11 B85 B87 of the list of field reports; `docs/CASES.md` says which
-//! test is which case.
+//! A test name such as `case_b01_…` refers to a reported fault in `docs/CASES.md`.
 
 #[path = "../life/mod.rs"]
 mod life;

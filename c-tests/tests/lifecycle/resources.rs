@@ -1,5 +1,7 @@
-//! Limits for memory and load, and the watchdog: a pipe stands in for its device, and shows who has opened
-//! it and what was written.
+//! The `resources` section: the watchdog, and the monitors of memory and load.
+//!
+//! A FIFO stands in for the watchdog device. It shows whether the daemon has opened it, and what the daemon wrote: a
+//! zero byte is a keepalive, and `V` disarms the watchdog.
 
 use std::fs::File;
 use std::io::Read;
@@ -14,7 +16,7 @@ use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 
 use crate::life::{logged, until};
 
-/// The reader's end of a device that was made in the daemon's directory.
+/// The read end of the FIFO, which is in the daemon's directory.
 struct Device(File);
 
 impl Device {
@@ -25,16 +27,16 @@ impl Device {
         Device(reader)
     }
 
-    /// What was written since this was last asked.
-    fn eaten(&mut self) -> Vec<u8> {
-        let mut food = vec![0; 4096];
-        // It fails while nothing is there.
-        let count = self.0.read(&mut food).unwrap_or(0);
-        food.truncate(count);
-        food
+    /// The bytes written since the last call.
+    fn take_written(&mut self) -> Vec<u8> {
+        let mut bytes = vec![0; 4096];
+        // The read fails with `EAGAIN` if the FIFO is empty.
+        let count = self.0.read(&mut bytes).unwrap_or(0);
+        bytes.truncate(count);
+        bytes
     }
 
-    /// Whether anybody has ever opened the other end.
+    /// Whether the daemon has ever opened the write end.
     fn was_opened(&self) -> bool {
         let mut fds = [PollFd::new(self.0.as_fd(), PollFlags::POLLIN)];
         poll(&mut fds, PollTimeout::ZERO).expect("a descriptor") > 0
@@ -49,30 +51,30 @@ fn start() -> (Daemon, Device) {
     let mut daemon = Setup::default().config(&config("")).prepare();
     let mut device = Device::new(daemon.dir());
     daemon.restart();
-    until("the watchdog is fed", || device.eaten().starts_with(b"\0"));
+    until("the first keepalive arrives", || device.take_written().starts_with(b"\0"));
     (daemon, device)
 }
 
 #[test]
-fn the_watchdog_is_fed_until_an_orderly_stop_disarms_it() {
+fn keepalives_continue_until_an_orderly_stop_disarms_the_watchdog() {
     let (mut daemon, mut device) = start();
-    until("it is fed again", || !device.eaten().is_empty());
+    until("another keepalive arrives", || !device.take_written().is_empty());
     daemon.stop();
-    assert_eq!(device.eaten().last(), Some(&b'V'), "{}", daemon.log());
+    assert_eq!(device.take_written().last(), Some(&b'V'), "{}", daemon.log());
 }
 
 #[test]
 fn a_daemon_that_is_killed_leaves_the_watchdog_armed() {
     let (mut daemon, mut device) = start();
     daemon.kill();
-    assert!(!device.eaten().contains(&b'V'));
+    assert!(!device.take_written().contains(&b'V'));
 }
 
-/// The pipe cannot answer what drivers are asked for times, so a library does, as one that knows none below 5 s.
+/// A FIFO cannot answer the ioctls for the timeout. A preloaded library does, like a driver whose minimum is 5 s.
 #[test]
-fn a_watchdog_that_knows_other_times_is_taken_at_its_word() {
-    let answers = compile_as(&source("life/watchdog.c"), "shared", |command| _ = command.args(["-shared", "-fPIC"]));
-    let setup = Setup::default().config(&config("")).env("LD_PRELOAD", &answers);
+fn the_timeout_that_the_driver_reports_is_used() {
+    let shim = compile_as(&source("life/watchdog.c"), "shared", |command| _ = command.args(["-shared", "-fPIC"]));
+    let setup = Setup::default().config(&config("")).env("LD_PRELOAD", &shim);
     let mut daemon = setup.prepare();
     let _device = Device::new(daemon.dir());
     daemon.restart();
@@ -80,13 +82,12 @@ fn a_watchdog_that_knows_other_times_is_taken_at_its_word() {
     logged(&daemon, "resets this host after 5 s without a keepalive");
 }
 
-/// Case F23.
 #[test]
 fn case_f23_a_file_with_errors_never_arms_the_watchdog() {
     let daemon = Setup::default().config(&config("").replace("version: 2", "version: 3")).prepare();
     let device = Device::new(daemon.dir());
-    for switches in [&["-t"][..], &[]] {
-        let done = daemon.program_line().args(switches).run();
+    for options in [&["-t"][..], &[]] {
+        let done = daemon.program_line().args(options).run();
         assert_eq!(done.code(), Some(8), "{done:?}");
     }
     assert!(!device.was_opened());
@@ -103,10 +104,10 @@ fn a_limit_that_is_exceeded_has_the_configured_consequence() {
     logged(&daemon, "Watchdog keepalives stopped");
     let shown = daemon.client(&stage::usr().join("sbin/corosync-cmapctl")).args(["resources.system.memory_used"]).run();
     assert!(shown.stdout.contains("resources.system.memory_used.state (str) = failed\n"), "{}", shown.stdout);
-    device.eaten();
-    // Several probe intervals.
+    device.take_written();
+    // Long enough for several keepalives, if the daemon still sent any.
     std::thread::sleep(Duration::from_secs(2));
-    assert_eq!(device.eaten(), b"");
+    assert_eq!(device.take_written(), b"");
     daemon.stop();
-    assert_eq!(device.eaten(), b"V");
+    assert_eq!(device.take_written(), b"V");
 }

@@ -1,4 +1,5 @@
-//! Starting: ready when it says so, the first join, the built-in default, the pid file.
+//! Starting the daemon: the readiness notification, the first join, the default configuration, log targets, running in
+//! the background, and the run directory.
 
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
@@ -13,11 +14,11 @@ fn case_b85_ready_is_sent_once_and_only_when_clients_can_connect() {
     let daemon = Setup::default().prepare();
     let hello = program("harness/hello.c");
     let path = daemon.dir().join("ready.sock");
-    let socket = UnixDatagram::bind(&path).expect("the directory is ours");
+    let socket = UnixDatagram::bind(&path).expect("a writable directory");
     socket.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout can be set");
     let mut running = daemon.program_line().env("NOTIFY_SOCKET", &path).spawn();
     let mut message = [0; 512];
-    let count = socket.recv(&mut message).expect("a message comes");
+    let count = socket.recv(&mut message).expect("a notification");
     let text = String::from_utf8_lossy(&message[..count]).into_owned();
     assert!(text.lines().any(|line| line == "READY=1"), "{text}");
     daemon.client(&hello).run().expect_success();
@@ -25,7 +26,7 @@ fn case_b85_ready_is_sent_once_and_only_when_clients_can_connect() {
     assert_eq!(pid.trim(), running.pid().to_string());
     assert!(running.signal(nix::sys::signal::Signal::SIGTERM));
     assert!(running.wait_within(Duration::from_secs(60)).is_some_and(|status| status.success()));
-    socket.set_nonblocking(true).expect("it can be set");
+    socket.set_nonblocking(true).expect("a socket option");
     while let Ok(count) = socket.recv(&mut message) {
         assert!(!message[..count].windows(7).any(|part| part == b"READY=1"), "ready twice");
     }
@@ -47,7 +48,7 @@ fn a_join_succeeds_soon_after_the_start() {
         }
         best = best.min(began.elapsed());
     }
-    c_tests::note(&format!("first message back {} ms after the start, best of 5", best.as_millis()));
+    c_tests::note(&format!("first message delivered {} ms after the start, best of 5", best.as_millis()));
 }
 
 #[test]
@@ -55,7 +56,7 @@ fn without_a_file_one_node_runs_and_the_log_says_so() {
     if !nix::unistd::geteuid().is_root() || !may_unshare() {
         skip!("mount namespaces need root");
     }
-    // The machine may have a file of the original: hide it.
+    // Hide the host's corosync.conf, if it has one.
     let hide = "[ ! -e /etc/corosync ] || mount -t tmpfs none /etc/corosync || exit 99; exec \"$@\"";
     let daemon = Setup::default().without_config().under(&["unshare", "-m", "sh", "-c", hide, "sh"]).start();
     logged(&daemon, "no configuration file");
@@ -64,7 +65,8 @@ fn without_a_file_one_node_runs_and_the_log_says_so() {
     done.expect_success();
 }
 
-/// Runs a program where the socket `syslog` in the daemon's directory is the system log.
+/// A wrapper that runs a program in a mount namespace whose `/dev/log` is the socket `syslog` in the daemon's
+/// directory.
 pub const OTHER_SYSTEM_LOG: [&str; 6] = [
     "unshare",
     "-m",
@@ -76,7 +78,7 @@ pub const OTHER_SYSTEM_LOG: [&str; 6] = [
 ];
 
 #[test]
-fn the_log_goes_where_the_file_says() {
+fn the_log_goes_to_the_configured_targets() {
     if !nix::unistd::geteuid().is_root() || !may_unshare() {
         skip!("mount namespaces need root");
     }
@@ -84,7 +86,7 @@ fn the_log_goes_where_the_file_says() {
     let text = c_tests::daemon::CONFIG.replace("to_stderr: yes\n  to_syslog: no\n  to_logfile: no", targets);
     let mut daemon = Setup::default().config(&text).under(&OTHER_SYSTEM_LOG).prepare();
     let dir = daemon.dir().to_owned();
-    let system_log = UnixDatagram::bind(dir.join("syslog")).expect("the directory is ours");
+    let system_log = UnixDatagram::bind(dir.join("syslog")).expect("a writable directory");
     system_log.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout can be set");
     daemon.restart();
     let mut message = [0; 1024];
@@ -93,21 +95,21 @@ fn the_log_goes_where_the_file_says() {
     // Facility 19, severity 5.
     assert!(first.starts_with("<157>") && first.contains("evensongd["), "{first}");
     assert!(first.contains("starting up"), "{first}");
-    until("the file has it too", || {
+    until("the log file has the messages too", || {
         std::fs::read_to_string(dir.join("log")).is_ok_and(|text| text.contains("Ready for clients"))
     });
     assert_eq!(daemon.log(), "");
 }
 
-/// Units of distributions throw standard error away.
+/// The systemd units of distributions discard standard error.
 #[test]
-fn why_it_does_not_start_is_in_the_system_log() {
+fn the_reason_for_a_failed_start_is_in_the_system_log() {
     if !nix::unistd::geteuid().is_root() || !may_unshare() {
         skip!("mount namespaces need root");
     }
     let text = c_tests::daemon::CONFIG.replace("version: 2", "version: 3");
     let daemon = Setup::default().config(&text).under(&OTHER_SYSTEM_LOG).prepare();
-    let system_log = UnixDatagram::bind(daemon.dir().join("syslog")).expect("the directory is ours");
+    let system_log = UnixDatagram::bind(daemon.dir().join("syslog")).expect("a writable directory");
     system_log.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout can be set");
     assert_eq!(daemon.program_line().run().code(), Some(8));
     let mut message = [0; 1024];
@@ -117,15 +119,16 @@ fn why_it_does_not_start_is_in_the_system_log() {
     assert!(line.starts_with("<27>") && line.contains("totem.version"), "{line}");
 }
 
+/// Whether this process may create a mount namespace.
 pub fn may_unshare() -> bool {
     let tried = c_tests::Program::new("unshare").args(["-m", "true"]).run();
     tried.code() == Some(0)
 }
 
 #[test]
-fn in_the_background_the_first_process_ends_when_clients_can_connect() {
+fn in_the_background_the_parent_exits_when_clients_can_connect() {
     let daemon = Setup::default().prepare();
-    // A daemon in the background leaves the group of whoever started it: ended by its pid file.
+    // A daemon in the background leaves its parent's process group, so the test has to stop it through its pid file.
     let program_line = c_tests::Program::new(c_tests::stage::daemon())
         .arg("-c")
         .arg(daemon.config_path())
@@ -133,21 +136,21 @@ fn in_the_background_the_first_process_ends_when_clients_can_connect() {
         .env_remove("NOTIFY_SOCKET");
     let mut starter = program_line.command();
     let status = starter.stdin(std::process::Stdio::null()).stdout(std::process::Stdio::null());
-    let status = status.stderr(std::process::Stdio::null()).status().expect("it starts");
+    let status = status.stderr(std::process::Stdio::null()).status().expect("the daemon starts");
     let pid = std::fs::read_to_string(daemon.run_dir().join("evensongd.pid")).unwrap_or_default();
     let answer = daemon.client(&program("harness/hello.c")).run();
     if let Ok(pid) = pid.trim().parse() {
-        // It may have ended by itself; the checks below tell.
-        let _told = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGTERM);
-        until("it has ended", || !Path::new(&format!("/proc/{pid}")).exists());
+        // The daemon may have exited already; the assertions below detect that.
+        let _sent = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGTERM);
+        until("the daemon has exited", || !Path::new(&format!("/proc/{pid}")).exists());
     }
     assert!(status.success(), "{status}");
     answer.expect_success();
 }
 
-/// Addresses of nodes may be names, and a look-up cannot be called off.
+/// Node addresses may be host names, and a DNS lookup cannot be cancelled.
 #[test]
-fn in_the_background_it_starts_while_no_name_server_answers() {
+fn in_the_background_the_daemon_starts_while_no_name_server_answers() {
     if !nix::unistd::geteuid().is_root() || !may_unshare() {
         skip!("network namespaces need root");
     }
@@ -169,49 +172,49 @@ fn in_the_background_it_starts_while_no_name_server_answers() {
         .env_remove("NOTIFY_SOCKET")
         .command();
     let status = starter.stdin(std::process::Stdio::null()).stdout(std::process::Stdio::null());
-    let status = status.stderr(std::process::Stdio::null()).status().expect("it starts");
+    let status = status.stderr(std::process::Stdio::null()).status().expect("the daemon starts");
     let pid = std::fs::read_to_string(daemon.run_dir().join("evensongd.pid")).unwrap_or_default();
     if let Ok(pid) = pid.trim().parse() {
-        // It may have ended by itself; the check below tells.
-        let _told = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGTERM);
-        until("it has ended", || !Path::new(&format!("/proc/{pid}")).exists());
+        // The daemon may have exited already; the assertion below detects that.
+        let _sent = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::Signal::SIGTERM);
+        until("the daemon has exited", || !Path::new(&format!("/proc/{pid}")).exists());
     }
     assert!(status.success(), "{status}");
 }
 
 #[test]
-fn case_b05_what_lies_at_its_names_is_replaced_or_refused_and_never_followed() {
+fn case_b05_symlinks_in_the_run_directory_are_replaced_or_refused_and_never_followed() {
     let mut daemon = Setup::default().prepare();
     let run = daemon.run_dir();
-    std::fs::create_dir_all(&run).expect("the directory is ours");
+    std::fs::create_dir_all(&run).expect("a writable directory");
     let canary = daemon.dir().join("canary");
-    std::fs::write(&canary, "untouched").expect("the directory is ours");
-    let link = |name: &str| std::os::unix::fs::symlink(&canary, run.join(name)).expect("the directory is ours");
+    std::fs::write(&canary, "untouched").expect("a writable directory");
+    let link = |name: &str| std::os::unix::fs::symlink(&canary, run.join(name)).expect("a writable directory");
     link("ipc.sock");
     daemon.restart();
     daemon.client(&program("harness/hello.c")).run().expect_success();
     assert!(daemon.stop().0.success());
-    // The pid file is written to: one that leads elsewhere is refused.
+    // The daemon writes to its pid file, so it refuses a symbolic link there.
     std::fs::remove_file(run.join("evensongd.pid")).expect("the daemon left it");
     link("evensongd.pid");
     let refused = daemon.program_line().run();
     assert_eq!(refused.code(), Some(17), "{}", refused.stderr);
-    assert_eq!(std::fs::read_to_string(&canary).expect("it is there"), "untouched");
+    assert_eq!(std::fs::read_to_string(&canary).expect("the file exists"), "untouched");
 }
 
 #[test]
 fn case_b05_a_run_directory_that_others_can_write_is_refused() {
     use std::os::unix::fs::PermissionsExt;
     let daemon = Setup::default().prepare();
-    std::fs::create_dir_all(daemon.run_dir()).expect("the directory is ours");
-    std::fs::set_permissions(daemon.run_dir(), std::fs::Permissions::from_mode(0o777)).expect("it is ours");
+    std::fs::create_dir_all(daemon.run_dir()).expect("a writable directory");
+    std::fs::set_permissions(daemon.run_dir(), std::fs::Permissions::from_mode(0o777)).expect("write access to the test's own files");
     let refused = daemon.program_line().run();
     assert_eq!(refused.code(), Some(16), "{}", refused.stderr);
     assert!(refused.stderr.contains("run"), "{}", refused.stderr);
 }
 
 #[test]
-fn a_second_instance_on_the_host_is_a_second_directory() {
+fn a_second_instance_only_needs_its_own_run_directory() {
     let (first, second) = (Daemon::start(), Daemon::start());
     assert_ne!(first.run_dir(), second.run_dir());
     member(&first, &["a"]);
@@ -219,7 +222,7 @@ fn a_second_instance_on_the_host_is_a_second_directory() {
 }
 
 #[test]
-fn a_lone_node_stops_on_a_signal_that_it_reads_while_spinning() {
+fn a_single_node_stops_on_a_signal_that_arrives_while_it_busy_polls() {
     let cmapctl = c_tests::stage::usr().join("sbin/corosync-cmapctl");
     let config = format!("{}evensong {{\n  spin_us: 10000\n}}\n", c_tests::daemon::CONFIG);
     for _ in 0..10 {

@@ -1,4 +1,4 @@
-//! Stopping: in time and in order, whatever clients do.
+//! Stopping the daemon: it exits promptly and cleanly, whatever its clients do.
 
 use std::time::{Duration, Instant};
 
@@ -7,34 +7,35 @@ use nix::sys::signal::Signal;
 
 use crate::life::{config, logged, member, program, until};
 
-/// Clients of all kinds: 50 idle connections, five that send all the time, one that is stopped.
-fn crowd(daemon: &Daemon) -> Vec<Running> {
+/// Starts clients of all kinds: 50 idle connections, five that send continuously, and one that is stopped.
+fn clients_of_all_kinds(daemon: &Daemon) -> Vec<Running> {
     let mut idle = daemon.client(&program("life/idle.c")).args(["40", "10"]).spawn();
     idle.expect_line("open 50");
     let sending = (0..5).map(|_| member(daemon, &["busy", "send=2000", "quiet=1"]));
-    let mut crowd: Vec<Running> = sending.collect();
+    let mut clients: Vec<Running> = sending.collect();
     let mut stopped = member(daemon, &["other", "send=1000", "quiet=1"]);
     assert!(stopped.signal(Signal::SIGSTOP));
-    crowd.extend([idle, stopped]);
-    crowd
+    clients.extend([idle, stopped]);
+    clients_of_all_kinds
 }
 
 fn stops_on(signal: Signal) {
     let mut daemon = Daemon::start();
-    let mut crowd = crowd(&daemon);
-    std::thread::sleep(Duration::from_millis(300)); // a queue before it
+    let mut clients = clients_of_all_kinds(&daemon);
+    // Let requests queue up at the daemon.
+    std::thread::sleep(Duration::from_millis(300));
     daemon.signal(signal);
     let took = until("the daemon ends", || !daemon.is_running());
     assert!(took < Duration::from_secs(5), "{signal}: {took:?}");
-    assert!(daemon.wait().success(), "{signal} is how it is stopped, not a failure");
+    assert!(daemon.wait().success(), "{signal} must cause a clean exit");
     c_tests::note(&format!("{signal}: {} ms with 50 idle, 5 sending, 1 stopped client", took.as_millis()));
     logged(&daemon, signal.as_str());
     logged(&daemon, "exiting");
-    // Those who can see it do, at once.
-    for member in &mut crowd[..5] {
+    // The five senders notice the exit, and get `CS_ERR_LIBRARY`.
+    for member in &mut clients[..5] {
         member.expect_line("error 2");
     }
-    assert!(!daemon.run_dir().join("ipc.sock").exists(), "the socket stays behind");
+    assert!(!daemon.run_dir().join("ipc.sock").exists(), "the socket was not removed");
 }
 
 #[test]
@@ -64,7 +65,8 @@ fn case_b85_timed_a_stop_ends_with_success() {
         let mut daemon = Setup::default().config(&config("reader_timeout_ms: 60000")).start();
         let _deaf = member(&daemon, &["held", "deaf=1"]);
         let _sending = member(&daemon, &["held", "send=100000", "quiet=1"]);
-        std::thread::sleep(Duration::from_millis(300)); // senders are held back for the one who does not read
+        // Let the member that does not read block the sender.
+        std::thread::sleep(Duration::from_millis(300));
         let (status, took) = daemon.stop();
         assert!(status.success() && took < Duration::from_secs(5), "{status} after {took:?}");
     });
@@ -78,7 +80,7 @@ fn case_b85_a_second_start_is_refused_and_leaves_the_first_alone() {
     assert_eq!(second.code(), Some(18), "{}", second.stderr);
     let pid = daemon.pid().to_string();
     assert!(second.stderr.contains(&pid) && second.stderr.contains("evensongd.pid"), "{}", second.stderr);
-    assert!(second.stderr.lines().count() <= 3, "readable is short: {}", second.stderr);
+    assert!(second.stderr.lines().count() <= 3, "the error must be short: {}", second.stderr);
     assert!(crate::life::finish(witness) > 0);
     member(&daemon, &["good"]);
 }
@@ -87,9 +89,9 @@ fn case_b85_a_second_start_is_refused_and_leaves_the_first_alone() {
 fn case_b85_a_start_while_the_old_one_stops_is_refused_or_serves() {
     let mut daemon = Daemon::start();
     for _ in 0..5 {
-        let _clients = crowd(&daemon);
+        let _clients = clients_of_all_kinds(&daemon);
         daemon.signal(Signal::SIGTERM);
-        // Refused, or the old one is gone already: then it serves until it is told to stop.
+        // The new daemon is refused, unless the old one has already exited. In that case it runs until it is stopped.
         let mut early = daemon.program_line().spawn();
         let began = Instant::now();
         let refused = loop {
@@ -99,7 +101,7 @@ fn case_b85_a_start_while_the_old_one_stops_is_refused_or_serves() {
             if early.complaints().contains("Ready for clients") {
                 break None;
             }
-            assert!(began.elapsed() < crate::life::TIMEOUT, "neither: {}", early.complaints());
+            assert!(began.elapsed() < crate::life::TIMEOUT, "neither refused nor ready: {}", early.complaints());
             std::thread::sleep(Duration::from_millis(2));
         };
         match refused {
@@ -109,7 +111,7 @@ fn case_b85_a_start_while_the_old_one_stops_is_refused_or_serves() {
                 assert!(early.wait_within(Duration::from_secs(60)).is_some_and(|status| status.success()));
             }
         }
-        until("the first has ended", || !daemon.is_running());
+        until("the first daemon has exited", || !daemon.is_running());
         daemon.restart();
     }
 }
@@ -118,14 +120,14 @@ fn case_b85_a_start_while_the_old_one_stops_is_refused_or_serves() {
 fn case_b85_a_stale_pid_file_and_socket_do_not_hinder_a_start() {
     let mut daemon = Setup::default().prepare();
     let run = daemon.run_dir();
-    std::fs::create_dir_all(&run).expect("the directory is ours");
-    std::fs::write(run.join("evensongd.pid"), "1\n").expect("it can be written");
-    std::fs::write(run.join("ipc.sock"), "").expect("it can be written");
+    std::fs::create_dir_all(&run).expect("a writable directory");
+    std::fs::write(run.join("evensongd.pid"), "1\n").expect("a writable file");
+    std::fs::write(run.join("ipc.sock"), "").expect("a writable file");
     daemon.restart();
     let text = std::fs::read_to_string(run.join("evensongd.pid")).expect("the pid file is there");
     assert_eq!(text.trim(), daemon.pid().to_string());
     member(&daemon, &["good"]);
     assert!(daemon.stop().0.success());
     let text = std::fs::read_to_string(run.join("evensongd.pid")).unwrap_or_default();
-    assert_eq!(text, "", "the pid of a daemon that is gone");
+    assert_eq!(text, "", "the pid file must not name a daemon that has exited");
 }

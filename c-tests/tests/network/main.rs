@@ -57,7 +57,7 @@ impl Cluster {
         }
     }
 
-    /// Each of the `senders` nodes sends `count` messages at once. All must arrive without a token loss.
+    /// Each node in `senders` sends `count` messages at once. All must arrive without a token loss.
     fn burst(&mut self, senders: &[usize], count: u64, size: usize) {
         for node in senders {
             self.group.say(node - 1, &format!("size {size}\nanswer {count}"));
@@ -69,7 +69,8 @@ impl Cluster {
         });
     }
 
-    /// Asserts one order, the first ring, and no MTU warning.
+    /// Asserts that all members saw one message order, that the first ring still stands, and that no node logged an MTU
+    /// warning.
     fn assert_undisturbed(&mut self) {
         self.group.check();
         assert_eq!(self.lab.wait_for_ring(&self.nodes()), self.ring, "{}", self.logs());
@@ -77,7 +78,8 @@ impl Cluster {
     }
 }
 
-/// knet discovers the path MTU, so the `mtu` cases have counterparts in the `knet` tests instead.
+/// Repeats the other tests over knet, except most of `mtu`. knet discovers the path MTU, so those have their own
+/// counterparts in the `knet` tests.
 #[test]
 fn again_over_knet() {
     c_tests::lab::rerun_over_knet(&["queues::", "slow_links::", "random_loss"]);

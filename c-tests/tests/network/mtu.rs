@@ -14,8 +14,8 @@ fn config(transport: &str) -> Config {
     Config::default().transport(transport).totem("token_coefficient: 0").totem("fail_recv_const: 250")
 }
 
-/// Node 1 sends large messages, and the `victims` lose packets above `mtu`. Returns the most rings that a node has left
-/// since the first, within [`WATCH`].
+/// Node 1 sends large messages while the `victims` lose packets above `mtu`. Waits for the first ring to fail and then
+/// for [`WATCH`]. Returns the highest number of failed rings that any node has logged.
 fn drop_large_packets(cluster: &mut Cluster, victims: &[usize], mtu: u32) -> usize {
     cluster.lab.single();
     victims.iter().for_each(|node| cluster.lab.drop_above(*node, mtu));
@@ -25,8 +25,10 @@ fn drop_large_packets(cluster: &mut Cluster, victims: &[usize], mtu: u32) -> usi
     cluster.lab.nodes().iter().map(|node| node.log().matches("FAILED TO ").count()).max().unwrap_or(0)
 }
 
-/// A leased ring does not merge again over such a path. Beside corosync it does, but no more often than corosync alone.
-/// Then the path heals.
+/// Tests an MTU black hole, and the recovery once the path heals.
+///
+/// A ring of only evensong nodes, which uses leases for membership, does not merge again over such a path. A ring with
+/// corosync does, but must not fail more often than one of corosync alone.
 fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) {
     let mut most_failures = 2;
     if engines.contains(&Corosync) {
@@ -79,7 +81,8 @@ fn case_p6_towards_corosync() {
     black_hole(&[Evensong, Corosync], "udpu", &[1, 2], 1400);
 }
 
-/// No node leaves here, so only pacing keeps the daemons idle.
+/// The high `fail_recv_const` keeps every node in the ring, so only slowing down the token keeps the daemons from using
+/// a whole CPU.
 #[test]
 fn the_token_does_not_spin_and_the_same_ring_recovers() {
     let config = Config::default().token(3000).totem("fail_recv_const: 1000000000");

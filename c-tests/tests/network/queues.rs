@@ -1,4 +1,5 @@
-//! The window stays within what switch queues and socket buffers hold.
+//! Congestion control: the ring's window shrinks to what switch queues and socket buffers can hold, so few packets are
+//! dropped.
 
 use c_tests::compile::{compile_as, source};
 use c_tests::lab::Engine::{self, Corosync, Evensong};
@@ -6,7 +7,7 @@ use c_tests::lab::{Config, Lab, LinkStats, Node, SHALLOW_QUEUE};
 
 use crate::Cluster;
 
-/// Most packets that a port may drop, in percent.
+/// The largest share of packets that a switch port may drop, in percent.
 const DROPPED_MAX: f64 = 10.0;
 
 /// Sends a burst through shaped switch ports, and returns the ports' counters.
@@ -47,7 +48,8 @@ fn case_p2_four_senders_on_slower_ports() {
 
 #[test]
 fn case_p2_with_corosync() {
-    // Long enough that finding the queue size, which costs a few hundred packets over knet, does not decide it.
+    // Finding the queue size costs a few hundred dropped packets over knet. The burst is long enough that these do not
+    // decide the result.
     let send = |cluster| send_through_switch(cluster, (100, SHALLOW_QUEUE), &[1, 2], 240, 60_000);
     let (engines, config) = ([Corosync, Evensong, Evensong], Config::default().token(3000));
     let Some(cluster) = Cluster::form(&engines, config.clone()) else { return };
@@ -55,8 +57,9 @@ fn case_p2_with_corosync() {
     if !c_tests::lab::is_rerun() {
         return assert_few_drops(&ports);
     }
-    // Over knet, one visit of corosync is eight times the queue, so the ports that carry its data drop what its CPU
-    // share decides. They are checked in a second ring, where its visits fit.
+    // Over knet, corosync sends eight times the queue size in one token visit. The drops at the ports that carry its
+    // data then depend on how much CPU it gets. So those ports are checked in a second ring, in which corosync sends
+    // less per visit.
     assert_few_drops(&ports[..1]);
     let lab = Lab::new(3).expect("the same lab as before");
     lab.configure(config.clone());

@@ -1,4 +1,5 @@
-//! Bulk data on slow links is relayed from member to member, unless one cannot take part.
+//! Relaying: a sender behind a slow link sends bulk data only to its successor, and each member forwards it to the
+//! next. A ring does not relay if one of its members cannot take part.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ fn shaped(engines: &[Engine], config: Config) -> Option<Cluster> {
     Some(cluster)
 }
 
-/// Node 2 sends a burst. Returns its packets in multiples of those of node 3, its successor.
+/// Node 2 sends a burst. Returns the ratio of the packets that it sent to those that its successor, node 3, sent.
 fn sender_over_successor(cluster: &mut Cluster, count: u64) -> f64 {
     cluster.burst(&[2], count, SIZE);
     cluster.assert_undisturbed();
@@ -24,7 +25,7 @@ fn sender_over_successor(cluster: &mut Cluster, count: u64) -> f64 {
     sender / successor
 }
 
-/// The sender decides from the rates that it measures, and those depend on the other load of the host.
+/// The sender decides whether to relay from the rates that it measures, and those depend on the other load of the host.
 #[test]
 fn timed_a_sender_behind_a_slow_link_sends_one_copy() {
     c_tests::timed(Duration::from_millis(100), || {

@@ -1,4 +1,4 @@
-//! Load alone never breaks a ring, although the token waits behind the data.
+//! On slow links the token queues behind the data. Load alone must still never break the ring.
 
 use c_tests::lab::Engine::{self, Corosync, Evensong};
 use c_tests::lab::{Config, DEEP_QUEUE};
@@ -41,8 +41,8 @@ fn case_a06a_three_nodes_send_small_messages() {
     all_send(&[Evensong; 3], "udpu", (10, 1500), 700, 1000);
 }
 
-/// The window has grown on a fast link, and the next visit meets one that takes several token timeouts to drain it.
-/// Only the failure timeout bounds that wait.
+/// The window has grown on a fast link. The link then slows down so much that the data of one token visit takes several
+/// token timeouts to drain. Only the failure timeout limits how long the other nodes wait.
 #[test]
 fn a_link_suddenly_gets_slower() {
     let config = Config::default().transport("udpu").token(1500).totem("token_coefficient: 0");

@@ -1,4 +1,4 @@
-//! Which daemon takes the socket name, and which clients it accepts.
+//! Which daemon instance listens on openais's abstract socket, and which clients it accepts.
 
 use std::os::unix::net::{UnixListener, UnixStream};
 
@@ -13,7 +13,7 @@ fn listens(node: &Node) -> bool {
 }
 
 #[test]
-fn foreign_dialects_can_be_turned_off() {
+fn foreign_ipc_can_be_turned_off() {
     let Some(lab) = cluster(1, "foreign_ipc: no") else { return };
     assert!(!listens(lab.node(1)));
 }
@@ -51,12 +51,13 @@ fn uidgid_keys_decide_access() {
 }
 
 #[test]
-fn a_pair_is_one_connection_of_the_shared_limit() {
+fn a_socket_pair_counts_as_one_connection_against_the_shared_limit() {
     let Some(lab) = cluster(1, "ipc_clients_max: 3") else { return };
     let node = lab.node(1);
     let _native = Group::join(&lab, "native", &[1]);
     let (_late, cookie) = Socket::open(node, EVS);
     let pairs = [Pair::connect(node, EVS), Pair::connect(node, CPG)];
+    // 18 is `CS_ERR_NO_RESOURCES`.
     assert_eq!(Socket::attach(node, EVS, cookie).1, 18);
     let open = || Socket::connect(node).call(&frame(24, 0, &[]), 32);
     assert_eq!(open(), 18);

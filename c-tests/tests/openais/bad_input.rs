@@ -1,4 +1,5 @@
-//! A faulty client loses its own connection; a bystander keeps working.
+//! Invalid input on openais's socket protocol. The faulty client loses its own connection, and other clients keep
+//! working.
 
 use std::io::Write;
 use std::time::Instant;
@@ -33,9 +34,9 @@ fn malformed_requests_close_the_pair_and_the_log_is_rate_limited() {
         pair.calls.send(request);
         pair.calls.expect_closed();
         pair.events.expect_closed();
-        let mut stranger = Socket::connect(node);
-        stranger.send(b"GET / HTTP/1.0\r\n");
-        stranger.expect_closed();
+        let mut other_protocol = Socket::connect(node);
+        other_protocol.send(b"GET / HTTP/1.0\r\n");
+        other_protocol.expect_closed();
         bystander.echo(10);
     }
     node.wait_for_log("request with unknown id 99");
@@ -49,6 +50,7 @@ fn malformed_requests_close_the_pair_and_the_log_is_rate_limited() {
 fn invalid_calls_get_error_replies_of_full_size() {
     let Some(lab) = cluster(1, "") else { return };
     let node = lab.node(1);
+    // 19 is `CS_ERR_NOT_SUPPORTED`, 7 is `CS_ERR_INVALID_PARAM` and 13 is `CS_ERR_NAME_TOO_LONG`.
     assert_eq!(Socket::connect(node).call(&frame(24, 0, &[(16, 3)]), 32), 19, "the checkpoint service");
     assert_eq!(Pair::connect(node, CPG).mcast(1), ACCESS, "not a member");
     let mut pair = Pair::member(node, 7000);
@@ -107,7 +109,8 @@ fn a_client_that_never_reads_replies_is_disconnected() {
     bystander.echo(10);
 }
 
-/// The libraries cannot dispatch while they wait for a reply, so withholding it would deadlock.
+/// The openais libraries cannot dispatch while they wait for a reply, so a daemon that delayed the reply would deadlock
+/// the client.
 #[test]
 fn a_sender_that_lags_gets_try_again_and_loses_nothing() {
     for nodes in [1, 2] {

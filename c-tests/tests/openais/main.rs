@@ -1,5 +1,7 @@
-//! Statically linked clients of openais and corosync 1. Their socket names belong to a network namespace, so
-//! every test runs in a lab.
+//! Statically linked clients of openais and corosync 1, which speak the IPC protocols of those releases to evensong.
+//!
+//! Their abstract socket names are global to a network namespace, so every test runs in a lab. A release is given as
+//! the number `RELEASE` of `c/openais/transport.h`: 805 is openais 0.80.5, and 1410 is corosync 1.4.10.
 
 mod admission;
 mod bad_input;

@@ -41,7 +41,8 @@ fn history(group: &mut Group, member: usize) -> Vec<Event> {
     events.flat_map(singly).collect()
 }
 
-/// Members 0 to 2 are the native clients of nodes 1 to 3.
+/// Asserts that each of `members` saw the same history as the native client on its node. The native clients, which use
+/// evensong's own library, are members 0 to 2.
 fn expect_native_history(group: &mut Group, members: &[usize]) {
     for &member in members {
         let native = group.node(member) - 1;
@@ -75,7 +76,7 @@ fn cpg_without_flow_control_fields() {
 }
 
 #[test]
-fn cpg_clients_of_all_dialects_record_identical_streams() {
+fn cpg_clients_of_all_ipc_protocols_record_identical_streams() {
     let Some(lab) = cluster(3, "").filter(|_| Engine::Corosync.is_here()) else { return };
     let mut group = Group::join(&lab, "mixed", &[1, 2, 3]);
     let clients = [(1410, 32), (805, 64), (806, 32), (1000, 64), (1210, 64), (1270, 64), (920, 32)];
@@ -94,7 +95,8 @@ fn cpg_clients_of_all_dialects_record_identical_streams() {
     });
 }
 
-/// evs identifies a sender by its node, so each node has one: the first two `clients` and a native one.
+/// evs identifies a sender only by its node, so only one client per node sends: the first two `clients`, and the native
+/// client on node 1.
 fn evs(clients: &[(u32, u32)]) {
     let Some(lab) = cluster(3, "") else { return };
     let mut group = Group::join_evs(&lab, &[1, 2, 3]);

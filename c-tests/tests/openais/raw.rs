@@ -1,4 +1,7 @@
-//! A client in the format of 0.80.5 that a test drives frame by frame.
+//! A minimal client for the socket protocol of openais 0.80.5, which a test drives frame by frame.
+//!
+//! A connection is a pair of sockets: one for calls and one for events. The daemon answers the handshake of the first
+//! with a cookie, which the second presents.
 
 use std::io::{ErrorKind, Read, Write};
 use std::os::linux::net::SocketAddrExt;
@@ -25,6 +28,7 @@ pub fn frame(size: usize, id: u32, fields: &[(usize, u32)]) -> Vec<u8> {
     bytes
 }
 
+/// The 32-bit field at this offset of a frame.
 pub fn word(frame: &[u8], at: usize) -> u32 {
     u32::from_ne_bytes(*frame[at..].first_chunk().expect("inside the frame"))
 }

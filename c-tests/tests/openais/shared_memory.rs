@@ -1,4 +1,5 @@
-//! Clients of openais 0.80.6 and corosync 1: their calls, their faults, and what they leave behind.
+//! Clients of openais 0.80.6 and corosync 1, whose IPC uses shared memory: their calls, their faults, and the resources
+//! that they leave behind.
 
 use std::fs;
 use std::time::Duration;
@@ -14,9 +15,10 @@ use crate::{client, cluster, eventually};
 type Build = (u32, u32);
 const OPENAIS: Build = (806, 64);
 const COROSYNC: Build = (1410, 64);
-/// One for each kind of memory and semaphores.
+/// One build for each combination of shared memory and semaphore type that these releases used.
 const ALL: [Build; 4] = [OPENAIS, (1000, 32), (1230, 32), COROSYNC];
 
+/// A client that runs one scenario of `c/openais/scenes.c`.
 fn scene(node: &Node, (release, bits): Build, line: &str) -> Program {
     node.program(client("scenes", release, bits)).args(line.split(' '))
 }
@@ -27,7 +29,8 @@ fn joined(node: &Node, build: Build, line: &str) -> Running {
     running
 }
 
-/// Files, System V objects, and the daemon's waiter threads, descriptors and mappings of client memory.
+/// A summary of the resources that could leak: files, System V objects, and the daemon's waiter threads, descriptors
+/// and mappings of client memory.
 fn resources(node: &Node) -> String {
     let objects = node.shell("ls /dev/shm /run/evensong; cat /proc/sysvipc/shm /proc/sysvipc/sem");
     let waiters = threads(node).iter().filter(|status| status.contains("ipc-wait")).count();
@@ -73,12 +76,13 @@ fn a_faulty_client_loses_only_its_connection_and_leaves_nothing() {
     scene(node, COROSYNC, "truncate-buffer").run().expect_success();
     node.wait_for_log("truncated");
     for build in ALL {
-        // A segment cannot be truncated.
+        // openais uses a System V segment, which cannot be truncated, so it skips the last three kinds of damage.
         let damages = (0..if build == OPENAIS { 9 } else { 12 }).map(|how| format!("damage {how}"));
         for line in damages.chain((0..3).map(|how| format!("misname {how}"))) {
             let done = scene(node, build, &line).run();
             assert_eq!(done.code(), Some(0), "{build:?} {line}: {}", done.stderr);
         }
+        // Service 3 is refused with `CS_ERR_NOT_SUPPORTED` (19) or `CS_ERR_NOT_EXIST` (12).
         assert_eq!(scene(node, build, "connect 3").run().stdout, if build == OPENAIS { "19\n" } else { "12\n" });
     }
     eventually("nothing is left", || resources(node) == before);
@@ -88,7 +92,7 @@ fn a_faulty_client_loses_only_its_connection_and_leaves_nothing() {
 }
 
 #[test]
-fn a_fault_that_is_found_while_spinning_closes_the_connection_without_further_input() {
+fn a_fault_found_while_busy_polling_closes_the_connection_without_further_input() {
     let Some(lab) = cluster(1, "") else { return };
     for _ in 0..20 {
         scene(lab.node(1), COROSYNC, "stray-byte").run().expect_success();
@@ -96,11 +100,12 @@ fn a_fault_that_is_found_while_spinning_closes_the_connection_without_further_in
 }
 
 #[test]
-fn strangers_and_clients_beyond_a_full_file_system_are_refused() {
+fn unauthorized_users_and_clients_on_a_full_file_system_are_refused() {
     let Some(lab) = cluster(1, "") else { return };
     let node = lab.node(1);
     node.shell("mount -t tmpfs -o size=4m,mode=1777 small /dev/shm");
     let mut first = joined(node, COROSYNC, "receive 1");
+    // 18 is `CS_ERR_NO_RESOURCES`; 11 below is `CS_ERR_ACCESS`.
     assert_eq!(scene(node, COROSYNC, "connect 8").run().stdout, "18\n");
     assert_eq!(node.shell("ls /dev/shm"), "");
     Pair::member(node, 7000).echo(500_000);

@@ -1,4 +1,4 @@
-//! The `tokio` feature.
+//! The asynchronous API of `evensong-client` (feature `tokio`).
 
 use std::future::{poll_fn, Future};
 use std::pin::Pin;
@@ -35,7 +35,7 @@ fn a_cancelled_send_sends_nothing_and_the_stream_ends_with_the_daemon() {
         while timeout(Duration::from_millis(100), sender.send_async(&numbered(accepted))).await == Ok(Ok(())) {
             accepted += 1;
         }
-        // It waits on the same thread as the receiver below.
+        // This send waits for backpressure to end, on the same thread as the receiver below.
         tokio::spawn(async move { sender.send_async(b"last").await });
         let mut received = Vec::new();
         while received.last().is_none_or(|last| last != b"last") {
@@ -71,9 +71,9 @@ fn an_update_can_be_awaited() {
 fn every_call_has_an_async_form() {
     let (_running, daemon) = single();
     block_on(async {
-        let (asked, map) = (AsyncDaemon::from(daemon.clone()), AsyncMap::configuration(&daemon).await.expect("a map"));
-        assert_eq!((asked.node_id().await, asked.ring().await), (Ok(1), daemon.ring()));
-        assert_eq!(asked.watch_quorum().await.expect("a watch").recv().await, asked.quorum().await);
+        let (async_daemon, map) = (AsyncDaemon::from(daemon.clone()), AsyncMap::configuration(&daemon).await.expect("a map"));
+        assert_eq!((async_daemon.node_id().await, async_daemon.ring().await), (Ok(1), daemon.ring()));
+        assert_eq!(async_daemon.watch_quorum().await.expect("a watch").recv().await, async_daemon.quorum().await);
         let mut changes = map.watch("test.").await.expect("a watch");
         assert_eq!((map.set("test.a", Value::U8(1)).await, map.get("test.a").await), (Ok(()), Ok(Some(Value::U8(1)))));
         assert_eq!((map.entries("test.").await.map(|all| all.len()), map.remove("test.a").await), (Ok(1), Ok(true)));
@@ -85,16 +85,16 @@ fn every_call_has_an_async_form() {
         let seen = replica.status();
         assert_eq!((replica.update(b"abc").await, replica.read(|journal| journal.bytes.len()).await), (Ok(3), Ok(3)));
         let changed = replica.changed(&seen).await.expect("a daemon").version;
-        let version = replica.read_with_version(|_, version| version.clone()).await.expect("a free state");
+        let version = replica.read_with_version(|_, version| version.clone()).await.expect("the state is not locked");
         assert!(seen.version.stamp() < changed.stamp() && changed.stamp() <= version.stamp());
         assert_eq!(
-            asked.groups().await.map(Vec::from_iter).map(|groups| groups[0].0.clone()),
+            async_daemon.groups().await.map(Vec::from_iter).map(|groups| groups[0].0.clone()),
             Ok(b"replica:j".to_vec())
         );
     });
 }
 
-/// A state whose updates wait for a word from the test.
+/// A state machine whose updates block until the test releases them through the channel.
 struct Gate(std::sync::mpsc::Receiver<()>);
 
 impl StateMachine for Gate {
@@ -113,7 +113,7 @@ impl StateMachine for Gate {
     }
 }
 
-/// Any call that blocked would hang this test, because only the test can let the state return.
+/// The state machine blocks until the test ends, so any call that blocked the runtime would hang this test.
 #[test]
 fn case_api_10_a_replica_whose_state_hangs_never_blocks_the_runtime() {
     let (_running, daemon) = single();
@@ -128,7 +128,7 @@ fn case_api_10_a_replica_whose_state_hangs_never_blocks_the_runtime() {
         assert!(timeout(short, replica.read_local(|_| ())).await.is_err());
         while timeout(short, replica.submit(b"")).await.is_ok() {}
         drop(replica);
-        let again = AsyncReplica::join(&daemon, "j", Journal::default(), options()).await.expect("the first has left");
+        let again = AsyncReplica::join(&daemon, "j", Journal::default(), options()).await.expect("the first replica has left");
         assert_eq!(again.update(b"a").await, Ok(1));
     });
 }
@@ -137,7 +137,7 @@ fn case_api_10_a_replica_whose_state_hangs_never_blocks_the_runtime() {
 fn case_api_9_a_join_succeeds_after_a_cancelled_one() {
     let (_running, daemon) = single();
     block_on(async {
-        // A join takes three polls, so this cancels it before each of its steps ends.
+        // A join takes three polls, so this cancels it after the first and after the second.
         for polls in [1, 2].repeat(20) {
             let (mut join, mut left) = (Box::pin(AsyncGroup::join(&daemon, "g")), polls);
             poll_fn(|context| {

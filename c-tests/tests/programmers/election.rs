@@ -1,4 +1,7 @@
-//! The example of leader election, on real daemons.
+//! Runs the leader election example (`ipc/client/examples/election.rs`) on real daemons.
+//!
+//! Each leader has a fencing token, a pair of a history number and a position. It has nothing to do with the Totem
+//! token. A later leader must have a greater token.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -11,26 +14,26 @@ use crate::{cluster, TIMEOUT};
 
 const ALL: [usize; 3] = [1, 2, 3];
 
-/// The candidates, and the leader that any of them has named for each token.
+/// The candidate processes, and the leader that they have reported for each token.
 struct Election<'a> {
     lab: &'a Lab,
     candidates: BTreeMap<usize, Running>,
     leaders: BTreeMap<(u64, u64), usize>,
-    /// The token that each node has named last.
-    named: BTreeMap<usize, (u64, u64)>,
+    /// The token that each node has reported last.
+    reported: BTreeMap<usize, (u64, u64)>,
 }
 
 impl<'a> Election<'a> {
     fn new(lab: &'a Lab) -> Election<'a> {
         let mut election =
-            Election { lab, candidates: BTreeMap::new(), leaders: BTreeMap::new(), named: BTreeMap::new() };
+            Election { lab, candidates: BTreeMap::new(), leaders: BTreeMap::new(), reported: BTreeMap::new() };
         ALL.into_iter().for_each(|node| election.start(node));
         election
     }
 
     fn start(&mut self, node: usize) {
         self.candidates.remove(&node);
-        self.named.remove(&node);
+        self.reported.remove(&node);
         let program = self.lab.node(node).client(env!("CARGO_BIN_EXE_example-election"));
         self.candidates.insert(node, program.timeout(10 * TIMEOUT).spawn());
     }
@@ -38,17 +41,17 @@ impl<'a> Election<'a> {
     fn listen(&mut self) {
         for (node, candidate) in &mut self.candidates {
             while let Some(line) = candidate.line_within(Duration::ZERO) {
-                self.named.remove(node);
-                let Some((who, token)) = line.split_once(" with token ") else { continue };
+                self.reported.remove(node);
+                let Some((prefix, token)) = line.split_once(" with token ") else { continue };
                 let number = |text: &str| text.parse::<u64>().expect("a number");
-                let leader = who.split(' ').nth(4).map_or(*node, |id| number(id) as usize);
+                let leader = prefix.split(' ').nth(4).map_or(*node, |id| number(id) as usize);
                 let token = token.split_once('.').map(|(history, at)| (number(history), number(at))).expect("a token");
                 assert_eq!(
                     *self.leaders.entry(token).or_insert(leader),
                     leader,
                     "two leaders with the token {token:?}"
                 );
-                self.named.insert(*node, token);
+                self.reported.insert(*node, token);
             }
         }
     }
@@ -58,12 +61,12 @@ impl<'a> Election<'a> {
         let start = Instant::now();
         loop {
             self.listen();
-            let first = self.named.get(&nodes[0]).copied().filter(|token| *token >= least);
-            let common = first.filter(|token| nodes.iter().all(|node| self.named.get(node) == Some(token)));
+            let first = self.reported.get(&nodes[0]).copied().filter(|token| *token >= least);
+            let common = first.filter(|token| nodes.iter().all(|node| self.reported.get(node) == Some(token)));
             if let Some(token) = common.filter(|token| nodes.contains(&self.leaders[token])) {
                 return (self.leaders[&token], token);
             }
-            assert!(start.elapsed() < TIMEOUT, "{nodes:?} have named {:?}\n{}", self.named, self.lab.log_tails());
+            assert!(start.elapsed() < TIMEOUT, "{nodes:?} have reported {:?}\n{}", self.reported, self.lab.log_tails());
             std::thread::sleep(Duration::from_millis(2));
         }
     }
@@ -73,6 +76,7 @@ fn others(node: usize) -> Vec<usize> {
     ALL.into_iter().filter(|other| *other != node).collect()
 }
 
+/// The smallest token that is greater than this one.
 fn above((history, position): (u64, u64)) -> (u64, u64) {
     (history, position + 1)
 }

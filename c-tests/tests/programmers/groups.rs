@@ -1,4 +1,4 @@
-//! Groups, quorum and the map, with blocking calls and polling.
+//! The blocking and polling API of `evensong-client`: groups, quorum and cmap.
 
 use std::io::{Read, Write};
 use std::os::fd::AsFd;
@@ -86,7 +86,7 @@ fn an_absent_incompatible_or_restarted_daemon_is_an_error() {
 }
 
 #[test]
-fn a_send_waits_for_a_reader_and_fails_only_if_there_can_be_none() {
+fn a_send_waits_for_a_reader_and_fails_only_if_no_other_thread_can_read() {
     let (mut running, daemon) = tight();
     let mut group = Group::join(&daemon, "g").expect("a group");
     let numbered = |number: usize| number.to_le_bytes().repeat(1000);
@@ -156,13 +156,13 @@ fn a_partition_shows_in_the_group_the_ring_and_the_quorum() {
 /// Fills the send queue, and returns the number of messages in it.
 fn fill(group: &Group) -> usize {
     let mut sends = std::iter::repeat_with(|| group.send_now(&[0; 1000])).enumerate();
-    let (count, refusal) = sends.find(|(_, sent)| sent.is_err()).expect("it has no end");
+    let (count, refusal) = sends.find(|(_, sent)| sent.is_err()).expect("the queue fills up");
     assert_eq!(refusal, Err(Error::Full));
     count
 }
 
 #[test]
-fn case_api_8_a_full_queue_is_an_error_and_the_old_call_still_works() {
+fn case_api_8_a_full_queue_is_an_error_and_try_send_still_works() {
     let (mut running, daemon) = tight();
     let mut group = Group::join(&daemon, "g").expect("a group");
     running.signal(nix::sys::signal::Signal::SIGSTOP);

@@ -1,4 +1,5 @@
-//! Histories of replicated registers through partitions, kills, stops and joins, judged by the Wing-Gong-Lowe checker.
+//! Checks that `Replica` is linearizable. Clients use replicated registers during partitions, kills, stops and joins,
+//! and the Wing-Gong-Lowe checker verifies the recorded history.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -18,7 +19,7 @@ use crate::{cluster, on, while_stopped, TIMEOUT};
 const REGISTERS: usize = 16;
 const CLIENTS_PER_NODE: usize = 2;
 
-/// `BROKEN`: a transfer loses the first register.
+/// The replicated state. With `BROKEN`, a state transfer loses the first register, which the checker must detect.
 #[derive(Default)]
 struct Registers<const BROKEN: bool>([u8; REGISTERS]);
 
@@ -41,7 +42,8 @@ impl<const BROKEN: bool> State for Registers<BROKEN> {
     }
 }
 
-/// Stores `new`, if any, and has returned `old`, if that is known.
+/// An operation on a register. It wrote `new`, or was a read if that is `None`. It returned `old`, which is `None` if
+/// the outcome is unknown.
 #[derive(Clone, Copy, Debug)]
 struct Operation {
     new: Option<u8>,
@@ -88,7 +90,8 @@ impl<const BROKEN: bool> Run<BROKEN> {
         lab.wait_until("its calls end", || Arc::strong_count(&replica) == 1);
     }
 
-    /// Returns whether it succeeded.
+    /// Writes `new` to a register, or reads the register if it is `None`, and records the operation. Returns whether
+    /// the call succeeded.
     fn call(&self, node: usize, register: u8, new: Option<u8>) -> bool {
         let Some(replica) = self.replica(node) else { return false };
         let called = self.clock.fetch_add(1, Ordering::SeqCst);

@@ -1,4 +1,5 @@
-//! Restarts of most or all replicas on real daemons: an acknowledged update survives, or the application is told.
+//! Restarts most or all replicas on real daemons. An acknowledged update must survive, or the application must be
+//! notified of the loss.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{mpsc, Arc, Mutex};
@@ -15,7 +16,7 @@ const ALL: [usize; 3] = [1, 2, 3];
 
 type Saved = (Vec<u8>, Version);
 
-/// A replica, and the losses of which it is told.
+/// A replica, and the losses that it reports.
 struct Service {
     replica: Replica<Journal>,
     losses: mpsc::Receiver<Loss>,
@@ -23,8 +24,8 @@ struct Service {
 
 impl Service {
     fn start(lab: &Lab, node: usize, saved: Option<Saved>, rule: fn(&Loss) -> OnLoss) -> Service {
-        let (teller, losses) = mpsc::channel();
-        let options = ReplicaOptions::new(move |loss| teller.send(loss.clone()).map_or(OnLoss::Stop, |()| rule(loss)));
+        let (sender, losses) = mpsc::channel();
+        let options = ReplicaOptions::new(move |loss| sender.send(loss.clone()).map_or(OnLoss::Stop, |()| rule(loss)));
         Service { replica: resume(&on(lab, node), saved, options), losses }
     }
 
@@ -42,7 +43,7 @@ impl Service {
         self.replica.update(bytes).expect("a majority");
     }
 
-    fn told(&self) -> Vec<Loss> {
+    fn reported_losses(&self) -> Vec<Loss> {
         self.losses.try_iter().collect()
     }
 
@@ -61,7 +62,7 @@ fn resume(daemon: &Daemon, saved: Option<Saved>, options: ReplicaOptions) -> Rep
 
 fn save(replica: &Replica<Journal>) -> Saved {
     let saved = replica.read_with_version(|journal, version| (journal.bytes.clone(), version.to_string()));
-    let (bytes, version) = saved.expect("a free state");
+    let (bytes, version) = saved.expect("the state is not locked");
     (bytes, version.parse().expect("a version"))
 }
 
@@ -70,7 +71,7 @@ fn written(lab: &Lab, rule: fn(&Loss) -> OnLoss) -> [Service; 3] {
     let services = ALL.map(|node| Service::start(lab, node, None, rule));
     services[0].write(b"first");
     assert_eq!(services.each_ref().map(Service::contents), [b"first"; 3]);
-    services.iter().for_each(|service| drop(service.told()));
+    services.iter().for_each(|service| drop(service.reported_losses()));
     services
 }
 
@@ -81,7 +82,8 @@ fn isolate(lab: &Lab, node: usize) -> Vec<usize> {
     others
 }
 
-/// Restarts daemons as a container without a volume does, so that their ring numbers start again.
+/// Restarts daemons without their state files, like containers without a volume, so that their ring sequence numbers
+/// start over.
 fn wipe(lab: &Lab, nodes: &[usize]) {
     nodes.iter().for_each(|node| lab.node(*node).kill());
     for node in nodes {
@@ -122,7 +124,7 @@ fn case_api_2_a_member_list_counts_as_the_cluster() {
     assert_eq!(first.replica.update(b" minority"), Err(Error::Unavailable(too_few)));
     second.write(b" majority");
     lab.heal();
-    assert_eq!((first.contents(), first.told()), (b"first majority".to_vec(), vec![]));
+    assert_eq!((first.contents(), first.reported_losses()), (b"first majority".to_vec(), vec![]));
 }
 
 #[test]
@@ -140,7 +142,7 @@ fn case_api_2_a_multicast_file_must_give_the_size() {
 }
 
 #[test]
-fn case_api_3_starting_over_is_told_can_be_refused_and_replaces_no_update() {
+fn case_api_3_starting_empty_is_reported_can_be_refused_and_replaces_no_update() {
     let Some(lab) = cluster() else { return };
     let [first, second, third] = written(&lab, |_| OnLoss::Continue);
     lab.node(3).pause();
@@ -159,7 +161,7 @@ fn case_api_3_starting_over_is_told_can_be_refused_and_replaces_no_update() {
     assert_eq!((first.contents(), first.replica.status().loss), (vec![], Some(empty)));
     lab.node(3).resume();
     lab.wait_until("the old state", || second.replica.read(|journal| journal.bytes == b"first") == Ok(true));
-    assert_eq!((third.contents(), third.told()), (b"first".to_vec(), vec![]));
+    assert_eq!((third.contents(), third.reported_losses()), (b"first".to_vec(), vec![]));
 }
 
 #[test]
@@ -177,7 +179,7 @@ fn case_api_4_the_newest_saved_copy_wins() {
     let (first, _second) = (start(1, oldest), start(2, middle));
     first.awaits(&lab, &Wait::AbsentNodes(vec![3]));
     let _third = start(3, newest);
-    assert_eq!((first.contents(), first.told()), (b"first+++".to_vec(), vec![Loss::Restarts { from, absent: 0 }]));
+    assert_eq!((first.contents(), first.reported_losses()), (b"first+++".to_vec(), vec![Loss::Restarts { from, absent: 0 }]));
 }
 
 #[test]
@@ -202,7 +204,8 @@ fn case_api_6_the_later_history_wins_and_the_other_side_can_keep_its_state() {
     assert_eq!((first.contents(), save(&third.replica).0), (b"new".to_vec(), b"first old".to_vec()));
 }
 
-/// Replicas that are written to throughout, and all that their application was told.
+/// Three replicas that receive updates throughout the test, with the acknowledged updates and the number of reported
+/// losses.
 #[derive(Default)]
 struct History {
     replicas: [Mutex<Option<Arc<Replica<Journal>>>>; 3],
@@ -241,7 +244,8 @@ impl History {
         has_succeeded
     }
 
-    /// Waits until these nodes serve, and returns how many acknowledged updates are lost since the last call.
+    /// Waits until these nodes accept updates, and returns how many acknowledged updates have been lost since the last
+    /// call. Asserts that each loss was reported.
     fn lost(&self, lab: &Lab, nodes: &[usize]) -> usize {
         nodes.iter().for_each(|node| lab.wait_until("an update", || self.write(*node)));
         let mut lost = self.acknowledged.lock().expect("no panic").clone();
@@ -250,7 +254,7 @@ impl History {
             read = self.replica(nodes[0]).expect("a replica").read(|journal| journal.bytes.clone());
             read.is_ok()
         });
-        let values = Vec::from_iter(read.expect("it is").as_chunks().0.iter().copied().map(u32::from_le_bytes));
+        let values = Vec::from_iter(read.expect("the read succeeded").as_chunks().0.iter().copied().map(u32::from_le_bytes));
         lost.retain(|(value, _)| !values.contains(value));
         assert!(lost.iter().all(|(_, losses)| self.losses.load(Ordering::SeqCst) > *losses), "silently lost: {lost:?}");
         self.acknowledged.lock().expect("no panic").retain(|update| !lost.contains(update));
@@ -301,7 +305,7 @@ impl History {
     }
 }
 
-fn survives_or_is_told(lab: &Lab) {
+fn survives_or_is_reported(lab: &Lab) {
     let history = &History::default();
     ALL.into_iter().for_each(|node| history.start(lab, node, None));
     assert_eq!(history.lost(lab, &ALL), 0);
@@ -320,13 +324,13 @@ fn survives_or_is_told(lab: &Lab) {
 }
 
 #[test]
-fn an_acknowledged_update_survives_or_the_application_is_told() {
+fn an_acknowledged_update_survives_or_its_loss_is_reported() {
     let Some(lab) = cluster() else { return };
-    survives_or_is_told(&lab);
+    survives_or_is_reported(&lab);
 }
 
 #[test]
-fn the_same_holds_without_a_nodelist() {
+fn an_acknowledged_update_survives_or_its_loss_is_reported_without_a_nodelist() {
     let Some(lab) = cluster_with_members() else { return };
-    survives_or_is_told(&lab);
+    survives_or_is_reported(&lab);
 }

@@ -1,4 +1,4 @@
-//! A lock service on `StateMachine`, with a local channel.
+//! Tests the trait `StateMachine` with a replicated lock whose state also owns a local, unreplicated channel.
 
 use std::io;
 use std::sync::mpsc;
@@ -9,7 +9,7 @@ use evensong_client::{OnLoss, Replica, ReplicaId, ReplicaOptions, Stamp, StateMa
 
 use crate::{cluster, on, TIMEOUT};
 
-/// The holder's node, and where the program learns of each change.
+/// The node that holds the lock, and the channel on which the local application learns of each change.
 struct Lock {
     holder: Option<u32>,
     changes: mpsc::Sender<Option<u32>>,

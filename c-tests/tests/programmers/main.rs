@@ -1,4 +1,5 @@
-//! What programmers use: the crate `evensong-client`, the sandbox, the tutorial and the manual's examples.
+//! Tests of what application programmers use: the Rust crate `evensong-client`, the sandbox, the tutorial and the
+//! manual's examples.
 
 mod asynchronous;
 mod election;
@@ -19,7 +20,7 @@ use evensong_client::{Daemon, Replica, State, Wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A silent node is removed within a second.
+/// A configuration that removes a silent node within a second.
 fn config() -> Config {
     let sections = "quorum {\n  provider: corosync_votequorum\n}\nevensong {\n  failure_timeout_ms: 1000\n}";
     Config::default().token(1000).section(sections)
@@ -32,12 +33,13 @@ fn cluster() -> Option<Lab> {
     Some(lab)
 }
 
+/// A client handle for the daemon of a lab node.
 fn on(lab: &Lab, node: usize) -> Daemon {
     Daemon::at(lab.node(node).path("/run/evensong"))
 }
 
-/// Stops a replica's thread at the lock of its state while `test` runs. Until the thread has reached that lock, it can
-/// still take part in a new view.
+/// Holds the lock of a replica's state while `test` runs, which stops the replica's thread. `test` starts only once the
+/// thread waits for the lock, because until then the replica can still take part in a new view.
 fn while_stopped<S: State>(lab: &Lab, replica: &Replica<S>, test: impl FnOnce()) {
     replica.read_local(|_| {
         lab.wait_until("the replica's thread stops", || replica.status().waiting == Some(Wait::State));
@@ -45,6 +47,7 @@ fn while_stopped<S: State>(lab: &Lab, replica: &Replica<S>, test: impl FnOnce())
     });
 }
 
+/// Starts a single daemon. Returns its process and a client handle for it.
 fn single() -> (c_tests::Daemon, Daemon) {
     let running = c_tests::Daemon::start();
     let daemon = Daemon::at(running.run_dir());

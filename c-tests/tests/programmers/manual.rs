@@ -17,7 +17,7 @@ fn the_examples_run() {
     }
 }
 
-/// A variable of each type that the pages of a library define.
+/// C code that declares a variable of each `struct` or `enum` type ending in `_t` that a library's manual pages name.
 fn variables(prefix: &str) -> String {
     let pages = fs::read_dir(stage::root().join("man/man3")).expect("the pages").flatten();
     let pages = pages.filter(|page| page.file_name().to_string_lossy().starts_with(prefix));

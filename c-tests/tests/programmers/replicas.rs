@@ -1,4 +1,5 @@
-//! Replicated state on real daemons, with failing users' code and donors.
+//! Tests `Replica` on real daemons, including failures of the application's code and of the donor, the replica that
+//! sends its snapshot to a joining one.
 
 #![expect(deprecated, reason = "these tests are programs of release 0.3.0, which must keep working")]
 
@@ -12,7 +13,7 @@ use evensong_client::{Error, Group, Replica, State};
 
 use crate::{cluster, on, single, TIMEOUT};
 
-/// What the next snapshot does, and how many were taken.
+/// Lets a test make snapshots fail or corrupt them, and counts the snapshots taken.
 #[derive(Default)]
 pub struct Script {
     fails: AtomicUsize,
@@ -20,6 +21,7 @@ pub struct Script {
     taken: AtomicUsize,
 }
 
+/// A replicated state that appends every update to a byte string.
 #[derive(Default)]
 pub struct Journal {
     pub bytes: Vec<u8>,
@@ -36,7 +38,7 @@ impl State for Journal {
     type Output = usize;
 
     fn apply(&mut self, update: &[u8]) -> usize {
-        assert!(update != b"panic", "as the test asks");
+        assert!(update != b"panic", "a panic that the test requested");
         self.bytes.extend_from_slice(update);
         self.bytes.len()
     }

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use crate::TIMEOUT;
 
-/// A directory that stands for `/tmp`, with a copy of the programs that an ordinary user can run.
+/// A temporary directory with its own `tmp`, and copies of the programs that an ordinary user can run.
 struct Host(TempDir);
 
 impl Host {
@@ -21,10 +21,11 @@ impl Host {
             let path = host.0.path().join(directory);
             fs::create_dir_all(&path)
                 .and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(mode)))
-                .expect("ours");
+                .expect("a writable directory");
         }
         for file in ["bin/evensong", "sbin/evensongd", "sbin/evensong-sentinel"] {
-            // In a child, because a file that this process has open for writing cannot be run after a concurrent fork.
+            // Copy with a child process. If this process wrote the file, a concurrent fork could keep it open, and
+            // running it would fail with `ETXTBSY`.
             Program::new("cp").arg(stage::usr().join(file)).arg(host.0.path().join(file)).run().expect_success();
         }
         host
@@ -146,7 +147,7 @@ fn nothing_is_left_after_a_command_or_any_signal() {
     host.expect("--nodes 1 -- evensong sandbox kill 2", 1, "nodes 1 to 1");
     host.expect("--nodes 0", 1, "1..=16");
     host.expect_nothing_left();
-    // The command is a program of this host too, so it counts as left behind.
+    // The command also runs from the directory of `Host`, so `expect_nothing_left` would find it if it survived.
     let mut sandbox =
         host.sandbox("--nodes 1 -- sh -c").arg("echo started; exec evensong metrics --listen 127.0.0.1:0").spawn();
     sandbox.expect_line("started");

@@ -23,6 +23,8 @@ fn reaches(lab: &Lab, counter: &mut Running, answer: &str) {
     lab.wait_until(answer, || ask(counter, "").starts_with(answer));
 }
 
+/// Runs a counter program through a join, a partition and a merge. `refusal` is how its answer begins without a
+/// majority. With `exits_at_next_line`, it notices its daemon's death only at the next input.
 fn survives(program: &Path, refusal: &str, exits_at_next_line: bool) {
     let Some(lab) = cluster() else { return };
     let start = |node: usize| {
@@ -67,7 +69,7 @@ fn in_c() {
 }
 
 #[test]
-fn it_shows_the_current_example() {
+fn the_tutorial_contains_the_current_example() {
     let read = |path: &str| std::fs::read_to_string(c_tests::stage::root().join(path)).expect("a file");
     let (tutorial, program) = (read("docs/TUTORIAL.md"), read("ipc/client/examples/counter.rs"));
     assert!(tutorial.contains(&format!("```rust\n{program}```")));

@@ -1,4 +1,4 @@
-//! A stopped replica or a frozen daemon holds up no call beyond its timeout.
+//! A stopped replica or a frozen daemon delays no call of `evensong-client` beyond the call's timeout.
 
 use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixStream;
@@ -36,7 +36,7 @@ fn replicas(nodes: usize, settings: &str) -> Option<(Lab, Vec<Replica<Journal>>)
 fn case_api_5_one_replica_restarts_while_another_is_stopped() {
     let Some((lab, mut replicas)) = replicas(5, "") else { return };
     replicas.truncate(4);
-    // The stopped replica would be the donor.
+    // The stopped replica would be the donor, which sends its state to the restarted one.
     while_stopped(&lab, &replicas[0], || {
         let restarted = join(&on(&lab, 5));
         assert_eq!((restarted.update(b"a"), replicas[1].update(b"b")), (Ok(1), Ok(2)));
@@ -54,7 +54,7 @@ fn case_api_5_a_stopped_replica_is_disconnected_instead_of_blocking_the_senders(
         replicas[2].read_local(|_| (0..60).for_each(|_| _ = replicas[0].update(&update).expect("a majority")));
         assert!(start.elapsed() >= limit, "{:?}", start.elapsed());
         lab.node(3).wait_for_log("(evensong.replica_timeout_ms)");
-        lab.wait_until("its end", || replicas[2].wait_until_ready(Duration::ZERO) == Err(Error::Disconnected));
+        lab.wait_until("the replica is disconnected", || replicas[2].wait_until_ready(Duration::ZERO) == Err(Error::Disconnected));
     }
 }
 
@@ -108,12 +108,12 @@ fn case_api_7_a_connect_times_out_when_the_backlog_is_full() {
     let listener = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None).expect("a socket");
     bind(listener.as_raw_fd(), &UnixAddr::new(&path).expect("a short path")).expect("a new path");
     listen(&listener, Backlog::new(0).expect("a backlog")).expect("a bound socket");
-    let _waiting = UnixStream::connect(&path).expect("room for one");
+    let _waiting = UnixStream::connect(&path).expect("space in the listen backlog");
     assert_eq!(Daemon::at(directory.path()).with_timeout(SHORT).node_id(), Err(Error::Timeout));
 }
 
 #[test]
-fn a_submission_waits_for_room_only_until_its_timeout() {
+fn a_submission_waits_for_queue_space_only_until_its_timeout() {
     let (_running, daemon) = single();
     let mut replica = join(&daemon);
     replica.set_timeout(SHORT);

@@ -1,4 +1,4 @@
-//! Which daemon takes the socket names, and which clients it accepts.
+//! Which daemon instance listens on corosync's libqb sockets, and which clients it accepts.
 
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener};

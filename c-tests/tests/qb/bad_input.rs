@@ -1,4 +1,4 @@
-//! A faulty client costs only its own connection, and nothing stays behind.
+//! Faulty libqb clients. Such a client loses only its own connection, and leaves no file or descriptor behind.
 
 use std::fs;
 
@@ -14,8 +14,8 @@ fn shared_files(node: &Node) -> usize {
 fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
     let Some(lab) = single("") else { return };
     let node = lab.node(1);
-    let descriptors = || fs::read_dir(format!("/proc/{}/fd", node.pid())).expect("it runs").count();
-    let maps = || fs::read_to_string(format!("/proc/{}/maps", node.pid())).expect("it runs");
+    let descriptors = || fs::read_dir(format!("/proc/{}/fd", node.pid())).expect("the process runs").count();
+    let maps = || fs::read_to_string(format!("/proc/{}/maps", node.pid())).expect("the process runs");
     let before = descriptors();
     assert_eq!(outcome(client(node, "churn").spawn()), "CS_OK");
     lab.wait_until("all is freed", || {
@@ -24,18 +24,18 @@ fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
 
     let clients = ["connect", "deaf a"].map(|line| paused(node, line));
     node.kill();
-    assert_eq!(shared_files(node), 1, "only a client without any request has files");
-    // The directory of a live daemon in another network namespace.
+    assert_eq!(shared_files(node), 1, "only the client that has sent no request still has files");
+    // Imitate the directory of a live daemon in another network namespace, which the restart must not remove.
     let foreign = node.path("/dev/shm/qb-evensong-live");
-    let lock = fs::create_dir(&foreign).and_then(|()| fs::File::open(&foreign)).expect("the node is ours");
-    lock.lock().expect("nobody else holds it");
+    let lock = fs::create_dir(&foreign).and_then(|()| fs::File::open(&foreign)).expect("a writable directory");
+    lock.lock().expect("an unlocked directory");
     node.restart();
     assert!(shared_files(node) == 1 && foreign.exists());
     assert_eq!(clients.map(outcome), ["CS_ERR_LIBRARY"; 2]);
 }
 
 #[test]
-fn case_b07_damaged_rings_close_only_their_connection() {
+fn case_b07_damaged_ring_buffers_close_only_their_connection() {
     let Some(lab) = single("") else { return };
     let (node, mut group) = (lab.node(1), Group::join(&lab, "healthy", &[1]));
     let all = [0, add_member(&mut group, node)];
@@ -48,7 +48,7 @@ fn case_b07_damaged_rings_close_only_their_connection() {
     {
         let mut faulty = paused(node, &line);
         node.pause();
-        let state = || fs::read_to_string(format!("/proc/{}/stat", node.pid())).expect("it runs");
+        let state = || fs::read_to_string(format!("/proc/{}/stat", node.pid())).expect("the process runs");
         lab.wait_until("the daemon is stopped", || state().contains(") T "));
         faulty.say("");
         faulty.expect_line("ready");
@@ -82,7 +82,7 @@ fn case_b09_a_client_that_never_reads_is_disconnected() {
     let (deaf, before) = (paused(node, "deaf flood"), node.private_kib());
     group.talk(&all[1..], 3000, 10_000);
     node.wait_for_log("Backpressure");
-    lab.wait_until("it is disconnected", || {
+    lab.wait_until("the client is disconnected", || {
         assert!(node.private_kib() < before + 32 * 1024);
         node.log().contains("has not read its events")
     });
@@ -109,7 +109,7 @@ fn malformed_requests_disconnect_and_unknown_ones_fail() {
 }
 
 #[test]
-fn case_c07_a_client_that_resizes_its_rings_is_refused() {
+fn case_c07_a_client_that_resizes_its_ring_buffers_is_refused() {
     let Some(lab) = single("") else { return };
     let client = client(lab.node(1), "wrap").env("CLIENT_PAGE_SIZE", "2097152");
     assert_eq!(outcome(client.spawn()), "CS_ERR_LIBRARY");

@@ -1,4 +1,4 @@
-//! Well-behaved clients see what they see on corosync.
+//! Well-behaved clients with corosync's own libraries see the same on evensong as on corosync.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::Duration;
@@ -14,7 +14,7 @@ fn every_program_prints_what_it_prints_on_corosync() {
     let Some(lab) = lab(1) else { return };
     let node = lab.node(1);
     node.write("/etc/corosync/corosync.conf", daemon::CONFIG.replace("@DIR@", "/var/lib/evensong"));
-    let mut failed = compile::sources(Kind::Both.folder());
+    let mut failed = compile::sources(Kind::Both.directory());
     assert!(!failed.is_empty());
     failed.retain(|source| {
         node.start(Engine::Evensong);
@@ -22,7 +22,7 @@ fn every_program_prints_what_it_prints_on_corosync() {
         let name = source.file_stem().expect("a file name").to_string_lossy();
         catch_unwind(AssertUnwindSafe(|| expected::exactly(&name, &done))).is_err()
     });
-    assert!(failed.is_empty(), "not the same: {failed:?}");
+    assert!(failed.is_empty(), "these programs print something else: {failed:?}");
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn a_blocked_sender_can_make_calls_and_loses_nothing() {
 }
 
 #[test]
-fn case_c07_messages_stay_intact_with_the_rounding_of_other_architectures() {
+fn case_c07_messages_stay_intact_with_the_page_sizes_of_other_architectures() {
     let Some(lab) = single("") else { return };
     for page_size in ["16384", "65536"] {
         let client = client(lab.node(1), "wrap").env("CLIENT_PAGE_SIZE", page_size);

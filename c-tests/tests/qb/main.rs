@@ -1,5 +1,5 @@
-//! Clients with Debian's corosync libraries and libqb on our daemon. Their socket names belong to a network namespace,
-//! so every test runs in a lab.
+//! Clients that use Debian's corosync libraries, and so libqb's IPC protocol, on the evensong daemon. Their abstract
+//! socket names are global to a network namespace, so every test runs in a lab.
 
 mod admission;
 mod bad_input;
@@ -24,7 +24,7 @@ fn single(settings: &str) -> Option<Lab> {
     Some(lab)
 }
 
-/// A program with the system's libraries. Should it load ours, they find no daemon.
+/// A program that uses the system's corosync libraries. If it loaded evensong's by mistake, those would find no daemon.
 fn debian(node: &Node, path: impl AsRef<OsStr>) -> Program {
     let program = node.program(path).corosync_peer().env("EVENSONG_RUN_DIR", "/nonexistent");
     program.timeout(Duration::from_secs(90))

@@ -1,4 +1,5 @@
-//! Real daemons in histories that once split a ring's verdict or made two partitions quorate.
+//! Regression tests for sequences of events that could make the members of a ring disagree about quorum, or make two
+//! partitions quorate. A "verdict" is a node's decision whether it is quorate.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +7,7 @@ use c_tests::compile::{compile, source, Against};
 use c_tests::lab::Engine::{self, Corosync, Evensong};
 use c_tests::lab::Lab;
 
-use crate::{config, PATIENCE};
+use crate::{config, TIMEOUT};
 
 const LIST: &str = "auto_tie_breaker: 1\nauto_tie_breaker_node: 1 3";
 
@@ -20,16 +21,16 @@ fn cluster(engines: &[Engine], options: &str) -> Option<Lab> {
     Some(lab)
 }
 
-/// Waits until these nodes are a ring and the view of each starts with `wanted`.
+/// Waits until these nodes form a ring and the quorum state of each, as `c/lab/view.c` prints it, starts with `wanted`.
 fn expect(lab: &Lab, ring: &[usize], wanted: &str) {
     expect_on(lab, ring, ring, wanted);
 }
 
-/// The same for the views of some members.
+/// Like `expect`, but checks only these members of the ring.
 fn expect_on(lab: &Lab, ring: &[usize], members: &[usize], wanted: &str) {
     lab.wait_for_ring(ring);
     let program = compile(&source("lab/view.c"), Against::Staged);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     for number in members {
         loop {
             let view = lab.node(*number).client(&program).arg(lab.nodes().len().to_string()).run().stdout;
@@ -111,7 +112,8 @@ fn case_a05b_a_tie_breaker_list_in_a_mixed_ring_is_warned_about() {
     (1..=3).for_each(|number| _ = lab.node(number).wait_for_log("auto_tie_breaker_node lists several nodes"));
 }
 
-/// Node 3 stalls beyond the token timeout, so the previous ring of its half no longer has node 5.
+/// Node 5 breaks the tie. In the losing half, node 3 then stalls beyond the token timeout. When it rejoins, the
+/// previous ring of that half no longer contains node 5, and corosync lets the next listed node, 2, break the tie.
 fn reform_the_losing_half(engines: [Engine; 2]) {
     let Some(lab) = cluster(&engines.repeat(3), "auto_tie_breaker: 1\nauto_tie_breaker_node: 5 2") else { return };
     expect(&lab, &[1, 2, 3, 4, 5, 6], "quorate 1");

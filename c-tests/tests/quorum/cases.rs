@@ -1,4 +1,4 @@
-//! Reports from the field on quorum, with real daemons.
+//! Quorum faults that corosync's users have reported (docs/CASES.md), tested with real daemons.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use c_tests::stage;
 
 use crate::{config, view};
 
-/// What one of our commands prints on a node, each run of blanks and line ends as one blank.
+/// The output of one of evensong's commands on a node, with all whitespace collapsed to single spaces.
 fn shown(lab: &Lab, number: usize, line: &str) -> String {
     let text = lab.node(number).shell(&format!("{}/sbin/{line}", stage::usr().display()));
     text.split_whitespace().collect::<Vec<_>>().join(" ")
@@ -47,22 +47,22 @@ fn case_b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
         std::thread::sleep(Duration::from_millis(delay));
         lab.split(&[&[1], &[2]]);
         lab.node(2).ready();
-        let said = view(&lab, &[2]);
+        let state = view(&lab, &[2]);
         let log = lab.node(2).log();
         assert_eq!(
-            said.starts_with("quorate 1"),
+            state.starts_with("quorate 1"),
             log.contains("Members[2]: 1 2"),
-            "cut after {delay} ms: {said}\n{log}"
+            "cut after {delay} ms: {state}\n{log}"
         );
-        assert_eq!(said.starts_with("quorate 1"), said.contains("flags 0x7"), "the libraries disagree: {said}");
-        assert!(view(&lab, &[1]).starts_with("quorate 1"), "it has seen the other");
+        assert_eq!(state.starts_with("quorate 1"), state.contains("flags 0x7"), "the libraries disagree: {state}");
+        assert!(view(&lab, &[1]).starts_with("quorate 1"), "node 1 has seen node 2, so it stays quorate");
         lab.heal();
         lab.wait_for_ring(&[1, 2]);
     }
 }
 
 #[test]
-fn case_b30_a_majority_keeps_quorum_when_one_pair_cannot_talk() {
+fn case_b30_a_majority_keeps_quorum_when_one_pair_has_no_connectivity() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config("").hasty());
     lab.form(&[Engine::Evensong; 3]);
@@ -72,13 +72,13 @@ fn case_b30_a_majority_keeps_quorum_when_one_pair_cannot_talk() {
     let majority = [[1, 2], [2, 3]];
     let short = Duration::from_secs(3);
     let found = (0..5).find_map(|_| majority.iter().find(|pair| lab.ring_within(&pair[..], short).is_ok()));
-    let pair = found.unwrap_or_else(|| panic!("no majority stays:\n{}", lab.node(2).log()));
+    let pair = found.unwrap_or_else(|| panic!("no majority ring is stable:\n{}", lab.node(2).log()));
     let other = if pair[0] == 1 { 3 } else { 1 };
     assert!(view(&lab, pair).starts_with("quorate 1"));
     assert!(view(&lab, &[other]).starts_with("quorate 0"));
     let ring = lab.wait_for_ring(pair);
     std::thread::sleep(short * 2);
-    assert_eq!(lab.wait_for_ring(pair), ring, "it does not last");
+    assert_eq!(lab.wait_for_ring(pair), ring, "the ring is not stable");
     assert!(changes() - before <= 3, "{}", lab.node(2).log());
     let unreachable = format!("No two-way connectivity with node {};", 4 - other);
     assert!(lab.node(other).log().contains(&unreachable), "{}", lab.node(other).log());
@@ -86,10 +86,10 @@ fn case_b30_a_majority_keeps_quorum_when_one_pair_cannot_talk() {
     assert!(view(&lab, &[1, 2, 3]).starts_with("quorate 1"));
 }
 
-/// A node that was taken off the list comes back with its old file. The others accept unlisted addresses,
-/// but not its node id.
+/// A node that was removed from the nodelist restarts with its old file. The others accept unlisted addresses, but not
+/// its node id.
 #[test]
-fn case_b38_a_removed_node_that_is_not_shut_out_costs_three_changes_at_most_and_no_quorum() {
+fn case_b38_a_removed_node_that_is_not_blocked_causes_at_most_three_changes_and_no_quorum_loss() {
     let Some(lab) = Lab::new(4) else { return };
     let open = || config("").hasty().totem("block_unlisted_ips: no");
     let old = open().text(4);
@@ -103,12 +103,12 @@ fn case_b38_a_removed_node_that_is_not_shut_out_costs_three_changes_at_most_and_
     let before = changes();
     lab.node(4).start(Engine::Evensong);
     assert!(view(&lab, &[4]).starts_with("quorate 0"));
-    // It calls for the others all the time.
+    // Node 4 keeps trying to merge with the others during this time.
     std::thread::sleep(Duration::from_secs(10));
     let ring = lab.wait_for_ring(&[1, 2, 3]);
     let count = group.stream(0).count();
     group.wait_for_messages(&[0, 1, 2], count + 1000);
-    assert_eq!(lab.wait_for_ring(&[1, 2, 3]), ring, "it does not last");
+    assert_eq!(lab.wait_for_ring(&[1, 2, 3]), ring, "the ring is not stable");
     assert!(changes() - before <= 3, "{}", lab.node(1).log());
     assert!(view(&lab, &[1, 2, 3]).starts_with("quorate 1"));
     assert!(view(&lab, &[4]).starts_with("quorate 0"));

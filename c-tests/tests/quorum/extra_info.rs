@@ -1,4 +1,7 @@
-//! The functions of `COROSYNC_VOTEQUORUM_1.1`.
+//! The functions of the symbol version `COROSYNC_VOTEQUORUM_1.1`, with which a quorum device attaches extra information
+//! to its node.
+//!
+//! The client prints results as numbers: 1 is `CS_OK`, 7 is `CS_ERR_INVALID_PARAM` and 12 is `CS_ERR_NOT_EXIST`.
 
 use c_tests::compile::{compile, source, Against};
 use c_tests::lab::{Engine, Lab};

@@ -1,9 +1,9 @@
-//! Quorum in labs: the same on our nodes, on the original's, and where both are on one ring.
+//! Quorum on real daemons. Clusters of evensong nodes, of corosync nodes and of both must reach the same decisions.
 
 mod agreement;
 mod cases;
 mod extra_info;
-mod news;
+mod notifications;
 mod stall;
 mod table;
 
@@ -12,51 +12,52 @@ use std::time::{Duration, Instant};
 use c_tests::compile::{compile, source, Against};
 use c_tests::lab::{Config, Engine, Lab};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn config(more: &str) -> Config {
     Config::default().section(&format!("quorum {{\n  provider: corosync_votequorum\n{more}\n}}"))
 }
 
-/// What a program prints on a fresh node of its own.
+/// The output of a program of `c/lab` on a new cluster of one node.
 fn alone(engine: Engine, program: &str) -> Option<String> {
     let lab = Lab::new(1)?;
     lab.configure(config(""));
     lab.start(&[1], engine);
-    // Before that the original refuses connections now and then.
+    // Until its first ring has formed, corosync sometimes refuses connections.
     lab.wait_for_ring(&[1]);
     let program = compile(&source(&format!("lab/{program}.c")), Against::Staged);
     Some(lab.node(1).client(&program).run().expect_success().stdout.clone())
 }
 
 #[test]
-fn votes_change_as_on_the_original() {
-    let Some(ours) = alone(Engine::Evensong, "votes") else { return };
-    assert!(ours.contains("== votes of a device"), "{ours}");
+fn votes_change_as_on_corosync() {
+    let Some(evensong) = alone(Engine::Evensong, "votes") else { return };
+    assert!(evensong.contains("== votes of a device"), "{evensong}");
     if Engine::Corosync.is_here() {
-        assert_eq!(Some(ours), alone(Engine::Corosync, "votes"));
+        assert_eq!(Some(evensong), alone(Engine::Corosync, "votes"));
     }
 }
 
-/// Waits until these nodes are a ring and see the cluster alike; returns how.
+/// Waits until these nodes form a ring and report the same quorum state. Returns that state, as `c/lab/view.c` prints
+/// it.
 fn view(lab: &Lab, numbers: &[usize]) -> String {
-    view_unless(lab, numbers, || false).expect("it never gives up")
+    view_unless(lab, numbers, || false).expect("`give_up` is never true")
 }
 
-/// The same, or `None` if they disagree and `give_up` holds.
+/// Like `view`, but returns `None` if the nodes disagree and `give_up` returns true.
 fn view_unless(lab: &Lab, numbers: &[usize], give_up: impl Fn() -> bool) -> Option<String> {
     lab.wait_for_ring(numbers);
     let program = compile(&source("lab/view.c"), Against::Staged);
     let all = lab.nodes().len().to_string();
-    let look = |number: &usize| lab.node(*number).client(&program).arg(&all).run().stdout.trim_end().to_owned();
-    let deadline = Instant::now() + PATIENCE;
+    let query = |number: &usize| lab.node(*number).client(&program).arg(&all).run().stdout.trim_end().to_owned();
+    let deadline = Instant::now() + TIMEOUT;
     loop {
-        // Verdicts come a little later than rings.
-        let seen: Vec<String> = numbers.iter().map(look).collect();
+        // The quorum state changes a little later than the ring, so require the same result twice.
+        let seen: Vec<String> = numbers.iter().map(query).collect();
         let members = seen[0].matches(':').count();
         if members == numbers.len()
             && seen.iter().all(|line| *line == seen[0])
-            && seen == numbers.iter().map(look).collect::<Vec<_>>()
+            && seen == numbers.iter().map(query).collect::<Vec<_>>()
         {
             return Some(seen[0].clone());
         }
@@ -68,16 +69,20 @@ fn view_unless(lab: &Lab, numbers: &[usize], give_up: impl Fn() -> bool) -> Opti
     }
 }
 
-/// Has all nodes read a file with other votes; `number` is asked.
+/// Writes a configuration with these quorum settings and requests a reload on node `number`. Returns the resulting
+/// quorum state.
 fn reload(lab: &Lab, number: usize, more: &str) -> String {
     lab.configure(config(more));
     lab.node(number).client("/usr/sbin/corosync-cfgtool").arg("-R").run().expect_success();
     view(lab, &[1, 2, 3])
 }
 
-/// Three nodes die, come back, and are replaced by the other kind one after another, and both kinds are asked
-/// to have all read their files; all members agree in every step. The last one to be replaced is asked to shut
-/// down. Returns what they said.
+/// Replaces the daemons of three nodes one after another with `next`, and then splits and merges the cluster. The first
+/// two are killed; the last is shut down with `corosync-cfgtool -H`. After the first replacement, nodes 1 and 2 each
+/// request a reload.
+///
+/// All members must agree after every step. Returns the quorum states of the steps, followed by those after the
+/// reloads.
 fn steps(engines: [Engine; 3], next: Engine) -> Option<Vec<String>> {
     let lab = Lab::new(3)?;
     lab.configure(config(""));
@@ -110,21 +115,21 @@ fn steps(engines: [Engine; 3], next: Engine) -> Option<Vec<String>> {
     Some(seen)
 }
 
-const WHOLE: &str = "quorate 1, expected 3, total 3, quorum 2, flags 0x2, nodes 1:1/3 2:1/3 3:1/3";
+const ALL_PRESENT: &str = "quorate 1, expected 3, total 3, quorum 2, flags 0x2, nodes 1:1/3 2:1/3 3:1/3";
 
 #[test]
 fn nodes_agree_in_every_step() {
-    let Some(ours) = steps([Engine::Evensong; 3], Engine::Evensong) else { return };
-    assert_eq!(ours[0], WHOLE);
-    assert_eq!(ours[1], "quorate 1, expected 3, total 2, quorum 2, flags 0x2, nodes - 2:1/3 3:1/3");
-    assert_eq!(ours[7], "quorate 0, expected 3, total 1, quorum 2, flags 0, nodes 1:1/3 - -");
-    assert_eq!(ours[9], WHOLE);
+    let Some(evensong) = steps([Engine::Evensong; 3], Engine::Evensong) else { return };
+    assert_eq!(evensong[0], ALL_PRESENT);
+    assert_eq!(evensong[1], "quorate 1, expected 3, total 2, quorum 2, flags 0x2, nodes - 2:1/3 3:1/3");
+    assert_eq!(evensong[7], "quorate 0, expected 3, total 1, quorum 2, flags 0, nodes 1:1/3 - -");
+    assert_eq!(evensong[9], ALL_PRESENT);
     if Engine::Corosync.is_here() {
         use Engine::{Corosync, Evensong};
-        assert_eq!(ours[10], "quorate 1, expected 5, total 3, quorum 3, flags 0x2, nodes 1:1/5 2:1/5 3:1/5");
-        assert_eq!(ours[11], WHOLE);
-        assert_eq!(steps([Corosync; 3], Corosync).as_ref(), Some(&ours), "the original alone");
-        assert_eq!(steps([Corosync; 3], Evensong).as_ref(), Some(&ours), "the original, replaced by ours");
-        assert_eq!(steps([Evensong, Corosync, Evensong], Corosync).as_ref(), Some(&ours), "ours, replaced");
+        assert_eq!(evensong[10], "quorate 1, expected 5, total 3, quorum 3, flags 0x2, nodes 1:1/5 2:1/5 3:1/5");
+        assert_eq!(evensong[11], ALL_PRESENT);
+        assert_eq!(steps([Corosync; 3], Corosync).as_ref(), Some(&evensong), "corosync alone");
+        assert_eq!(steps([Corosync; 3], Evensong).as_ref(), Some(&evensong), "corosync, replaced by evensong");
+        assert_eq!(steps([Evensong, Corosync, Evensong], Corosync).as_ref(), Some(&evensong), "a mixed ring, replaced by corosync");
     }
 }

@@ -1,4 +1,5 @@
-//! Evidence that the host stalled for long enough to lose a token.
+//! Detects that the host stalled for long enough to cause a token loss. `table.rs` uses this to tell a fault from an
+//! overloaded machine.
 
 use std::time::Duration;
 
@@ -23,7 +24,8 @@ impl StallMonitor<'_> {
         StallMonitor { lab, host: HostMonitor::start(), token, pauses, in_previous_step: false }
     }
 
-    /// Whether the host stalled in this step or the previous one: a new ring follows a stall after some timeouts.
+    /// Whether the host stalled in this step or the previous one. The previous one counts because a new ring forms only
+    /// some timeouts after the stall.
     pub fn end_step(&mut self) -> bool {
         let pauses: Vec<usize> = self.lab.nodes().iter().map(|node| node.log().matches(PAUSE).count()).collect();
         let paused = pauses.iter().zip(&self.pauses).any(|(now, before)| now > before);

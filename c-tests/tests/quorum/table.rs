@@ -1,9 +1,9 @@
-//! Options of votequorum against partitions and restarts: evensong, corosync and mixed clusters reach the same
-//! verdicts, and two partitions are never quorate except with `two_node`.
+//! Runs votequorum's options through scripted partitions and restarts. Evensong, corosync and mixed clusters must reach
+//! the same verdicts (quorate or not), and two partitions must never both be quorate, except with `two_node`.
 //!
-//! Verdicts depend on the sequence of rings, so only runs that followed the script are compared. Each step is checked
-//! for a split first. An unplanned ring of evensong nodes then fails the test, unless the host stalled. After a stall,
-//! or if the ring has a corosync member, the row is repeated with a longer token timeout.
+//! Verdicts depend on the sequence of rings, so only runs that followed the script are compared. Each step is first
+//! checked for two quorate partitions. An unplanned ring of evensong nodes then fails the test, unless the host
+//! stalled. After a stall, or if the ring has a corosync member, the row is repeated with a longer token timeout.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,16 +14,16 @@ use c_tests::lab::{Engine, Lab};
 use crate::stall::StallMonitor;
 use crate::{config, view_unless};
 
-/// With this option what each member expects of the others depends on who introduced themselves first, once a
-/// node has come back: from then on it is not compared.
+/// With this option, once a node has rejoined, the expected votes that each member reports depend on whose nodeinfo
+/// message arrived first. From then on they are not compared.
 const DOWNSCALE: &str = "allow_downscale";
-/// How long those who are gone count with `last_man_standing`, in milliseconds.
+/// The `last_man_standing_window`, in milliseconds.
 const WINDOW: u64 = 1000;
 /// The token timeout of each attempt at a row, in milliseconds.
 const TOKENS: [u32; 4] = [500, 1000, 2000, 3000];
 
-/// Number of nodes, options, and what happens one after another: `12|34` are the parts in which the nodes
-/// are from then on, `-3` an orderly stop, `!3` a crash, `+3` a start.
+/// The number of nodes, the quorum options, and the steps. `12|34` partitions the cluster into nodes 1 and 2 and nodes
+/// 3 and 4. `-3` stops node 3 cleanly, `!3` kills it, and `+3` starts it.
 type Row = (usize, &'static str, &'static str);
 
 const SMALL: &[Row] = &[
@@ -49,15 +49,15 @@ const LARGE: &[Row] = &[
     (6, "", "123|456 12|3456 12|34|56"),
 ];
 
-/// What each member says, when it has said the same for a while.
-fn each(lab: &Lab, numbers: &[usize]) -> String {
+/// The quorum state of each of these nodes, once it has stayed the same for `WINDOW`.
+fn stable_states(lab: &Lab, numbers: &[usize]) -> String {
     let program = compile(&source("lab/view.c"), Against::Staged);
     let all = lab.nodes().len().to_string();
     let mut seen = String::new();
     loop {
         std::thread::sleep(Duration::from_millis(WINDOW));
-        let say = |number: &usize| lab.node(*number).client(&program).arg(&all).run().stdout;
-        let now = numbers.iter().map(say).collect::<String>();
+        let query = |number: &usize| lab.node(*number).client(&program).arg(&all).run().stdout;
+        let now = numbers.iter().map(query).collect::<String>();
         if now == seen {
             return now;
         }
@@ -65,8 +65,8 @@ fn each(lab: &Lab, numbers: &[usize]) -> String {
     }
 }
 
-/// The same without expected votes.
-fn without_expected(said: &str) -> String {
+/// Removes the expected votes from quorum states.
+fn without_expected(states: &str) -> String {
     let word = |word: &str| match word.split_once('/') {
         Some((votes, _)) => format!("{votes} "),
         None => format!("{word} "),
@@ -76,7 +76,7 @@ fn without_expected(said: &str) -> String {
         let (_, rest) = rest.split_once(", ").unwrap_or_default();
         format!("{verdict}, {}\n", rest.split(' ').map(word).collect::<String>())
     };
-    said.lines().map(rest).collect()
+    states.lines().map(rest).collect()
 }
 
 /// How many rings each node has logged.
@@ -84,12 +84,14 @@ fn ring_counts(lab: &Lab) -> Vec<usize> {
     lab.nodes().iter().map(|node| node.log().matches("A new membership").count()).collect()
 }
 
-/// How often each node has dropped a member because its minority's ring was not ready when its lease ran out.
+/// How often each node has left its ring because it was in a minority whose new ring had not formed when its membership
+/// lease expired.
 fn step_down_counts(lab: &Lab) -> Vec<usize> {
     lab.nodes().iter().map(|node| node.log().matches("this node leaves the ring").count()).collect()
 }
 
-/// The most rings that a member of `part` should install after the partitions `before`. A merge can take any number.
+/// The most rings that a member of `part` should install in a step, given the partitions `before` it. `None` for a
+/// merge, which can take any number.
 fn planned_rings(before: &[Vec<usize>], part: &[usize]) -> Option<usize> {
     before.iter().find(|old| part.iter().all(|node| old.contains(node))).map(|old| usize::from(old != part))
 }
@@ -99,7 +101,7 @@ fn has_tie_breaker_list(options: &str) -> bool {
     options.lines().any(|line| line.strip_prefix("auto_tie_breaker_node: ").is_some_and(|ids| ids.contains(' ')))
 }
 
-/// What all parts say after each step, in a run without unplanned rings.
+/// The quorum states of all partitions after each step, from a run without unplanned rings.
 fn verdicts(engines: [Engine; 2], row: &Row) -> Option<String> {
     for token in TOKENS {
         match attempt(&Lab::new(row.0)?, engines, row, token) {
@@ -151,7 +153,8 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
         present.iter().for_each(|part| _ = lab.wait_for_ring(part));
         waits.into_iter().for_each(std::thread::sleep);
         let unplanned = |now: &[usize]| {
-            // Such a node passes through a ring of one, after which its part merges again.
+            // A node that has stepped down passes through a ring of its own and then merges again, which adds two
+            // rings.
             let later = step_down_counts(lab);
             let detours = |part: &[usize]| part.iter().filter(|node| later[*node - 1] > step_downs[*node - 1]).count();
             let exceeds = |part: &[usize], most: usize| {
@@ -163,19 +166,20 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
         };
         // Evensong members must agree after any sequence of rings.
         let may_disagree = |part: &[usize]| !part.iter().all(is_evensong) && !unplanned(&ring_counts(lab)).is_empty();
-        let look = |part: &Vec<usize>| match (options.contains(DOWNSCALE), returned) {
-            (true, true) => without_expected(&each(lab, part)),
-            (true, false) => each(lab, part),
-            (false, _) => view_unless(lab, part, || may_disagree(part)).unwrap_or_else(|| each(lab, part)),
+        let query_part = |part: &Vec<usize>| match (options.contains(DOWNSCALE), returned) {
+            (true, true) => without_expected(&stable_states(lab, part)),
+            (true, false) => stable_states(lab, part),
+            (false, _) => view_unless(lab, part, || may_disagree(part)).unwrap_or_else(|| stable_states(lab, part)),
         };
-        let said: Vec<String> = present.iter().map(look).collect();
+        let states: Vec<String> = present.iter().map(query_part).collect();
         let now = ring_counts(lab);
         let unplanned = unplanned(&now);
         let failure =
-            |what: &str| format!("{seen}{step}: {what} on {engines:?}:\n{}\n{}", said.join("\n"), lab.log_tails());
-        // With a list, the corosync members of the losing half become quorate when it re-forms (docs/QUORUM.md).
+            |what: &str| format!("{seen}{step}: {what} on {engines:?}:\n{}\n{}", states.join("\n"), lab.log_tails());
+        // With a tie-breaker list, the corosync members of the losing half become quorate when it re-forms
+        // (docs/QUORUM.md).
         let counts_as_split = |node| is_evensong(node) || unplanned.is_empty() || !has_tie_breaker_list(options);
-        let quorate = present.iter().zip(&said).filter(|(part, lines)| {
+        let quorate = present.iter().zip(&states).filter(|(part, lines)| {
             // Members that agree share one line.
             part.iter()
                 .zip(lines.lines().cycle())
@@ -190,7 +194,7 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
             return Err(step);
         }
         (before, counts) = (present, now);
-        seen += &said.iter().map(|line| format!("{step:>12}: {line}\n")).collect::<String>();
+        seen += &states.iter().map(|line| format!("{step:>12}: {line}\n")).collect::<String>();
     }
     Ok(seen)
 }
@@ -203,14 +207,14 @@ fn compare(rows: &[Row]) {
     }
     let mut differences = String::new();
     for row in rows {
-        let [original, ours, mixed] = std::thread::scope(|scope| {
+        let [corosync, evensong, mixed] = std::thread::scope(|scope| {
             [[Corosync; 2], [Evensong; 2], [Corosync, Evensong]]
                 .map(|engines| scope.spawn(move || verdicts(engines, row)))
                 .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
         });
-        let Some(original) = original else { return };
-        for (name, said) in [("ours", ours), ("mixed", mixed)] {
-            let report = c_tests::text::difference(&original, &said.unwrap_or_default());
+        let Some(corosync) = corosync else { return };
+        for (name, states) in [("evensong", evensong), ("mixed", mixed)] {
+            let report = c_tests::text::difference(&corosync, &states.unwrap_or_default());
             differences += &report.map_or(String::new(), |report| format!("{name}, {row:?}:\n{report}"));
         }
     }

@@ -1,4 +1,4 @@
-//! Nodes that are listed by name or with large ids.
+//! Nodes that the nodelist gives by host name, or that have large node ids.
 
 use c_tests::lab::{Config, Engine, Lab, Node};
 use c_tests::stage;

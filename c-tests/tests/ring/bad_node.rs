@@ -1,9 +1,11 @@
-//! One bad node, in a ring with corosync and in a leased one.
+//! A single faulty node must not take healthy nodes out of the ring. This is tested in a ring with corosync, and in a
+//! ring of only evensong nodes, which uses leases for membership.
 
 use c_tests::lab::Engine::{self, Corosync, Evensong};
 use c_tests::lab::{Config, Group, Lab};
 
-/// Node 2 goes bad while all talk. Nodes 1 and 3 must go on together, and node 2 must return afterwards.
+/// Injects a fault on node 2 while all members send. Nodes 1 and 3 must stay together, and node 2 must rejoin after the
+/// repair.
 fn without_node_2(config: Config, engines: [Engine; 3], fault: impl Fn(&Lab)) {
     let Some(lab) = Lab::new(3).filter(|_| Corosync.is_here()) else { return };
     lab.configure(config.totem("token_coefficient: 0"));
@@ -22,20 +24,20 @@ fn without_node_2(config: Config, engines: [Engine; 3], fault: impl Fn(&Lab)) {
     }
 }
 
-/// Nodes 1 and 3 drop the packets of node 2 that match.
+/// Makes nodes 1 and 3 drop the UDP packets from node 2 that match this nftables condition.
 fn drop_from_node_2(lab: &Lab, condition: &str) {
     let rule = format!("add rule netdev lab loss ether saddr 02:00:00:00:00:02 meta l4proto udp {condition} drop\n");
     [1, 3].into_iter().for_each(|number| lab.rules(number, &rule));
 }
 
 #[test]
-fn beside_corosync_a_node_that_receives_nothing_is_the_only_one_to_go() {
+fn beside_corosync_only_the_node_that_receives_nothing_is_removed() {
     let drop_all = |lab: &Lab| lab.rules(2, "add rule netdev lab loss drop\n");
     without_node_2(Config::default().token(600), [Corosync, Evensong, Evensong], drop_all);
 }
 
 #[test]
-fn case_r01_a_leased_ring_goes_on_without_a_node_with_heavy_loss() {
+fn case_r01_a_leased_ring_removes_a_node_with_heavy_loss() {
     let fault = |lab: &Lab| {
         lab.loss(2, 80);
         drop_from_node_2(lab, "numgen random mod 100 < 80");

@@ -1,4 +1,4 @@
-//! Reports from the field that need several real daemons; `docs/CASES.md` lists them.
+//! Faults that corosync's users have reported and whose tests need several real daemons. `docs/CASES.md` lists them.
 
 use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
@@ -8,14 +8,14 @@ use c_tests::lab::{address, Config, Engine, Group, Lab};
 use c_tests::{stage, Running};
 use nix::sys::signal::Signal;
 
-use super::talking;
+use super::loaded_ring;
 
-/// A node that was taken out of the list comes back with its old file.
+/// A node that was removed from the nodelist restarts with its old file.
 #[test]
-fn case_b38_a_node_that_was_removed_disturbs_nobody() {
+fn case_b38_a_removed_node_does_not_disturb_the_ring() {
     let Some(lab) = Lab::new(4) else { return };
     lab.configure(Config::default());
-    let old = std::fs::read(lab.node(4).path("/etc/corosync/corosync.conf")).expect("it was written");
+    let old = std::fs::read(lab.node(4).path("/etc/corosync/corosync.conf")).expect("the test wrote the file");
     lab.configure(Config::default().members(&[1, 2, 3]));
     lab.node(4).write("/etc/corosync/corosync.conf", old);
     lab.start(&[1, 2, 3], Engine::Evensong);
@@ -29,13 +29,13 @@ fn case_b38_a_node_that_was_removed_disturbs_nobody() {
     group.check();
     assert_eq!(lab.wait_for_ring(&[1, 2, 3]), ring);
     lab.node(1).signal(Signal::SIGUSR1);
-    let told = lab.node(1).wait_for_log("dropped ");
-    assert!(!told.contains("dropped 0 from unlisted"), "{told}");
+    let line = lab.node(1).wait_for_log("dropped ");
+    assert!(!line.contains("dropped 0 from unlisted"), "{line}");
 }
 
-/// Whatever lies where the number of the last ring should be.
+/// Puts various kinds of damage in place of the file that stores the last ring sequence number.
 #[test]
-fn case_b40_a_broken_state_file_stops_no_start_and_repeats_no_ring() {
+fn case_b40_a_broken_state_file_neither_prevents_a_start_nor_repeats_a_ring_id() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().hasty());
     lab.start(&[1, 2], Engine::Evensong);
@@ -61,13 +61,13 @@ fn case_b40_a_broken_state_file_stops_no_start_and_repeats_no_ring() {
         assert!(ring > last, "{ring:?} after {last:?}: {command}");
         last = ring;
     }
-    let mode = std::fs::metadata(node.path(file)).expect("it is written anew").permissions().mode();
+    let mode = std::fs::metadata(node.path(file)).expect("the daemon has rewritten the file").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
 }
 
-/// Frames that were cut, and counts that wrap when they are added, on a ring that works.
+/// Sends truncated frames, and frames whose member counts are too large or overflow when added, to a working ring.
 #[test]
-fn case_b79_cut_and_senseless_frames_do_not_disturb_a_ring() {
+fn case_b79_truncated_and_invalid_frames_do_not_disturb_a_ring() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default());
     lab.start(&[1, 2], Engine::Evensong);
@@ -75,22 +75,22 @@ fn case_b79_cut_and_senseless_frames_do_not_disturb_a_ring() {
     let mut group = Group::join(&lab, "talk", &[1, 2]);
     group.talk(&[0, 1], 300, 0);
     let before = lab.node(1).processor_time();
-    // The third node is listed, so what it says is read.
-    let socket = lab.node(3).within(|| UdpSocket::bind(format!("{}:5405", address(3)))).expect("nobody else has it");
+    // Node 3 is in the nodelist, so the daemons parse packets from its address.
+    let socket = lab.node(3).within(|| UdpSocket::bind(format!("{}:5405", address(3)))).expect("a free port");
     for frame in frames() {
-        let mut senseless = Vec::new();
-        // Where joins and commit tokens have their two counts.
+        let mut invalid = Vec::new();
+        // The offsets of the two member counts in a join (type 3) and a commit token (type 4).
         if let Some(at) = [(3, 17), (4, 33)].into_iter().find_map(|(kind, at)| (frame[3] == kind).then_some(at)) {
             for counts in [[0x8000_0000_u32; 2], [u32::MAX, 1], [385, 0], [0, 385]] {
                 let mut frame = frame.clone();
                 frame[at..at + 8].copy_from_slice(&counts.map(u32::to_le_bytes).concat());
-                senseless.push(frame);
+                invalid.push(frame);
             }
         }
-        let cut = (0..frame.len()).map(|len| frame[..len].to_vec());
-        for bytes in cut.chain(senseless) {
+        let truncated = (0..frame.len()).map(|len| frame[..len].to_vec());
+        for bytes in truncated.chain(invalid) {
             for number in [1, 2] {
-                // A full queue loses some; there are thousands.
+                // A full queue may drop some of the thousands of packets, which does not matter.
                 let _sent = socket.send_to(&bytes, format!("{}:5405", address(number)));
             }
         }
@@ -101,14 +101,14 @@ fn case_b79_cut_and_senseless_frames_do_not_disturb_a_ring() {
     group.check();
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
     let used = lab.node(1).processor_time() - before;
-    assert!(used < Duration::from_secs(10), "it is kept busy: {used:?}");
+    assert!(used < Duration::from_secs(10), "the daemon used too much CPU time: {used:?}");
 }
 
-/// One frame of each type that the original sent, out of the captures that the core is tested with.
+/// One frame of each type, captured from corosync for the tests of the core crate.
 fn frames() -> Vec<Vec<u8>> {
-    let folder = stage::root().join("core/tests/frames");
+    let directory = stage::root().join("core/tests/frames");
     let mut frames = Vec::new();
-    for entry in std::fs::read_dir(folder).expect("the captures").flatten() {
+    for entry in std::fs::read_dir(directory).expect("the captures").flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();
         if !name.ends_with("-1.hex") && !name.ends_with("-1_of_4.hex") {
             continue;
@@ -121,17 +121,16 @@ fn frames() -> Vec<Vec<u8>> {
     frames
 }
 
-/// The log goes to somebody who does not read it, as on a disk that has stopped, and every
-/// processor is taken by others.
+/// The log file is a FIFO that is never read, like a stalled disk, and other processes keep every CPU busy.
 #[test]
-fn case_b89_a_log_that_stalls_and_busy_processors_do_not_stop_the_token() {
+fn case_b89_a_stalled_log_and_busy_cpus_do_not_stop_the_token() {
     let Some(lab) = Lab::new(2) else { return };
     let logging = "logging {\n  to_logfile: yes\n  logfile: /run/stalled\n  debug: on\n}";
     lab.configure(Config::default().section(logging));
     let mut readers = Vec::new();
     for node in lab.nodes() {
         node.shell("mkfifo /run/stalled");
-        // Opens it, so that it can be written, and reads nothing.
+        // This process opens the FIFO, so that the daemon can write to it, but never reads.
         readers.push(node.program("sh").args(["-c", "exec 3<>/run/stalled; sleep 1000"]).spawn());
     }
     lab.start(&[1, 2], Engine::Evensong);
@@ -142,7 +141,7 @@ fn case_b89_a_log_that_stalls_and_busy_processors_do_not_stop_the_token() {
     group.talk(&[0, 1], 200, 0);
     let until = Instant::now() + Duration::from_secs(4);
     while Instant::now() < until {
-        // Every connection writes lines of debugging.
+        // This connects to the daemons, and every connection makes them log debug lines.
         lab.wait_for_ring(&[1, 2]);
     }
     drop(hogs);
@@ -151,12 +150,12 @@ fn case_b89_a_log_that_stalls_and_busy_processors_do_not_stop_the_token() {
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
 }
 
-/// Whoever writes numbers of rings on one node stands still from its start on, as on a disk that has stopped.
+/// On one node, the thread that stores the ring sequence number blocks from the start, as on a stalled disk.
 #[test]
-fn case_b89_a_state_directory_that_stalls_costs_no_ring() {
+fn case_b89_a_stalled_state_directory_does_not_break_the_ring() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default());
-    // Nobody reads from the pipe, so opening it takes for ever.
+    // The FIFO has no reader, so opening it for writing blocks.
     let node = lab.node(1);
     node.shell("mkfifo /var/lib/corosync/ringid_1.new");
     lab.start(&[1, 2, 3], Engine::Evensong);
@@ -184,12 +183,12 @@ fn case_b89_a_state_directory_that_stalls_costs_no_ring() {
     group.settle(&[0, 1, third]);
     group.check();
     assert_eq!(lab.wait_for_ring(&[1, 2, 3]), ring);
-    let complaints = node.log().matches("is not responding").count();
-    assert_eq!(complaints, 1, "{}", node.log());
+    let warnings = node.log().matches("is not responding").count();
+    assert_eq!(warnings, 1, "{}", node.log());
 }
 
 #[test]
-fn case_b91_evs_tells_every_configuration_and_keeps_the_order_between() {
+fn case_b91_evs_reports_every_configuration_in_order_with_the_messages() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default().hasty());
     lab.form(&[Engine::Evensong; 3]);
@@ -215,10 +214,10 @@ fn case_b91_evs_tells_every_configuration_and_keeps_the_order_between() {
     group.check();
 }
 
-/// A client joins as early as it can on a node that starts while large messages are under way.
+/// A client joins as early as it can on a node that starts while large messages are in flight.
 #[test]
-fn case_b95_a_member_that_comes_amid_large_messages_sees_itself_first_and_no_part_of_one() {
-    let Some((lab, mut group)) = talking(3) else { return };
+fn case_b95_a_member_that_joins_amid_large_messages_sees_its_join_first_and_no_partial_message() {
+    let Some((lab, mut group)) = loaded_ring(3) else { return };
     group.talk(&[0, 1], 100, 200_000);
     let node = lab.node(3);
     for _ in 0..10 {

@@ -1,14 +1,14 @@
-//! Nodes that stop and go on, restart again and again, or lose their way to others.
+//! Nodes that pause and resume, restart repeatedly, or lose their route to the others.
 
 use std::time::{Duration, Instant};
 
 use c_tests::lab::address;
 
-use super::talking;
+use super::loaded_ring;
 
 #[test]
-fn a_paused_node_is_missed_and_comes_back() {
-    let Some((lab, mut group)) = talking(3) else { return };
+fn a_paused_node_is_removed_and_rejoins() {
+    let Some((lab, mut group)) = loaded_ring(3) else { return };
     for number in [1, 3, 2] {
         group.wait_for_messages(&[0, 1, 2], 300);
         lab.node(number).pause();
@@ -23,8 +23,8 @@ fn a_paused_node_is_missed_and_comes_back() {
 }
 
 #[test]
-fn a_short_pause_is_no_change() {
-    let Some((lab, mut group)) = talking(3) else { return };
+fn a_short_pause_causes_no_membership_change() {
+    let Some((lab, mut group)) = loaded_ring(3) else { return };
     let ring = lab.wait_for_ring(&[1, 2, 3]);
     for _ in 0..5 {
         lab.node(2).pause();
@@ -39,11 +39,11 @@ fn a_short_pause_is_no_change() {
 }
 
 #[test]
-fn a_node_that_restarts_again_and_again_is_taken_in_each_time() {
-    let Some((lab, mut group)) = talking(3) else { return };
+fn a_node_that_restarts_repeatedly_rejoins_each_time() {
+    let Some((lab, mut group)) = loaded_ring(3) else { return };
     let mut present = vec![0, 1, 2];
     for round in 0..8 {
-        // The representative every other time.
+        // Every other round restarts the representative.
         let node = lab.node([1, 3][round % 2]);
         node.kill();
         node.restart();
@@ -58,7 +58,7 @@ fn a_node_that_restarts_again_and_again_is_taken_in_each_time() {
 
 #[test]
 fn an_interface_goes_down_and_comes_up() {
-    let Some((lab, mut group)) = talking(3) else { return };
+    let Some((lab, mut group)) = loaded_ring(3) else { return };
     for number in [3, 1] {
         lab.unplug(number);
         let others: Vec<usize> = (0..3).filter(|member| member + 1 != number).collect();
@@ -71,17 +71,17 @@ fn an_interface_goes_down_and_comes_up() {
     group.check();
 }
 
-/// The last node, then the representative loses its way to the others for a few seconds. `lose` and `regain` are
-/// commands for it in which NODE is its address, and NET that of all.
-fn loses_its_way(lose: &str, regain: &str) {
-    let Some((lab, mut group)) = talking(3) else { return };
+/// Node 3 and then the representative lose their network for a few seconds. `lose` and `regain` are shell commands for
+/// that node, in which `NODE` stands for its address and `NET` for the lab's subnet.
+fn loses_network(lose: &str, regain: &str) {
+    let Some((lab, mut group)) = loaded_ring(3) else { return };
     group.talk(&[0, 1, 2], 300, 1000);
     for number in [3, 1] {
         let node = lab.node(number);
-        let tell = |command: &str| {
+        let run = |command: &str| {
             node.shell(&command.replace("NODE", &address(number)).replace("NET", &format!("{}/24", address(0))))
         };
-        tell(lose);
+        run(lose);
         let others: Vec<usize> = (0..3).filter(|member| member + 1 != number).collect();
         group.wait_for_members(&others);
         let (used, since, count) = (node.processor_time(), Instant::now(), group.stream(others[0]).count());
@@ -89,7 +89,7 @@ fn loses_its_way(lose: &str, regain: &str) {
         let (used, took) = (node.processor_time() - used, since.elapsed());
         group.wait_for_messages(&others, count + 600);
         assert!(used < took / 10, "the daemon is busy without a network: {used:?} in {took:?}\n{}", node.log());
-        tell(regain);
+        run(regain);
         group.wait_for_members(&[0, 1, 2]);
     }
     group.settle(&[0, 1, 2]);
@@ -97,26 +97,26 @@ fn loses_its_way(lose: &str, regain: &str) {
 }
 
 #[test]
-fn an_address_goes_and_comes() {
-    loses_its_way("ip addr del NODE/24 dev eth0", "ip addr add NODE/24 broadcast + dev eth0");
+fn an_address_is_removed_and_restored() {
+    loses_network("ip addr del NODE/24 dev eth0", "ip addr add NODE/24 broadcast + dev eth0");
 }
 
 #[test]
-fn a_route_goes_and_comes() {
-    loses_its_way("ip route del NET dev eth0", "ip route add NET dev eth0 proto kernel scope link src NODE");
+fn a_route_is_removed_and_restored() {
+    loses_network("ip route del NET dev eth0", "ip route add NET dev eth0 proto kernel scope link src NODE");
 }
 
 #[test]
-fn a_route_says_that_nobody_can_be_reached() {
+fn an_unreachable_route_is_added_and_removed() {
     let route = format!("unreachable {}/25", address(0));
-    loses_its_way(&format!("ip route add {route}"), &format!("ip route del {route}"));
+    loses_network(&format!("ip route add {route}"), &format!("ip route del {route}"));
 }
 
-/// Who sends gets an error at once, and so does who is sent something.
+/// Both directions fail with an immediate error: the node's own sends, and those of other nodes to it.
 #[test]
 fn a_firewall_rejects_everything() {
     let chain =
         |hook: &str| format!("chain {hook} {{ type filter hook {hook} priority 0; meta l4proto udp reject; }};");
     let table = format!("table inet wall {{ {} {} }}", chain("input"), chain("output"));
-    loses_its_way(&format!("nft '{table}'"), "nft delete table inet wall");
+    loses_network(&format!("nft '{table}'"), "nft delete table inet wall");
 }

@@ -1,19 +1,19 @@
-//! Rings of every size form, lose nodes in every way, and take them back.
+//! Rings of various sizes form, lose nodes through a clean stop and a crash, and take them back.
 
 use c_tests::lab::{Engine, Group, Lab};
 
-use super::talking;
+use super::loaded_ring;
 
-/// One life of a ring: all start at once, one stops in order, one is killed, both return. Clients of cpg and
-/// of evs see all of it.
-fn life(nodes: usize) {
-    let Some((lab, talkers)) = talking(nodes) else { return };
+/// All nodes start at once. Then one stops cleanly and one is killed, and each restarts. Clients of cpg and evs check
+/// their messages throughout.
+fn form_and_restart(nodes: usize) {
+    let Some((lab, talkers)) = loaded_ring(nodes) else { return };
     let all: Vec<usize> = (0..nodes).collect();
     let numbers: Vec<usize> = (1..=nodes).collect();
     let mut groups = [(talkers, all.clone()), (Group::join_evs(&lab, &numbers), all.clone())];
     groups[1].0.talk(&all, 30, 0);
     groups[0].0.wait_for_messages(&all, 500);
-    // The representative, then the last one.
+    // First the representative, then the last node.
     for (lost, orderly) in [(0, true), (nodes - 1, false)] {
         let node = lab.node(lost + 1);
         match orderly {
@@ -41,27 +41,27 @@ fn life(nodes: usize) {
 
 #[test]
 fn one_node() {
-    life(1);
+    form_and_restart(1);
 }
 
 #[test]
 fn two_nodes() {
-    life(2);
+    form_and_restart(2);
 }
 
 #[test]
 fn three_nodes() {
-    life(3);
+    form_and_restart(3);
 }
 
 #[test]
 fn five_nodes() {
-    life(5);
+    form_and_restart(5);
 }
 
 #[test]
 fn eight_nodes() {
-    life(8);
+    form_and_restart(8);
 }
 
 #[test]
@@ -70,8 +70,8 @@ fn a_node_joins_an_idle_ring_and_a_ring_of_one() {
     let mut last = None;
     for number in [2, 3, 1] {
         lab.node(number).start(Engine::Evensong);
-        let there: Vec<usize> = (1..=3).filter(|number| lab.node(*number).is_running()).collect();
-        let ring = lab.wait_for_ring(&there);
+        let running: Vec<usize> = (1..=3).filter(|number| lab.node(*number).is_running()).collect();
+        let ring = lab.wait_for_ring(&running);
         assert!(last < Some(ring), "{ring:?} after {last:?}");
         last = Some(ring);
     }

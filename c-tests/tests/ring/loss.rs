@@ -1,10 +1,11 @@
-//! Datagrams get lost, one by one or in runs.
+//! Random packet loss, of single datagrams or of whole GSO batches.
 
-use super::talking;
+use super::loaded_ring;
 
-/// All nodes lose that many percent of what they are sent.
+/// Every node loses this percentage of its incoming packets. With `single`, batching is off, so each loss is one
+/// datagram.
 fn lossy(percent: u32, single: bool) {
-    let Some((lab, mut group)) = talking(3) else { return };
+    let Some((lab, mut group)) = loaded_ring(3) else { return };
     if single {
         lab.single();
     }
@@ -33,6 +34,6 @@ fn twenty_percent() {
 }
 
 #[test]
-fn whole_runs_that_the_kernel_had_merged() {
+fn five_percent_of_whole_batches() {
     lossy(5, false);
 }

@@ -1,7 +1,7 @@
-//! Several daemons as one ring, through what a network and a crash can do.
+//! Rings of several real daemons under network faults and crashes.
 //!
-//! Members of a group talk all the while, and everything they get is compared afterwards: damage,
-//! order, gaps, and that those who go from one ring to the next together have the same messages.
+//! Group members send throughout each test. Afterwards their deliveries are checked for corruption, order and gaps, and
+//! for virtual synchrony: members that move from one ring to the next together have received the same messages.
 
 mod addresses;
 mod bad_node;
@@ -10,14 +10,14 @@ mod faults;
 mod forming;
 mod loss;
 mod old_files;
-mod pace;
-mod parts;
+mod partitions;
+mod slow_readers;
 
 use c_tests::lab::{Config, Engine, Group, Lab};
 
-/// A ring of ours with short timeouts, and a member on each node that sends a few hundred messages
-/// of all sizes a second.
-fn talking(nodes: usize) -> Option<(Lab, Group)> {
+/// A ring of evensong nodes with short timeouts, and a member on each node that sends 300 messages a second of mixed
+/// sizes.
+fn loaded_ring(nodes: usize) -> Option<(Lab, Group)> {
     let lab = Lab::new(nodes)?;
     lab.configure(Config::default().hasty());
     lab.form(&vec![Engine::Evensong; nodes]);

@@ -7,7 +7,8 @@ use super::addresses::run;
 const FILE: &str = "/etc/corosync/corosync.conf";
 const ALL: [usize; 3] = [1, 2, 3];
 
-/// `;` separates lines.
+/// A configuration in the old format, with these lines in `totem` and `interface`. In the arguments, `;` separates
+/// lines.
 fn old_file(totem: &str, interface: &str) -> String {
     format!(
         "compatibility: whitetank;totem {{;version: 2;token: 1000;{totem};\
@@ -22,7 +23,8 @@ fn members() -> String {
     ALL.map(|number| format!("member {{;memberaddr: 10.88.0.{number};}}")).join(";")
 }
 
-/// Orders messages on all nodes, before and after a reload and a restart.
+/// Checks that all nodes deliver messages in one order across a reload and a restart, and that the commands name the
+/// nodes.
 fn exercise(lab: &Lab) {
     lab.wait_for_ring(&ALL);
     let mut group = Group::join(lab, "old", &ALL);

@@ -1,4 +1,5 @@
-//! Builds the C clients with a generation's pkg-config files, and runs their steps (see `c/saf/saf.h`).
+//! Builds the SA Forum test clients with the pkg-config files of a library generation, and sends them steps to run. A
+//! step is a command on the client's standard input (see `c/saf/saf.h`).
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,7 +8,8 @@ use c_tests::compile::{compile_as, source};
 use c_tests::lab::Lab;
 use c_tests::{stage, Program, Running};
 
-/// Builds `c/saf/PROGRAM.c` for the libraries in `usr/LIB`. `libraries` are package names or linker options.
+/// Builds `c/saf/PROGRAM.c` for the libraries in `usr/LIB`. `generation` is an openais release: 5 for 2005, 80 for
+/// 0.80, 114 for 1.1.4. `libraries` are package names or linker options.
 pub fn build(lib: &str, program: &str, generation: u32, libraries: &str) -> PathBuf {
     let directory = match generation {
         5 => "evensong/legacy/openais-2005".to_owned(),
@@ -47,7 +49,7 @@ impl Client {
         steps.split(", ").for_each(|step| self.during(step, || ()));
     }
 
-    /// Runs a step that waits for what `action` does.
+    /// Starts a step, calls `action` while the step waits for its effect, and waits until the step is done.
     pub fn during(&mut self, step: &str, action: impl FnOnce()) {
         println!("process {}: {step}", self.0.pid());
         self.0.say(step);

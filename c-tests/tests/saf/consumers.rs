@@ -1,4 +1,5 @@
-//! The call patterns of the programs that use these services, across nodes.
+//! Replays, across nodes, the call patterns of real programs that use the SA Forum services: dlm, cmirror, fence_xvmd,
+//! ocfs2, Asterisk and clvmd.
 
 use crate::client::Client;
 use crate::stable_cluster;

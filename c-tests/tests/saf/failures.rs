@@ -1,4 +1,4 @@
-//! Dead processes and nodes, partitions, and members that lack the services.
+//! The SA Forum services with dead processes and nodes, partitions, and ring members that lack these services.
 
 use c_tests::lab::{Config, Engine, Group};
 

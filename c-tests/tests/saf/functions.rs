@@ -1,4 +1,4 @@
-//! Every function of every soname, with good and bad arguments.
+//! Calls every function of every SA Forum library, in every soname, with valid and invalid arguments.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,7 +7,7 @@ use c_tests::{stage, Program};
 
 use crate::client::{build, Client};
 
-/// Client, libraries, and the generations to build it for.
+/// The client program, its libraries, and the generations to build it for (see `client::build`).
 const BUILDS: [(&str, &str, &[u32]); 13] = [
     ("ckpt", "libSaCkpt", &[114, 80, 78, 5]),
     ("clm", "libSaClm", &[114, 80, 74]),

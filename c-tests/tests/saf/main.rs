@@ -16,7 +16,7 @@ fn cluster(config: Config, engines: [Engine; 3]) -> Option<Lab> {
     Some(lab)
 }
 
-/// The same with a token timeout that a loaded machine does not reach.
+/// Like `cluster`, with evensong on all nodes and a token timeout that is long enough for a loaded machine.
 fn stable_cluster() -> Option<Lab> {
     cluster(Config::default().token(5000), [Engine::Evensong; 3])
 }

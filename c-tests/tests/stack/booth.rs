@@ -1,13 +1,13 @@
-//! booth: a ticket that only one of several clusters has at a time. boothd links none of our libraries; it asks
-//! pacemaker, which stands on them.
+//! Tests booth, which grants a ticket to only one of several clusters at a time. boothd links no corosync library; it
+//! talks to pacemaker, which does.
 
 use c_tests::compile::{compile_as, source};
 use c_tests::lab::Engine;
 
 use crate::pacemaker::pacemaker;
-use crate::{cluster, installed, program, quorum, see, serve};
+use crate::{cluster, installed, program, quorum, await_output, serve};
 
-/// Two clusters and an arbitrator. The second one is away: the other two are a majority.
+/// Two sites and an arbitrator. The second site does not run, but the other two are a majority.
 const CONFIG: &str = "transport = UDP
 port = 9929
 site = 10.88.0.1
@@ -32,11 +32,11 @@ fn a_resource_runs_where_booth_grants_its_ticket() {
         lab.node(number).write("/run/booth.conf", CONFIG);
         serve(&lab, number, &booth("boothd daemon -S"))
     });
-    see(&lab, 1, &booth("booth list"), &["ticket: leave, leader: NONE"]);
+    await_output(&lab, 1, &booth("booth list"), &["ticket: leave, leader: NONE"]);
     let state = "crm_mon -1 --inactive";
-    see(&lab, 1, state, &["Online: [ node1 ]", "d1 (ocf:pacemaker:Dummy): Stopped"]);
+    await_output(&lab, 1, state, &["Online: [ node1 ]", "d1 (ocf:pacemaker:Dummy): Stopped"]);
     program(&lab, 1, &format!("{} leave", booth("booth grant -F"))).run().expect_success();
-    see(&lab, 1, state, &["d1 (ocf:pacemaker:Dummy): Started node1"]);
+    await_output(&lab, 1, state, &["d1 (ocf:pacemaker:Dummy): Started node1"]);
     program(&lab, 1, &format!("{} leave", booth("booth revoke"))).run().expect_success();
-    see(&lab, 1, state, &["d1 (ocf:pacemaker:Dummy): Stopped"]);
+    await_output(&lab, 1, state, &["d1 (ocf:pacemaker:Dummy): Stopped"]);
 }

@@ -1,12 +1,13 @@
-//! corosync-qdevice, which votes for an arbiter elsewhere, corosync-qnetd.
+//! Tests corosync-qdevice, which casts the quorum device's votes on behalf of an arbiter outside the cluster,
+//! corosync-qnetd.
 
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::observer::{Observer, View};
 use c_tests::Running;
 
-use crate::{cluster, default_timers, installed, on_our_libraries, quorum, see, serve};
+use crate::{cluster, default_timers, installed, assert_evensong_libraries, quorum, await_output, serve};
 
-/// A quorum section whose arbiter is the node after the members.
+/// A quorum section with a device whose arbiter runs on the node after the last member.
 fn with_device(members: usize, algorithm: &str, votes: usize) -> Config {
     let arbiter = members + 1;
     let device = format!(
@@ -16,7 +17,7 @@ fn with_device(members: usize, algorithm: &str, votes: usize) -> Config {
     quorum(&device)
 }
 
-/// The members with their devices, and an arbiter on the node after them.
+/// Starts a cluster with corosync-qdevice on each member, and corosync-qnetd on one further node.
 fn arbitrated(engine: Engine, members: usize, config: Config) -> Option<(Lab, Running, Vec<Running>)> {
     let arbiter = members + 1;
     let lab = cluster(engine, arbiter, members, config)?;
@@ -57,7 +58,8 @@ fn only_survivor(lab: &Lab, cut: impl FnOnce()) -> usize {
     1 + usize::from(verdicts[1] == Some(true))
 }
 
-/// The nodes lose each other while both reach the arbiter; then each in turn loses the arbiter too.
+/// Cuts the nodes off from each other while both still reach the arbiter. Then cuts each in turn off from the arbiter
+/// too.
 fn every_cut(failure_timeout_ms: Option<u32>) {
     if !installed(&["corosync-qdevice", "corosync-qnetd"]) {
         return;
@@ -66,7 +68,7 @@ fn every_cut(failure_timeout_ms: Option<u32>) {
     let Some((lab, _arbiter, _devices)) = arbitrated(Engine::Evensong, 2, config) else { return };
     let cuts: [(&[&[usize]], usize); 3] = [(&[&[1], &[2]], 1), (&[&[1], &[2, 3]], 2), (&[&[1, 3], &[2]], 1)];
     for (parts, survivor) in cuts {
-        (1..=2).for_each(|number| drop(see(&lab, number, STATUS, &["Nodes: 2", "Total votes: 3"])));
+        (1..=2).for_each(|number| drop(await_output(&lab, number, STATUS, &["Nodes: 2", "Total votes: 3"])));
         assert_eq!(only_survivor(&lab, || lab.split(parts)), survivor, "{parts:?}");
         lab.heal();
     }
@@ -87,28 +89,28 @@ fn two_nodes_never_both_keep_quorum_with_a_short_failure_timeout() {
 fn half_of_the_nodes(engine: Engine) {
     let Some((lab, mut arbiter, mut devices)) = arbitrated(engine, 2, with_device(2, "ffsplit", 1)) else { return };
     let whole = ["Nodes: 2", "Expected votes: 3", "Total votes: 3", "Flags: Quorate Qdevice"];
-    see(&lab, 1, STATUS, &whole);
-    see(&lab, 2, "/usr/sbin/corosync-quorumtool -l -i", &["1 1 A,V,NMW", "2 1 A,V,NMW", "0 1 Qdevice"]);
+    await_output(&lab, 1, STATUS, &whole);
+    await_output(&lab, 2, "/usr/sbin/corosync-quorumtool -l -i", &["1 1 A,V,NMW", "2 1 A,V,NMW", "0 1 Qdevice"]);
     if engine == Engine::Evensong {
-        on_our_libraries(&lab, 1);
+        assert_evensong_libraries(&lab, 1);
     }
     assert_eq!(only_survivor(&lab, || lab.split(&[&[1, 3], &[2]])), 1);
-    see(&lab, 1, STATUS, &["Nodes: 1", "Quorate: Yes", "Total votes: 2"]);
-    see(&lab, 2, STATUS, &["Nodes: 1", "Quorate: No", "Total votes: 1"]);
+    await_output(&lab, 1, STATUS, &["Nodes: 1", "Quorate: Yes", "Total votes: 2"]);
+    await_output(&lab, 2, STATUS, &["Nodes: 1", "Quorate: No", "Total votes: 1"]);
     lab.heal();
-    see(&lab, 2, STATUS, &whole);
+    await_output(&lab, 2, STATUS, &whole);
 
     lab.node(1).kill();
-    see(&lab, 2, STATUS, &["Nodes: 1", "Quorate: Yes", "Total votes: 2"]);
-    assert!(devices[0].wait_within(crate::PATIENCE).is_some(), "the device outlives its daemon");
+    await_output(&lab, 2, STATUS, &["Nodes: 1", "Quorate: Yes", "Total votes: 2"]);
+    assert!(devices[0].wait_within(crate::TIMEOUT).is_some(), "the device outlives its daemon");
     lab.node(1).restart();
     devices[0] = device_on(&lab, 1);
-    see(&lab, 2, STATUS, &whole);
+    await_output(&lab, 2, STATUS, &whole);
 
     arbiter.kill();
-    see(&lab, 1, STATUS, &["Nodes: 2", "Quorate: Yes", "Total votes: 2"]);
+    await_output(&lab, 1, STATUS, &["Nodes: 2", "Quorate: Yes", "Total votes: 2"]);
     arbiter = arbiter_on(&lab, 3);
-    see(&lab, 1, STATUS, &whole);
+    await_output(&lab, 1, STATUS, &whole);
     drop(arbiter);
 }
 
@@ -125,9 +127,9 @@ fn the_last_of_three_nodes_stays_quorate_by_the_arbiters_votes() {
         return;
     }
     let Some((lab, _arbiter, _devices)) = arbitrated(Engine::Evensong, 3, with_device(3, "lms", 2)) else { return };
-    see(&lab, 1, STATUS, &["Nodes: 3", "Expected votes: 5", "Total votes: 5", "Quorum: 3", "Flags: Quorate Qdevice"]);
+    await_output(&lab, 1, STATUS, &["Nodes: 3", "Expected votes: 5", "Total votes: 5", "Quorum: 3", "Flags: Quorate Qdevice"]);
     lab.node(1).kill();
-    see(&lab, 3, STATUS, &["Nodes: 2", "Quorate: Yes", "Total votes: 4"]);
+    await_output(&lab, 3, STATUS, &["Nodes: 2", "Quorate: Yes", "Total votes: 4"]);
     lab.node(2).kill();
-    see(&lab, 3, STATUS, &["Nodes: 1", "Quorate: Yes", "Total votes: 3"]);
+    await_output(&lab, 3, STATUS, &["Nodes: 1", "Quorate: Yes", "Total votes: 3"]);
 }

@@ -1,4 +1,7 @@
-//! Diskless sbd: the majority presumes a cut-off node dead after a fixed time, so it must not notice the cut first.
+//! Compares fencing with pacemaker and diskless sbd on evensong and on corosync.
+//!
+//! With diskless sbd, a node that loses quorum resets itself, and the majority presumes it dead after a fixed time. So
+//! the majority must not notice a cut before the cut-off node does, or a resource could run on two nodes.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -8,23 +11,25 @@ use std::time::Duration;
 use c_tests::lab::{Engine, Lab, Node};
 use c_tests::observer::{now, Observer};
 
-use crate::pacemaker::{home, start_with};
-use crate::{cluster, default_timers, installed, quorum, see, serve, PATIENCE};
+use crate::pacemaker::{resource_node, start_with};
+use crate::{cluster, default_timers, installed, quorum, await_output, serve, TIMEOUT};
 
 const RUNS: usize = 5;
-/// sbd counts in whole seconds, and pacemaker waits a second before fencing in some runs, on both daemons.
+/// The tolerance of the comparison, in seconds. sbd counts in whole seconds, and in some runs pacemaker waits a second
+/// before fencing, on both daemons.
 const RESOLUTION: f64 = 1.0;
 const WATCHDOG: &str = "/run/watchdog";
 
-/// The resource avoids the coordinator. Its node must then elect itself before it can react, and the majority need not.
+/// Keeps the resource off pacemaker's coordinator (DC). This is the worst case: the cut-off node must elect itself DC
+/// before it can react, while the majority already has one.
 const AWAY_FROM_COORDINATOR: &str =
     r##"<rule id="r" score="-INFINITY"><expression id="e" attribute="#is_dc" operation="eq" value="true"/></rule>"##;
-/// With two nodes, it runs on the one that loses the tie.
+/// With two nodes, the resource runs on the node that loses the tie.
 const ON_NODE_2: &str =
     r##"<rule id="r" score="1000"><expression id="e" attribute="#uname" operation="eq" value="node2"/></rule>"##;
 
-/// With a watchdog timeout of 5 s, sbd resets a node 8 to 11 s after it has lost quorum, on both daemons. A wait of 10 s
-/// would therefore leave it to chance on which of them the resource runs twice.
+/// With a watchdog timeout of 5 s, sbd resets a node 8 to 11 s after it has lost quorum, on both daemons.
+/// `stonith-watchdog-timeout` is 12 s, because with 10 s the resource would run twice at random on either daemon.
 const CIB: &str = r##"<cib crm_feature_set="3.0.14" validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0">
 <configuration><crm_config><cluster_property_set id="options">
 <nvpair id="o1" name="stonith-watchdog-timeout" value="12s"/>
@@ -40,7 +45,7 @@ const CIB: &str = r##"<cib crm_feature_set="3.0.14" validate-with="pacemaker-3.0
 </constraints></configuration><status/></cib>
 "##;
 
-/// Records when it starts and when it is told to stop. After the cut it never finishes stopping.
+/// A resource agent that records when it starts and when it is asked to stop. After the cut it never finishes stopping.
 const AGENT: &str = r#"#!/bin/sh
 case $1 in
 meta-data) echo '<resource-agent name="Slow"><version>1.0</version><parameters/><actions/></resource-agent>' ;;
@@ -59,10 +64,11 @@ struct Case {
     failure_timeout_ms: Option<u32>,
     /// Three, or two with a tie-breaker.
     nodes: usize,
+    /// Whether the link fails gradually (see `fade`) instead of at once.
     in_steps: bool,
 }
 
-/// Seconds after the cut.
+/// The times of the events of one run, in seconds after the cut.
 #[derive(Clone, Copy, Debug)]
 struct Times {
     /// The cut-off node's clients learn that quorum is lost.
@@ -131,15 +137,15 @@ fn run(case: Case) -> Option<Times> {
     });
     let cib = CIB.replace("PLACE", place);
     running.extend((1..=case.nodes).map(|number| start_with(&lab, number, &cib, &with_settings("pacemakerd"))));
-    see(&lab, 1, "crm_mon -1", &[online, started]);
-    see(&lab, 1, "cibadmin -Q -o crm_config", &["name=\"have-watchdog\" value=\"true\""]);
+    await_output(&lab, 1, "crm_mon -1", &[online, started]);
+    await_output(&lab, 1, "cibadmin -Q -o crm_config", &["name=\"have-watchdog\" value=\"true\""]);
     // sbd must have seen the healthy cluster before it reacts to a broken one.
     std::thread::sleep(Duration::from_secs(5));
-    Some(cut_off(&lab, case, home(&lab, 1).expect("the resource runs"), records.path()))
+    Some(cut_off(&lab, case, resource_node(&lab, 1).expect("the resource runs"), records.path()))
 }
 
-/// The link is cut for 1 s, works for 0.7 s, and then carries nothing towards the `others` until shortly before the
-/// default failure timeout.
+/// Imitates a link that fails gradually. It is cut for 1 s, works for 0.7 s, and then carries nothing towards the
+/// `others` until shortly before the default failure timeout.
 fn fade(lab: &Lab, victim: usize, others: &[usize]) {
     let wait = |ms: u64| std::thread::sleep(Duration::from_millis(ms));
     lab.split(&[&[victim], others]);
@@ -161,7 +167,7 @@ fn cut_off(lab: &Lab, case: Case, victim: usize, records: &Path) -> Times {
         fade(lab, victim, &others);
     }
     lab.split(&[&[victim], &others]);
-    let ended = lab.node(victim).ended_within(PATIENCE);
+    let ended = lab.node(victim).ended_within(TIMEOUT);
     let reset = now();
     assert!(ended.is_some() && !lab.node(victim).path("/run").exists(), "no reset\n{}", lab.log_tails());
 
@@ -188,7 +194,7 @@ fn median(runs: &[Times], of: fn(&Times) -> f64) -> f64 {
     values[values.len() / 2]
 }
 
-/// Plays all cases side by side, several times. `None` if a program is missing.
+/// Runs all cases in parallel, `RUNS` times. Returns `None` if a program is missing.
 fn play(cases: &[Case]) -> Option<Vec<Vec<Times>>> {
     if !installed(&["pacemakerd", "crm_mon", "sbd"]) || !Engine::Corosync.is_here() {
         return None;
@@ -221,13 +227,13 @@ fn assert_as_safe_as_corosync(nodes: usize, short_timeout_ms: Option<u32>) {
     let runs_twice = |runs: &[Times]| runs.iter().any(|run| run.start < run.reset);
     for (case, runs) in cases.iter().zip(&results).skip(2) {
         let reference = &results[usize::from(case.in_steps)];
-        let (ours, theirs) = (lateness(runs), lateness(reference));
-        println!("{case:?}: median seconds from the start elsewhere to the stop and the reset: {ours:.2?}; corosync: {theirs:.2?}");
+        let (actual, expected) = (lateness(runs), lateness(reference));
+        println!("{case:?}: median seconds from the start elsewhere to the stop and the reset: {actual:.2?}; corosync: {expected:.2?}");
         assert!(runs.iter().all(|run| run.inquorate <= run.removed), "{case:?}: removed while quorate");
         assert!(!runs_twice(runs) || runs_twice(reference), "{case:?}: the resource ran twice");
         assert!(
-            case.in_steps || ours.iter().zip(theirs).all(|(ours, theirs)| *ours <= theirs + RESOLUTION),
-            "{case:?} is later"
+            case.in_steps || actual.iter().zip(expected).all(|(actual, expected)| *actual <= expected + RESOLUTION),
+            "{case:?} stops or resets later than corosync"
         );
     }
 }

@@ -1,5 +1,5 @@
-//! The programs that stand on a cluster engine, as Debian ships them, on our daemon and libraries:
-//! pacemaker, corosync-qdevice with corosync-qnetd, dlm_controld, sbd, corosync-notifyd, and booth beside pacemaker.
+//! Runs Debian's builds of the cluster stack on evensong's daemon and libraries: pacemaker, corosync-qdevice with
+//! corosync-qnetd, dlm_controld, sbd, corosync-notifyd, and booth with pacemaker.
 
 mod booth;
 mod device;
@@ -15,13 +15,13 @@ use c_tests::lab::{self, Config, Engine, Lab};
 use c_tests::process::find_in_path;
 use c_tests::{stage, Program, Running};
 
-/// Where each node has the libraries under test. Most of pacemaker runs as a user of its own: the
-/// dynamic linker passes over a folder that he may not enter, and takes the system's instead.
+/// Where each node mounts the libraries under test. Most of pacemaker runs as an unprivileged user. The dynamic linker
+/// would skip a directory that this user may not enter, and silently load the system's libraries.
 const LIBRARIES: &str = "/run/libraries";
-/// How long anything may take: these programs wait and try again in seconds.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The longest wait for any condition. These programs retry at intervals of seconds.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Whether these programs are installed; says so if not, or fails where labs are required.
+/// Whether these programs are installed. If one is not, calls `missing`.
 fn installed(programs: &[&str]) -> bool {
     let is_in_sbin = |name: &str| ["/usr/sbin", "/sbin"].iter().any(|sbin| Path::new(sbin).join(name).exists());
     let absent = programs.iter().find(|name| find_in_path(name).is_none() && !is_in_sbin(name));
@@ -30,7 +30,7 @@ fn installed(programs: &[&str]) -> bool {
     false
 }
 
-/// Says why a test does not run, or fails where labs are required.
+/// Reports the test as skipped, or fails it if `EVENSONG_REQUIRE_LAB` is 1.
 fn missing(why: &str) {
     assert!(std::env::var_os(lab::REQUIRE).is_none_or(|value| value != "1"), "{}=1, but {why}", lab::REQUIRE);
     c_tests::skipped(why);
@@ -40,7 +40,7 @@ fn quorum(more: &str) -> Config {
     Config::default().section(&format!("quorum {{\n  provider: corosync_votequorum\n{more}\n}}"))
 }
 
-/// Encrypted knet with corosync's default timers and scheduling class, and perhaps a failure timeout.
+/// Encrypted knet with corosync's default timers and scheduling class, and optionally a failure timeout.
 fn default_timers(config: Config, failure_timeout_ms: Option<u32>) -> Config {
     let config = config.transport("knet").crypto("aes256", "sha256").token(3000).realtime();
     match failure_timeout_ms {
@@ -49,7 +49,7 @@ fn default_timers(config: Config, failure_timeout_ms: Option<u32>) -> Config {
     }
 }
 
-/// A lab whose members, the first ones, are a ring.
+/// A lab of `nodes` nodes, of which the first `members` run a daemon and form a ring.
 fn cluster(engine: Engine, nodes: usize, members: usize, config: Config) -> Option<Lab> {
     let lab = Lab::new(nodes)?;
     let members: Vec<usize> = (1..=members).collect();
@@ -63,7 +63,7 @@ fn cluster(engine: Engine, nodes: usize, members: usize, config: Config) -> Opti
     Some(lab)
 }
 
-/// A line of shell on a node, with the libraries of its daemon.
+/// A shell command on a node, with the libraries that belong to the node's daemon.
 fn program(lab: &Lab, number: usize, line: &str) -> Program {
     let program = lab.node(number).client("sh").args(["-c", line]);
     match lab.node(number).engine() {
@@ -72,21 +72,21 @@ fn program(lab: &Lab, number: usize, line: &str) -> Program {
     }
 }
 
-/// Starts a program that stays, as long as what is returned.
+/// Starts a service, which runs until the returned handle is dropped.
 #[must_use]
 fn serve(lab: &Lab, number: usize, line: &str) -> Running {
     program(lab, number, &format!("exec {line}")).timeout(Duration::from_secs(3600)).spawn()
 }
 
-/// What a command prints, each run of blanks and line ends as one blank.
+/// The output of a command, with all whitespace collapsed to single spaces.
 fn shown(lab: &Lab, number: usize, line: &str) -> String {
     let done = program(lab, number, line).run();
     format!("{}{}", done.stdout, done.stderr).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Repeats a command until it prints all of these words, and returns what it printed.
-fn see(lab: &Lab, number: usize, line: &str, words: &[&str]) -> String {
-    let deadline = Instant::now() + PATIENCE;
+fn await_output(lab: &Lab, number: usize, line: &str, words: &[&str]) -> String {
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         let text = shown(lab, number, line);
         if words.iter().all(|words| text.contains(words)) {
@@ -94,23 +94,23 @@ fn see(lab: &Lab, number: usize, line: &str, words: &[&str]) -> String {
         }
         assert!(
             Instant::now() < deadline,
-            "node {number}, {line}: not {words:?} but\n{text}\n{}",
+            "node {number}, {line}: expected {words:?}, got\n{text}\n{}",
             lab.node(number).log()
         );
         std::thread::sleep(Duration::from_millis(200));
     }
 }
 
-/// No process of a node but the daemon has a library of the original.
-fn on_our_libraries(lab: &Lab, number: usize) {
+/// Asserts that the processes of a node use evensong's libraries, and none of corosync's.
+fn assert_evensong_libraries(lab: &Lab, number: usize) {
     let system = |line: &&str| {
         let Some(at) = line.find('/') else { return false };
         let path = Path::new(&line[at..]);
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let ours = ["libcpg.", "libcmap.", "libcfg.", "libquorum.", "libvotequorum.", "libsam.", "libcorosync_common."];
-        ours.iter().any(|start| name.starts_with(start)) && !path.starts_with(LIBRARIES)
+        let names = ["libcpg.", "libcmap.", "libcfg.", "libquorum.", "libvotequorum.", "libsam.", "libcorosync_common."];
+        names.iter().any(|start| name.starts_with(start)) && !path.starts_with(LIBRARIES)
     };
     let maps = program(lab, number, "cat /proc/[0-9]*/maps 2>/dev/null; true").run().stdout;
     assert_eq!(maps.lines().find(system), None);
-    assert!(maps.contains(LIBRARIES), "nobody uses a library");
+    assert!(maps.contains(LIBRARIES), "no process uses evensong's libraries");
 }

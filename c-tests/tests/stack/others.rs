@@ -1,4 +1,4 @@
-//! dlm_controld, sbd and corosync-notifyd.
+//! Runs dlm_controld, sbd and corosync-notifyd on evensong.
 
 use std::fs::File;
 use std::time::{Duration, Instant};
@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use c_tests::lab::Engine;
 use c_tests::{Program, Running};
 
-use crate::{cluster, installed, on_our_libraries, program, quorum, see, serve, shown, PATIENCE};
+use crate::{cluster, installed, assert_evensong_libraries, program, quorum, await_output, serve, shown, TIMEOUT};
 
-/// What dlm_controld wants of the kernel's module, made of files: a folder for its settings, and devices
-/// that can be opened and never say anything. It can make no lockspace, and does all else.
+/// A script that imitates the DLM kernel module with plain files: a directory for its settings, and devices that can be
+/// opened but never produce an event. With it, dlm_controld can do everything except create a lockspace.
 const MODULE: &str = r#"set -e
 mount -t tmpfs module /sys/kernel
 settings=/sys/kernel/config/dlm/cluster
@@ -29,7 +29,7 @@ done
 mount --rbind /run/dev /dev"#;
 
 #[test]
-fn dlm_controld_tells_who_left_and_how() {
+fn dlm_controld_reports_which_node_left_and_why() {
     if !installed(&["dlm_controld", "dlm_tool"]) {
         return;
     }
@@ -40,13 +40,13 @@ fn dlm_controld_tells_who_left_and_how() {
     };
     let mut running = [1, 2, 3].map(start);
     let ring = |text: &str| {
-        let mut numbers = text.split("ring seq ").nth(1).expect("it has a ring").split(' ').map(str::to_owned);
+        let mut numbers = text.split("ring seq ").nth(1).expect("a ring sequence number").split(' ').map(str::to_owned);
         (numbers.next(), numbers.next())
     };
     let agree = |nodes: &[&str]| {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
-            let text = see(&lab, 1, "dlm_tool status", nodes);
+            let text = await_output(&lab, 1, "dlm_tool status", nodes);
             let (quorum, group) = ring(&text);
             if quorum == group {
                 return;
@@ -55,18 +55,18 @@ fn dlm_controld_tells_who_left_and_how() {
         }
     };
     agree(&["quorate 1", "node 1 M", "node 2 M", "node 3 M"]);
-    on_our_libraries(&lab, 1);
+    assert_evensong_libraries(&lab, 1);
     let log = "dlm_tool dump";
-    see(&lab, 1, log, &["set_configfs_node 3 10.88.0.3 local 0"]);
+    await_output(&lab, 1, log, &["set_configfs_node 3 10.88.0.3 local 0"]);
     running[2].signal(nix::sys::signal::Signal::SIGTERM);
-    see(&lab, 1, log, &["left reason nodedown 0 procdown 0 leave 1"]);
+    await_output(&lab, 1, log, &["left reason nodedown 0 procdown 0 leave 1"]);
     lab.node(2).kill();
-    see(&lab, 1, log, &["left reason nodedown 1 procdown 0 leave 0"]);
+    await_output(&lab, 1, log, &["left reason nodedown 1 procdown 0 leave 0"]);
     agree(&["node 1 M"]);
-    assert!(running[1].wait_within(PATIENCE).is_some(), "it outlives its daemon");
+    assert!(running[1].wait_within(TIMEOUT).is_some(), "dlm_controld outlives its daemon");
 }
 
-/// A disk that all nodes share. The kernel takes it back when the last one has closed it.
+/// A loop device that all nodes share. The kernel detaches it when its last user has closed it.
 struct Disk {
     device: String,
     _open: File,
@@ -89,51 +89,51 @@ impl Disk {
 }
 
 #[test]
-fn sbd_watches_the_cluster_and_takes_its_poison() {
+fn sbd_watches_the_cluster_and_obeys_a_poison_pill() {
     if !installed(&["sbd", "losetup"]) {
         return;
     }
     let image = tempfile::tempfile().expect("a temporary file");
-    image.set_len(8 << 20).expect("a larger one");
+    image.set_len(8 << 20).expect("space for the image");
     let Some(disk) = Disk::new(&image) else { return };
     let Some(lab) = cluster(Engine::Evensong, 3, 3, quorum("")) else { return };
     let disk = &disk.device;
     program(&lab, 1, &format!("sbd -d {disk} create")).run().expect_success();
     let start = |number| serve(&lab, number, &format!("sbd -d {disk} -W -W -P -D -p /run/sbd.pid watch"));
     let _running: Vec<Running> = (1..=3).map(start).collect();
-    see(&lab, 1, &format!("sbd -d {disk} list"), &["node1 clear", "node2 clear", "node3 clear"]);
-    see(&lab, 1, "/usr/sbin/corosync-cpgtool -e", &["sbd:cluster", "1 (10.88.0.1)", "2 (10.88.0.2)", "3 (10.88.0.3)"]);
-    on_our_libraries(&lab, 1);
-    // It clears its slot once more when it begins to watch, so it is told until it hears. Then the node
-    // restarts itself, which here ends all that runs on it.
+    await_output(&lab, 1, &format!("sbd -d {disk} list"), &["node1 clear", "node2 clear", "node3 clear"]);
+    await_output(&lab, 1, "/usr/sbin/corosync-cpgtool -e", &["sbd:cluster", "1 (10.88.0.1)", "2 (10.88.0.2)", "3 (10.88.0.3)"]);
+    assert_evensong_libraries(&lab, 1);
+    // sbd clears its slot once more when it begins to watch, so the reset message is repeated until it takes effect.
+    // Node 2 then reboots, which in the lab ends all its processes.
     let _sender = serve(&lab, 1, &format!("sh -c 'while :; do timeout 2 sbd -d {disk} message node2 reset; done'"));
-    see(&lab, 1, "/usr/sbin/corosync-quorumtool -s", &["Nodes: 2", "Quorate: Yes"]);
+    await_output(&lab, 1, "/usr/sbin/corosync-quorumtool -s", &["Nodes: 2", "Quorate: Yes"]);
 }
 
 #[test]
-fn notifyd_tells_of_quorum_nodes_and_clients() {
+fn notifyd_reports_quorum_nodes_and_clients() {
     if !installed(&["corosync-notifyd"]) {
         return;
     }
     let Some(lab) = cluster(Engine::Evensong, 3, 3, quorum("")) else { return };
     let notifyd = serve(&lab, 1, "/usr/sbin/corosync-notifyd -f -o -l");
-    let told = |what: &str| {
-        let deadline = Instant::now() + PATIENCE;
+    let await_event = |what: &str| {
+        let deadline = Instant::now() + TIMEOUT;
         while !notifyd.complaints().contains(what) {
             assert!(Instant::now() < deadline, "no {what:?}:\n{}", notifyd.complaints());
             std::thread::sleep(Duration::from_millis(20));
         }
     };
-    told("node1[1] is now quorate");
-    on_our_libraries(&lab, 1);
+    await_event("node1[1] is now quorate");
+    assert_evensong_libraries(&lab, 1);
     assert!(shown(&lab, 1, "/usr/sbin/corosync-quorumtool -s").contains("Quorate: Yes"));
-    told(".corosync-quorum is now connected to corosync");
-    told(".corosync-quorum is now disconnected from corosync");
+    await_event(".corosync-quorum is now connected to corosync");
+    await_event(".corosync-quorum is now disconnected from corosync");
     lab.node(3).kill();
-    told("node3[3] ip:10.88.0.3 left");
+    await_event("node3[3] ip:10.88.0.3 left");
     lab.node(3).restart();
-    told("node3[3] ip:10.88.0.3 joined");
+    await_event("node3[3] ip:10.88.0.3 joined");
     lab.node(2).kill();
     lab.node(3).kill();
-    told("node1[1] has lost quorum");
+    await_event("node1[1] has lost quorum");
 }

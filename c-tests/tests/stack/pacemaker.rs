@@ -1,11 +1,12 @@
-//! pacemaker: a cluster of three, a resource that moves, quorum lost and regained.
+//! Runs pacemaker on three nodes: a resource moves when its node fails, stops without quorum, and starts again with it.
 
 use c_tests::lab::{Engine, Lab};
 use c_tests::Running;
 
-use crate::{cluster, installed, on_our_libraries, quorum, see, serve, shown};
+use crate::{cluster, installed, assert_evensong_libraries, quorum, await_output, serve, shown};
 
-/// What the cluster begins with. It waits 20 s for a coordinator elsewhere unless told otherwise.
+/// The initial pacemaker configuration. It lowers `dc-deadtime`, since pacemaker would otherwise wait 20 s for an
+/// existing coordinator (DC).
 const CIB: &str = r#"<cib crm_feature_set="3.0.14" validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0">
 <configuration><crm_config><cluster_property_set id="options">
 <nvpair id="o1" name="stonith-enabled" value="false"/>
@@ -32,8 +33,8 @@ pub fn start_with(lab: &Lab, number: usize, cib: &str, command: &str) -> Running
     serve(lab, number, command)
 }
 
-/// The node that the resource runs on, as another one sees it.
-pub fn home(lab: &Lab, number: usize) -> Option<usize> {
+/// The node on which the resource runs, according to node `number`.
+pub fn resource_node(lab: &Lab, number: usize) -> Option<usize> {
     let text = shown(lab, number, "crm_resource -r d1 -W");
     text.split("running on: node").nth(1)?.split(' ').next()?.parse().ok()
 }
@@ -45,37 +46,37 @@ fn a_resource_runs_moves_and_stops_without_quorum() {
     }
     let Some(lab) = cluster(Engine::Evensong, 3, 3, quorum("")) else { return };
     let _running = pacemaker(&lab, &[1, 2, 3], "");
-    see(
+    await_output(
         &lab,
         1,
         "crm_mon -1",
         &["Current DC: node", "partition with quorum", ALL, "d1 (ocf:pacemaker:Dummy): Started node"],
     );
-    (1..=3).for_each(|number| on_our_libraries(&lab, number));
+    (1..=3).for_each(|number| assert_evensong_libraries(&lab, number));
     assert_eq!(shown(&lab, 2, "crm_node -l"), "1 node1 member 2 node2 member 3 node3 member");
     assert_eq!(shown(&lab, 2, "crm_node -p"), "node1 node2 node3");
     assert_eq!(shown(&lab, 2, "crm_node -q"), "1");
     assert!(
         shown(&lab, 2, "/usr/sbin/corosync-cfgtool -H").contains("Could not shutdown (error = 10)"),
-        "pacemaker objects"
+        "pacemaker must veto the shutdown"
     );
 
-    let first = home(&lab, 1).expect("it was started");
+    let first = resource_node(&lab, 1).expect("the resource runs");
     let (other, third) = (first % 3 + 1, (first + 1) % 3 + 1);
     lab.node(first).kill();
-    see(&lab, other, "crm_mon -1", &[&format!("OFFLINE: [ node{first} ]"), "d1 (ocf:pacemaker:Dummy): Started node"]);
-    assert_ne!(home(&lab, other), Some(first));
+    await_output(&lab, other, "crm_mon -1", &[&format!("OFFLINE: [ node{first} ]"), "d1 (ocf:pacemaker:Dummy): Started node"]);
+    assert_ne!(resource_node(&lab, other), Some(first));
     assert_eq!(shown(&lab, other, "crm_node -q"), "1");
     lab.node(first).restart();
-    see(&lab, other, "crm_mon -1", &[ALL, "d1 (ocf:pacemaker:Dummy): Started node"]);
-    see(&lab, first, "crm_mon -1", &[ALL]);
+    await_output(&lab, other, "crm_mon -1", &[ALL, "d1 (ocf:pacemaker:Dummy): Started node"]);
+    await_output(&lab, first, "crm_mon -1", &[ALL]);
 
     lab.split(&[&[1], &[2], &[3]]);
     for number in [first, other, third] {
-        see(&lab, number, "crm_mon -1 --inactive", &["partition WITHOUT quorum", "d1 (ocf:pacemaker:Dummy): Stopped"]);
+        await_output(&lab, number, "crm_mon -1 --inactive", &["partition WITHOUT quorum", "d1 (ocf:pacemaker:Dummy): Stopped"]);
         assert_eq!(shown(&lab, number, "crm_node -q"), "0");
     }
     lab.heal();
-    see(&lab, 3, "crm_mon -1", &["partition with quorum", ALL, "d1 (ocf:pacemaker:Dummy): Started node"]);
+    await_output(&lab, 3, "crm_mon -1", &["partition with quorum", ALL, "d1 (ocf:pacemaker:Dummy): Started node"]);
     assert_eq!(shown(&lab, 3, "crm_node -q"), "1");
 }

@@ -1,5 +1,5 @@
-//! The public crate rust-corosync, linked with our libraries: the example program that it publishes, and one of ours
-//! that uses all of it, print the same here and on the original.
+//! Links the public crate rust-corosync with evensong's libraries. The example from its documentation, and a client in
+//! `c-tests/rust-corosync` that uses its whole API, must print the same on evensong and on corosync.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,9 +9,9 @@ use c_tests::{stage, Program};
 
 use crate::{cluster, missing, quorum};
 
-/// Compiling its few crates takes a while on a busy machine.
+/// The timeout for cargo. Compiling these few crates takes a while on a busy machine.
 const BUILD: Duration = Duration::from_secs(600);
-/// Where the example is put for `rust-corosync/example` to find it.
+/// The environment variable that gives `rust-corosync/example` the path of the extracted example.
 const EXAMPLE: &str = "RUST_COROSYNC_EXAMPLE";
 
 fn scratch() -> PathBuf {
@@ -26,7 +26,7 @@ fn cargo(what: &str) -> Program {
     line.env("CARGO_TARGET_DIR", scratch()).env("RUSTFLAGS", flags).timeout(BUILD)
 }
 
-/// Whether the crate and what it needs can be had; says so if not, or fails where labs are required.
+/// Fetches the crate and its dependencies. If that fails, calls `missing` and returns false.
 fn fetched() -> bool {
     let fetched = cargo("fetch").run();
     let here = fetched.code() == Some(0);
@@ -42,35 +42,35 @@ fn build(package: &str, example: &Path) -> PathBuf {
     scratch().join("debug").join(package)
 }
 
-/// The program in the crate's documentation, as `cargo test --doc` would take it: the lines between two fences.
+/// Extracts the example from the crate's documentation: the lines of its first code block.
 fn published() -> String {
-    let known = cargo("metadata").args(["--offline", "--format-version", "1"]).run();
-    let known: serde_json::Value = serde_json::from_str(&known.expect_success().stdout).expect("JSON");
-    let packages = known["packages"].as_array().expect("a list");
-    let ours = packages.iter().find(|package| package["name"] == "rust-corosync-example").expect("it is there");
-    let wanted = ours["dependencies"][0]["req"].as_str().expect("a version").trim_start_matches(['^', '=']);
+    let metadata = cargo("metadata").args(["--offline", "--format-version", "1"]).run();
+    let metadata: serde_json::Value = serde_json::from_str(&metadata.expect_success().stdout).expect("JSON");
+    let packages = metadata["packages"].as_array().expect("a list");
+    let example = packages.iter().find(|package| package["name"] == "rust-corosync-example").expect("the example package");
+    let wanted = example["dependencies"][0]["req"].as_str().expect("a version").trim_start_matches(['^', '=']);
     let one = packages.iter().find(|package| package["name"] == "rust-corosync" && package["version"] == wanted);
-    let manifest = one.and_then(|package| package["manifest_path"].as_str()).expect("it is fetched");
+    let manifest = one.and_then(|package| package["manifest_path"].as_str()).expect("the crate was fetched");
     let source = std::fs::read_to_string(Path::new(manifest).with_file_name("src/lib.rs")).expect("its sources");
     let text = source.lines().filter_map(|line| line.strip_prefix("//!"));
     let code = text.skip_while(|line| line.trim() != "```").skip(1).take_while(|line| line.trim() != "```");
     code.map(|line| format!("{line}\n")).collect()
 }
 
-/// What a program prints on a node of ours, which is also what it prints on the original where that is there.
+/// The output of a program on an evensong node. If corosync is installed, asserts that the output there is the same.
 fn printed(program: &Path) -> Option<String> {
     let run = |engine| {
         let lab = cluster(engine, 2, 2, quorum(""))?;
         let done = lab.node(1).client(program).run();
-        // The lab's ring watchers have ended, but the daemon may not have removed them from their group yet.
+        // The lab's helper clients in the group `lab.ring` have exited, but the daemon may not have removed them yet.
         let lines = done.expect_success().stdout.split_inclusive('\n');
         Some(lines.filter(|line| !line.starts_with("lab.ring on ")).collect::<String>())
     };
-    let ours = run(Engine::Evensong)?;
+    let output = run(Engine::Evensong)?;
     if Engine::Corosync.is_here() {
-        assert_eq!(Some(&ours), run(Engine::Corosync).as_ref());
+        assert_eq!(Some(&output), run(Engine::Corosync).as_ref());
     }
-    Some(ours)
+    Some(output)
 }
 
 #[test]
@@ -79,14 +79,14 @@ fn the_example_that_the_public_crate_publishes_runs() {
         return;
     }
     let example = scratch().join("example.rs");
-    std::fs::create_dir_all(scratch()).and_then(|()| std::fs::write(&example, published())).expect("it is ours");
+    std::fs::create_dir_all(scratch()).and_then(|()| std::fs::write(&example, published())).expect("write access to the test's own files");
     let Some(text) = printed(&build("rust-corosync-example", &example)) else { return };
     assert!(text.starts_with("cmap initialized.\nGOT value 456 (Int32)\nITER: totem."), "{text}");
     assert!(!text.contains("Error"), "{text}");
 }
 
 #[test]
-fn programs_of_the_public_crate_print_what_they_do_on_the_original() {
+fn programs_of_the_public_crate_print_the_same_as_on_corosync() {
     if !fetched() {
         return;
     }

@@ -1,7 +1,8 @@
-//! A whole machine, emulated, with a kernel and a watchdog of its own; what runs in it is told by a shell on its
-//! console.
+//! A virtual machine in QEMU, with its own kernel and watchdog device. The test controls it through a shell on its
+//! serial console.
 //!
-//! Its clock counts instructions: what else runs here can make it slow, never late.
+//! The guest's clock counts instructions (`-icount`). Load on the host can therefore slow the guest down, but cannot
+//! make it miss a deadline.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -10,9 +11,9 @@ use std::time::Duration;
 
 use c_tests::{stage, Program, Running};
 
-/// How long a machine may take for a test: it starts in a few seconds of processor time.
-const PATIENCE: Duration = Duration::from_secs(600);
-/// The first process. Lines from the console are commands, and the word at the end tells that the last is done.
+/// The time limit for the whole test. Booting takes a few seconds of CPU time.
+const TIMEOUT: Duration = Duration::from_secs(600);
+/// The guest's init script. It runs each line from the console as a command, and prints `done` after it.
 const INIT: &str = "#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs dev /dev
@@ -23,41 +24,42 @@ echo; echo started
 while read -r line; do eval \"$line\"; echo; echo \"done $?\"; done
 ";
 
-/// The machine; dropping it takes its power away.
+/// A running virtual machine. Dropping it kills QEMU.
 pub struct Machine(Running);
 
 impl Machine {
-    /// Starts one from the packages in `folder` (see `tools/machine.sh`), with our daemon and these files in `/`.
-    pub fn start(folder: &Path, files: &[(&str, &str)]) -> Machine {
+    /// Boots a machine from the packages in `directory` (see `tools/machine.sh`), with evensongd and these files in
+    /// `/`.
+    pub fn start(directory: &Path, files: &[(&str, &str)]) -> Machine {
         let disk = tempfile::NamedTempFile::new().expect("a temporary file");
-        fs::write(disk.path(), contents(folder, files)).expect("room for a small disk");
-        let installed = folder.join("usr/bin/qemu-system-x86_64");
+        fs::write(disk.path(), initramfs(directory, files)).expect("space for the initramfs");
+        let installed = directory.join("usr/bin/qemu-system-x86_64");
         let emulator = if installed.exists() { installed } else { "qemu-system-x86_64".into() };
-        let mut line = Program::new(emulator).timeout(PATIENCE);
-        line = line.env("LD_LIBRARY_PATH", folder.join("usr/lib/x86_64-linux-gnu"));
+        let mut line = Program::new(emulator).timeout(TIMEOUT);
+        line = line.env("LD_LIBRARY_PATH", directory.join("usr/lib/x86_64-linux-gnu"));
         for data in ["usr/share/qemu", "usr/share/seabios"] {
-            line = line.arg("-L").arg(folder.join(data));
+            line = line.arg("-L").arg(directory.join(data));
         }
         line = line.args(["-machine", "pc", "-cpu", "max", "-m", "256", "-icount", "shift=2,sleep=off"]);
         line = line.args(["-nodefaults", "-nographic", "-serial", "stdio", "-device", "i6300esb"]);
-        line = line.arg("-kernel").arg(folder.join("vmlinux")).arg("-initrd").arg(disk.path());
+        line = line.arg("-kernel").arg(directory.join("vmlinux")).arg("-initrd").arg(disk.path());
         let mut machine = Machine(line.args(["-append", "console=ttyS0 quiet panic=-1"]).spawn());
-        // The disk has been read by then.
+        // QEMU has read the initramfs once the guest has booted, so the temporary file can be removed afterwards.
         machine.started();
         machine
     }
 
-    /// Waits until it has started, the first time or again.
+    /// Waits until the machine has booted or rebooted.
     pub fn started(&mut self) {
         self.0.expect_line("started");
     }
 
-    /// Runs a line of shell and returns what it printed.
+    /// Runs a shell command and returns its output.
     pub fn run(&mut self, line: &str) -> String {
         self.0.say(line);
         let mut printed = String::new();
         loop {
-            let Some(next) = self.0.line() else { panic!("{line}: no end of it:\n{printed}") };
+            let Some(next) = self.0.line() else { panic!("{line}: the command did not finish:\n{printed}") };
             assert_ne!(next, "started", "{line}: the machine has restarted:\n{printed}");
             if next.starts_with("done ") {
                 return printed.trim_end().to_owned();
@@ -67,32 +69,32 @@ impl Machine {
         }
     }
 
-    /// Gives it a line of shell that it does not live to end.
+    /// Starts a shell command during which the machine is expected to reset, and does not wait for it.
     pub fn run_last(&mut self, line: &str) {
         self.0.say(line);
     }
 }
 
-/// The disk: an archive as the kernel unpacks it.
-fn contents(folder: &Path, files: &[(&str, &str)]) -> Vec<u8> {
+/// Builds the initramfs: busybox, the watchdog modules, the daemon with its libraries, and `files`.
+fn initramfs(directory: &Path, files: &[(&str, &str)]) -> Vec<u8> {
     let mut disk = Archive(Vec::new());
     for name in ["bin", "dev", "proc", "sys", "etc"] {
         disk.entry(name, 0o040_755, &[]);
     }
     disk.entry("init", 0o100_755, INIT.as_bytes());
-    disk.file("bin/busybox", &folder.join("bin/busybox"));
+    disk.file("bin/busybox", &directory.join("bin/busybox"));
     for name in ["watchdog", "i6300esb"] {
-        let found = find(&folder.join("lib/modules"), &format!("{name}.ko"));
+        let found = find(&directory.join("lib/modules"), &format!("{name}.ko"));
         disk.file(&format!("{name}.ko"), &found.unwrap_or_else(|| panic!("no module {name}")));
     }
     disk.file("evensongd", &stage::daemon());
     let libraries = Program::new("ldd").arg(stage::daemon()).run().expect_success().stdout.clone();
-    let mut folders = Vec::new();
+    let mut directories = Vec::new();
     for library in libraries.split_whitespace().filter(|word| word.starts_with('/')) {
         let inside = library.trim_start_matches('/');
         for (at, _) in inside.match_indices('/') {
-            if !folders.contains(&&inside[..at]) {
-                folders.push(&inside[..at]);
+            if !directories.contains(&&inside[..at]) {
+                directories.push(&inside[..at]);
                 disk.entry(&inside[..at], 0o040_755, &[]);
             }
         }
@@ -105,26 +107,27 @@ fn contents(folder: &Path, files: &[(&str, &str)]) -> Vec<u8> {
     disk.0
 }
 
-/// A file somewhere below a folder.
-fn find(folder: &Path, name: &str) -> Option<PathBuf> {
-    fs::read_dir(folder).ok()?.flatten().map(|entry| entry.path()).find_map(|path| match path.is_dir() {
+/// Searches a directory tree for a file of this name.
+fn find(directory: &Path, name: &str) -> Option<PathBuf> {
+    fs::read_dir(directory).ok()?.flatten().map(|entry| entry.path()).find_map(|path| match path.is_dir() {
         true => find(&path, name),
         false => path.ends_with(name).then_some(path),
     })
 }
 
-/// An archive of cpio's newer kind, which `man 5 cpio` describes.
+/// A cpio archive in the "newc" format, which `man 5 cpio` describes.
 struct Archive(Vec<u8>);
 
 impl Archive {
     fn file(&mut self, name: &str, from: &Path) {
         let bytes = fs::read(from).unwrap_or_else(|e| panic!("{}: {e}", from.display()));
-        let mode = fs::metadata(from).map_or(0o755, |known| known.permissions().mode() & 0o777);
+        let mode = fs::metadata(from).map_or(0o755, |metadata| metadata.permissions().mode() & 0o777);
         self.entry(name, 0o100_000 | mode, &bytes);
     }
 
     fn entry(&mut self, name: &str, mode: u32, bytes: &[u8]) {
-        // Number, mode, owner, group, links, time, size, two devices of two numbers, length of the name, sum.
+        // The header fields: inode, mode, uid, gid, link count, mtime, size, two major and minor device numbers, name
+        // length and checksum.
         let number = u32::try_from(self.0.len() / 4 + 1).expect("a small disk");
         let size = u32::try_from(bytes.len()).expect("a small file");
         let length = u32::try_from(name.len() + 1).expect("a short name");

@@ -1,14 +1,14 @@
-//! Three nodes whose wires are cut in every pattern, and healed.
+//! Three nodes are partitioned in every possible way, and the partitions heal.
 
 use std::time::Duration;
 
-use super::talking;
+use super::loaded_ring;
 
 const PAIRS: [(usize, usize); 3] = [(1, 2), (1, 3), (2, 3)];
 
 #[test]
-fn every_part_is_a_ring_of_its_own_until_they_meet() {
-    let Some((lab, mut group)) = talking(3) else { return };
+fn every_partition_forms_its_own_ring_until_the_merge() {
+    let Some((lab, mut group)) = loaded_ring(3) else { return };
     let patterns: [&[&[usize]]; 4] = [&[&[1], &[2, 3]], &[&[2], &[1, 3]], &[&[3], &[1, 2]], &[&[1], &[2], &[3]]];
     for parts in patterns {
         lab.split(parts);
@@ -24,11 +24,11 @@ fn every_part_is_a_ring_of_its_own_until_they_meet() {
 }
 
 #[test]
-fn pairs_that_cannot_hear_each_other_break_no_promise() {
-    let Some((lab, mut group)) = talking(3) else { return };
+fn partial_and_asymmetric_connectivity_violates_no_guarantee() {
+    let Some((lab, mut group)) = loaded_ring(3) else { return };
     for (one, other) in PAIRS {
         lab.cut(one, other);
-        // Whatever rings form now: what members get must be right, and in the end all must meet.
+        // Any rings may form during the cut. The deliveries must still be correct, and all nodes must merge afterwards.
         std::thread::sleep(Duration::from_millis(1500));
         lab.heal();
         group.wait_for_members(&[0, 1, 2]);

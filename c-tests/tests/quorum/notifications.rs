@@ -1,5 +1,5 @@
-//! One program that listens to cpg, quorum and votequorum at once (cases B22 and B53): the same news of
-//! each as on the original, and the same rings.
+//! One client tracks cpg, quorum and votequorum at once (cases B22 and B53). Each service must send the same
+//! notifications as on corosync, and name the same rings.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -8,9 +8,9 @@ use c_tests::compile::{compile, source, Against};
 use c_tests::lab::{Engine, Lab, RingId};
 use c_tests::Running;
 
-use crate::{config, PATIENCE};
+use crate::{config, TIMEOUT};
 
-/// Who names rings.
+/// The kinds of notification that contain a ring id, as `c/lab/news.c` labels them.
 const SOURCES: [&str; 5] = ["cpg.ring", "quorum.nodes", "quorum", "quorum.v0", "votes.nodes"];
 
 struct Listener {
@@ -25,17 +25,17 @@ impl Listener {
         Listener { running, lines: Vec::new() }
     }
 
-    /// Reads until this has been said.
-    fn hear(&mut self, what: &str, said: impl Fn(&[String]) -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        while !said(&self.lines) {
+    /// Reads notifications until `is_complete` accepts all lines so far.
+    fn read_until(&mut self, what: &str, is_complete: impl Fn(&[String]) -> bool) {
+        let deadline = Instant::now() + TIMEOUT;
+        while !is_complete(&self.lines) {
             self.lines.extend(self.running.line_within(Duration::from_millis(20)));
-            assert!(Instant::now() < deadline, "nobody says {what}:\n{}", self.lines.join("\n"));
+            assert!(Instant::now() < deadline, "timed out waiting for {what}:\n{}", self.lines.join("\n"));
         }
     }
 
-    /// Reads until all sources have named this ring.
-    fn hear_of(&mut self, ring: RingId) {
+    /// Reads until every source has reported this ring.
+    fn await_ring(&mut self, ring: RingId) {
         let id = format!(".{}", ring.seq);
         let named = |lines: &[String], source: &str| {
             lines.iter().any(|line| {
@@ -43,18 +43,20 @@ impl Listener {
                 words.next() == Some(source) && words.next().is_some_and(|ring| ring.ends_with(&id))
             })
         };
-        self.hear(&format!("{ring:?}"), |lines| SOURCES.iter().all(|source| named(lines, source)));
+        self.read_until(&format!("{ring:?}"), |lines| SOURCES.iter().all(|source| named(lines, source)));
     }
 
-    /// Reads until the group's last change ends so.
-    fn hear_group(&mut self, end: &str) {
+    /// Reads until the latest cpg configuration change ends with `end`, such as ` +2:1`: a member on node 2 joined,
+    /// with reason 1.
+    fn await_group_change(&mut self, end: &str) {
         let last = |lines: &[String]| {
             lines.iter().rfind(|line| line.starts_with("cpg ")).is_some_and(|line| line.ends_with(end))
         };
-        self.hear(end, last);
+        self.read_until(end, last);
     }
 
-    /// What each source said, with rings counted from the first.
+    /// The notifications, grouped by source. Each ring id is replaced by the ring's ordinal, so that runs can be
+    /// compared.
     fn by_source(&self) -> String {
         let words = || self.lines.iter().flat_map(|line| line.split(' ').nth(1));
         let number = |word: &str| word.split_once('.').and_then(|(_, seq)| seq.parse::<u64>().ok());
@@ -75,66 +77,68 @@ impl Listener {
     }
 }
 
-/// A cluster's life as node 1 hears of it. `fast`: with fast membership, which misses every crashed daemon at once.
-fn life(engine: Engine, fast: bool) -> Option<String> {
+/// Takes a cluster through joins, crashes and partitions, and returns the notifications on node 1. `fast` enables
+/// evensong's fast membership, which detects every crashed daemon at once.
+fn notifications(engine: Engine, fast: bool) -> Option<String> {
     let lab = Lab::new(4)?;
     lab.configure(if fast { config("") } else { config("").section("evensong {\nfast_membership: no\n}") });
     lab.form(&[engine; 4]);
     let mut first = Listener::new(&lab, 1);
-    first.hear_of(lab.wait_for_ring(&[1, 2, 3, 4]));
-    // A process leaves, ends without a word, is killed.
-    for (way, reason) in [("leave", 2), ("end", 5), ("die", 5)] {
+    first.await_ring(lab.wait_for_ring(&[1, 2, 3, 4]));
+    // A process leaves the group, exits without leaving, or is killed.
+    for (how, reason) in [("leave", 2), ("end", 5), ("die", 5)] {
         let mut second = Listener::new(&lab, 2);
-        first.hear_group(" +2:1");
-        match way {
+        first.await_group_change(" +2:1");
+        match how {
             "leave" => second.running.say("leave"),
             "end" => second.running.hush(),
             _ => second.running.kill(),
         }
-        first.hear_group(&format!(" -2:{reason}"));
+        first.await_group_change(&format!(" -2:{reason}"));
     }
-    // Its node dies and comes back, is cut off and comes back.
+    // A member's node crashes and restarts, and then is cut off and merges again.
     let second = Listener::new(&lab, 2);
-    first.hear_group(" +2:1");
+    first.await_group_change(" +2:1");
     lab.node(2).kill();
-    first.hear_of(lab.wait_for_ring(&[1, 3, 4]));
+    first.await_ring(lab.wait_for_ring(&[1, 3, 4]));
     drop(second);
     lab.node(2).restart();
-    first.hear_of(lab.wait_for_ring(&[1, 2, 3, 4]));
+    first.await_ring(lab.wait_for_ring(&[1, 2, 3, 4]));
     let _second = Listener::new(&lab, 2);
-    first.hear_group(" +2:1");
+    first.await_group_change(" +2:1");
     lab.split(&[&[2], &[1, 3, 4]]);
-    first.hear_of(lab.wait_for_ring(&[1, 3, 4]));
+    first.await_ring(lab.wait_for_ring(&[1, 3, 4]));
     lab.heal();
-    first.hear_of(lab.wait_for_ring(&[1, 2, 3, 4]));
-    // One stops in order; one is back before anybody misses it.
+    first.await_ring(lab.wait_for_ring(&[1, 2, 3, 4]));
+    // Node 3 stops cleanly. Node 4 restarts before a timeout could reveal its crash. Fast membership notices that crash
+    // anyway, so the corosync run that is compared with it waits for the removal.
     assert!(lab.node(3).stop().0.success());
-    first.hear_of(lab.wait_for_ring(&[1, 2, 4]));
+    first.await_ring(lab.wait_for_ring(&[1, 2, 4]));
     lab.node(3).restart();
-    first.hear_of(lab.wait_for_ring(&[1, 2, 3, 4]));
+    first.await_ring(lab.wait_for_ring(&[1, 2, 3, 4]));
     lab.node(4).kill();
     if fast && engine == Engine::Corosync {
-        first.hear_of(lab.wait_for_ring(&[1, 2, 3]));
+        first.await_ring(lab.wait_for_ring(&[1, 2, 3]));
     }
     lab.node(4).restart();
-    first.hear_of(lab.wait_for_ring(&[1, 2, 3, 4]));
+    first.await_ring(lab.wait_for_ring(&[1, 2, 3, 4]));
     first.running.say("leave");
-    first.hear_group(" -1:2");
+    first.await_group_change(" -1:2");
     Some(first.by_source())
 }
 
 #[test]
-fn case_b22_and_b53_all_services_tell_the_same_story() {
+fn case_b22_and_b53_all_services_send_the_same_notifications_as_on_corosync() {
     if !Engine::Corosync.is_here() {
-        return println!("{}", life(Engine::Evensong, true).unwrap_or_default());
+        return println!("{}", notifications(Engine::Evensong, true).unwrap_or_default());
     }
     std::thread::scope(|scope| {
         for fast in [true, false] {
             scope.spawn(move || {
-                let Some((original, ours)) = life(Engine::Corosync, fast).zip(life(Engine::Evensong, fast)) else {
+                let Some((corosync, evensong)) = notifications(Engine::Corosync, fast).zip(notifications(Engine::Evensong, fast)) else {
                     return;
                 };
-                let report = c_tests::text::difference(&original, &ours);
+                let report = c_tests::text::difference(&corosync, &evensong);
                 assert!(report.is_none(), "fast membership {fast}:\n{}", report.unwrap_or_default());
             });
         }
