@@ -1,7 +1,7 @@
 //! Checks that the addresses of the nodelist are unique, resolvable and reachable by the other nodes.
 //!
-//! Only `-t` resolves all names. A running daemon leaves that to the transport, so that a slow resolver delays
-//! neither the start nor a reload.
+//! Only the configuration test (`-t`) resolves all names. A running daemon leaves that to the transport, so that a slow
+//! resolver delays neither the start nor a reload.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -25,7 +25,7 @@ struct Endpoint<'a> {
 
 impl Endpoint<'_> {
     fn key(&self) -> String {
-        // Only a node from a member list has no section of its own.
+        // A node from a `member` list has no `node` section, so its position is that of its address.
         if self.node.at == *self.at {
             return "totem.interface.member.memberaddr".to_owned();
         }
@@ -71,20 +71,23 @@ pub fn check(root: &Section, nodes: &[Node], local: usize, host: &Host, problems
     }
 }
 
-/// Checks that the host has the addresses of the node that it is. A starting daemon waits for them, unless they show
-/// that the node which `is_guessed` from the host name is the wrong one.
+/// Checks that this host has the addresses of the `local` node.
+///
+/// A missing address is normally reported only by `-t`, because a starting daemon waits for it to appear. The exception
+/// is a node that was selected by host name (`is_guessed`): if the host has none of its addresses but has one of
+/// another node, the host name is probably wrong.
 fn check_local(local: &Node, is_guessed: bool, endpoints: &[Endpoint<'_>], host: &Host, problems: &mut Problems) {
-    let is_here =
+    let has_address =
         |it: &Endpoint<'_>, here: bool| it.address.is_some_and(|at| !at.is_loopback() && host.has(at) == here);
     let (own, others): (Vec<_>, Vec<_>) = endpoints.iter().partition(|endpoint| endpoint.node.at == local.at);
-    let rival = others.iter().find(|it| is_here(it, true));
-    let rival = rival.filter(|_| is_guessed && !own.iter().any(|it| is_here(it, true)));
-    for absent in own.iter().filter(|it| is_here(it, false)) {
-        if let Some(rival) = rival {
-            let (name, taken, meant) = (host.name(), local.label(), rival.node.label());
+    let other_match = others.iter().find(|it| has_address(it, true));
+    let other_match = other_match.filter(|_| is_guessed && !own.iter().any(|it| has_address(it, true)));
+    for absent in own.iter().filter(|it| has_address(it, false)) {
+        if let Some(other_match) = other_match {
+            let (name, taken, meant) = (host.name(), local.label(), other_match.node.label());
             let text = format!(
                 "the host name {name} selects {taken}, but the host has the address {} of {meant}",
-                rival.label()
+                other_match.label()
             );
             let problem = problems.warning(absent.at, &absent.key(), text);
             return problem.concern(Concern::WrongName).hint("correct the host name or the nodelist");

@@ -1,4 +1,5 @@
-//! Every section and key of the tree against the table of known ones: ranges, words, spelling.
+//! Checks every section and key of the parsed file against the table in `keys`: value ranges, allowed words and
+//! spelling. Also has the parsers for the value types.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -14,6 +15,7 @@ pub fn check(tree: &Tree, problems: &mut Problems) {
     repeated(&tree.root, problems);
 }
 
+/// Unknown keys and sections are reported only if `names` is set. After unbalanced braces they would be false alarms.
 fn check_section(section: &Section, names: bool, problems: &mut Problems) {
     let known = rule(&section.path);
     for entry in &section.entries {
@@ -28,7 +30,7 @@ fn check_section(section: &Section, names: bool, problems: &mut Problems) {
         if let Some((_, instead)) = obsolete {
             problems.warning(&inner.at, &inner.path, "section is obsolete and ignored").hint(*instead);
         } else if rule(&inner.path).is_none() && names {
-            // What is inside of an unknown section is not reported key by key.
+            // The keys of an unknown section are not reported individually.
             unknown_section(inner, &section.path, problems);
         } else {
             check_section(inner, names, problems);
@@ -61,7 +63,7 @@ fn unknown_key(section: &Section, entry: &Entry, problems: &mut Problems) {
     }
     let own = rule(&section.path).map_or(&[][..], |rule| rule.keys);
     let wants_hint = !problems.is_full(Severity::Warning);
-    // The original takes unknown keys but in these two sections.
+    // Corosync accepts unknown keys, except in these two sections.
     let strict = ["uidgid", "totem.interface.member"].contains(&section.path.as_str());
     let path = section.key_path(&entry.key);
     let problem = if strict {
@@ -148,7 +150,7 @@ fn unknown_word(path: &str, entry: &Entry, words: &'static [&'static str], probl
     problems.add(severity, Some(&entry.at), path, text).hint(value_hint(&entry.value, Kind::Choice(words)));
 }
 
-/// Why a value that looks right to the eye is not.
+/// A hint that explains why a plausible-looking value is invalid; empty if there is none.
 fn value_hint(value: &str, kind: Kind) -> String {
     if value.is_empty() {
         return "the value is missing".to_owned();
@@ -178,6 +180,7 @@ fn value_hint(value: &str, kind: Kind) -> String {
     }
 }
 
+/// Warns about free text that is empty, or that includes a comment, quotes or invisible characters.
 fn odd_text(path: &str, entry: &Entry, problems: &mut Problems) {
     let value = entry.value.as_str();
     if value.is_empty() {
@@ -199,7 +202,7 @@ fn is_quoted(value: &str) -> bool {
     value.len() > 1 && ['"', '\''].iter().any(|quote| value.starts_with(*quote) && value.ends_with(*quote))
 }
 
-/// Keys that stand twice where one value counts: the last one does, as in the original.
+/// Warns about single-valued keys that are set twice. The last value applies, as in corosync.
 fn repeated(root: &Section, problems: &mut Problems) {
     for rule in RULES {
         let is_list = match rule.path {
@@ -221,7 +224,7 @@ fn repeated(root: &Section, problems: &mut Problems) {
     }
 }
 
-/// A whole number as the original reads it: decimal, a sign allowed.
+/// Parses an integer as corosync does: decimal, with an optional sign.
 pub fn parse_int(value: &str) -> Option<i64> {
     value.parse().ok()
 }
@@ -250,7 +253,7 @@ pub fn parse_dscp(value: &str) -> Option<u8> {
     (dscp < 64).then_some(dscp)
 }
 
-/// Permissions of a socket, owner at least.
+/// Parses the octal mode of a socket. It may have only read and write bits, and the owner must have both.
 pub fn parse_mode(value: &str) -> Option<u32> {
     let mode = u32::from_str_radix(value, 8).ok()?;
     (mode & !0o666 == 0 && mode & 0o600 == 0o600).then_some(mode)
@@ -265,7 +268,7 @@ pub fn parse_priority(value: &str) -> Option<i32> {
     }
 }
 
-/// Whether this can be an address or a host name; nothing is looked up.
+/// Whether `value` has the syntax of an IP address or a host name. No name is resolved.
 pub fn is_address(value: &str) -> bool {
     let name = |c: u8| c.is_ascii_alphanumeric() || b"-._".contains(&c);
     value.parse::<IpAddr>().is_ok()

@@ -24,7 +24,7 @@ pub struct KeySource<'a> {
     pub text: &'a [u8],
     /// The daemon's working directory, where a relative `keyfile` starts.
     pub state_dir: &'a Path,
-    /// A node without peers starts even if `key` is invalid.
+    /// Whether the nodelist has other nodes. A node without peers starts even if `key` is invalid.
     pub has_peers: bool,
     /// The host is in FIPS mode.
     pub is_fips: bool,
@@ -79,7 +79,7 @@ fn key(root: &Section, cause: &Entry, source: &KeySource<'_>, problems: &mut Pro
     let path = named.map_or_else(|| PathBuf::from(DEFAULT_KEY_FILE), |entry| source.state_dir.join(&entry.value));
     let entry = named.unwrap_or(cause);
     let report = |reason| {
-        // A name of that length may be the key itself.
+        // Such a long file name may be the key itself, so it must not be printed.
         let name = if entry.value.len() > QUOTED_MAX { quoted(&entry.value) } else { path.display().to_string() };
         let text = format!("key file {name}: {reason}");
         problems.error(&entry.at, &format!("totem.{}", entry.key), text).hint(KEYGEN_HINT);

@@ -1,4 +1,4 @@
-//! Normalizes what editors save to UTF-8 with LF line ends. Line numbers do not change.
+//! Converts a configuration file to UTF-8 with LF line ends, however an editor saved it. Line numbers do not change.
 //!
 //! The text may hold the cluster key, so buffers are allocated once and zeroized.
 

@@ -1,5 +1,5 @@
-//! What the checks need to know about this machine: its name, its addresses, name lookups
-//! with a bound in time. Tests put their own facts in.
+//! The facts about the local host that the configuration checks need: its name, its addresses, and name resolution with
+//! a timeout. Tests substitute a fake host.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -7,17 +7,18 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-/// Longest wait for all lookups together, where it goes without an answer, too.
+/// Timeout for a batch of lookups whose results are optional.
 const LOOKUP_MAX: Duration = Duration::from_secs(1);
-/// The same where it does not. When the first name server is gone, the next one is asked after five seconds.
-const NEEDED_MAX: Duration = Duration::from_secs(15);
-/// Most concurrent lookups.
+/// Timeout for a batch of lookups whose results are required. If the first name server is down, the resolver tries the
+/// next one only after five seconds.
+const REQUIRED_LOOKUP_MAX: Duration = Duration::from_secs(15);
+/// Maximum number of concurrent lookups.
 const THREADS_MAX: usize = 64;
 
 /// The default key files of corosync and openais.
 const KEY_FILES: [&str; 2] = [super::crypto::DEFAULT_KEY_FILE, "/etc/ais/authkey"];
 
-/// Has `1` while the kernel is in FIPS mode.
+/// This file contains `1` while the kernel is in FIPS mode.
 const FIPS_FLAG: &str = "/proc/sys/crypto/fips_enabled";
 
 /// Finds the addresses of a name.
@@ -30,7 +31,7 @@ pub struct Host {
     /// Each address with its netmask, in the kernel's order.
     addresses: Vec<(IpAddr, Option<IpAddr>)>,
     key_files: &'static [&'static str],
-    /// `None`: it looks no names up.
+    /// The resolver. With `None`, no name resolves.
     look_up: Option<LookUp>,
     is_verifying: bool,
     is_fips: bool,
@@ -41,7 +42,7 @@ fn look_up(name: &str) -> io::Result<Vec<IpAddr>> {
 }
 
 impl Host {
-    /// The machine this runs on.
+    /// The local host.
     pub fn this() -> Host {
         let name = nix::unistd::gethostname().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
         let addresses = nix::ifaddrs::getifaddrs().map(|list| {
@@ -62,9 +63,9 @@ impl Host {
         }
     }
 
-    /// A machine with these facts that looks no names up.
+    /// A fake host with this name and these addresses, and without a resolver.
     #[cfg(test)]
-    pub fn imagined(name: &str, addresses: &[IpAddr]) -> Host {
+    pub fn fake(name: &str, addresses: &[IpAddr]) -> Host {
         Host {
             name: name.to_owned(),
             addresses: addresses.iter().map(|address| (*address, Some([255, 255, 255, 0].into()))).collect(),
@@ -75,13 +76,14 @@ impl Host {
         }
     }
 
-    /// The same machine with a name server.
+    /// Gives a fake host a resolver.
     #[cfg(test)]
     pub fn with_names(self, look_up: LookUp) -> Host {
         Host { look_up: Some(look_up), ..self }
     }
 
-    /// The same host for `-t`, which also verifies what a starting daemon would wait for.
+    /// Enables the extra checks of `-t`, which reports the unresolved names and missing addresses that a starting
+    /// daemon would wait for.
     pub fn verifying(self) -> Host {
         Host { is_verifying: true, ..self }
     }
@@ -91,17 +93,17 @@ impl Host {
         self.is_verifying
     }
 
-    /// Whether it is to use only validated cryptography.
+    /// Whether the kernel is in FIPS mode, which allows only validated cryptography.
     pub fn is_fips(&self) -> bool {
         self.is_fips
     }
 
-    /// Its name.
+    /// The host name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Whether `name` is its name, with or without a domain.
+    /// Whether `name` is the host name, with or without a domain.
     pub fn is_called(&self, name: &str) -> bool {
         let short = |name: &str| name.split('.').next().unwrap_or_default().to_ascii_lowercase();
         !name.is_empty()
@@ -110,15 +112,14 @@ impl Host {
                 || ((!name.contains('.') || !self.name.contains('.')) && short(&self.name) == short(name)))
     }
 
-    /// Whether `address` is one of its own. The loopback addresses are, even while the
-    /// loopback interface is down.
+    /// Whether the host has this address. 127.0.0.1 and ::1 count even while the loopback interface is down.
     pub fn has(&self, address: IpAddr) -> bool {
         address == IpAddr::V4(Ipv4Addr::LOCALHOST)
             || address == IpAddr::V6(Ipv6Addr::LOCALHOST)
             || self.addresses.iter().any(|(own, _)| *own == address)
     }
 
-    /// Its addresses in the subnet of `network`: that address itself first, then primary before secondary ones.
+    /// The host's addresses in the subnet of `network`: that address itself first, then primary before secondary ones.
     pub fn addresses_on(&self, network: IpAddr) -> Vec<IpAddr> {
         let on_subnet = |(own, mask): &(IpAddr, Option<IpAddr>)| match (own, mask, network) {
             (IpAddr::V4(own), Some(IpAddr::V4(mask)), IpAddr::V4(network)) => own & mask == network & mask,
@@ -134,7 +135,7 @@ impl Host {
         self.key_files.iter().any(|path| std::fs::exists(path).unwrap_or(true))
     }
 
-    /// Its addresses, for a message.
+    /// The host's addresses, formatted for a message.
     pub fn address_list(&self) -> String {
         let mut list: Vec<String> = self.addresses.iter().map(|(address, _)| address.to_string()).collect();
         list.sort();
@@ -145,23 +146,24 @@ impl Host {
         list.join(", ")
     }
 
-    /// Looks names up, all at once; those without an answer in time are missing.
+    /// Resolves names concurrently. Names that do not resolve within `LOOKUP_MAX` are missing from the result.
     pub fn resolve(&self, names: &[String]) -> BTreeMap<String, Vec<IpAddr>> {
         self.resolve_within(LOOKUP_MAX, names, |_| false)
     }
 
-    /// The same where nothing goes on without an answer: it may take longer, until `enough` is known.
+    /// Like `resolve`, but with a longer timeout, for results that the caller cannot do without. Returns early once
+    /// `enough` accepts the results so far.
     pub fn resolve_needed(
         &self,
         names: &[String],
         enough: impl Fn(&BTreeMap<String, Vec<IpAddr>>) -> bool,
     ) -> BTreeMap<String, Vec<IpAddr>> {
-        self.resolve_within(NEEDED_MAX, names, enough)
+        self.resolve_within(REQUIRED_LOOKUP_MAX, names, enough)
     }
 
     fn resolve_within(
         &self,
-        patience: Duration,
+        timeout: Duration,
         names: &[String],
         enough: impl Fn(&BTreeMap<String, Vec<IpAddr>>) -> bool,
     ) -> BTreeMap<String, Vec<IpAddr>> {
@@ -169,18 +171,18 @@ impl Host {
         let Some(look_up) = self.look_up.filter(|_| !names.is_empty()) else { return found };
         let (sender, receiver) = mpsc::channel();
         for first in 0..names.len().min(THREADS_MAX) {
-            let share: Vec<String> = names[first..].iter().step_by(THREADS_MAX).cloned().collect();
+            let batch: Vec<String> = names[first..].iter().step_by(THREADS_MAX).cloned().collect();
             let sender = sender.clone();
             // A lookup cannot be cancelled; the thread ends after it if the receiver has stopped waiting.
             let started = std::thread::Builder::new()
                 .name("lookup".to_owned())
-                .spawn(move || share.iter().all(|name| sender.send((name.clone(), look_up(name).ok())).is_ok()));
+                .spawn(move || batch.iter().all(|name| sender.send((name.clone(), look_up(name).ok())).is_ok()));
             if started.is_err() {
                 break;
             }
         }
         drop(sender);
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         while !enough(&found) {
             let Ok((name, addresses)) = receiver.recv_timeout(deadline.saturating_duration_since(Instant::now()))
             else {
@@ -200,7 +202,7 @@ mod tests {
 
     #[test]
     fn names_compare_with_and_without_domain() {
-        let host = Host::imagined("Alpha.example.org", &[]);
+        let host = Host::fake("Alpha.example.org", &[]);
         for name in ["alpha", "alpha.example.org", "ALPHA"] {
             assert!(host.is_called(name), "{name}");
         }
@@ -210,8 +212,8 @@ mod tests {
     }
 
     #[test]
-    fn loopback_is_always_here() {
-        let host = Host::imagined("a", &[]);
+    fn loopback_is_always_a_local_address() {
+        let host = Host::fake("a", &[]);
         assert!(host.has(IpAddr::V4(Ipv4Addr::LOCALHOST)));
         assert!(!host.has(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2))));
         assert!(Host::this().resolve(&[]).is_empty());

@@ -1,26 +1,26 @@
-//! The sections and keys that are known, with the values they take.
+//! The table of known sections and keys, with the values that each key accepts.
 //!
-//! Ranges and words are those that corosync 3.1.7 checks. Where the original takes any text and
-//! treats unknown words as the default ([`Kind::Word`]), a warning says so.
+//! The ranges and words are those that corosync 3.1.7 checks. Where corosync accepts any text and treats an unknown
+//! word as the default ([`Kind::Word`]), evensong does the same but warns.
 
 use evensong_core::config::FAILURE_TIMEOUT_MS;
 
-/// What a key's value may be.
+/// The values that a key accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Any text.
     Text,
-    /// A whole number between these.
+    /// An integer in this inclusive range.
     Int(i64, i64),
-    /// A whole number up to 2^64 - 1.
+    /// An unsigned 64-bit integer.
     Long,
-    /// Bytes between these; `k`, `M` and `G` (powers of 1024) may follow the number.
+    /// A size in bytes in this inclusive range. The suffixes `k`, `M` and `G` are powers of 1024.
     Size(u64, u64),
     /// File permissions in octal.
     Mode,
     /// One of these words; others are errors.
     Choice(&'static [&'static str]),
-    /// The same in letters of any size.
+    /// Like `Choice`, but case-insensitive.
     AnyCase(&'static [&'static str]),
     /// One of these words; others count as the default and give a warning.
     Word(&'static [&'static str]),
@@ -28,24 +28,24 @@ pub enum Kind {
     Address,
     /// `max`, `min` or a number.
     Priority,
-    /// A user's or group's name or number; looked up elsewhere.
+    /// The name or id of a user or group, which `uidgid` looks up.
     Identity,
     /// A DSCP name or number.
     Dscp,
-    /// The cluster key, whose value is not in the tree.
+    /// The cluster key. The parser keeps its value out of the tree.
     Secret,
-    /// No longer has a meaning; the text says what to do instead.
+    /// An obsolete key, with the hint that tells the operator what to do instead.
     Obsolete(&'static str),
 }
 
-/// A section that is known.
+/// A known section.
 #[derive(Debug)]
 pub struct Rule {
     /// Its path.
     pub path: &'static str,
     /// Its keys.
     pub keys: &'static [(&'static str, Kind)],
-    /// Whether it takes other keys too.
+    /// Whether it also accepts keys that are not listed.
     pub free: bool,
 }
 
@@ -61,9 +61,9 @@ const SWITCH: Kind = Choice(&["yes", "no", "on", "off"]);
 const YES_NO_WORD: Kind = Word(&["yes", "no"]);
 const NO_RRP: Kind = Obsolete("knet links replace redundant rings");
 
-/// Words for the priority of a message.
+/// The names of the log priorities.
 pub const PRIORITIES: &[&str] = &["alert", "crit", "debug", "emerg", "err", "error", "info", "notice", "warning"];
-/// Words for a facility of the system log.
+/// The names of the syslog facilities.
 pub const FACILITIES: &[&str] = &[
     "auth", "authpriv", "cron", "daemon", "ftp", "kern", "lpr", "mail", "news", "syslog", "user", "uucp", "local0",
     "local1", "local2", "local3", "local4", "local5", "local6", "local7",
@@ -128,7 +128,7 @@ const TOTEM: &[(&str, Kind)] = &[
 
 const INTERFACE: &[(&str, Kind)] = &[
     ("linknumber", U8),
-    // Beside a nodelist it is ignored, whatever it is.
+    // With a nodelist this key is ignored, so any text is accepted.
     ("bindnetaddr", Text),
     ("mcastaddr", Address),
     ("mcastport", U16),
@@ -233,7 +233,7 @@ const SYSTEM: &[(&str, Kind)] = &[
 
 const WATCHED: &[(&str, Kind)] = &[("poll_period", Long), ("recovery", Text), ("max", Text)];
 
-/// Smallest ring of a connection: room for two records of the largest kind.
+/// Minimum size of a client connection's ring buffer: space for two records of the maximum size.
 pub const RING_MIN: u64 = 2_621_440;
 
 const EVENSONG: &[(&str, Kind)] = &[
@@ -284,7 +284,7 @@ const CIPHERS: &[&str] = &[
 
 const UIDGID: &[(&str, Kind)] = &[("uid", Identity), ("gid", Identity)];
 
-/// All sections that are known, `""` being the file itself.
+/// All known sections. The empty path is the top level of the file.
 pub const RULES: &[Rule] = &[
     Rule { path: "", keys: &[("compatibility", Obsolete("whitetank compatibility is not supported"))], free: false },
     Rule { path: "totem", keys: TOTEM, free: false },
@@ -317,7 +317,7 @@ pub const RULES: &[Rule] = &[
     Rule { path: "evensong", keys: EVENSONG, free: false },
 ];
 
-/// Sections of older generations, with what replaces them.
+/// Sections of openais and older corosync releases, each with a hint for the operator.
 pub const OBSOLETE: &[(&str, &str)] = &[
     ("aisexec", "the daemon runs as the user that starts it"),
     ("service", "service plug-ins are not loaded; start applications separately"),
@@ -333,7 +333,7 @@ pub fn rule(path: &str) -> Option<&'static Rule> {
     RULES.iter().find(|rule| rule.path == path)
 }
 
-/// What a key takes.
+/// The values that `key` accepts in the section `path`; `None` for an unknown key.
 pub fn kind(path: &str, key: &str) -> Option<Kind> {
     rule(path)?.keys.iter().find(|(name, _)| *name == key).map(|(_, kind)| *kind)
 }

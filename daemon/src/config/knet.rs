@@ -80,7 +80,8 @@ fn link(
     })
 }
 
-/// A non-zero value in `totem`. Corosync starts with one that is out of range, so only `-t` fails.
+/// Reads a key of `totem`; 0 counts as unset. Corosync starts despite a value that is out of range, so such a value
+/// fails only `-t`.
 fn in_range(root: &Section, key: &str, range: RangeInclusive<u32>, problems: &mut Problems) -> Option<u32> {
     let entry = root.last("totem", key)?;
     let value = entry.value.parse().ok().filter(|value| *value != 0)?;

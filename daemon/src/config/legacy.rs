@@ -1,4 +1,4 @@
-//! Files of openais and corosync 1 and 2 that have no nodelist.
+//! Reads legacy configuration files: those of openais and corosync 1 and 2 that have no nodelist.
 //!
 //! `bindnetaddr` selects the local address, and the node id is `totem.nodeid` or that address. Peers are the
 //! `member` entries with udpu, and any node in the multicast group with udp. The transport learns their ids.
@@ -49,14 +49,14 @@ pub fn implies_secauth(root: &Section) -> bool {
     ["secauth", "crypto_hash"].iter().all(|key| root.last("totem", key).is_none())
 }
 
-/// Writes the defaults of such a file into the tree, from where they also reach cmap.
+/// Adds the defaults of a legacy file to the tree, so that they also appear in cmap.
 pub fn add_defaults(root: &mut Section) {
     let at = totem::place(root);
     let entry = |key: &str, value: String| Some(Entry { key: key.to_owned(), value, at: at.clone() });
     if root.last("totem", "transport").is_none() {
         root.put("totem", "transport", entry("transport", "udp".to_owned()));
     }
-    // The list gives the total only if every member has one vote.
+    // The length of the member list equals the expected votes only if every member has one vote.
     let counts_members = root.last("quorum", "provider").is_some()
         && root.last("quorum", "expected_votes").is_none()
         && root.last("quorum", "votes").is_none_or(|entry| entry.value == "1");
@@ -75,7 +75,7 @@ pub fn check_redundancy(root: &Section, problems: &mut Problems) -> bool {
         (Some(second), None) if applies(root) => (&second.at, "totem.interface"),
         _ => return false,
     };
-    // With a nodelist, 0.1.0 started on the first ring.
+    // With a nodelist, evensong 0.1.0 started and used only the first ring, so such a file must still start.
     let severity = if applies(root) { Severity::Error } else { Severity::Flaw };
     problems.add(severity, Some(at), key, "redundant rings require the knet transport").hint(UPGRADE_HINT);
     true
@@ -111,7 +111,8 @@ pub fn read(root: &Section, host: &Host, problems: &mut Problems) -> Option<(Nod
     Some((id, NetConfig { peers, discovery: true, ..net }))
 }
 
-/// The old daemons did not start without the key, so the cluster was protected only if there is one.
+/// Reports a file that may rely on encryption, which was the default before corosync 3 but needs knet today. Those
+/// daemons did not start without a key, so an unset `secauth` is an error only if a key exists.
 fn check_default_secauth(root: &Section, host: &Host, problems: &mut Problems) {
     let hint = format!("{UPGRADE_HINT}; secauth: off accepts unprotected traffic");
     let is_unclear = |entry: &&Entry| entry.value != "on" && !entry.value.starts_with("off");
@@ -147,7 +148,7 @@ fn bind_candidates(root: &Section, host: &Host, problems: &mut Problems) -> Opti
     Some(candidates)
 }
 
-/// The address of each entry. Lookups end once an address is `wanted`.
+/// The address of each entry. The lookups end as soon as `wanted` accepts an address.
 fn resolve(root: &Section, entries: &[&Entry], host: &Host, wanted: impl Fn(&IpAddr) -> bool) -> Vec<Option<IpAddr>> {
     let literal = |entry: &Entry| entry.value.parse::<IpAddr>().ok();
     let is_done = entries.iter().filter_map(|entry| literal(entry)).any(|address| wanted(&address));
@@ -158,7 +159,7 @@ fn resolve(root: &Section, entries: &[&Entry], host: &Host, wanted: impl Fn(&IpA
     entries.iter().map(|entry| literal(entry).or_else(|| version.choose(found.get(&entry.value)?))).collect()
 }
 
-/// The index and address of the member that this host is.
+/// The index and address of the local host in the member list.
 fn local_member(
     root: &Section,
     members: &[&Entry],

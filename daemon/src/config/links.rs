@@ -7,8 +7,8 @@ use evensong_core::links::Link;
 use super::{DaemonConfig, Host};
 use crate::net::links::one;
 
-/// The links of a node that has no network: the addresses that the file gives it. Without any, the
-/// loopback address stands for it.
+/// The links of a node that runs without a network: one for each address in its nodelist entry, or one loopback link if
+/// it has none.
 pub fn standalone_links(config: &DaemonConfig) -> Vec<Link> {
     if config.net.is_some() {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! The `logging` section into the log's settings.
+//! Converts the `logging` section into the logger's settings.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -13,10 +13,11 @@ use super::problem::{Place, Problem, Problems, Severity};
 use super::settings::from_start;
 use crate::log::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
 
-/// Builds the settings; wrong words have been reported by the key check and count as absent.
+/// Builds the settings. `check` has already reported invalid values, which count as unset here.
 pub fn build(root: &Section, ident: &str, problems: &mut Problems) -> LogConfig {
     let mut config = LogConfig { ident: ident.to_owned(), ..LogConfig::default() };
-    // One for corosync says what could stand around it, or in a section for a subsystem.
+    // A `logging_daemon` section with `name: corosync` applies to this daemon. It acts like `logging`, or like
+    // `logger_subsys` if it names a subsystem.
     let text = |section: &Section, key: &str| {
         let entry = section.entries.iter().rfind(|entry| entry.key == key);
         entry.map(|entry| entry.value.clone()).unwrap_or_default()
@@ -59,7 +60,7 @@ pub fn build(root: &Section, ident: &str, problems: &mut Problems) -> LogConfig 
     config
 }
 
-/// The settings as the configuration map has them now, and what is wrong with it.
+/// Builds the settings from the current `logging.*` keys of cmap, and returns the problems found in them.
 pub fn from_map(map: &Map, ident: &str) -> (LogConfig, Vec<Problem>) {
     let at = Place { file: Arc::from(Path::new("configuration map")), line: 0 };
     let mut logging = Section::new("logging", &at);
@@ -96,7 +97,7 @@ fn subsystem(config: &mut LogConfig, section: &Section, problems: &mut Problems)
     };
     let known = name.value.to_ascii_uppercase();
     let mut target = config.subsystems.get(&known).unwrap_or(&config.general).clone();
-    // Of a key that stands there several times the first line counts, as in the original.
+    // If a key is repeated in this section, the first value applies, as in corosync.
     for entry in section.entries.iter().rev().filter(|entry| entry.key != "subsys") {
         set(&mut target, "logging.logger_subsys", entry, problems);
     }
@@ -171,8 +172,8 @@ fn facility(word: &str) -> Option<u8> {
     })
 }
 
-/// Files that are wanted must be in a directory that exists. The daemon starts without them,
-/// a test of the file rejects it. This may take any time, so a running daemon leaves it to the log's thread.
+/// Checks that the directory of each enabled log file exists. A failure rejects the file in `-t`, but the daemon starts
+/// without that log file. This check can block, so `from_map` leaves it to the logging thread.
 pub fn check_files(root: &Section, config: &LogConfig, problems: &mut Problems) {
     let mut sections = root.all("logging");
     sections.extend(root.all("logging.logger_subsys"));

@@ -1,6 +1,7 @@
-//! The file as keys of the configuration map, with the names and types that corosync 3.1.7 gives
-//! them: most are the path in the file, numbers have the width of their range. Sections that can
-//! stand several times are numbered, or called by what they are about.
+//! Converts the parsed file into cmap keys, with the names and types that corosync 3.1.7 uses.
+//!
+//! Most keys are named after their path in the file, and an integer's type follows from its range. Repeatable sections
+//! are identified by a number (nodes, links) or by a name (logging subsystems).
 
 use std::collections::BTreeMap;
 
@@ -20,26 +21,26 @@ use crate::net::{NetConfig, TransportKind};
 /// Keys and their values.
 pub type Keys = BTreeMap<String, Value>;
 
-/// Beginnings of keys that no file can set: they tell how things are.
-const OWN: [&str; 5] = ["runtime.", "config.", "internal_configuration.", "uidgid.", evensong_core::stats::PREFIX];
+/// Key prefixes that the daemon reserves for its own state. A file cannot set them directly.
+const RESERVED: [&str; 5] = ["runtime.", "config.", "internal_configuration.", "uidgid.", evensong_core::stats::PREFIX];
 
-/// What of a file is known by now.
+/// The values that were derived from the file and also appear in cmap.
 pub struct Facts<'a> {
-    /// Ids of the nodes, in the order of their list.
+    /// The node ids, in nodelist order.
     pub ids: &'a [NodeId],
-    /// Which of them this one is.
+    /// The index of the local node in `ids`.
     pub local: Option<usize>,
     /// The network, if there is one.
     pub net: Option<&'a NetConfig>,
-    /// Who may connect.
+    /// The users and groups that may connect.
     pub access: &'a Access,
 }
 
-/// All keys. Values have been checked; one that cannot be read counts as absent.
+/// Builds all keys. The values have already been checked; an invalid one counts as unset.
 pub fn keys(root: &Section, facts: &Facts<'_>, problems: &mut Problems) -> Keys {
     let mut writer = Writer { keys: Keys::new(), problems };
     writer.section(root);
-    writer.keys.retain(|key, _| !OWN.iter().any(|own| key.starts_with(own)));
+    writer.keys.retain(|key, _| !RESERVED.iter().any(|own| key.starts_with(own)));
     writer.subsystems(root);
     writer.nodes(root, facts);
     for (what, ids) in [("uid", &facts.access.users), ("gid", &facts.access.groups)] {
@@ -55,12 +56,12 @@ pub fn keys(root: &Section, facts: &Facts<'_>, problems: &mut Problems) -> Keys 
     writer.keys
 }
 
-/// Beginnings of keys that a file which no longer has them takes away.
-const GOES: [&str; 7] = ["logging.", "totem.", "nodelist.", "quorum.", "uidgid.config.", "nozzle.", "evensong."];
+/// A reload deletes the keys with these prefixes that the new file does not set.
+const DELETED_ON_RELOAD: [&str; 7] = ["logging.", "totem.", "nodelist.", "quorum.", "uidgid.config.", "nozzle.", "evensong."];
 
-/// What has to change in the map for it to say what a file says, as the original has it.
+/// The edits that bring `map` in line with the `keys` of a reloaded file, by corosync's rules.
 pub fn edits(map: &Map, keys: &Keys) -> Vec<MapEdit> {
-    let gone = GOES.iter().flat_map(|prefix| map.iter(prefix)).filter(|(key, _)| !keys.contains_key(*key));
+    let gone = DELETED_ON_RELOAD.iter().flat_map(|prefix| map.iter(prefix)).filter(|(key, _)| !keys.contains_key(*key));
     let gone = gone.map(|(key, _)| MapEdit::Delete { key: key.to_owned() });
     let new = keys.iter().filter(|(key, value)| map.get(key) != Some(value));
     gone.chain(new.map(|(key, value)| MapEdit::Set { key: key.clone(), value: value.clone() })).collect()
@@ -81,14 +82,15 @@ impl Writer<'_> {
         }
     }
 
-    /// A section and what is in it, but for what has names of its own.
+    /// Adds the keys of a section and its subsections, except for nodes and logging subsystems, which have their own
+    /// naming rules.
     fn section(&mut self, section: &Section) {
         let prefix = match section.path.as_str() {
             "totem.interface" => format!("totem.interface.{}", link_number(section)),
             path => path.to_owned(),
         };
         for entry in &section.entries {
-            // Keys that are not known in a section of a link keep the path that they have in the file.
+            // In an `interface` section, only known keys get the link number in their path.
             let known = kind(&section.path, &entry.key).filter(|kind| !matches!(kind, Kind::Obsolete(_)));
             let path = if known.is_some() { prefix.as_str() } else { section.path.as_str() };
             let key = if path.is_empty() { entry.key.clone() } else { format!("{path}.{}", entry.key) };
@@ -96,7 +98,7 @@ impl Writer<'_> {
                 self.set(key, value, entry);
             }
         }
-        // The original numbers them from the last to the first, over all sections of a link.
+        // Corosync numbers the members of a link in reverse order, across all `member` sections.
         let members = section.sections.iter().filter(|inner| inner.path == "totem.interface.member");
         for (n, entry) in members.flat_map(|inner| &inner.entries).rev().enumerate() {
             self.set(format!("{prefix}.member.{n}"), Value::text(entry.value.clone()), entry);
@@ -130,8 +132,8 @@ impl Writer<'_> {
         }
     }
 
-    /// All keys of a section about a part of the log. Of one that stands there several times the first line
-    /// counts, but for the names, as in the original.
+    /// Adds the keys of a `logger_subsys` or `logging_daemon` section. As in corosync, the first value of a repeated
+    /// key applies, but the last value of `name` and `subsys`.
     fn all(&mut self, section: &Section, prefix: &str) {
         let names = ["name", "subsys"].into_iter().filter_map(|key| last(section, key));
         for entry in section.entries.iter().rev().chain(names) {
@@ -151,7 +153,7 @@ impl Writer<'_> {
             }
         }
         for (n, id) in facts.ids.iter().enumerate() {
-            // The file may say 0, which stands for none.
+            // This overwrites `nodeid: 0`, which means that the id is derived from the address.
             self.keys.insert(format!("nodelist.node.{n}.nodeid"), Value::U32(id.0));
         }
         let Some(local) = facts.local else { return };
@@ -181,11 +183,11 @@ pub fn value(path: &str, entry: &Entry) -> Option<Value> {
         Some(Kind::Size(_, _)) => parse_size(&entry.value).map(Value::U64),
         Some(Kind::Dscp) => parse_dscp(&entry.value).map(Value::U8),
         Some(Kind::Secret) => None,
-        // Of what is obsolete some programs still read the mode.
+        // The obsolete `rrp_*` keys stay in cmap, as integers where possible.
         Some(Kind::Obsolete(_)) if path == "totem" && entry.key.starts_with("rrp_") => {
             number.and_then(|number| number.try_into().ok()).map_or_else(text, |number| Some(Value::U32(number)))
         }
-        // An empty text counts as not set.
+        // An empty value counts as unset.
         Some(Kind::Text) if entry.value.is_empty() => None,
         _ => text(),
     }

@@ -1,11 +1,13 @@
-//! Configuration: from `corosync.conf` to checked settings, with every problem reported.
+//! Reads `corosync.conf` into validated settings. Reading does not stop at the first error, so that one run reports all
+//! problems.
 //!
-//! `encoding` and `parse` turn the file into a tree, and `check` compares it with the table in `keys`. The other
-//! modules read and check one topic each, and report to `problem`. Nothing stops at the first error.
+//! `encoding` and `parse` turn the file into a tree, and `check` compares that with the table in `keys`. The other
+//! modules each read and check one topic, and add what they find to [`Problems`]. The same code serves a start, a
+//! reload and the configuration test (`-t`).
 //!
-//! Where the file is: `-c FILE`, else the environment's `COROSYNC_MAIN_CONFIG_FILE` (as in
-//! corosync 1.x and 2.x), else `/etc/corosync/corosync.conf`. A file that is named must
-//! exist; when none is named and the usual one is absent, built-in defaults run one node.
+//! The file is the one given by `-c`, else the one in `COROSYNC_MAIN_CONFIG_FILE` (as in corosync 1 and 2), else
+//! `/etc/corosync/corosync.conf`. An explicitly named file must exist. If none is named and the default file is
+//! missing, the daemon runs a single node with built-in defaults.
 
 mod addresses;
 mod check;
@@ -65,17 +67,17 @@ use crate::net::{NetConfig, TransportKind};
 pub const DEFAULT_FILE: &str = "/etc/corosync/corosync.conf";
 /// Environment variable that names the file.
 pub const FILE_ENV: &str = "COROSYNC_MAIN_CONFIG_FILE";
-/// The fallbacks for both under the name `aisexec`.
+/// The file and the variable that are also tried when the daemon is started as `aisexec`.
 const OPENAIS_FILE: &str = "/etc/ais/openais.conf";
 const OPENAIS_FILE_ENV: &str = "OPENAIS_MAIN_CONFIG_FILE";
 /// Name of the cluster when none is set.
 const CLUSTER_NAME: &str = "evensong";
-/// Largest packet when none is set: udp and udpu, knet.
+/// The default `netmtu` for udp and udpu, and for knet. The latter is also the maximum.
 const MTU: (u32, u32) = (1500, 65_536);
-/// The same for udp and udpu with IPv6, whose longer headers would make every full frame of
-/// the other size too long for a wire of 1500 bytes by three.
+/// The default `netmtu` for udp and udpu over IPv6. With the longer IPv6 header, a full frame at `netmtu: 1500` would
+/// exceed an MTU of 1500 by three bytes.
 const MTU_V6: u32 = 1497;
-/// Smallest packet that can be set.
+/// The minimum `netmtu`.
 const MTU_MIN: u32 = 576;
 
 /// The run directory of this instance: `EVENSONG_RUN_DIR`, or the usual one.
@@ -89,9 +91,9 @@ pub fn run_dir() -> PathBuf {
 /// Where the configuration comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// A file that was named, or the usual one.
+    /// An explicitly named file, or the default one.
     File(PathBuf),
-    /// No file was named and the usual one is absent.
+    /// Built-in defaults: no file was named, and the default file is missing.
     BuiltIn,
 }
 
@@ -106,7 +108,7 @@ impl Source {
         let variable = |name| std::env::var_os(name).filter(|name| !name.is_empty()).map(PathBuf::from);
         let env = variable(FILE_ENV).or_else(|| variable(OPENAIS_FILE_ENV).filter(|_| is_aisexec));
         match named.map(Path::to_owned).or(env) {
-            // The daemon changes its working directory and may read the file again.
+            // The path must be absolute, because the daemon changes its working directory before any reload.
             Some(path) => Source::File(std::path::absolute(&path).unwrap_or(path)),
             None if Path::new(DEFAULT_FILE).exists() => Source::File(PathBuf::from(DEFAULT_FILE)),
             None if is_aisexec && Path::new(OPENAIS_FILE).exists() => Source::File(PathBuf::from(OPENAIS_FILE)),
@@ -118,30 +120,30 @@ impl Source {
 /// All settings, checked.
 #[derive(Clone, Debug)]
 pub struct DaemonConfig {
-    /// Where they come from.
+    /// Where the settings come from.
     pub source: Source,
-    /// The core's part. `last_ring_seq` is 0, the state directory knows better; `seed` is 0,
-    /// whoever starts the node draws one.
+    /// The settings of the protocol core. `last_ring_seq` and `seed` are 0 here; the caller fills them in from the
+    /// state directory and from a random source.
     pub node: NodeConfig,
-    /// The same as keys of the configuration map.
+    /// The settings as cmap keys.
     pub keys: Keys,
-    /// The network; `None` for a node that is alone.
+    /// The network settings; `None` for a node without peers.
     pub net: Option<NetConfig>,
-    /// The transport that the file names, whether or not there is anybody to reach.
+    /// The configured transport, even if the node has no peers.
     pub transport: TransportKind,
-    /// The nodes of the file's list.
+    /// The nodelist.
     pub nodes: Vec<Node>,
-    /// The log.
+    /// The logging settings.
     pub log: LogConfig,
-    /// The process.
+    /// The process settings.
     pub system: SystemConfig,
     /// Limits of local clients.
     pub limits: Limits,
     /// Permissions of the listening socket.
     pub socket_mode: u32,
-    /// The IPC dialects besides the native one.
+    /// The settings for the IPC protocols of corosync and openais, which the daemon serves in addition to its own.
     pub foreign_ipc: ForeignIpc,
-    /// What was found that does not keep the daemon from starting, in the file's order.
+    /// The problems that do not prevent the start, in file order.
     pub notes: Vec<Problem>,
 }
 
@@ -150,7 +152,7 @@ pub struct DaemonConfig {
 pub struct Outcome {
     /// The settings; `None` when there is an error.
     pub config: Option<DaemonConfig>,
-    /// Everything that was found, in the file's order.
+    /// All problems, in file order.
     pub problems: Vec<Problem>,
 }
 
@@ -160,8 +162,8 @@ impl Outcome {
         self.config.ok_or_else(|| Rejected::from_all(self.problems))
     }
 
-    /// For `-t`: what to print, and whether the file passes. A file that passes also starts. Warnings make it
-    /// fail when `strict`.
+    /// For `-t`: the problems to print, and whether the file passes. The daemon can start with any file that passes.
+    /// With `strict`, warnings fail the test too.
     pub fn for_test(self, strict: bool) -> (Vec<Problem>, bool) {
         let limit = if strict { Severity::Warning } else { Severity::Flaw };
         let passes = self.config.is_some() && self.problems.iter().all(|problem| problem.severity < limit);
@@ -174,17 +176,17 @@ pub fn load(source: Source, ident: &str) -> Outcome {
     load_for(source, ident, &Host::this(), None)
 }
 
-/// The same for `-t`, which also resolves every host name.
+/// Like [`load`], but for `-t`: it also resolves every host name.
 pub fn verify(source: Source, ident: &str) -> Outcome {
     load_for(source, ident, &Host::this().verifying(), None)
 }
 
-/// Reads a source again for a daemon that runs; `before` is what [`in_force`] says.
+/// Reads a source for a reload. `before` is the active configuration, from [`in_force`].
 pub fn reload(source: Source, before: &Keys) -> Outcome {
     load_for(source, "", &Host::this(), Some(before))
 }
 
-/// The state directory that a source names, whatever else is wrong with it.
+/// The state directory that a source selects, even if the file has errors.
 pub fn state_dir(source: &Source) -> PathBuf {
     let (Source::File(path), mut ignored) = (source, Problems::default()) else {
         return SystemConfig::default().state_dir;
@@ -225,7 +227,7 @@ fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
 fn built_in(ident: &str) -> Outcome {
     let file: Arc<Path> = Arc::from(Path::new(DEFAULT_FILE));
     let tree = parse::parse(b"", &file, &mut Problems::default());
-    let own = settings::Own::default();
+    let own = settings::EvensongSection::default();
     let text = format!(
         "no configuration file ({DEFAULT_FILE}): running a single node, id {}, cluster name {CLUSTER_NAME}",
         own.node_id
@@ -236,7 +238,7 @@ fn built_in(ident: &str) -> Outcome {
     let config = DaemonConfig {
         source: Source::BuiltIn,
         node: node_config(&tree.root, TransportKind::Udpu, NodeId(own.node_id), vec![NodeId(own.node_id)], &own),
-        keys: alone(NodeId(own.node_id)),
+        keys: built_in_keys(NodeId(own.node_id)),
         net: None,
         transport: TransportKind::Udpu,
         nodes: Vec::new(),
@@ -250,8 +252,8 @@ fn built_in(ident: &str) -> Outcome {
     Outcome { config: Some(config), problems: notes }
 }
 
-/// The keys of a node without a file: those that programs look for.
-fn alone(node: NodeId) -> Keys {
+/// The cmap keys of a node without a configuration file: those that clients expect to find.
+fn built_in_keys(node: NodeId) -> Keys {
     let text = format!(
         "totem {{\nversion: 2\ncluster_name: {CLUSTER_NAME}\ntransport: udpu\n}}\n\
          nodelist {{\nnode {{\nname: {}\nnodeid: {}\nring0_addr: 127.0.0.1\n}}\n}}\n",
@@ -263,8 +265,7 @@ fn alone(node: NodeId) -> Keys {
     map::keys(&tree.root, &facts, &mut Problems::default())
 }
 
-/// Checks a file's text on the machine `host`, for a daemon that starts or, with the keys in force,
-/// for one that runs.
+/// Checks the text of a file against `host`. `before` is `None` for a start, and the active configuration for a reload.
 pub fn load_text(text: &[u8], file: &Arc<Path>, ident: &str, host: &Host, before: Option<&Keys>) -> Outcome {
     let mut problems = Problems::default();
     let Some(text) = encoding::normalize(text, &Place { file: file.clone(), line: 0 }, &mut problems) else {
@@ -303,7 +304,7 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
     let mut local = None;
     let mut net = None;
     let mut keys = Keys::new();
-    // In a file with a bracket too few, keys are not where they were meant to be.
+    // With unbalanced braces, keys end up in the wrong sections, so these checks would mislead.
     if tree.balanced {
         let is_legacy = legacy::applies(root);
         (local, net) = match is_legacy {
@@ -373,11 +374,11 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
     Outcome { config, problems }
 }
 
-/// Checks who is in the cluster; returns the id of this node.
+/// Checks the `totem` section and the nodelist, and returns the id of the local node.
 fn membership(
     tree: &Tree,
     nodes: &mut [Node],
-    own: &settings::Own,
+    own: &settings::EvensongSection,
     host: &Host,
     problems: &mut Problems,
 ) -> Option<NodeId> {
@@ -420,7 +421,7 @@ fn membership(
     addresses::check(root, nodes, local, host, problems);
     let node = &nodes[local];
     let id = node.ring_id(clear).map(NodeId);
-    // Of one with an address that does not do it has been said.
+    // An address from which no id can be derived has already been reported.
     if id.is_none() && node.addresses[0].is_none() {
         let text = format!("{} has no nodeid, and no ring0_addr to derive one from", node.label());
         problems.error(&node.at, "nodelist.node.nodeid", text);
@@ -431,12 +432,12 @@ fn membership(
 /// The ids of all nodes, in the order of the list.
 fn ring_ids(nodes: &[Node], root: &Section) -> Vec<NodeId> {
     let clear = totem::clears_high_bit(root);
-    // One that has none has been reported; it still counts as a node.
+    // A node without an id has already been reported. It gets a placeholder, so that it still counts as a node.
     let unknown = |n: usize| u32::MAX - n as u32;
     nodes.iter().enumerate().map(|(n, node)| NodeId(node.ring_id(clear).unwrap_or(unknown(n)))).collect()
 }
 
-/// Bytes of a packet.
+/// The effective `netmtu` in bytes.
 fn frame_size(root: &Section, transport: TransportKind, problems: &mut Problems) -> u32 {
     let (section, key) =
         if legacy::applies(root) { ("totem.interface", "bindnetaddr") } else { ("nodelist.node", "ring0_addr") };
@@ -463,7 +464,7 @@ fn node_config(
     transport: TransportKind,
     node: NodeId,
     nodes: Vec<NodeId>,
-    own: &settings::Own,
+    own: &settings::EvensongSection,
 ) -> NodeConfig {
     let name = root.last("totem", "cluster_name").map(|entry| entry.value.as_str()).filter(|name| !name.is_empty());
     let version = root.last("totem", "config_version").and_then(|entry| entry.value.parse().ok());

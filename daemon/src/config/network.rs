@@ -1,5 +1,4 @@
-//! The network, for a node that is not alone: from the nodelist and the `interface`
-//! sections to what the transport takes.
+//! Builds the transport's settings from the nodelist and the `interface` sections.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -16,7 +15,7 @@ use super::problem::Problems;
 use super::{knet, ring, totem};
 use crate::net::{IpVersion, KnetConfig, NetConfig, Peer, TransportKind};
 
-/// Gives nodes without an id the one that follows from their address.
+/// Gives each node without a `nodeid` the id that is derived from its IPv4 address on link 0.
 pub fn derive_ids(nodes: &mut [Node], clear_high_bit: bool, host: &Host, problems: &mut Problems) {
     let lacks = |node: &Node| node.addresses[0].clone().filter(|_| node.id.is_none() && !node.id_is_wrong);
     let names = nodes.iter().filter_map(lacks).map(|(name, _)| name).filter(|name| name.parse::<IpAddr>().is_err());
@@ -34,7 +33,7 @@ pub fn derive_ids(nodes: &mut [Node], clear_high_bit: bool, host: &Host, problem
     }
 }
 
-/// The id that follows from an address.
+/// The node id that is derived from an address.
 pub fn id_of(address: Ipv4Addr, clear_high_bit: bool) -> u32 {
     u32::from(address) & if clear_high_bit { 0x7fff_ffff } else { u32::MAX }
 }

@@ -1,4 +1,4 @@
-//! The `nodelist` section: who the nodes are, and which of them this machine is.
+//! Reads and checks the `nodelist` section, and finds the local node in it.
 
 use std::net::IpAddr;
 
@@ -9,7 +9,7 @@ use super::parse::{quoted, Entry, Section};
 use super::problem::{Place, Problems, Severity};
 use evensong_proto::ids::NODES_MAX;
 
-/// Most links between nodes.
+/// Maximum number of links.
 pub const LINKS_MAX: usize = 8;
 
 /// A node as listed.
@@ -19,7 +19,7 @@ pub struct Node {
     pub at: Place,
     /// Its id, if one is set, with the line.
     pub id: Option<(u32, Place)>,
-    /// Whether something else stands in its place.
+    /// Whether `nodeid` is set to an invalid value.
     pub id_is_wrong: bool,
     /// The line of `nodeid: 0`, which counts as unset.
     pub zero_id: Option<Place>,
@@ -51,7 +51,7 @@ impl Node {
         node
     }
 
-    /// How messages call it.
+    /// The node's description in messages.
     pub fn label(&self) -> String {
         match (&self.name, &self.id) {
             (Some(name), _) => format!("node \"{name}\""),
@@ -60,7 +60,7 @@ impl Node {
         }
     }
 
-    /// The id it has on the ring: the one set, or the IPv4 address of link 0 as a number.
+    /// The node's effective id: the configured one, or else its IPv4 address on link 0 as a number.
     pub fn ring_id(&self, clear_high_bit: bool) -> Option<u32> {
         if let Some((id, _)) = &self.id {
             return Some(*id);
@@ -71,8 +71,8 @@ impl Node {
     }
 }
 
-/// Reads the list. Sections of nodes are counted from the start of each `nodelist`, so a
-/// second list overlays the first, as in the original.
+/// Reads the nodelist. Nodes are numbered from the start of each `nodelist` section, so a second section overlays the
+/// first, as in corosync.
 pub fn read(root: &Section, problems: &mut Problems) -> Vec<Node> {
     let mut nodes: Vec<Node> = Vec::new();
     for (n, list) in root.all("nodelist").into_iter().enumerate() {
@@ -118,7 +118,7 @@ fn fill(node: &mut Node, section: &Section) {
     }
 }
 
-/// Checks the list; returns which node this machine is.
+/// Checks the nodelist, and returns the index of the local node. `chosen` is the entry `evensong.local_node`.
 pub fn check(nodes: &[Node], chosen: Option<&Entry>, host: &Host, problems: &mut Problems) -> Option<usize> {
     for (n, node) in nodes.iter().enumerate() {
         if node.addresses.iter().all(Option::is_none) {
@@ -128,9 +128,9 @@ pub fn check(nodes: &[Node], chosen: Option<&Entry>, host: &Host, problems: &mut
         }
         check_name(node, &nodes[..n], problems);
         if let Some((id, at)) = &node.id {
-            let twin = nodes[..n].iter().find(|other| other.id.as_ref().is_some_and(|(other, _)| other == id));
-            if let Some(twin) = twin {
-                let text = format!("{} and {} (line {}) both have id {id}", node.label(), twin.label(), twin.at.line);
+            let duplicate = nodes[..n].iter().find(|other| other.id.as_ref().is_some_and(|(other, _)| other == id));
+            if let Some(duplicate) = duplicate {
+                let text = format!("{} and {} (line {}) both have id {id}", node.label(), duplicate.label(), duplicate.at.line);
                 problems.error(at, "nodelist.node.nodeid", text);
             }
         }
@@ -155,9 +155,9 @@ fn by_name(nodes: &[Node], entry: &Entry, problems: &mut Problems) -> Option<usi
 
 fn check_name(node: &Node, earlier: &[Node], problems: &mut Problems) {
     let Some(name) = &node.name else { return };
-    let is_twin = |other: &&Node| other.name.as_ref().is_some_and(|other| other.eq_ignore_ascii_case(name));
-    if let Some(twin) = earlier.iter().find(is_twin) {
-        let text = format!("duplicate name {}: the node on line {} has it too", quoted(name), twin.at.line);
+    let is_duplicate = |other: &&Node| other.name.as_ref().is_some_and(|other| other.eq_ignore_ascii_case(name));
+    if let Some(duplicate) = earlier.iter().find(is_duplicate) {
+        let text = format!("duplicate name {}: the node on line {} has it too", quoted(name), duplicate.at.line);
         problems.flaw(&node.at, "nodelist.node.name", text).hint("each host finds its entry by name");
     }
     if name.contains([' ', '\t']) && !name.contains('#') {
@@ -194,16 +194,17 @@ fn links(nodes: &[Node], problems: &mut Problems) {
     }
 }
 
-/// Finds this machine: by its host name, by a part of it, by an address, at last by looking names up.
+/// Finds the local node. It tries the exact host name, then the host name without its domain, then the host's
+/// addresses, and finally resolves the names in the nodelist.
 fn local(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usize> {
-    let whole = |name: Option<&String>| name.is_some_and(|name| name.eq_ignore_ascii_case(host.name()));
-    let whole_name =
-        |node: &Node| whole(node.name.as_ref()) || whole(node.addresses[0].as_ref().map(|(address, _)| address));
+    let is_host_name = |name: Option<&String>| name.is_some_and(|name| name.eq_ignore_ascii_case(host.name()));
+    let exact_name =
+        |node: &Node| is_host_name(node.name.as_ref()) || is_host_name(node.addresses[0].as_ref().map(|(address, _)| address));
     let same_name = |node: &Node| node.name.as_ref().is_some_and(|name| host.is_called(name));
     let texts = |node: &Node| node.addresses.iter().flatten().map(|(text, _)| text.clone()).collect::<Vec<_>>();
     let by_address =
         |node: &Node| texts(node).iter().any(|text| host.is_called(text) || text.parse().is_ok_and(|a| host.has(a)));
-    let found = nodes.iter().position(whole_name).or_else(|| nodes.iter().position(same_name));
+    let found = nodes.iter().position(exact_name).or_else(|| nodes.iter().position(same_name));
     let mut matches = nodes.iter().filter(|node| found.is_none() && by_address(node));
     if let Some((first, second)) = matches.next().zip(matches.next()).filter(|(a, b)| texts(a) != texts(b)) {
         let text = format!("{} and {} both match this host; using the first", first.label(), second.label());

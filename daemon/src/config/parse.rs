@@ -1,8 +1,9 @@
-//! Text to tree: the syntax of `corosync.conf` as the reader of corosync 3.1.7 takes it.
+//! Parses `corosync.conf` into a tree of sections, with the syntax that corosync 3.1.7 accepts.
 //!
-//! Blanks at both ends of a line do not count, and a line that starts with `#` is a comment. A line with `{` opens
-//! a section, else one with `:` is a setting, else `}` closes a section. Quotes belong to the value. A comment may
-//! also end a line, unless that changes a file that corosync accepts. Parsing continues after an error.
+//! Leading and trailing blanks are ignored, and a line that starts with `#` is a comment. A line with `{` opens a
+//! section; otherwise a line with `:` is a setting; otherwise `}` closes a section. Quotes are part of the value.
+//! Unlike corosync, this parser also allows a comment at the end of a line, unless that would change the meaning of a
+//! file that corosync accepts. Parsing continues after an error.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ pub const PATH_MAX: usize = 254;
 /// Largest file in bytes.
 pub const FILE_MAX: usize = 1024 * 1024;
 
-/// Longest text that a message quotes. A cluster key is longer.
+/// Maximum length of a text that a message quotes. A cluster key is longer, so it is never quoted.
 pub const QUOTED_MAX: usize = 120;
 
 /// A key and its value.
@@ -28,14 +29,14 @@ pub struct Entry {
     pub key: String,
     /// The value; may be empty.
     pub value: String,
-    /// The line it stands on.
+    /// The line that has the entry.
     pub at: Place,
 }
 
 /// A section: keys and further sections, in the order of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Section {
-    /// Names of the sections around it and its own, joined by dots; empty for the file.
+    /// The names of the enclosing sections and of this one, joined by dots; empty for the top level.
     pub path: String,
     /// The line that opens it.
     pub at: Place,
@@ -49,7 +50,7 @@ pub struct Section {
 }
 
 impl Section {
-    /// An empty one.
+    /// An empty section.
     pub fn new(path: &str, at: &Place) -> Section {
         Section {
             path: path.to_owned(),
@@ -83,7 +84,8 @@ impl Section {
         found
     }
 
-    /// Replaces what the sections with this path say of a key; they are made if there is none.
+    /// Removes `key` from all sections with this path, and adds `entry` to the first of them. Creates the section if
+    /// there is none.
     pub fn put(&mut self, path: &str, key: &str, entry: Option<Entry>) {
         self.each(path, &mut |section| section.entries.retain(|entry| entry.key != key));
         let mut entry = entry;
@@ -116,13 +118,13 @@ impl Section {
         }
     }
 
-    /// The entry that counts for `key` in the sections with this path: the last one.
+    /// The effective entry for `key` in the sections with this path, which is the last one.
     pub fn last<'a>(&'a self, path: &str, key: &str) -> Option<&'a Entry> {
         let sections = self.all(path);
         sections.into_iter().flat_map(|section| &section.entries).rfind(|entry| entry.key == key)
     }
 
-    /// The same for a full path such as `totem.token`.
+    /// Like `last`, but for a full path such as `totem.token`.
     pub fn find(&self, path: &str) -> Option<&Entry> {
         let (section, key) = path.rsplit_once('.')?;
         self.last(section, key)
@@ -142,11 +144,14 @@ fn join(path: &str, name: &str) -> String {
 pub struct Tree {
     /// The file as a section without a name.
     pub root: Section,
-    /// Whether brackets were balanced; if not, keys may hang in wrong sections.
+    /// Whether the braces were balanced. If not, keys may be in the wrong sections.
     pub balanced: bool,
 }
 
-/// Parses normalized text. Never fails: what is wrong is in `problems`, the rest in the tree.
+/// Parses normalized text. Syntax errors go to `problems`, and the valid lines go into the tree.
+///
+/// A trailing comment that corosync would refuse shows that the file is not shared with corosync nodes. The file is
+/// then parsed a second time, with trailing comments also removed from free-text values.
 pub fn parse(text: &[u8], file: &Arc<Path>, problems: &mut Problems) -> Tree {
     let earlier = problems.clone();
     let (tree, comment) = read(text, file, false, problems);
@@ -181,7 +186,7 @@ fn read(text: &[u8], file: &Arc<Path>, cuts_text: bool, problems: &mut Problems)
     (reader.finish(if text.ends_with(b"\n") { line - 1 } else { line }), comment)
 }
 
-/// A closing bracket that does not match its section's indentation.
+/// A closing brace that is indented less than the section that it closes.
 struct Suspect {
     path: String,
     opened: u32,
@@ -189,13 +194,13 @@ struct Suspect {
 }
 
 struct Reader<'a> {
-    /// Sections open now, outermost first; never empty.
+    /// The open sections, outermost first; never empty.
     open: Vec<Section>,
     problems: &'a mut Problems,
     balanced: bool,
-    /// The first odd closing bracket, to tell where a missing one may belong.
+    /// The first misindented closing brace. It suggests where a missing brace belongs.
     suspect: Option<Suspect>,
-    /// A word alone on the line before: a section whose bracket follows on its own line?
+    /// A single word on the previous line. It may be the name of a section whose brace is on the next line.
     lone_word: Option<(String, Place)>,
     /// Whether the previous line held the cluster key, which may have been wrapped.
     after_secret: bool,
@@ -240,7 +245,7 @@ impl Reader<'_> {
             return;
         }
         if let Some((word, word_at)) = word {
-            self.neither(&word, &word_at);
+            self.invalid_line(&word, &word_at);
         }
         if line.starts_with(';') || line.starts_with("// ") || line.starts_with("/*") {
             self.problems.error(&at, "", "comments start with \"#\"");
@@ -251,12 +256,12 @@ impl Reader<'_> {
         } else if is_name(line) {
             self.lone_word = Some((line.to_owned(), at));
         } else {
-            self.neither(line, &at);
+            self.invalid_line(line, &at);
         }
     }
 
-    /// Cuts off a trailing comment. Corosync takes one after free text as part of the value. It stays so unless the
-    /// file has other trailing comments, because all nodes of a ring must read the same settings.
+    /// Removes a trailing comment. After a free-text value, corosync treats the comment as part of the value. This
+    /// parser does the same unless `cuts_text` is set, because all nodes of a ring must read the same settings.
     fn without_comment<'a>(&mut self, line: &'a [u8], at: &Place) -> &'a [u8] {
         let Some(end) = line.windows(2).position(|pair| b" \t{}".contains(&pair[0]) && pair[1] == b'#') else {
             return line;
@@ -292,7 +297,8 @@ impl Reader<'_> {
         self.after_secret
     }
 
-    fn neither(&mut self, line: &str, at: &Place) {
+    /// Reports a line that is neither a section nor a setting.
+    fn invalid_line(&mut self, line: &str, at: &Place) {
         let problem =
             self.problems.error(at, "", format!("line {} is neither a section nor a key with a value", quoted(line)));
         if let Some((key, value)) = line.split_once('=').filter(|_| line.len() <= QUOTED_MAX) {
@@ -320,7 +326,7 @@ impl Reader<'_> {
                 }
             }
         } else if let Some((word, word_at)) = word {
-            self.neither(&word, &word_at);
+            self.invalid_line(&word, &word_at);
         }
         if !after.is_empty() {
             let problem = self.problems.error(at, &name, format!("text after \"{{\": {}", quoted(after)));
@@ -330,14 +336,14 @@ impl Reader<'_> {
                 problem.hint("each key needs a line of its own");
             }
             if after.ends_with('}') || name.contains(':') {
-                // All on one line: there is no bracket to wait for.
+                // The line opens no section that a later brace would close.
                 return;
             }
         }
         let path = join(&self.top().path, &name);
         if path.len() > PATH_MAX {
             self.problems.error(at, "", format!("section path has {} bytes; the limit is {PATH_MAX}", path.len()));
-            // Still opened, under a short name, so that its bracket finds it.
+            // Open the section under a short name, so that its closing brace still matches.
             name = "?".to_owned();
         }
         let path = join(&self.top().path, &name);
@@ -397,7 +403,7 @@ impl Reader<'_> {
 
     fn finish(mut self, last_line: u32) -> Tree {
         if let Some((word, at)) = self.lone_word.take() {
-            self.neither(&word, &at);
+            self.invalid_line(&word, &at);
         }
         while self.open.len() > 1 {
             let section = self.open.pop().expect("checked above");
@@ -421,7 +427,7 @@ impl Reader<'_> {
     }
 }
 
-/// Takes blanks and tabs off both ends, no other white space.
+/// Trims spaces and tabs, but no other white space.
 fn blank_trim(text: &str) -> &str {
     text.trim_matches([' ', '\t'])
 }
@@ -439,12 +445,13 @@ pub fn raw_value<'a>(text: &'a [u8], entry: &Entry) -> &'a [u8] {
     trim_bytes(line.splitn(2, |byte| *byte == b':').nth(1).unwrap_or_default())
 }
 
-/// Whether the configuration map takes this as a key.
+/// Whether `text` is valid as a cmap key.
 fn is_name(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-/".contains(&byte))
 }
 
-/// The text in quotes, with everything invisible or beyond ASCII's letters made visible.
+/// Quotes `text` for a message, and escapes invisible characters and non-ASCII symbols. Of a long text, which may be
+/// the cluster key, only the length is shown.
 pub fn quoted(text: &str) -> String {
     if text.len() > QUOTED_MAX {
         return format!("<{} bytes>", text.len());

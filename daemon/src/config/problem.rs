@@ -1,4 +1,4 @@
-//! What is wrong with a configuration, collected rather than stopped at.
+//! The errors, warnings and notes about a configuration. They are collected, so that one run reports all of them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,7 +32,7 @@ impl fmt::Display for Place {
 pub enum Severity {
     /// Worth knowing.
     Info,
-    /// Most likely a mistake; the file is accepted.
+    /// Probably a mistake, but the file is accepted.
     Warning,
     /// `-t` rejects the file, but the daemon starts and logs a warning. New checks use this, so that an upgrade
     /// never stops a node from starting.
@@ -42,7 +42,7 @@ pub enum Severity {
 }
 
 impl Severity {
-    /// The word for it.
+    /// The name of the severity in messages.
     pub fn word(self) -> &'static str {
         match self {
             Severity::Info => "info",
@@ -86,9 +86,9 @@ pub struct Problem {
     pub key: String,
     /// What is wrong.
     pub text: String,
-    /// What may help; may be empty.
+    /// A suggested remedy; may be empty.
     pub hint: String,
-    /// Set if a command shows it too.
+    /// Set if `evensong status` or `corosync-cfgtool -R` also shows the problem.
     pub concern: Option<Concern>,
 }
 
@@ -98,7 +98,7 @@ impl Problem {
         self.key == "logging" || self.key.starts_with("logging.")
     }
 
-    /// The problem without the word for its severity, for a log that has its own.
+    /// Formats the problem without its severity, which the logger adds itself.
     pub fn for_log(&self) -> String {
         let mut out = String::new();
         if let Some(at) = &self.at {
@@ -155,16 +155,16 @@ impl Rejected {
     }
 }
 
-/// Most problems listed per severity; the rest are only counted.
+/// Maximum number of problems listed per severity. Further ones are only counted.
 const LISTED_MAX: usize = 50;
 
 /// The problems found so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Problems {
     list: Vec<Problem>,
-    /// Listed and omitted problems.
+    /// The number of problems of each severity, including the omitted ones.
     counts: BTreeMap<Severity, usize>,
-    /// The last omitted problem, which takes the caller's hint.
+    /// The last omitted problem. `add` returns it so that the caller can set a hint as usual.
     omitted: Option<Problem>,
 }
 
@@ -185,7 +185,7 @@ impl Problems {
             return self.omitted.insert(problem);
         }
         self.list.push(problem);
-        self.list.last_mut().expect("one was pushed just now")
+        self.list.last_mut().expect("the list is not empty after a push")
     }
 
     /// Whether further problems of this severity are only counted.
@@ -213,7 +213,7 @@ impl Problems {
         self.add(Severity::Info, Some(at), key, text)
     }
 
-    /// The worst severity among them.
+    /// The highest severity of any problem.
     pub fn worst(&self) -> Option<Severity> {
         self.list.iter().map(|problem| problem.severity).max()
     }
@@ -223,7 +223,7 @@ impl Problems {
         self.worst() == Some(Severity::Error)
     }
 
-    /// Takes all from `other`, whose errors then fail `-t` but do not prevent the start.
+    /// Adds the problems of `other`, and downgrades its errors so that they fail `-t` but do not prevent the start.
     pub fn append_tolerated(&mut self, other: Problems) {
         for Problem { severity, at, key, text, hint, .. } in other.list {
             self.add(severity.min(Severity::Flaw), at.as_ref(), &key, text).hint(hint);
@@ -233,7 +233,7 @@ impl Problems {
         }
     }
 
-    /// All of them in the order of files and lines; those without a place come last.
+    /// All problems, sorted by file and line. Those without a position come last.
     pub fn into_sorted(mut self) -> Vec<Problem> {
         let place = |at: &Place| (at.file.clone(), at.line.wrapping_sub(1));
         self.list.sort_by_key(|problem| (problem.at.is_none(), problem.at.as_ref().map(place)));
@@ -253,7 +253,7 @@ impl Problems {
 }
 
 impl Problem {
-    /// Marks it for the commands.
+    /// Marks the problem as one that the commands also show; see [`Concern`].
     pub fn concern(&mut self, concern: Concern) -> &mut Problem {
         self.concern = Some(concern);
         self

@@ -1,5 +1,5 @@
-//! The section `quorum` and the votes of listed nodes. What goes together is the service's to
-//! say; here it gets its place in the file.
+//! Reads the `quorum` section and the votes in the nodelist. The votequorum service decides which options are
+//! compatible; this module attaches the file positions to its findings.
 
 use evensong_core::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
 use evensong_core::service::votequorum::settings::{Remark, Settings};
@@ -9,10 +9,10 @@ use super::nodes::Node;
 use super::parse::Section;
 use super::problem::{Place, Problems, Severity};
 
-/// The provider that there is.
+/// The only supported quorum provider.
 const PROVIDER: &str = "corosync_votequorum";
 
-/// Reads the options; `ids` are those of the nodes. Values that make no sense have been reported.
+/// Reads the options. `ids` are the ids of `nodes`. Invalid values have already been reported.
 pub fn read(root: &Section, nodes: &[Node], ids: &[NodeId]) -> QuorumOptions {
     let text = |key: &str| root.last("quorum", key).map(|entry| entry.value.as_str());
     let number = |key: &str| text(key).and_then(|value| value.parse::<u32>().ok());
@@ -48,7 +48,7 @@ pub(super) fn device(root: &Section) -> Option<DeviceOptions> {
     })
 }
 
-/// Checks that the options of `node` go together.
+/// Checks that the options are compatible with each other, as seen from the local `node`.
 pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &mut Problems) {
     let Some(section) = root.all("quorum").pop() else { return };
     if !options.votequorum {
@@ -68,7 +68,7 @@ pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &m
         }
         Ok((_, remarks)) => {
             super::votes::check(root, options, problems);
-            // `votes::check` has then compared two_node with the nodelist.
+            // If this holds, `votes::check` has already compared `two_node` with the nodelist.
             let compared = !options.nodes.is_empty() && !options.auto_tie_breaker;
             for remark in remarks.into_iter().filter(|remark| !compared || *remark != Remark::TwoNodeOutgrown) {
                 let at = place(root, remark.key()).unwrap_or(&section.at);

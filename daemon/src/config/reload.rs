@@ -1,8 +1,9 @@
-//! Reading the file again while the daemon runs: what may not change, as in the original.
+//! Checks what a reload may change, by corosync's rules.
 //!
-//! Some keys stay as they were, with a line in the log ([`FIXED`]); the rest of the file counts.
-//! Other changes are errors, and then nothing of the file does: this node under another id, or a
-//! node under its old id at another address.
+//! Some keys ([`FIXED`]) keep their active value and cause a warning, while the rest of the file is applied. Two
+//! changes reject the whole file: a new id for the local node, and a new address for an existing node id.
+//!
+//! Throughout this module, `before` holds the cmap keys of the active configuration.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -19,7 +20,7 @@ use super::problem::{Concern, Problems, Severity};
 use super::{network, totem};
 use crate::net::{derived_group, TransportKind};
 
-/// Keys that are settled when the daemon starts.
+/// The keys that only a restart can change, by section.
 const FIXED: [(&str, &[&str]); 4] = [
     ("totem", &["threads", "ip_version", "ip_dscp", "link_mode", "netmtu", "transport", "cluster_name"]),
     ("quorum", &["provider"]),
@@ -49,17 +50,17 @@ const FIXED: [(&str, &[&str]); 4] = [
         ],
     ),
 ];
-/// The same of link 0, with udp and udpu.
+/// The keys of link 0 that only a restart can change with udp and udpu.
 const FIXED_LINK: [&str; 4] = ["broadcast", "mcastaddr", "mcastport", "ttl"];
 
-/// What the map says of the configuration in force, and of the members.
+/// The cmap keys of the active configuration and of the members, which a reload is checked against.
 pub fn in_force(map: &Map) -> Keys {
     let sections = ["totem.", "nodelist.", "quorum.", "system.", "evensong.", "runtime.members."];
     let keys = sections.iter().flat_map(|prefix| map.iter(prefix));
     keys.map(|(key, value)| (key.to_owned(), value.clone())).collect()
 }
 
-/// Puts the values in force into the tree where they cannot change.
+/// Restores the active value of each key that a reload cannot change, and warns if the file has a different one.
 pub fn keep_fixed(root: &mut Section, before: &Keys, problems: &mut Problems) {
     for (section, keys) in FIXED {
         for key in keys {
@@ -74,17 +75,17 @@ pub fn keep_fixed(root: &mut Section, before: &Keys, problems: &mut Problems) {
             let (entry, path) = (network::interface(root, key).cloned(), format!("totem.interface.0.{key}"));
             let new = entry.as_ref().and_then(|entry| value("totem.interface", entry));
             let old = before.get(&path).cloned();
-            let unset = unset(root, key, old.as_ref().or(new.as_ref()));
-            // Port 0 stands for the default, too.
-            let counts = |value: Option<Value>| value.filter(|value| *value != Value::U16(0)).or(unset.clone());
-            if counts(old) != counts(new) {
+            let default = default_value(root, key, old.as_ref().or(new.as_ref()));
+            // Port 0 also selects the default.
+            let effective = |value: Option<Value>| value.filter(|value| *value != Value::U16(0)).or(default.clone());
+            if effective(old) != effective(new) {
                 keep(root, "totem.interface", entry, &path, before, problems);
             }
         }
     }
 }
 
-/// Gives a member whose id is derived from a host name the id that it has, whatever the name resolves to now.
+/// Keeps the id of a current member if it was derived from a host name, even if that name's address has changed.
 pub fn keep_derived_ids(root: &Section, nodes: &mut [Node], before: &Keys) {
     if totem::transport(root) == TransportKind::Knet {
         return;
@@ -131,9 +132,9 @@ fn keep_ports(root: &mut Section, before: &Keys, problems: &mut Problems) {
     }
 }
 
-/// What a key of link 0 counts as where it is not set. The map may have it all the same; `known` is a
-/// value of it.
-fn unset(root: &Section, key: &str, known: Option<&Value>) -> Option<Value> {
+/// The default value of a key of link 0. cmap may hold this value even if the file does not set the key. For
+/// `mcastaddr`, `known` is the old or new value, which gives the address family.
+fn default_value(root: &Section, key: &str, known: Option<&Value>) -> Option<Value> {
     Some(match key {
         "broadcast" => Value::text("no"),
         "mcastport" => Value::U16(interface::PORT),
@@ -150,6 +151,8 @@ fn unset(root: &Section, key: &str, known: Option<&Value>) -> Option<Value> {
     })
 }
 
+/// If the `new` entry differs from the active value of the cmap key `path`, warns and puts the active value into the
+/// tree.
 fn keep(root: &mut Section, section: &str, new: Option<Entry>, path: &str, before: &Keys, problems: &mut Problems) {
     let old = before.get(path);
     if new.as_ref().and_then(|entry| value(section, entry)).as_ref() == old {
@@ -170,8 +173,8 @@ fn text(value: &Value) -> String {
     value.as_text().map(str::to_owned).or_else(number).unwrap_or_default()
 }
 
-/// Reports changes that make the whole file unusable for a daemon that runs; `ids` are those of
-/// `nodes`, `id` that of this node.
+/// Reports the changes that reject a reload. `id` is the local node's id in the new file, and `ids` are the ids of
+/// `nodes`.
 pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &Host, problems: &mut Problems) {
     let own = before.get("nodelist.local_node_pos").and_then(Value::as_u64);
     let own = own.and_then(|at| before.get(&format!("nodelist.node.{at}.nodeid"))).and_then(Value::as_u64);
@@ -198,8 +201,8 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
     }
 }
 
-/// Whether two names or addresses lead to the same machine; a name that leads nowhere may change. The address in use
-/// may be another one by now: the transport keeps it while the link works.
+/// Whether two names or addresses resolve to a common address. An old name that does not resolve may be replaced by
+/// anything. The address in use may differ from both, because the transport keeps it while the link works.
 fn is_same_host(old: &str, new: &str, host: &Host) -> bool {
     let names: Vec<String> = [old, new].map(str::to_owned).into();
     let found = host.resolve(&names);
@@ -224,59 +227,59 @@ mod tests {
                         node {\nname: b\nnodeid: 2\nring0_addr: 127.0.0.2\n}\n}\n";
 
     fn load(text: &str, before: Option<&Keys>) -> Outcome {
-        let host = Host::imagined("a", &[IpAddr::from([127, 0, 0, 1])]);
+        let host = Host::fake("a", &[IpAddr::from([127, 0, 0, 1])]);
         load_text(text.as_bytes(), &Arc::from(Path::new("t")), "test", &host, before)
     }
 
-    /// Reads the file, then again with one text replaced by another; what is said then.
+    /// Loads `FILE`, then reloads it with `old` replaced by `new`. Returns the outcome and its messages.
     fn change(old: &str, new: &str) -> (Outcome, Vec<String>) {
         assert!(FILE.contains(old), "{old}");
-        let before = load(FILE, None).config.expect("it is good").keys;
+        let before = load(FILE, None).config.expect("a valid file").keys;
         let outcome = load(&FILE.replacen(old, new, 1), Some(&before));
-        let said = outcome.problems.iter().map(ToString::to_string).collect();
-        (outcome, said)
+        let messages = outcome.problems.iter().map(ToString::to_string).collect();
+        (outcome, messages)
     }
 
     #[test]
-    fn what_is_settled_at_the_start_stays_and_the_rest_counts() {
-        let (outcome, said) = change("udpu", "udp\ntoken: 5000");
-        assert_eq!(said, ["t:4: warning: totem.transport: cannot be changed without a restart; it remains \"udpu\""]);
-        let config = outcome.config.expect("the rest is good");
+    fn fixed_keys_keep_their_values_and_the_rest_is_applied() {
+        let (outcome, messages) = change("udpu", "udp\ntoken: 5000");
+        assert_eq!(messages, ["t:4: warning: totem.transport: cannot be changed without a restart; it remains \"udpu\""]);
+        let config = outcome.config.expect("the rest of the file is valid");
         assert_eq!((config.transport, config.keys["totem.token"].as_u64()), (TransportKind::Udpu, Some(5000)));
-        let (outcome, said) = change("mcastport: 5405", "mcastport: 6000");
-        assert!(said[0].contains("totem.interface.0.mcastport: cannot be changed"), "{said:?}");
+        let (outcome, messages) = change("mcastport: 5405", "mcastport: 6000");
+        assert!(messages[0].contains("totem.interface.0.mcastport: cannot be changed"), "{messages:?}");
         assert_eq!(outcome.config.and_then(|config| config.net).map(|net| net.port), Some(5405));
-        let (outcome, said) = change("cluster_name: lab\n", "");
-        assert!(said[0].contains("remains \"lab\""), "{said:?}");
-        assert_eq!(outcome.config.expect("it is good").node.cluster_name, "lab");
+        let (outcome, messages) = change("cluster_name: lab\n", "");
+        assert!(messages[0].contains("remains \"lab\""), "{messages:?}");
+        assert_eq!(outcome.config.expect("a valid file").node.cluster_name, "lab");
     }
 
-    /// The sockets stay as they are: whoever sent to the default port from now on would reach nobody.
+    /// A reload keeps the sockets open, so a node that switched to the default port would reach no peer.
     #[test]
-    fn what_is_settled_stays_also_when_its_line_goes() {
+    fn a_fixed_key_keeps_its_value_when_its_line_is_removed() {
         let without = |first: &str, line: &str| {
-            let before = load(first, None).config.expect("it is good").keys;
+            let before = load(first, None).config.expect("a valid file").keys;
             let outcome = load(&first.replacen(line, "", 1), Some(&before));
-            let said: Vec<String> = outcome.problems.iter().map(ToString::to_string).collect();
-            (outcome.config.and_then(|config| config.net).expect("the rest is good"), said)
+            let messages: Vec<String> = outcome.problems.iter().map(ToString::to_string).collect();
+            (outcome.config.and_then(|config| config.net).expect("the rest of the file is valid"), messages)
         };
-        let (net, said) = without(&FILE.replace("5405", "6000"), "interface {\nmcastport: 6000\n}\n");
-        assert_eq!(net.port, 6000, "{said:?}");
-        assert!(said[0].contains("totem.interface.0.mcastport: cannot be changed"), "{said:?}");
+        let (net, messages) = without(&FILE.replace("5405", "6000"), "interface {\nmcastport: 6000\n}\n");
+        assert_eq!(net.port, 6000, "{messages:?}");
+        assert!(messages[0].contains("totem.interface.0.mcastport: cannot be changed"), "{messages:?}");
         let udp = FILE.replace("udpu", "udp").replace("mcastport: 5405", "mcastaddr: 226.94.1.1\nttl: 3");
-        let (net, said) = without(&udp, "interface {\nmcastaddr: 226.94.1.1\nttl: 3\n}\n");
-        assert_eq!((net.group, net.ttl, said.len()), (Some(IpAddr::from([226, 94, 1, 1])), 3, 2), "{said:?}");
-        let (net, said) = without(&udp.replace("mcastaddr: 226.94.1.1", "broadcast: yes"), "broadcast: yes\n");
-        assert!(net.broadcast && said.len() == 1, "{said:?}");
-        // The default may be said or not.
+        let (net, messages) = without(&udp, "interface {\nmcastaddr: 226.94.1.1\nttl: 3\n}\n");
+        assert_eq!((net.group, net.ttl, messages.len()), (Some(IpAddr::from([226, 94, 1, 1])), 3, 2), "{messages:?}");
+        let (net, messages) = without(&udp.replace("mcastaddr: 226.94.1.1", "broadcast: yes"), "broadcast: yes\n");
+        assert!(net.broadcast && messages.len() == 1, "{messages:?}");
+        // Removing a line that sets the default is no change.
         assert_eq!(without(FILE, "mcastport: 5405\n").1, [""; 0]);
-        let (net, said) = without(&udp.replace("226.94.1.1", "239.192.2.214"), "mcastaddr: 239.192.2.214\n");
-        assert_eq!((net.group, said), (None, vec![]));
+        let (net, messages) = without(&udp.replace("226.94.1.1", "239.192.2.214"), "mcastaddr: 239.192.2.214\n");
+        assert_eq!((net.group, messages), (None, vec![]));
     }
 
-    /// What stands for a default, or for something that follows from the rest, is no change either.
+    /// Values that select a default or a derived value must not count as changes either.
     #[test]
-    fn a_file_that_stays_as_it_is_changes_nothing() {
+    fn an_unchanged_file_changes_nothing() {
         let odd = [
             ("nodeid: 1", "nodeid: 0"),
             ("nodeid: 2\n", ""),
@@ -290,21 +293,21 @@ mod tests {
             assert!(FILE.contains(old), "{old}");
             let text = FILE.replacen(old, new, 1);
             let first = load(&text, None);
-            let said: Vec<String> = first.problems.iter().map(ToString::to_string).collect();
-            let first = first.config.unwrap_or_else(|| panic!("{said:?}"));
+            let messages: Vec<String> = first.problems.iter().map(ToString::to_string).collect();
+            let first = first.config.unwrap_or_else(|| panic!("{messages:?}"));
             let again = load(&text, Some(&first.keys));
-            assert_eq!(again.problems.iter().map(ToString::to_string).collect::<Vec<_>>(), said, "{new}");
-            assert_eq!(again.config.expect("it was good").keys, first.keys, "{new}");
+            assert_eq!(again.problems.iter().map(ToString::to_string).collect::<Vec<_>>(), messages, "{new}");
+            assert_eq!(again.config.expect("a valid file").keys, first.keys, "{new}");
         }
     }
 
     #[test]
-    fn a_node_without_a_ring_may_get_a_whole_file() {
+    fn a_reload_may_add_a_totem_section_to_a_single_node() {
         let alone = "evensong {\nsingle_node: yes\n}\n";
-        let before = load(alone, None).config.expect("it is good").keys;
+        let before = load(alone, None).config.expect("a valid file").keys;
         let outcome = load(&format!("totem {{\nversion: 2\n}}\n{alone}"), Some(&before));
-        let said: Vec<String> = outcome.problems.iter().map(ToString::to_string).collect();
-        assert!(outcome.config.is_some(), "{said:?}");
+        let messages: Vec<String> = outcome.problems.iter().map(ToString::to_string).collect();
+        assert!(outcome.config.is_some(), "{messages:?}");
     }
 
     #[test]
@@ -312,9 +315,9 @@ mod tests {
         let text = FILE.replace("nodeid: 2\nring0_addr: 127.0.0.2", "ring0_addr: b");
         let load = |host: Host, before: Option<&Keys>| {
             let outcome = load_text(text.as_bytes(), &Arc::from(Path::new("t")), "test", &host, before);
-            outcome.config.expect("it is good")
+            outcome.config.expect("a valid file")
         };
-        let host = || Host::imagined("a", &[IpAddr::from([127, 0, 0, 1])]);
+        let host = || Host::fake("a", &[IpAddr::from([127, 0, 0, 1])]);
         let mut before = load(host().with_names(|_| Ok(vec![[127, 0, 0, 2].into()])), None).keys;
         for (status, id) in [("joined", 0x7f00_0002), ("left", 0x7f00_0009)] {
             before.insert(format!("runtime.members.{}.status", 0x7f00_0002), Value::text(status));
@@ -324,15 +327,15 @@ mod tests {
     }
 
     #[test]
-    fn nodes_come_and_go_but_do_not_move() {
+    fn nodes_can_be_added_and_removed_but_not_readdressed() {
         let second = "node {\nname: b\nnodeid: 2\nring0_addr: 127.0.0.2\n}\n";
         for (old, new) in [(second, ""), (second, &second.replace('2', "3")), ("nodeid: 2", "nodeid: 3")] {
-            let (outcome, said) = change(old, new);
-            assert!(outcome.config.is_some(), "{said:?}");
+            let (outcome, messages) = change(old, new);
+            assert!(outcome.config.is_some(), "{messages:?}");
         }
-        let (outcome, said) = change("127.0.0.2", "127.0.0.3");
-        assert!(outcome.config.is_none() && said[0].contains("from 127.0.0.2 to 127.0.0.3"));
-        let (outcome, said) = change("nodeid: 1", "nodeid: 7");
-        assert!(outcome.config.is_none() && said[0].contains("nodeid from 1 to 7"), "{said:?}");
+        let (outcome, messages) = change("127.0.0.2", "127.0.0.3");
+        assert!(outcome.config.is_none() && messages[0].contains("from 127.0.0.2 to 127.0.0.3"));
+        let (outcome, messages) = change("nodeid: 1", "nodeid: 7");
+        assert!(outcome.config.is_none() && messages[0].contains("nodeid from 1 to 7"), "{messages:?}");
     }
 }

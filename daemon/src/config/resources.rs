@@ -1,5 +1,5 @@
-//! The section `resources`: limits for memory and load, and the watchdog. Nothing in it keeps the daemon
-//! from starting, and the device is only looked at: opening it would arm it.
+//! Checks the `resources` section: the limits for memory and load, and the watchdog. No problem found here prevents the
+//! start. The watchdog device is not opened, because that would arm it.
 
 use std::os::unix::fs::FileTypeExt;
 
@@ -8,7 +8,7 @@ use evensong_core::output::Reading;
 use super::parse::{quoted, Entry, Section};
 use super::problem::{Problems, Severity};
 
-/// What can be done about a resource that fails; the last two are those of libsam.
+/// The recovery actions for a failed resource. The last two are libsam's.
 const RECOVERIES: [&str; 6] = ["none", "watchdog", "reboot", "shutdown", "quit", "restart"];
 
 /// Checks the whole section.
@@ -34,7 +34,7 @@ pub fn check(root: &Section, problems: &mut Problems) {
             range(entry, &format!("{path}.poll_period"), (500, 120_000), "ms; using 3000", problems);
         }
         if let Some(entry) = root.last(path, "max") {
-            most(entry, path, problems);
+            check_max(entry, path, problems);
         }
         if let Some(entry) = root.last(path, "recovery").filter(|entry| !RECOVERIES.contains(&entry.value.as_str())) {
             let text = format!("{} has no effect; expected one of {}", quoted(&entry.value), RECOVERIES.join(", "));
@@ -48,14 +48,14 @@ fn off(value: &str) -> bool {
 }
 
 fn range(entry: &Entry, key: &str, (least, most): (u64, u64), rest: &str, problems: &mut Problems) {
-    // What is no number has been reported.
+    // `check` has already reported a value that is not a number.
     if entry.value.parse::<u64>().is_ok_and(|number| !(least..=most).contains(&number)) {
         let text = format!("is {}; it must be between {least} and {most} {rest}", entry.value);
         problems.add(Severity::Flaw, Some(&entry.at), key, text);
     }
 }
 
-fn most(entry: &Entry, path: &str, problems: &mut Problems) {
+fn check_max(entry: &Entry, path: &str, problems: &mut Problems) {
     let (key, is_percent) = (format!("{path}.max"), path.ends_with("memory_used"));
     match Reading::limit(&entry.value) {
         Some(most) if most >= 0.0 => {

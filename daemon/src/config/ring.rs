@@ -1,7 +1,7 @@
-//! Timers and limits of the ring: what the file says of them, and whether what follows will do.
+//! Reads and checks the Totem timers and limits.
 //!
-//! Defaults, derivations, minimums and relations are the core's ([`TotemConfig::derive`],
-//! [`faults`]); here they get their places in the file.
+//! The core owns the defaults, the derived values and the hard limits ([`TotemConfig::derive`], [`faults`]). This
+//! module attaches the file positions to its findings, and reports valid combinations that work badly.
 
 use evensong_core::config::{faults, TotemConfig, TotemOptions};
 use evensong_core::time::Span;
@@ -11,12 +11,11 @@ use super::parse::{Entry, Section};
 use super::problem::{Problems, Severity};
 use super::totem::place;
 
-/// How often an interface that is down is looked at, and the delay that a network is allowed,
-/// in milliseconds, when the file leaves them open.
+/// The defaults of `downcheck` and `max_network_delay`, in milliseconds.
 const DOWNCHECK: u32 = 1000;
 const NETWORK_DELAY: u32 = 50;
 
-/// What the file says; wrong values have been reported and count as absent.
+/// The options that the file sets. Invalid values have already been reported, and count as unset.
 pub fn options(root: &Section) -> TotemOptions {
     TotemOptions::read(|path| {
         let (section, key) = path.rsplit_once('.')?;
@@ -29,7 +28,7 @@ pub fn options(root: &Section) -> TotemOptions {
     })
 }
 
-/// Milliseconds between two looks at an interface that is down.
+/// The interval in milliseconds at which an interface that is down is checked.
 pub fn downcheck(root: &Section) -> u32 {
     options(root).downcheck.filter(|ms| *ms != 0).unwrap_or(DOWNCHECK)
 }
@@ -38,9 +37,9 @@ fn number(entry: &Entry) -> Option<u32> {
     parse_int(&entry.value).and_then(|number| u32::try_from(number).ok())
 }
 
-/// Checks what follows on a list of `nodes` nodes.
+/// Checks the effective timers for a nodelist of `nodes` nodes.
 pub fn check(root: &Section, nodes: usize, problems: &mut Problems) {
-    // The range of this one is checked with its key.
+    // `check` has already checked the range of `failure_timeout_ms`.
     let options = TotemOptions { failure_timeout: None, ..options(root) };
     if let Some(entry) = root.last("evensong", "failure_timeout_ms").filter(|_| options.fast_membership == Some(false))
     {
@@ -67,7 +66,7 @@ fn relations(root: &Section, options: &TotemOptions, nodes: usize, problems: &mu
     let [token, retransmit, hold, consensus, send_join] =
         [derived.token, derived.token_retransmit, derived.hold, derived.consensus, derived.send_join]
             .map(|span| span.0 / 1_000_000);
-    // At the first of `keys` that is set.
+    // Reports a problem at the first of `keys` that the file sets.
     let mut report = |severity, keys: &[&str], text: String| {
         let set = |key: &&str| root.last("totem", key).filter(|entry| number(entry).is_some_and(|value| value != 0));
         if let Some(entry) = keys.iter().find_map(set) {
@@ -131,7 +130,7 @@ fn device_wait(root: &Section, nodes: usize, problems: &mut Problems) {
     }
 }
 
-/// Notes every 0 that stands for a default.
+/// Warns about each value of 0 that selects a default.
 fn zeros(root: &Section, derived: &TotemConfig, problems: &mut Problems) {
     let ms = |span: Span| span.0 / 1_000_000;
     let defaults = [

@@ -13,7 +13,7 @@ use super::parse::{raw_value, Section};
 use crate::net::knet::crypto::Key;
 use crate::sys::secret::SecretBytes;
 
-/// The setting's name if `line`, trimmed and found in `section`, may hold the key. That includes a key in the
+/// Returns the setting's name if the trimmed `line` in `section` may hold the cluster key. That includes a key in the
 /// wrong section, under a misspelled name or with wrong syntax.
 pub fn name<'a>(section: &str, line: &'a [u8]) -> Option<&'a str> {
     let end = line.iter().position(|byte| !byte.is_ascii_alphanumeric() && !b"._-".contains(byte));
@@ -37,7 +37,8 @@ pub fn inline_key(root: &Section, text: &[u8]) -> Option<InlineKey> {
     value(root, text).map(|value| InlineKey::new(SecretBytes::new(value)))
 }
 
-/// Its entry in cmap: a fingerprint, so that trackers learn of a change.
+/// The cmap entry for `totem.key`. It holds a fingerprint instead of the key, so that clients that track it still see a
+/// change.
 pub fn cmap_entry(root: &Section, text: &[u8]) -> Option<(String, Value)> {
     let digest = Sha256::digest(value(root, text)?);
     let fingerprint = u64::from_be_bytes(*digest.first_chunk()?);

@@ -1,4 +1,4 @@
-//! The sections `system` and `evensong`, and what of `totem` the core takes.
+//! Reads the `system` and `evensong` sections, and chooses the state directory.
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -14,11 +14,11 @@ use super::parse::Section;
 use super::problem::Problems;
 use crate::ipc::{ForeignIpc, Limits};
 
-/// Where state is kept when the file names no directory: corosync's, and one for hosts without corosync.
+/// The candidates for the default state directory: corosync's, and one for hosts without corosync.
 const STATE_DIRS: [&str; 2] = ["/var/lib/corosync", "/var/lib/evensong"];
 
-/// The same for an instance with a run directory of its own: several on a host must not share
-/// what survives a restart.
+/// The default state directory. An instance with its own run directory keeps its state there, because instances on one
+/// host must not share persistent state.
 fn default_state_dir() -> PathBuf {
     let own = std::env::var_os(RUN_DIR_ENV).filter(|dir| !dir.is_empty() && dir != DEFAULT_RUN_DIR);
     if own.is_some() {
@@ -27,8 +27,8 @@ fn default_state_dir() -> PathBuf {
     last_used(STATE_DIRS.map(PathBuf::from))
 }
 
-/// The directory in which a ring sequence number was stored last, so that installing corosync hides no state.
-/// If there is none, corosync's directory if it exists.
+/// Chooses the directory with the most recently written ring id file, so that installing corosync does not hide
+/// existing state. If neither has such a file, chooses corosync's directory if that exists.
 fn last_used([corosync, evensong]: [PathBuf; 2]) -> PathBuf {
     let last_ring = |dir: &PathBuf| {
         let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
@@ -52,7 +52,8 @@ fn service_state_dir() -> Option<PathBuf> {
 pub struct SystemConfig {
     /// Real-time scheduling of the protocol thread.
     pub round_robin: bool,
-    /// Niceness, when real-time scheduling is off; 0 leaves it, beyond the ends means the end.
+    /// The nice value without real-time scheduling. 0 leaves it unchanged, and other values are clamped to the valid
+    /// range.
     pub priority: i32,
     /// Whether to lock memory.
     pub lock_memory: bool,
@@ -84,31 +85,31 @@ pub enum RootCgroup {
     Yes,
     /// Never.
     No,
-    /// When real-time scheduling is refused otherwise.
+    /// Only if the daemon cannot get real-time scheduling in its own control group.
     #[default]
     Auto,
 }
 
-/// Settings of our own that concern neither process nor clients.
+/// The settings of the `evensong` section other than process settings and client limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Own {
-    /// The file says that this node stays alone.
+pub struct EvensongSection {
+    /// Whether the node runs standalone (`single_node: yes`).
     pub single_node: bool,
-    /// Node id of a node that stays alone.
+    /// The id of a standalone node.
     pub node_id: u32,
-    /// Whether the guarantee `safe` is honoured.
+    /// Whether messages that request safe delivery get that guarantee.
     pub safe_delivery: bool,
-    /// Whether frames are built although there is no peer.
+    /// Whether Totem frames are built even if the node has no peer.
     pub always_frame: bool,
     /// Permissions of the listening socket.
     pub socket_mode: u32,
-    /// The IPC dialects besides the native one.
+    /// The settings for the IPC protocols of corosync and openais, which the daemon serves in addition to its own.
     pub foreign_ipc: ForeignIpc,
 }
 
-impl Default for Own {
-    fn default() -> Own {
-        Own {
+impl Default for EvensongSection {
+    fn default() -> EvensongSection {
+        EvensongSection {
             single_node: false,
             node_id: 1,
             safe_delivery: true,
@@ -119,7 +120,7 @@ impl Default for Own {
     }
 }
 
-/// A relative path starts in the directory that the daemon was started in, even after it has left that.
+/// Resolves a relative path against the directory in which the daemon was started, even after it has changed directory.
 pub(super) fn from_start(path: impl AsRef<Path>) -> PathBuf {
     static START: OnceLock<PathBuf> = OnceLock::new();
     START.get_or_init(|| std::env::current_dir().unwrap_or_default()).join(path)
@@ -167,10 +168,10 @@ pub fn check_system(root: &Section, system: &SystemConfig, problems: &mut Proble
 }
 
 /// Reads the keys of `evensong` about the node.
-pub fn own(root: &Section) -> Own {
-    let defaults = Own::default();
+pub fn own(root: &Section) -> EvensongSection {
+    let defaults = EvensongSection::default();
     let last = |key: &str| root.last("evensong", key).map(|entry| entry.value.as_str());
-    Own {
+    EvensongSection {
         single_node: yes(root, "single_node", defaults.single_node),
         node_id: last("nodeid").and_then(|id| id.parse().ok()).filter(|id| *id > 0).unwrap_or(defaults.node_id),
         safe_delivery: yes(root, "safe_delivery", defaults.safe_delivery),
@@ -187,13 +188,13 @@ pub fn own(root: &Section) -> Own {
     }
 }
 
-/// Reads the keys of `evensong` about local clients; wrong values have been reported.
+/// Reads the limits for local clients from `evensong`. Invalid values have already been reported.
 pub fn limits(root: &Section, problems: &mut Problems) -> Limits {
     let defaults = Limits::default();
     let last = |key: &str| root.last("evensong", key);
     let size = |key: &str| last(key).and_then(|entry| parse_size(&entry.value));
     let int = |key: &str| last(key).and_then(|entry| parse_int(&entry.value)).and_then(|n| u64::try_from(n).ok());
-    // Whole pages: the areas of a connection lie one behind the other in one mapping.
+    // Round up to whole pages, because the buffers of a connection are adjacent in one mapping.
     let ring = size("ipc_ring_size").and_then(|size| u32::try_from(size.next_multiple_of(4096)).ok());
     let limits = Limits {
         ring_size: ring.unwrap_or(defaults.ring_size),
@@ -233,7 +234,7 @@ pub fn readers(root: &Section, limits: &Limits, problems: &mut Problems) -> Read
     }
 }
 
-/// Reads the switch of the SA Forum services, and the memory that their limits follow.
+/// Reads whether the SA Forum services are enabled, and the usable memory from which their limits are derived.
 pub fn saf(root: &Section) -> SafConfig {
     SafConfig { enabled: yes(root, "sa_forum", true), memory: crate::sys::memory::usable() }
 }

@@ -1,9 +1,9 @@
-//! The nearest known spelling of a misspelt word.
+//! Suggests a known word for a misspelled one.
 
-/// Words longer than this are not compared: no known word is.
+/// Longer words are not compared, since all known words are shorter.
 const WORD_MAX: usize = 64;
 
-/// The candidate that `word` most likely was meant to be; `None` when all are too far off.
+/// The candidate with the smallest edit distance from `word`; `None` if none is close enough.
 pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     if word.is_empty() || word.len() > WORD_MAX {
         return None;

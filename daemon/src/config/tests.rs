@@ -1,5 +1,5 @@
-//! Every kind of mistake in a file: what is said about it, on which line, and whether the file
-//! is taken. The file is a good one with one mistake.
+//! Tests each kind of mistake in a configuration file: the message, its line number, and whether the file is accepted.
+//! Most cases put one mistake into the valid file `GOOD`.
 
 mod forms;
 mod knet;
@@ -36,43 +36,43 @@ const SECOND: &str = "    node {\n        name: b\n        nodeid: 2\n        ri
 
 fn load_here(text: &str) -> Outcome {
     let file: Arc<Path> = Arc::from(Path::new("/nowhere/t.conf"));
-    load_text(text.as_bytes(), &file, "test", &Host::imagined("a", &[IpAddr::from([127, 0, 0, 1])]), None)
+    load_text(text.as_bytes(), &file, "test", &Host::fake("a", &[IpAddr::from([127, 0, 0, 1])]), None)
 }
 
-/// The good file with one text replaced by another.
+/// Loads `GOOD` with `old` replaced by `new`.
 fn with(old: &str, new: &str) -> Outcome {
     assert!(GOOD.contains(old), "{old} is not in the file");
     load_here(&GOOD.replacen(old, new, 1))
 }
 
-/// What is said, line by line, without the file's name.
-fn said(outcome: &Outcome) -> Vec<String> {
+/// The messages of an outcome, without the file name.
+fn messages(outcome: &Outcome) -> Vec<String> {
     outcome.problems.iter().map(|problem| problem.to_string().replace("/nowhere/t.conf:", "")).collect()
 }
 
 #[track_caller]
 fn rejected(outcome: &Outcome, parts: &[&str]) {
-    assert!(outcome.config.is_none(), "must be rejected: {:?}", said(outcome));
+    assert!(outcome.config.is_none(), "must be rejected: {:?}", messages(outcome));
     has(outcome, parts);
 }
 
 #[track_caller]
 fn accepted(outcome: &Outcome, parts: &[&str]) {
-    assert!(outcome.config.is_some(), "must be accepted: {:?}", said(outcome));
+    assert!(outcome.config.is_some(), "must be accepted: {:?}", messages(outcome));
     has(outcome, parts);
 }
 
 #[track_caller]
 fn has(outcome: &Outcome, parts: &[&str]) {
-    let said = said(outcome);
-    assert!(said.iter().any(|line| parts.iter().all(|part| line.contains(part))), "{parts:?} not in {said:#?}");
+    let messages = messages(outcome);
+    assert!(messages.iter().any(|line| parts.iter().all(|part| line.contains(part))), "{parts:?} not in {messages:#?}");
 }
 
 #[test]
-fn a_good_file_is_taken_without_a_word() {
+fn a_valid_file_is_accepted_without_messages() {
     let outcome = load_here(GOOD);
-    assert_eq!(said(&outcome), [""; 0]);
-    let config = outcome.for_start().expect("it is good");
+    assert_eq!(messages(&outcome), [""; 0]);
+    let config = outcome.for_start().expect("a valid file");
     assert_eq!(config.node.node, NodeId(1));
     assert_eq!(config.node.cluster_name, "lab");
     assert_eq!(config.node.frame_size, 1500);
@@ -82,7 +82,7 @@ fn a_good_file_is_taken_without_a_word() {
 }
 
 #[test]
-fn brackets() {
+fn misplaced_braces_are_rejected() {
     rejected(&with("}\nlogging", "logging"), &["error", "nodelist", "line 6", "closing brace missing"]);
     rejected(&with("totem {", "totem\n{"), &["1: error", "same line"]);
     rejected(&with("}\nlogging {", "}\n}\nlogging {"), &["13: error"]);
@@ -130,13 +130,13 @@ fn nodes() {
     rejected(&load_here(&knet), &["9: error", "below 65536"]);
 }
 
-/// The good file with a second node.
+/// `GOOD` with a second node.
 fn two() -> String {
     GOOD.replacen("}\nlogging", &format!("{SECOND}}}\nlogging"), 1)
 }
 
 #[test]
-fn the_network_of_two() {
+fn two_nodes_get_network_settings() {
     let config = load_here(&two()).for_start().expect("two nodes over udpu");
     assert_eq!(config.node.nodes, [NodeId(1), NodeId(2)]);
     assert_eq!((config.node.config_version, config.node.frame_size), (0, 1500));
@@ -145,12 +145,12 @@ fn the_network_of_two() {
     assert_eq!(net.peers, [crate::net::Peer { node: NodeId(2), host: "127.0.0.2".to_owned() }]);
     assert!(net.block_unlisted && net.offload && !net.broadcast);
     let text = two().replace("    version: 2", "    version: 2\n    block_unlisted_ips: no\n    config_version: 7\n    interface {\n        mcastport: 6000\n    }");
-    let config = load_here(&text).for_start().expect("it is good");
+    let config = load_here(&text).for_start().expect("a valid file");
     assert_eq!(config.node.config_version, 7);
     assert!(config.net.is_some_and(|net| net.port == 6000 && !net.block_unlisted));
     let text = two().replace("127.0.0.1", "::1").replace("127.0.0.2", "fd00::2");
-    assert_eq!(load_here(&text).for_start().expect("it is good").node.frame_size, 1497);
-    assert!(load_here(GOOD).for_start().expect("it is good").net.is_none());
+    assert_eq!(load_here(&text).for_start().expect("a valid file").node.frame_size, 1497);
+    assert!(load_here(GOOD).for_start().expect("a valid file").net.is_none());
 }
 
 #[test]
@@ -165,20 +165,20 @@ fn ids_follow_from_addresses() {
     rejected(&same, &["error: nodelist.node.nodeid", "both have id 2130706434"]);
     let v6 = two().replace("127.0.0.1", "::1").replace("127.0.0.2", "fd00::2");
     rejected(&load_here(&v6.replace("        nodeid: 2\n", "")), &["error: nodelist.node.nodeid", "no IPv4 address"]);
-    let zero = load_here(&two().replace("nodeid: 2", "nodeid: 0")).for_start().expect("0 is none");
+    let zero = load_here(&two().replace("nodeid: 2", "nodeid: 0")).for_start().expect("0 counts as unset");
     assert_eq!(zero.node.nodes, [NodeId(1), NodeId(0x7f00_0002)]);
 }
 
-/// As in the original: the whole name first, a part of it only if no node has that.
+/// As in corosync, a match without the domain counts only if no node has the exact host name.
 #[test]
-fn a_node_is_the_one_with_its_whole_name() {
+fn an_exact_host_name_match_selects_the_local_node() {
     let text = two().replace("name: a", "name: a.storage").replace("name: b", "name: a");
-    let node = |text: &str| load_here(text).for_start().expect("it is good").node.node;
+    let node = |text: &str| load_here(text).for_start().expect("a valid file").node.node;
     assert_eq!(node(&text), NodeId(2));
     assert_eq!(node(&text.replace("name: a\n", "name: b\n")), NodeId(1));
 }
 
-/// The first name server is gone: the second one is asked some seconds later.
+/// Simulates a resolver whose first name server is down, so that the answer arrives late.
 #[test]
 fn a_slow_name_server_is_waited_for() {
     let answer = |name: &str| {
@@ -187,27 +187,27 @@ fn a_slow_name_server_is_waited_for() {
     };
     let text =
         two().replace("name: a", "name: x").replace("127.0.0.1", "own.example").replace("127.0.0.2", "b.example");
-    let host = Host::imagined("a", &[]).with_names(answer);
+    let host = Host::fake("a", &[]).with_names(answer);
     let outcome = load_text(text.as_bytes(), &Arc::from(Path::new("/nowhere/t.conf")), "test", &host, None);
-    assert_eq!(outcome.config.as_ref().map(|config| config.node.node), Some(NodeId(1)), "{:?}", said(&outcome));
+    assert_eq!(outcome.config.as_ref().map(|config| config.node.node), Some(NodeId(1)), "{:?}", messages(&outcome));
 }
 
 #[test]
 fn multicast_needs_its_group() {
     let udp = |new: &str| load_here(&two().replace("transport: udpu", &format!("transport: udp\n    {new}")));
     let interface = |inner: &str| format!("interface {{\n        {inner}\n    }}");
-    let net = udp("").for_start().expect("the group follows").net.expect("there is a peer");
+    let net = udp("").for_start().expect("the group is derived from the cluster name").net.expect("there is a peer");
     assert_eq!(net.group(IpAddr::from([127, 0, 0, 1])), Some(IpAddr::from([239, 192, 2, 214])));
     assert!(net.block_unlisted && net.ttl == 1);
-    let broadcast = udp(&interface("broadcast: yes")).for_start().expect("it is good").net.expect("there is a peer");
+    let broadcast = udp(&interface("broadcast: yes")).for_start().expect("a valid file").net.expect("there is a peer");
     assert_eq!(broadcast.group(IpAddr::from([127, 0, 0, 1])), Some(IpAddr::from([255, 255, 255, 255])));
     let both = udp(&interface("broadcast: yes\n        mcastaddr: 226.94.1.1"));
     accepted(&both, &["warning: totem.interface.mcastaddr", "broadcast is used"]);
-    assert!(both.for_start().expect("it is good").net.is_some_and(|net| net.broadcast));
+    assert!(both.for_start().expect("a valid file").net.is_some_and(|net| net.broadcast));
     let odd = two()
         .replace("udpu", "udp\n    interface {\n        mcastport: 1\n    }")
         .replace("cluster_name: lab", "cluster_name:");
-    let net = load_here(&odd).for_start().expect("the original takes it").net.expect("there is a peer");
+    let net = load_here(&odd).for_start().expect("corosync accepts this file").net.expect("there is a peer");
     assert_eq!((net.port, net.group(IpAddr::from([127, 0, 0, 1]))), (1, Some(IpAddr::from([239, 192, 0, 0]))));
     let nameless = two().replace("udpu", "udp").replace("    cluster_name: lab\n", "");
     rejected(&load_here(&nameless), &["error: totem.cluster_name", "multicast address"]);
@@ -215,11 +215,11 @@ fn multicast_needs_its_group() {
 }
 
 #[test]
-fn timers_are_the_cores() {
+fn timers_are_derived_by_the_core() {
     let text = two()
         .replace("    version: 2", "    version: 2\n    token: 1000\n    window_size: 300")
         .replace("logging {", "evensong {\n    fail_recv_timeout_ms: 5000\n    accelerated_frames: 20\n}\nlogging {");
-    let totem = load_here(&text).for_start().expect("it is good").node.totem;
+    let totem = load_here(&text).for_start().expect("a valid file").node.totem;
     let ms = |span: evensong_core::time::Span| span.0 / 1_000_000;
     assert_eq!((ms(totem.token), ms(totem.token_retransmit), ms(totem.consensus)), (1000, 238, 1200));
     assert_eq!((ms(totem.fail_recv_time), totem.window_size), (5000, 300));
@@ -229,7 +229,7 @@ fn timers_are_the_cores() {
 #[test]
 fn options_of_quorum() {
     let quorum = |text: &str| load_here(&two().replace("logging {", &format!("quorum {{\n{text}\n}}\nlogging {{")));
-    let options = |text: &str| quorum(text).for_start().expect("it is good").node.quorum;
+    let options = |text: &str| quorum(text).for_start().expect("a valid file").node.quorum;
     let read = options("provider: corosync_votequorum\ntwo_node: 1\nwait_for_all: 0");
     assert!(read.votequorum && read.two_node && read.wait_for_all == Some(false) && read.device.is_none());
     assert_eq!(read.nodes.iter().map(|node| (node.node.0, node.votes)).collect::<Vec<_>>(), [(1, 1), (2, 1)]);
@@ -252,7 +252,7 @@ fn crypto_needs_its_key() {
 }
 
 #[test]
-fn a_log_file_that_cannot_be_fails_the_test_only() {
+fn an_unwritable_log_file_fails_only_the_configuration_test() {
     let text = "to_logfile: yes\n    logfile: /nowhere/at/all/c.log";
     let outcome = with("to_syslog: no", text);
     accepted(&outcome, &["16: error: logging.logfile", "will start without"]);
@@ -262,16 +262,16 @@ fn a_log_file_that_cannot_be_fails_the_test_only() {
 }
 
 #[test]
-fn priorities_of_the_log_may_be_capitals() {
+fn log_priorities_are_case_insensitive() {
     let outcome = with("to_syslog: no", "syslog_priority: WARNING\n    logfile_priority: Debug");
-    let log = outcome.config.expect("as with the original").log.general;
+    let log = outcome.config.expect("corosync accepts this file").log.general;
     assert_eq!((log.syslog_priority, log.logfile_priority), (Level::Warning, Level::Debug));
 }
 
 #[test]
-fn a_section_of_the_log_for_corosync_is_for_this_daemon() {
+fn a_logging_daemon_section_for_corosync_applies() {
     let section = |text: &str| with("to_syslog: no", &format!("logging_daemon {{\n{text}\ndebug: on\n}}"));
-    let log = |text: &str| section(text).config.expect("it is good").log;
+    let log = |text: &str| section(text).config.expect("a valid file").log;
     assert_eq!(log("name: corosync").general.debug, Debug::On);
     let one = log("name: corosync\nsubsys: CPG");
     assert_eq!((one.general.debug, one.subsystems["CPG"].debug), (Debug::Off, Debug::On));
@@ -279,22 +279,21 @@ fn a_section_of_the_log_for_corosync_is_for_this_daemon() {
 }
 
 #[test]
-fn strict_makes_warnings_count() {
+fn the_strict_test_fails_on_warnings() {
     let outcome = || with("version: 2", "version: 2\n    tokenn: 5000");
     assert!(outcome().for_test(false).1);
     assert!(!outcome().for_test(true).1);
 }
 
-/// The address in the list of nodes counts, as in the original: nobody looks at this one. Priority 0 stands for
-/// the default.
+/// As in corosync, the nodelist address is used and `bindnetaddr` is not parsed. Priority 0 selects the default.
 #[test]
-fn where_to_bind_may_be_anything_beside_a_nodelist() {
+fn bindnetaddr_is_ignored_with_a_nodelist() {
     let text = "version: 2\n    interface {\n        bindnetaddr: 192.168.1.0/24\n        knet_link_priority: 0\n    }";
     accepted(&with("version: 2", text), &["4: warning: totem.interface.bindnetaddr", "ignored"]);
 }
 
 #[test]
-fn our_own_section() {
+fn the_evensong_section_is_read_and_checked() {
     let alone =
         load_here("evensong {\n    single_node: yes\n    nodeid: 7\n    ipc_ring_size: 8M\n    safe_delivery: no\n}\n");
     let config = alone.for_start().expect("one node");
@@ -310,31 +309,31 @@ fn our_own_section() {
 #[test]
 fn users_and_groups() {
     let outcome = with("logging {", "uidgid {\n    uid: 4000000\n    gid: root\n}\nlogging {");
-    let keys = outcome.for_start().expect("it is good").keys;
+    let keys = outcome.for_start().expect("a valid file").keys;
     let granted = |key: &str| keys.get(key) == Some(&Value::U8(1));
     assert!(granted("uidgid.config.uid.4000000") && granted("uidgid.config.gid.0"));
     rejected(&with("logging {", "uidgid {\n    uid: no-such-user\n}\nlogging {"), &["14: error", "no-such-user"]);
 }
 
 #[test]
-fn the_directory_beside_the_file() {
+fn only_valid_files_of_uidgid_d_grant_access() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file: Arc<Path> = Arc::from(dir.path().join("t.conf"));
     let beside = dir.path().join("uidgid.d");
-    std::fs::create_dir(&beside).expect("it can be made");
+    std::fs::create_dir(&beside).expect("the directory can be created");
     let put = |name: &str, text: &str| std::fs::write(beside.join(name), text).expect("it can be written");
     put("good", "uidgid {\n    uid: 4000001\n}\n");
     put("old.bak", "rubbish");
     put("bad", "uidgid {\n    uid: 4000002\n    uid: no-such-user\n}\n");
     std::fs::write(&file, GOOD).expect("it can be written");
-    let outcome = load_text(GOOD.as_bytes(), &file, "test", &Host::imagined("a", &[]), None);
-    let keys = outcome.for_start().expect("the directory does not stop it").keys;
+    let outcome = load_text(GOOD.as_bytes(), &file, "test", &Host::fake("a", &[]), None);
+    let keys = outcome.for_start().expect("errors in uidgid.d do not prevent the start").keys;
     let granted: Vec<&String> = keys.keys().filter(|key| key.starts_with("uidgid.")).collect();
     assert_eq!(granted, ["uidgid.config.uid.4000001"]);
 }
 
 #[test]
-fn rubbish_is_an_error_and_nothing_worse() {
+fn garbage_is_rejected_without_a_panic() {
     for text in ["{", "}", ":", "a:", "a {", "a { b: c }", "\0\u{1}\u{2}", "totem {\n\n{\n{\n:\n", "a{{{{{{{{{{{{{{{{"]
     {
         assert!(load_here(text).config.is_none(), "{text:?}");
@@ -346,17 +345,17 @@ fn rubbish_is_an_error_and_nothing_worse() {
 }
 
 #[test]
-fn resources_are_checked_and_keep_nothing_from_starting() {
+fn problems_in_resources_do_not_prevent_the_start() {
     let section = |text: &str| with("logging {", &format!("resources {{\n{text}\n}}\nlogging {{"));
     accepted(&section("watchdog_timeout: 1"), &["14: error: resources.watchdog_timeout", "between 2 and 120"]);
     accepted(&section("watchdog_device: /nowhere/dog"), &["14: warning: resources.watchdog_device", "/nowhere/dog"]);
-    assert_eq!(said(&section("watchdog_device: /dev/null")), [""; 0]);
-    assert_eq!(said(&section("watchdog_device: off")), [""; 0]);
+    assert_eq!(messages(&section("watchdog_device: /dev/null")), [""; 0]);
+    assert_eq!(messages(&section("watchdog_device: off")), [""; 0]);
     let memory = |text: &str| section(&format!("system {{\nmemory_used {{\n{text}\n}}\n}}"));
     accepted(&memory("max: much"), &["16: error: resources.system.memory_used.max", "\"much\""]);
     accepted(&memory("max: 100"), &["16: warning", "never be exceeded"]);
     accepted(&memory("poll_period: 10"), &["16: error", "between 500 and 120000"]);
     accepted(&memory("recovery: pray"), &["16: warning", "none, watchdog, reboot"]);
-    assert_eq!(said(&memory("max: 90%")), [""; 0]);
-    assert_eq!(said(&memory("max: 90\nrecovery: reboot\npoll_period: 500")), [""; 0]);
+    assert_eq!(messages(&memory("max: 90%")), [""; 0]);
+    assert_eq!(messages(&memory("max: 90\nrecovery: reboot\npoll_period: 500")), [""; 0]);
 }

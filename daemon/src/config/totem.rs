@@ -1,6 +1,6 @@
-//! The `totem` section but for its timers (`ring`): version, transport, links, node ids.
+//! Checks the `totem` section: version, transport, links and node ids. The timers are in `ring`.
 //!
-//! What is refused is what corosync 3.1.7 refuses (`corosync.conf(5)`).
+//! The errors that prevent a start are those for which corosync 3.1.7 refuses a file (`corosync.conf(5)`).
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -13,10 +13,10 @@ use super::problem::{Place, Problems, Severity};
 use super::ring;
 use crate::net::TransportKind;
 
-/// Highest node id that the knet transport takes, plus one.
+/// The knet transport needs node ids below this.
 const KNET_ID_END: u32 = 65_536;
 
-/// The transport that the file names, the default when it names none or a wrong one.
+/// The configured transport, or knet if `transport` is unset or invalid.
 pub fn transport(root: &Section) -> TransportKind {
     match root.last("totem", "transport").map(|entry| entry.value.as_str()) {
         Some("udp") => TransportKind::Udp,
@@ -30,11 +30,11 @@ pub fn clears_high_bit(root: &Section) -> bool {
     root.last("totem", "clear_node_high_bit").is_some_and(|entry| entry.value == "yes")
 }
 
-/// Checks all of it.
+/// Checks the whole section, including the timers.
 pub fn check(root: &Section, nodes: &[Node], problems: &mut Problems) {
     version(root, problems);
     ring::check(root, nodes.len(), problems);
-    // The rules of the default transport would only add false causes to an invalid one.
+    // With an invalid `transport`, these checks would apply knet's rules and report misleading errors.
     if root
         .last("totem", "transport")
         .is_none_or(|entry| entry.value == "knet" || transport(root) != TransportKind::Knet)
@@ -123,7 +123,7 @@ fn interfaces(root: &Section, nodes: &[Node], problems: &mut Problems) {
     }
 }
 
-/// Each `interface` section must configure a link of its own that the nodes have.
+/// Checks that each `interface` section configures a different link, and that the nodelist has addresses on that link.
 fn links(root: &Section, nodes: &[Node], problems: &mut Problems) {
     let exists: [bool; LINKS_MAX] = std::array::from_fn(|link| nodes.iter().any(|node| node.addresses[link].is_some()));
     let mut seen = BTreeMap::new();

@@ -1,8 +1,7 @@
-//! Who besides root may connect: `uidgid` sections, and the files of `uidgid.d`.
+//! Reads the users and groups that may connect in addition to root, from `uidgid` sections and the files in `uidgid.d`.
 //!
-//! The directory lies beside the configuration file. A file there that is a backup by its name
-//! is passed over; one that has an error grants nothing and is reported, but does not stop
-//! the daemon (the original stops).
+//! That directory is next to the configuration file. Files whose names mark them as backups are ignored. A file with an
+//! error is reported and grants nothing, but the daemon still starts, whereas corosync would not.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,14 +12,14 @@ use super::parse::{self, quoted, Entry, Section};
 use super::problem::{Place, Problems, Severity};
 use crate::ipc::Access;
 
-/// Endings of names that editors and package managers give to old copies.
-const STRAY: &[&str] = &["~", ".bak", ".orig", ".old", ".save", ".swp", ".tmp", ".rej"];
-/// Parts of such names.
-const STRAY_PARTS: &[&str] = &[".rpmsave", ".rpmnew", ".rpmorig", ".dpkg-", ".ucf-"];
-/// Most files read.
+/// The suffixes that editors and package managers give to backup files.
+const BACKUP_SUFFIXES: &[&str] = &["~", ".bak", ".orig", ".old", ".save", ".swp", ".tmp", ".rej"];
+/// Substrings that also mark a backup file.
+const BACKUP_MARKERS: &[&str] = &[".rpmsave", ".rpmnew", ".rpmorig", ".dpkg-", ".ucf-"];
+/// Maximum number of files read from the directory.
 const FILES_MAX: usize = 1000;
 
-/// Reads the sections of the main file; errors there are errors.
+/// Reads the `uidgid` sections of the main file. An error in these does prevent the start.
 pub fn sections(root: &Section, problems: &mut Problems) -> Access {
     let mut access = Access::default();
     for section in root.all("uidgid") {
@@ -31,26 +30,26 @@ pub fn sections(root: &Section, problems: &mut Problems) -> Access {
     access
 }
 
-/// Adds what the directory beside `config` grants.
+/// Adds the users and groups from the `uidgid.d` next to the file `config`.
 pub fn directory(config: &Path, access: &mut Access, problems: &mut Problems) {
     let dir = config.parent().unwrap_or(Path::new(".")).join("uidgid.d");
-    let whole = Place { file: Arc::from(dir.as_path()), line: 0 };
+    let dir_place = Place { file: Arc::from(dir.as_path()), line: 0 };
     let list = match std::fs::read_dir(&dir) {
         Ok(list) => list,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return,
         Err(error) => {
-            problems.warning(&whole, "", format!("cannot read the directory: {error}"));
+            problems.warning(&dir_place, "", format!("cannot read the directory: {error}"));
             return;
         }
     };
     let mut files: Vec<_> = list.flatten().map(|file| file.path()).filter(|path| path.is_file()).collect();
     files.sort();
     if files.len() > FILES_MAX {
-        problems.flaw(&whole, "", format!("has {} files; only the first {FILES_MAX} are read", files.len()));
+        problems.flaw(&dir_place, "", format!("has {} files; only the first {FILES_MAX} are read", files.len()));
     }
     for path in files.iter().take(FILES_MAX) {
         let place = Place { file: Arc::from(path.as_path()), line: 0 };
-        if is_stray(path) {
+        if is_backup(path) {
             problems.info(&place, "", "ignored: the name indicates a backup file");
             continue;
         }
@@ -66,11 +65,11 @@ pub fn directory(config: &Path, access: &mut Access, problems: &mut Problems) {
     }
 }
 
-fn is_stray(path: &Path) -> bool {
+fn is_backup(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     name.starts_with(['.', '#'])
-        || STRAY.iter().any(|end| name.ends_with(end))
-        || STRAY_PARTS.iter().any(|part| name.contains(part))
+        || BACKUP_SUFFIXES.iter().any(|end| name.ends_with(end))
+        || BACKUP_MARKERS.iter().any(|part| name.contains(part))
 }
 
 fn file(path: &Path, place: &Place, problems: &mut Problems) -> Access {

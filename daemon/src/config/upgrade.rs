@@ -1,4 +1,4 @@
-//! Converts a udp or udpu file of any generation to the equivalent knet file.
+//! Converts a udp or udpu configuration file of openais or any corosync release to the equivalent knet file.
 //!
 //! The text is edited line by line, so comments and unrelated settings stay as they are. The result does not depend
 //! on the host.
@@ -47,7 +47,7 @@ pub struct Upgraded {
     pub notes: Vec<Problem>,
 }
 
-/// The file that the daemon would read under any of its names.
+/// The file that the daemon would read without `-c`, including the fallbacks that it tries when started as `aisexec`.
 pub fn default_file() -> PathBuf {
     match Source::locate_as(None, true) {
         Source::File(path) => path,
@@ -82,7 +82,8 @@ fn convert(bytes: &[u8], file: &Place, nodes: &[NewNode], problems: &mut Problem
         return None;
     };
     let has_nodelist = !root.all("nodelist").is_empty();
-    // Corosync 2 had another default transport, and only its files have a redundant ring without naming knet.
+    // The default transport was udp in corosync 2 and is knet in corosync 3. A file with `rrp_mode` but no `transport`
+    // is taken to be from corosync 2.
     let may_be_knet = root.last("totem", "rrp_mode").is_none() || root.last("totem", "transport").is_some();
     let was_knet = has_nodelist && totem::transport(root) == TransportKind::Knet && may_be_knet;
     let mut converter = Converter { edits: Edits::default(), was_knet, problems };

@@ -1,7 +1,7 @@
 //! Checks the `quorum` options against the nodelist and against each other (votequorum(5)).
 //!
-//! None of this prevents the start. `-t` fails if the cluster could never be quorate or be quorate twice, or if an
-//! option cannot work as written.
+//! None of this prevents the start. `-t` fails if the cluster could never be quorate, if two partitions could both be
+//! quorate, or if an option cannot work as written.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ const SWITCHES: [&str; 7] = [
     "device.master_wins",
 ];
 
-/// Checks options that votequorum accepts.
+/// Checks options that have already passed the votequorum service's own checks.
 pub fn check(root: &Section, options: &QuorumOptions, problems: &mut Problems) {
     let mut checker = Checker { root, options, problems };
     checker.values();
@@ -89,7 +89,8 @@ impl<'a> Checker<'a> {
         }
         let Some(expected) = self.options.expected_votes.map(u64::from).filter(|votes| *votes != 0) else { return };
         let quorum = expected / 2 + 1;
-        // Tracking makes the total of the nodelist a minimum.
+        // With vote tracking, which `allow_downscale` implies, a lower `expected_votes` is raised to the total of the
+        // nodelist.
         let is_raised = expected < total && (self.options.allow_downscale || self.options.expected_votes_tracking);
         let (severity, effect) = if expected == total || is_raised {
             return;

@@ -1,7 +1,8 @@
-//! Writes problems to the log and the history once they last, and again when they end.
+//! Writes a problem to the log and the history once it has lasted for a grace period, and again when it ends.
 //!
-//! The diagnosis of one incident changes while it lasts: a stalled ring waits for other nodes, and an absent node is first
-//! frozen and then silent. An incident ends only once, so it is identified by what does not change.
+//! The diagnosis of an incident can change while it lasts: a stalled ring waits first for one node and then for
+//! another, or an absent node is first frozen and then silent. Each incident must still end only once. A ring-wide
+//! problem is therefore identified by its kind alone, and an absence by the absent node.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -11,12 +12,13 @@ use super::summary::Kind;
 use crate::history::{event, Record};
 use crate::log::{self, Subsystem};
 
-/// Shorter problems are part of ordinary starts, reloads and membership changes.
+/// Problems that end sooner than this are a normal part of starts, reloads and membership changes, and are not
+/// reported.
 const GRACE: Duration = Duration::from_secs(3);
-/// A stop of delivery may end in a fence, so it is recorded sooner.
+/// A delivery stall may lead to fencing, so it is recorded sooner.
 const DELIVERY_GRACE: Duration = Duration::from_millis(500);
-/// The kinds that describe the whole ring, whichever nodes they name.
-const OF_THE_RING: [Kind; 3] = [Kind::Delivery, Kind::Unstable, Kind::Overloaded];
+/// The kinds of problem that concern the whole ring. The nodes that they name are not part of their identity.
+const RING_WIDE: [Kind; 3] = [Kind::Delivery, Kind::Unstable, Kind::Overloaded];
 
 #[derive(Debug)]
 struct Alarm {
@@ -26,10 +28,10 @@ struct Alarm {
     reported: Option<Problem>,
 }
 
-/// The state of the ring, beside its problems.
+/// The state of the ring that `Alarms::update` needs in addition to the problems.
 #[derive(Clone, Copy, Debug)]
 pub struct Circumstances<'a> {
-    /// The nodes that are expected and are no members.
+    /// The nodes that are expected but are not members.
     pub absent: &'a [u32],
     /// When the ring last delivered.
     pub progress: Instant,
@@ -40,12 +42,12 @@ pub struct Circumstances<'a> {
 #[derive(Debug, Default)]
 pub struct Alarms {
     current: BTreeMap<(Kind, Option<u8>, Vec<u32>), Alarm>,
-    /// Since when each node is absent, and the cause that was reported last.
+    /// For each absent node: when its absence began, and the cause that was last reported.
     absences: BTreeMap<u32, (Instant, Option<Problem>)>,
 }
 
 impl Alarms {
-    /// Logs what has begun or ended, and returns the records of that.
+    /// Logs the problems that have begun or ended, and returns their history records.
     pub fn update(
         &mut self,
         problems: &[Problem],
@@ -53,7 +55,7 @@ impl Alarms {
     ) -> Vec<Record> {
         let (mut before, mut raised) = (std::mem::take(&mut self.current), Vec::new());
         for problem in problems {
-            let nodes = if OF_THE_RING.contains(&problem.kind) { Vec::new() } else { problem.nodes.clone() };
+            let nodes = if RING_WIDE.contains(&problem.kind) { Vec::new() } else { problem.nodes.clone() };
             let (began, grace) = if problem.kind == Kind::Delivery { (progress, DELIVERY_GRACE) } else { (now, GRACE) };
             let key = (problem.kind, problem.link, nodes);
             let earlier = before.remove(&key).unwrap_or(Alarm { noticed: now, began, reported: None });
@@ -70,7 +72,7 @@ impl Alarms {
         resolved.chain(raised.into_iter().map(raise)).collect()
     }
 
-    /// Returns the beginning and the last cause of the absences that have ended.
+    /// Updates `absences`, and returns the start time and last cause of each absence that has ended.
     fn follow_absences(&mut self, absent: &[u32], raised: &[&Problem], now: Instant) -> Vec<(Instant, Problem)> {
         let mut before = std::mem::take(&mut self.absences);
         for node in absent {
@@ -117,36 +119,37 @@ fn record(event: &str, Problem { kind, nodes, link, what, .. }: &Problem) -> Rec
 mod tests {
     use super::*;
 
-    /// Reviews once per second for 40 s. `state` gives the problem and the absent nodes of each second.
+    /// Calls `update` once per second for 40 s, and returns the records. `state` gives the problem and the absent nodes
+    /// for each second.
     fn play(state: impl Fn(u64) -> (Option<(Kind, &'static [u32])>, &'static [u32])) -> Vec<String> {
-        let (mut alarms, start, mut told) = (Alarms::default(), Instant::now(), Vec::new());
+        let (mut alarms, start, mut recorded) = (Alarms::default(), Instant::now(), Vec::new());
         for second in 0..40 {
             let (problem, absent) = state(second);
             let problem =
                 problem.map(|(kind, nodes)| Problem { absent: absent.to_vec(), ..Problem::new(kind, nodes, "", "") });
             let circumstances = Circumstances { absent, progress: start, now: start + Duration::from_secs(second) };
             for Record { event, cause, duration_ms, .. } in alarms.update(problem.as_slice(), circumstances) {
-                told.push(format!("{second} {event} {} {}", cause.unwrap_or_default(), duration_ms.unwrap_or(0)));
+                recorded.push(format!("{second} {event} {} {}", cause.unwrap_or_default(), duration_ms.unwrap_or(0)));
             }
         }
-        told
+        recorded
     }
 
     #[test]
     fn case_vm_7_a_stall_has_one_begin_and_one_end_with_its_whole_duration() {
         let waits_for: [&[u32]; 3] = [&[], &[3], &[2, 3]];
-        let told = play(|at| ((2..17).contains(&at).then(|| (Kind::Delivery, waits_for[at as usize / 6])), &[]));
-        assert_eq!(told, ["3 problem delivery 0", "17 resolved delivery 17000"]);
+        let recorded = play(|at| ((2..17).contains(&at).then(|| (Kind::Delivery, waits_for[at as usize / 6])), &[]));
+        assert_eq!(recorded, ["3 problem delivery 0", "17 resolved delivery 17000"]);
     }
 
     #[test]
     fn case_vm_7_an_absence_ends_when_the_node_is_back() {
-        let told = play(|at| match at {
+        let recorded = play(|at| match at {
             0..10 => (Some((Kind::Frozen, &[3])), &[3]),
             10..20 => (Some((Kind::Silent, &[3])), &[3]),
             20..22 => (Some((Kind::Apart, &[3])), &[3]),
             _ => (None, &[]),
         });
-        assert_eq!(told, ["3 problem frozen 0", "13 problem silent 0", "22 resolved silent 22000"]);
+        assert_eq!(recorded, ["3 problem frozen 0", "13 problem silent 0", "22 resolved silent 22000"]);
     }
 }

@@ -1,4 +1,6 @@
-//! Finds out what the next start would find, on a thread of its own: it reads files and resolves names.
+//! Predicts problems of the daemon's next start, such as an invalid or edited configuration file, a changed key or a
+//! host name that resolves to another address. The checks read files and resolve names, so they run on their own
+//! thread.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,20 +20,20 @@ use crate::log::{self, Subsystem};
 use crate::net::way::longest_packet;
 use crate::net::TransportKind;
 
-/// How often a node with peers looks for changed files. A node without peers looks only when asked.
+/// How often a node with peers checks for changed files. A node without peers checks only on request.
 const POLL: Duration = Duration::from_secs(2);
 /// How often unchanged files are checked again, since names and directories change too.
 const RECHECK: Duration = Duration::from_secs(60);
-/// The same after a finding, since a repair may be in any file or name server.
+/// The shorter interval while there is a finding, since the repair may happen in a file that is not watched or in DNS.
 const RECHECK_FAULT: Duration = Duration::from_secs(10);
 const HOSTS: &str = "/etc/hosts";
-/// What `netmtu` does not count of an IPv6 packet.
+/// The number of bytes by which a full IPv6 packet exceeds `netmtu`.
 pub const IPV6_EXTRA: u32 = 3;
 
 /// The address in use for each node and link.
 pub type Addresses = BTreeMap<(u32, u8), IpAddr>;
 
-/// The running daemon, which the files are compared with.
+/// The active configuration and addresses, which the files are compared with.
 #[derive(Debug)]
 struct Baseline {
     setup: Arc<Setup>,
@@ -44,11 +46,12 @@ struct Shared {
     findings: Vec<Finding>,
 }
 
-/// The thread, as the event loop sees it.
+/// The event loop's handle to the inspector thread.
 #[derive(Debug)]
 pub struct Inspector {
     shared: Arc<Mutex<Shared>>,
-    /// The loop's copy. It never waits for the lock, whose holder has no real-time priority.
+    /// The event loop's copy of the shared state. The loop must not wait for the lock, because the thread that holds it
+    /// has no real-time priority.
     own: Shared,
     wake: SyncSender<()>,
 }
@@ -61,15 +64,16 @@ impl Inspector {
     pub fn start(setup: Arc<Setup>) -> Inspector {
         let own = Shared { baseline: Arc::new(Baseline { setup, addresses: Addresses::new() }), findings: Vec::new() };
         let (shared, (wake, woken)) = (Arc::new(Mutex::new(own.clone())), sync_channel(1));
-        let theirs = Arc::clone(&shared);
-        if let Err(error) = std::thread::Builder::new().name("inspector".to_owned()).spawn(move || run(&theirs, &woken))
+        let for_thread = Arc::clone(&shared);
+        if let Err(error) = std::thread::Builder::new().name("inspector".to_owned()).spawn(move || run(&for_thread, &woken))
         {
             log::warning!(Subsystem::Main, "Cannot start a thread to check the configuration file: {error}");
         }
         Inspector { shared, own, wake }
     }
 
-    /// Sets what the files are compared with, and returns the latest findings about that configuration.
+    /// Sets the active configuration and addresses, and returns the latest findings that were made for that
+    /// configuration.
     pub fn compare_with(&mut self, setup: &Arc<Setup>, addresses: Addresses) -> Vec<Finding> {
         let is_reloaded = !Arc::ptr_eq(setup, &self.own.baseline.setup);
         if is_reloaded {
@@ -90,7 +94,7 @@ impl Inspector {
         self.own.findings.clone()
     }
 
-    /// Asks for a look now.
+    /// Wakes the thread for an immediate check.
     pub fn hurry(&self) {
         let _asked_already = self.wake.try_send(());
     }
@@ -120,7 +124,7 @@ fn run(shared: &Mutex<Shared>, woken: &Receiver<()>) {
                 shared.findings = findings.iter().chain(&names.findings).cloned().collect();
             }
         };
-        // A slow name server must not hold the other findings back.
+        // Publish before resolving names too, so that a slow name server does not delay the other findings.
         publish(&names);
         names.renew(&baseline, &[HOSTS.into()], |baseline| [moved_name(baseline), wrong_name(baseline)].concat());
         publish(&names);
@@ -134,7 +138,7 @@ fn stamp(path: &Path) -> Stamp {
     path.metadata().ok().map(|data| (data.ino(), data.size(), data.ctime(), data.ctime_nsec()))
 }
 
-/// The result of a costly check, and what it depends on.
+/// The cached result of an expensive check, and the inputs that it depends on.
 #[derive(Default)]
 struct Check {
     made: Option<(Arc<Baseline>, Instant)>,
@@ -189,7 +193,7 @@ fn concern(note: &Problem) -> Option<Finding> {
     Some(Finding::new(kind, &note.text))
 }
 
-/// What `-t` says if the host has another node's address instead of its own.
+/// Returns the warning of `-t` if the host has the address of another node instead of the local node's.
 fn wrong_name(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
     let host = Host::this();
     if !setup.has_peers || addresses.iter().any(|((node, _), address)| *node == setup.node && host.has(*address)) {
@@ -232,7 +236,8 @@ fn state_dir(dir: &Path) -> Result<(), nix::Error> {
     }
 }
 
-/// The peers whose route fragments full packets. knet adapts by itself.
+/// Finds the peers whose path MTU is too small for a full packet. This is skipped for knet, which adapts its packet
+/// size.
 fn path_mtu(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
     let mut findings = Vec::new();
     let is_measured = |node: u32| node != setup.node && setup.layout.transport != TransportKind::Knet;

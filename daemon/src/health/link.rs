@@ -1,4 +1,4 @@
-//! The record of one link to one peer, and what it shows.
+//! Tracks the state of one link to one peer, and derives a finding from it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -13,31 +13,34 @@ use crate::net::Symptom;
 /// This many failures within [`FLAPPING_WINDOW`] make a link flapping.
 const FLAPPING: usize = 3;
 const FLAPPING_WINDOW: Duration = Duration::from_secs(60);
-/// Counters are read about once a second, so only what is seen this long after an event has happened after it.
+/// Packet counters are read about once a second. A packet is certain to have arrived after an event only if it is
+/// counted at least this much later.
 pub const SETTLING: Duration = Duration::from_millis(1500);
-/// A link that answers and yet is down has a small MTU, unless it loses this share of its pings.
+/// If pings are answered but knet reports the link as down, the cause is packet loss from this percentage up, and
+/// otherwise a small MTU.
 const LOSSY_PERCENT: u32 = 10;
 
 /// The evidence about one link.
 #[derive(Debug, Default)]
 pub struct LinkRecord {
     pub address: Option<IpAddr>,
-    /// Since when knet has the link down. Other transports do not watch links.
+    /// When knet reported the link as down. The other transports do not monitor links.
     down_since: Option<Instant>,
     was_up: bool,
-    /// The last ping that arrived, and the last answer, which shows that this node's packets arrive.
+    /// When a packet from the peer last arrived.
     pub received: Option<Instant>,
+    /// When the peer last proved that it receives the local node's packets, as with a pong.
     pub answered: Option<Instant>,
     /// The pings and pongs counted so far.
     counted: (u64, u64),
     quality: LinkQuality,
     failures: u64,
     recent_failures: VecDeque<Instant>,
-    /// The latest symptom of each rank.
+    /// The latest send or receive error of each type, by `Symptom::rank`. A lower rank is the better explanation.
     symptoms: BTreeMap<u8, (Symptom, Instant)>,
 }
 
-/// A change of a link that had been up.
+/// A failure or recovery of a link that has been up before. A recovery has the length of the outage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
     Failed,
@@ -49,7 +52,7 @@ impl LinkRecord {
         self.was_up && self.down_since.is_none()
     }
 
-    /// Takes knet's verdict.
+    /// Records whether knet reports the link as up.
     pub fn set_connected(&mut self, connected: bool, now: Instant) -> Option<Change> {
         if connected {
             let had_failed = std::mem::replace(&mut self.was_up, true);
@@ -65,8 +68,9 @@ impl LinkRecord {
         })
     }
 
-    /// The peer has joined, so earlier failures may have been its restarts.
-    pub fn forgive(&mut self) {
+    /// Forgets the recent failures when the peer joins. They may have been its restarts, which must not count as
+    /// flapping.
+    pub fn reset_flapping(&mut self) {
         self.recent_failures.clear();
     }
 
@@ -84,7 +88,8 @@ impl LinkRecord {
         self.symptoms.insert(symptom.rank(), (symptom, now));
     }
 
-    /// What is wrong with the link, from the local address `own`. Evidence counts for the time `fresh`.
+    /// Returns the link's fault, if any. `own` is the local address on the link. Evidence older than `fresh` is
+    /// ignored.
     pub fn finding(&self, own: Option<IpAddr>, fresh: Duration, now: Instant) -> Option<Finding> {
         let Some(address) = self.address else { return Some(Finding::new(Kind::Unresolved, "")) };
         if let Some(own) = own.filter(|own| own.is_ipv4() != address.is_ipv4()) {

@@ -1,4 +1,5 @@
-//! Evidence about this node that needs two looks: clients that make no progress, and the share of lost frames.
+//! Finds local problems that show only over time: clients that make no progress, and a high rate of retransmit
+//! requests.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -13,17 +14,18 @@ use crate::ipc::{ClientStats, Server};
 /// A client with a backlog, or under backpressure, is stuck if it makes no progress for this long. Under load both
 /// states come and go.
 const STUCK: Duration = Duration::from_millis(400);
-/// The period over which losses are counted, and the share and number that show a fault of the network.
+/// Retransmit requests are counted over this period. They indicate a network fault if they reach both the percentage of
+/// received frames and the minimum number below.
 const LOSS_PERIOD: Duration = Duration::from_secs(3);
 const LOSS_PERCENT: u64 = 2;
 const LOSS_MIN: u64 = 15;
 
-/// Since when a counter of each connection has not moved.
+/// For each connection: its process id, a progress counter, and when that counter last changed.
 #[derive(Debug, Default)]
-struct Standstill(BTreeMap<ClientId, (i32, u64, Instant)>);
+struct ProgressTracker(BTreeMap<ClientId, (i32, u64, Instant)>);
 
-impl Standstill {
-    /// Takes the waiting connections, and returns those whose `progress` is stuck.
+impl ProgressTracker {
+    /// Returns those of the `waiting` connections whose `progress` counter has not changed for `STUCK`.
     fn update(
         &mut self,
         waiting: impl Iterator<Item = (ClientId, ClientStats)>,
@@ -44,12 +46,13 @@ impl Standstill {
 /// Watches the local clients.
 #[derive(Debug, Default)]
 pub struct ClientWatch {
-    readers: Standstill,
-    senders: Standstill,
+    readers: ProgressTracker,
+    senders: ProgressTracker,
 }
 
 impl ClientWatch {
-    /// The worst stuck client, and an exhausted limit. `block` is the oldest block of a group on the ring.
+    /// Reports at most one stuck client, and any exhausted connection limit. `block` describes the CPG group that flow
+    /// control has blocked longest.
     pub fn findings(&mut self, server: &Server, block: Option<&Fault>, me: NodeId, now: Instant) -> Vec<Finding> {
         let all = || server.clients.iter().map(|(id, client)| (id, client.stats()));
         let read = |stats: &ClientStats| stats.counters.events.wrapping_sub(stats.queued as u64);
@@ -80,10 +83,10 @@ fn title(pid: i32) -> String {
     format!("{} (process {pid})", crate::sys::process::name(pid))
 }
 
-/// Watches how many frames this node must request again.
+/// Watches the rate of the local node's retransmit requests.
 #[derive(Debug, Default)]
 pub struct LossWatch {
-    /// The start of the period, with the requests and the received frames by then.
+    /// The start of the period, with the counts of retransmit requests and received frames at that time.
     start: Option<(Instant, u64, u64)>,
     percent: Option<u64>,
 }

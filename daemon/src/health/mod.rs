@@ -1,12 +1,17 @@
-//! Which node is at fault, and why: evidence, its exchange among the members, and one diagnosis.
+//! Health monitoring: finds out which node or link is at fault, and why.
 //!
-//! | part | job |
+//! About once a second, the event loop runs a *review*. A review turns the local node's observations into *findings*,
+//! and puts these into a *summary*, which is multicast to the other members when it changes. From all summaries, each
+//! member then derives the same *problems*, which `evensong status` shows.
+//!
+//! | module | job |
 //! |---|---|
-//! | `peers`, `peer`, `link` | the record of the other nodes |
-//! | `local`, `overload`, `reloads`, `inspector` | evidence about this node, and about its next start |
-//! | `summary` | the findings that follow, which the ring carries to all members |
-//! | `diagnosis` | the problems that follow from all summaries; the same on each member |
-//! | `alarms` | those problems in the log and the history |
+//! | `peers`, `peer`, `link` | track the other nodes and the links to them |
+//! | `local`, `overload`, `reloads`, `inspector` | collect evidence about the local node and its next start |
+//! | `setup` | extracts the settings that the diagnosis needs |
+//! | `summary` | defines the findings and their encoding |
+//! | `diagnosis` | derives the problems from all summaries |
+//! | `alarms` | writes the problems to the log and the history |
 
 mod alarms;
 pub mod diagnosis;
@@ -49,19 +54,21 @@ use crate::history::{event, History, Record};
 use crate::ipc::Server;
 use crate::net::{Transport, TransportKind};
 
-/// The interval of reviews. They use the loop's other wake-ups, so an idle node without peers has none.
+/// The interval of periodic reviews. These run only when the event loop wakes up anyway, so an idle node without peers
+/// has none.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The delay of a review after an event, and the least time between two.
+/// The delay of a review after an event, and the minimum time between two reviews.
 const SOON: Duration = Duration::from_millis(100);
-/// The pairs of nodes that add as much again. A review takes time for each pair, and so does a round of summaries.
+/// Large clusters wait one `SOON` for this many pairs of nodes, because the cost of a review and of an exchange of
+/// summaries grows with the number of pairs.
 const PAIRS_PER_SOON: usize = 1024;
 /// A summary in which only measurements have changed is sent at most this often.
 const REFRESH: Duration = Duration::from_secs(5);
 /// How long a scheduling pause remains a problem.
 const PAUSE_MEMORY: Duration = Duration::from_secs(600);
-/// Shorter stalls remain of long token visits.
+/// Shorter stalls are not recorded in the history, because a long token visit can cause them.
 const STALL_MIN: Duration = Duration::from_millis(500);
-/// The least time for which a packet counts as evidence.
+/// The minimum time for which a received packet counts as evidence.
 const FRESH_MIN: Duration = Duration::from_secs(3);
 
 fn duration(span: Span) -> Duration {
@@ -85,15 +92,16 @@ pub struct Health {
     alarms: Alarms,
     /// The file that events are appended to.
     pub history: History,
-    /// The latest verdict and its time.
+    /// Whether the partition is quorate, and since when.
     quorum: Option<(bool, Instant)>,
     pause: Option<(Instant, Duration)>,
-    /// The daemon needs a sentinel and has none.
+    /// Set if the daemon should have a sentinel, the helper process that reports its crash to the other nodes, but has
+    /// none.
     pub lacks_sentinel: bool,
     synchronized: bool,
     summary: Summary,
     sent: Option<(Summary, Instant)>,
-    /// The summary that the event loop has yet to pass to the node.
+    /// The encoded summary that the event loop has yet to pass to the core for multicast.
     pub outgoing: Option<Vec<u8>>,
     problems: Vec<Problem>,
     reviewed: Option<Instant>,
@@ -133,11 +141,12 @@ impl Health {
         }
     }
 
+    /// Schedules a review soon.
     fn hurry(&mut self, now: Instant) {
         (self.due, self.urgent) = (self.due.min(now + SOON + self.slack()), self.setup.has_peers);
     }
 
-    /// What a cluster of more than 45 nodes adds to the delays.
+    /// The extra delay for large clusters. It is zero for up to 45 nodes.
     fn slack(&self) -> Duration {
         SOON * (self.setup.layout.nodes.len().pow(2) / PAIRS_PER_SOON).saturating_sub(1) as u32
     }
@@ -148,12 +157,12 @@ impl Health {
         now >= self.due
     }
 
-    /// When the loop must wake up for it, if at all.
+    /// When the event loop must wake up for the next review, if at all.
     pub fn deadline(&self) -> Option<Instant> {
         self.urgent.then_some(self.due)
     }
 
-    /// Takes what the node has seen.
+    /// Records an observation of the protocol core, and schedules a review.
     #[cold]
     pub fn observe(&mut self, observation: Observation, now: Instant) {
         let layout = &self.setup.layout;
@@ -218,41 +227,41 @@ impl Health {
         }
     }
 
-    /// Takes the transport's list of links.
+    /// Records the transport's current link states.
     pub fn on_links(&mut self, links: &[Link], now: Instant) {
         self.peers.on_links(links, &self.setup.layout, now).into_iter().for_each(|record| self.history.add(record));
         self.hurry(now);
     }
 
-    /// Takes what a membership frame shows of its sender.
+    /// Records the state of a node, as shown by a membership frame from it.
     pub fn on_sign(&mut self, node: NodeId, sign: Sign, now: Instant) {
         self.peers.on_sign(node, sign, now);
     }
 
-    /// The event loop has not run for this long.
+    /// Records that the event loop was not scheduled for `length`.
     pub fn on_pause(&mut self, length: Duration, now: Instant) {
         self.pause = Some((now, length));
         let record = Record::new(event::PAUSE, "The daemon was not scheduled").lasting(length);
         self.history.add(Record { cause: Some(Kind::Paused.name()), charged: vec![self.setup.node], ..record });
     }
 
-    /// The event loop has woken up this long after its deadline.
+    /// Records that the event loop woke up `delay` after its deadline.
     #[inline]
     pub fn on_wakeup(&mut self, delay: Duration, now: Instant) {
         self.overload.on_wakeup(delay, now);
     }
 
-    /// An operator has cleared the statistics of pauses.
+    /// Forgets the last scheduling pause. Called when an operator clears the `schedmiss` statistics.
     pub fn forget_pause(&mut self) {
         self.pause = None;
     }
 
-    /// The daemon begins to read its configuration.
+    /// Called when the daemon begins to read its configuration for a reload.
     pub fn on_reading(&mut self) {
         self.reloads.begin();
     }
 
-    /// The daemon has applied a configuration, or has failed to.
+    /// Records the result of a reload.
     pub fn on_reloaded(&mut self, result: Result<Setup, String>, now: Instant) {
         let requester = self.reloads.end(result.as_ref().map(|setup| &setup.not_applied[..]));
         let by = requester.map_or("by a signal".to_owned(), |node| format!("from {}", self.setup.layout.title(node)));
@@ -272,7 +281,8 @@ impl Health {
         self.hurry(now);
     }
 
-    /// A client is about to read the result. Returns whether the last review is too old for that.
+    /// Called before a client reads the health data. Returns whether the last review is too old, so that the caller
+    /// must run one first.
     pub fn on_query(&mut self, now: Instant) -> bool {
         let is_stale = self.reviewed.is_none_or(|at| now - at >= SOON);
         if is_stale {
@@ -308,7 +318,7 @@ impl Health {
     }
 
     fn record_changes(&mut self, progress: Instant, now: Instant) {
-        // Without a nodelist, only the problems say who is expected.
+        // Without a nodelist, the expected nodes are known only from the problems.
         let expected = self.setup.layout.nodes.keys().chain(self.problems.iter().flat_map(|it| &it.absent));
         let absent = Vec::from_iter(BTreeSet::from_iter(expected.copied().filter(|it| !self.peers.is_member(*it))));
         for record in self.alarms.update(&self.problems, Circumstances { absent: &absent, progress, now }) {
@@ -316,7 +326,8 @@ impl Health {
         }
     }
 
-    /// With classic membership, a node with an older `config_version` joins, announces it and exits.
+    /// Marks the peers that left because of an older `config_version`. With corosync's membership protocol, such a node
+    /// joins, announces its version and then exits.
     fn recognize_outdated(&mut self, node: &Node, now: Instant) {
         let own = node.config().config_version;
         for (id, peer) in self.peers.records.iter_mut().filter(|(_, peer)| peer.has_bounced()) {
@@ -392,19 +403,20 @@ impl Health {
         }
     }
 
-    /// Offers the summary to the other members if they lack it.
+    /// Queues the local summary for multicast if it has changed. A new ring or reload result is sent at once, and other
+    /// changes are rate-limited.
     fn publish(&mut self, now: Instant) {
-        let is_news = |(sent, at): &(Summary, Instant)| {
+        let must_send = |(sent, at): &(Summary, Instant)| {
             let is_awaited = (sent.ring, &sent.reload) != (self.summary.ring, &self.summary.reload);
             let gap = if sent.is_like(&self.summary) { REFRESH } else { Duration::ZERO } + 8 * self.slack();
             is_awaited || *sent != self.summary && now - *at >= gap
         };
-        if self.synchronized && self.setup.has_peers && self.sent.as_ref().is_none_or(is_news) {
+        if self.synchronized && self.setup.has_peers && self.sent.as_ref().is_none_or(must_send) {
             (self.outgoing, self.sent) = (Some(self.summary.encode()), Some((self.summary.clone(), now)));
         }
     }
 
-    /// When the last review was.
+    /// The time of the last review.
     pub fn reviewed(&self) -> Option<Instant> {
         self.reviewed
     }

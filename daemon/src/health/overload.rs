@@ -1,17 +1,19 @@
-//! Recognizes a host that is too busy to run the daemon on time.
+//! Detects a host that is too busy to run the daemon on time.
 //!
-//! Its pings and pongs are late then, so that healthy links look slow or lossy from both ends.
+//! Such a daemon sends its pings and pongs late, so healthy links look slow or lossy from both ends. The diagnosis then
+//! reports the overload instead of those links.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use super::summary::{Finding, Kind};
 
-/// A round trip has several wake-ups, and a link is slow when those add 100 ms.
+/// A wake-up counts as late from this delay. A ping's round trip includes several wake-ups, which together reach the
+/// 100 ms at which a link counts as slow.
 const LATE: Duration = Duration::from_millis(25);
 /// Such a delay in most wake-ups is a problem by itself, since it adds to every token rotation.
 const VERY_LATE: Duration = Duration::from_millis(100);
-/// So many late wake-ups within [`WINDOW`] are no single pause.
+/// This many late wake-ups within [`WINDOW`] indicate overload rather than a single pause.
 const WAKEUPS: usize = 16;
 const WINDOW: Duration = Duration::from_secs(20);
 
@@ -27,7 +29,7 @@ pub struct OverloadWatch {
 }
 
 impl OverloadWatch {
-    /// The event loop has woken up `delay` after its deadline.
+    /// Records that the event loop woke up `delay` after its deadline.
     #[inline]
     pub fn on_wakeup(&mut self, delay: Duration, now: Instant) {
         if delay >= LATE {
@@ -36,9 +38,10 @@ impl OverloadWatch {
         }
     }
 
-    /// An overload is reported from its first effect, such as one of the `findings`, until the daemon runs on time again.
+    /// Reports an overload from the time that it first has an effect, such as a slow link among `findings`, until the
+    /// daemon runs on time again.
     pub fn finding(&mut self, findings: &[Finding], now: Instant) -> Option<Finding> {
-        // Fewer late wake-ups keep it going, or it would come and go.
+        // Hysteresis: a reported overload needs fewer late wake-ups to persist, so that it does not flap.
         let needed = if self.is_reported { WAKEUPS / 4 } else { WAKEUPS };
         let is_late = self.late.get(needed - 1).is_some_and(|(at, _)| now - *at < WINDOW);
         let is_severe = self.late.iter().filter(|(_, delay)| *delay >= VERY_LATE).count() > WAKEUPS / 2;

@@ -1,4 +1,6 @@
-//! The record of one other node: its links, what it runs, and why it last left.
+//! Tracks one other node: its links, which daemon it runs, and why it last left the ring.
+//!
+//! Some evidence comes from the node's sentinel, a helper process that reports when the daemon exits or stops running.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,10 +16,11 @@ use serde_json::{json, Value};
 use super::link::{LinkRecord, SETTLING};
 use super::summary::{Finding, Kind, Summary};
 
-/// A node that leaves this soon after joining has refused the cluster's `config_version`, if its own is older.
+/// If a node with an older `config_version` leaves within this time of joining, it is assumed to have exited for that
+/// reason.
 const REFUSAL: Duration = Duration::from_secs(10);
 
-/// What a membership frame shows of its sender.
+/// The state of a node, as shown by a membership frame from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sign {
     /// Its daemon has sent the frame.
@@ -29,7 +32,7 @@ pub enum Sign {
 }
 
 impl Sign {
-    /// The sender of a frame and what that shows; `None` for data and tokens, which only members send.
+    /// The sender of a frame and its state; `None` for data frames and tokens, which only members send.
     #[inline]
     pub fn of(frame: &[u8]) -> Option<(NodeId, Sign)> {
         let header =
@@ -43,7 +46,7 @@ impl Sign {
     }
 }
 
-/// What a node runs, as far as its announcement shows.
+/// The daemon that a node runs, as shown by the capabilities that it announces during service synchronization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Daemon {
     Corosync,
@@ -72,13 +75,14 @@ impl Left {
     }
 }
 
-/// The local side of the links, and how long evidence counts.
+/// The local state that the evidence about peers is evaluated against.
 #[derive(Debug)]
 pub struct Viewpoint<'a> {
     /// The local address of each link without a local fault.
     pub links: &'a BTreeMap<u8, Option<IpAddr>>,
-    /// Whether the transport watches links.
+    /// Whether the transport monitors links, which only knet does.
     pub watched: bool,
+    /// Evidence older than this is ignored.
     pub fresh: Duration,
     pub now: Instant,
 }
@@ -92,8 +96,9 @@ pub struct Peer {
     pub summary: Option<Summary>,
     /// When it last joined, and the sequence number of that ring.
     pub joined: Option<(Instant, u64)>,
-    /// The evidence since it last joined, and the one before.
+    /// Why it left, if it has left since it last joined.
     pub left: Option<Left>,
+    /// Why it left before it last joined.
     left_before: Option<Left>,
 }
 
@@ -107,17 +112,18 @@ impl Peer {
         is_new
     }
 
-    /// It is a member of a new ring. If it has `joined`, it may be another daemon.
+    /// Called when the peer is a member of a new ring. A peer that has `joined` may have restarted, so its daemon and
+    /// summary are forgotten.
     pub fn on_ring(&mut self, joined: bool, ring_seq: u64, now: Instant) {
         let left = self.left.take();
         if joined {
             (self.joined, self.daemon, self.summary) = (Some((now, ring_seq)), None, None);
             self.left_before = left.or(self.left_before.take());
-            self.links.values_mut().for_each(LinkRecord::forgive);
+            self.links.values_mut().for_each(LinkRecord::reset_flapping);
         }
     }
 
-    /// Whether it left right after it had joined, without being killed or known to be outdated.
+    /// Whether the peer left right after joining, and is not known to have been killed or to be outdated.
     pub fn has_bounced(&self) -> bool {
         let is_early = |(left, (joined, _)): (&Left, (Instant, u64))| {
             left.reason < Departure::Killed && left.at - joined < REFUSAL
@@ -133,12 +139,13 @@ impl Peer {
     /// Adds the findings about this peer, which is `node`.
     pub fn add_findings(&self, node: u32, is_member: bool, view: &Viewpoint<'_>, findings: &mut Vec<Finding>) {
         let mut add = |finding: Finding| Finding { peers: vec![node], ..finding }.merge_into(findings);
-        // Its last packets are still being counted, and its links stay up for a while.
-        let is_news = |at: &Instant| {
+        // Ignore packets from just after a departure: the peer's last ones are still being counted, and its links stay
+        // up for a while.
+        let is_recent = |at: &Instant| {
             view.now - *at < view.fresh && self.left.as_ref().is_none_or(|left| *at > left.at + SETTLING)
         };
-        let sign = self.sign.filter(|(_, at)| is_news(at)).map(|(sign, _)| sign);
-        let has_pinged = self.links.values().filter_map(|link| link.received).any(|at| is_news(&at));
+        let sign = self.sign.filter(|(_, at)| is_recent(at)).map(|(sign, _)| sign);
+        let has_pinged = self.links.values().filter_map(|link| link.received).any(|at| is_recent(&at));
         let runs = sign == Some(Sign::Running) || (sign.is_none() && view.watched && has_pinged);
         for (number, link) in self.links.iter().filter(|_| view.watched || !is_member) {
             let Some(own) = view.links.get(number) else { continue };
@@ -161,12 +168,14 @@ impl Peer {
             add(Finding::new(Kind::Frozen, ""));
         }
         if let Some(left) = &self.left {
-            // The other details are times, which differ among the nodes that left together.
+            // The details of the other reasons contain times. They are dropped, so that nodes that left together share
+            // one finding.
             add(Finding::new(left.kind(), if left.reason >= Departure::Killed { &left.detail } else { "" }));
         }
     }
 
-    /// What it runs, for `evensong status`. An earlier release is recognized by its capabilities.
+    /// The peer's daemon and version, for `evensong status`. Releases that send no summary are recognized by their
+    /// capability flags.
     pub fn daemon_json(&self) -> Value {
         let (implementation, version) = match self.daemon {
             None => return Value::Null,

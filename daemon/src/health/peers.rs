@@ -1,4 +1,4 @@
-//! The records of all other nodes. It turns what the ring and the transport observe into evidence and history.
+//! Tracks all other nodes, and turns the observations of the ring and the transport into findings and history records.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -23,7 +23,7 @@ pub struct Peers {
     /// The members, this node included.
     pub members: Vec<u32>,
     pub records: BTreeMap<u32, Peer>,
-    /// The latest symptoms that concern no single peer, by link and rank.
+    /// The latest send and receive errors that belong to no known peer, by link and `Symptom::rank`.
     anonymous: BTreeMap<(u8, u8), (Symptom, Instant)>,
 }
 
@@ -36,7 +36,8 @@ impl Peers {
         self.members.binary_search(&node).is_ok()
     }
 
-    /// The record of a node. Without a nodelist any id can appear, so an absent node then makes room.
+    /// The record of a peer, which is created if necessary. Without a nodelist any id can appear, so a full table
+    /// evicts an absent node.
     fn entry(&mut self, node: u32) -> Option<&mut Peer> {
         if self.records.len() >= 2 * NODES_MAX && !self.records.contains_key(&node) {
             let absent = self.records.keys().copied().find(|other| !self.is_member(*other))?;
@@ -63,7 +64,7 @@ impl Peers {
         }
     }
 
-    /// Takes the capabilities of the members; the others run corosync.
+    /// Records the capabilities that the members announced. A member that announced none runs corosync.
     pub fn on_synchronized(&mut self, announced: &[(NodeId, u64)]) {
         let flags: BTreeMap<u32, u64> = announced.iter().map(|(node, flags)| (node.0, *flags)).collect();
         for node in &self.members {
@@ -118,7 +119,7 @@ impl Peers {
         for (kind, nodes) in &by_cause {
             text += &format!("; left ({}): {}", kind.name(), layout.names(nodes));
         }
-        // If most members fall silent at once, the fault is more likely on this side.
+        // If most members fall silent at once, the fault is more likely in the local partition.
         let stayed: Vec<u32> = before.into_iter().filter(|node| !left.contains(node)).collect();
         let is_cut_off = by_cause.get(&Kind::Silent).is_some_and(|silent| silent.len() > stayed.len());
         let cause = if is_cut_off { Some(Kind::NoContact) } else { by_cause.keys().next().copied() };
@@ -126,7 +127,7 @@ impl Peers {
         Record { cause: cause.map(Kind::name), charged, ..Record::new(event::MEMBERSHIP, text) }
     }
 
-    /// Takes the transport's list of links, and returns their failures and recoveries.
+    /// Updates the link states, and returns history records for the links that failed or recovered.
     pub fn on_links(&mut self, links: &[Link], layout: &Layout, now: Instant) -> Vec<Record> {
         let (mut records, mut listed) = (Vec::new(), BTreeMap::<u32, Vec<u8>>::new());
         for Link { node: NodeId(node), number, address, connected, .. } in links {
@@ -148,7 +149,8 @@ impl Peers {
         records
     }
 
-    /// Takes what the transport has counted and noticed. Without link states, the ring's `progress` proves contact.
+    /// Records the transport's packet counters and errors. udp and udpu have no counters per link, so there the time of
+    /// the ring's last `progress` serves as proof of contact with each member.
     pub fn on_traffic(
         &mut self,
         knet: Option<&KnetStats>,

@@ -1,14 +1,17 @@
-//! Matches readings of the configuration with the requests that the ring has ordered.
+//! Tracks which reload request each reload result answers, so that `corosync-cfgtool -R` can wait for the results of
+//! all members.
 
 use super::summary::Reload;
 
 /// The reloads of this node.
 #[derive(Debug, Default)]
 pub struct Reloads {
-    /// The last request, which has the same number on all members, and the node that made it.
+    /// The id of the last request: the ring sequence number, and the count of requests on that ring. Requests are
+    /// delivered in agreed order, so the id is the same on all members.
     requested: (u64, u64),
+    /// The node that made that request.
     requester: Option<u32>,
-    /// The same when the current reading began.
+    /// The values of `requested` and `requester` when the daemon last began to read the file.
     reading: ((u64, u64), Option<u32>),
     pub last: Option<Reload>,
 }
@@ -19,12 +22,14 @@ impl Reloads {
         (self.requested, self.requester) = ((ring_seq, if ring == ring_seq { count + 1 } else { 1 }), Some(by));
     }
 
-    /// A reading covers all earlier requests. After a signal there may be no new one.
+    /// Called when the daemon begins to read the file. That answers all requests so far. If a signal caused the reload,
+    /// there may be no new request.
     pub fn begin(&mut self) {
         self.reading = (self.requested, self.requester.take().or(self.reading.1));
     }
 
-    /// Takes the keys that were not applied, or the error. Returns the node that asked for the reading, if one did.
+    /// Records the result: the changed keys that were not applied, or the error. Returns the node that requested the
+    /// reload, if any.
     pub fn end(&mut self, result: Result<&[String], &String>) -> Option<u32> {
         let not_applied = result.ok().filter(|keys| !keys.is_empty()).map(|keys| keys.join(", "));
         self.last = Some(Reload { request: self.reading.0, error: result.err().cloned(), not_applied });

@@ -33,19 +33,21 @@ pub struct Setup {
     pub(super) key_file: PathBuf,
     pub(super) state_dir: PathBuf,
     pub(super) has_peers: bool,
-    /// The longest of any link; zero without knet.
+    /// The longest ping interval of any link; zero without knet.
     pub(super) ping_interval: Duration,
-    /// Bytes of a packet, as `netmtu` counts them.
+    /// The effective `netmtu`.
     pub(super) frame_size: u32,
-    /// The settings with which a restarted node would not fit in, if they differed from the active ones.
+    /// The settings that must not differ between the file and the active configuration, or a restarted node would no
+    /// longer match the cluster.
     pub(super) essentials: BTreeMap<String, String>,
-    /// Its keys, and those that a reload has left as they were.
+    /// The configuration as cmap keys.
     pub(super) keys: Keys,
+    /// The changed keys that the reload could not apply.
     pub(super) not_applied: Vec<String>,
 }
 
 impl Setup {
-    /// Takes them from a checked configuration.
+    /// Extracts the setup from a validated configuration.
     pub fn new(config: &DaemonConfig) -> Setup {
         let text = |key: &str| config.keys.get(key).and_then(Value::as_text);
         let ports = match &config.net {
@@ -139,7 +141,8 @@ pub fn shared_settings<'a>(
     KEYS.map(key).into_iter().chain(typed).chain(nodelist).map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// Covers ids and votes. Addresses may be spelled differently on each node, and a wrong one shows on its link.
+/// Summarizes the node ids and votes. Addresses are left out, because each node may spell them differently, and a wrong
+/// one shows as a link fault.
 fn nodelist_digest(config: &NodeConfig) -> String {
     let mut votes: BTreeMap<u32, u32> = config.nodes.iter().map(|node| (node.0, 1)).collect();
     votes.extend(config.quorum.nodes.iter().map(|entry| (entry.node.0, entry.votes)));

@@ -1,4 +1,5 @@
-//! What a member tells the others about itself and its links.
+//! The summary that each member multicasts to the others: its version, the settings that must agree, and its findings
+//! about itself and its peers.
 //!
 //! The encoding is JSON, so that a later release can add fields and kinds.
 
@@ -8,7 +9,8 @@ use evensong_core::service::summary::SUMMARY_MAX;
 use evensong_proto::ids::NODES_MAX;
 use serde::{Deserialize, Serialize};
 
-/// Most findings and settings in a summary, most nodes that its findings name together, and most characters of a text.
+/// The limits of a summary: its findings, its settings, the node ids in all findings together, and the characters of
+/// each text.
 const FINDINGS_MAX: usize = 48;
 const SETTINGS_MAX: usize = 32;
 const NAMED_MAX: usize = 4 * NODES_MAX;
@@ -38,17 +40,20 @@ pub enum Kind {
     Slow,
     Lossy,
     Recovering,
+    /// Small packets pass, but full-sized ones do not.
     DataPath,
     PathMtu,
     // Nodes outside the ring.
     Frozen,
     Probation,
     PartialConnectivity,
+    /// The node is running but is not in the ring, for no known reason.
     Apart,
     Outdated,
     Killed,
     Stopped,
     Crashed,
+    /// The node was removed for stalling the ring repeatedly.
     Stalls,
     Silent,
     NoContact,
@@ -59,6 +64,7 @@ pub enum Kind {
     StartFails,
     KeyChanged,
     FileChanged,
+    /// A host name in the nodelist no longer resolves to the address in use.
     NameMoved,
     StateDir,
     WrongName,
@@ -76,10 +82,12 @@ pub enum Kind {
     ClientBlocked,
     ClientBehind,
     ClientLimit,
-    // Evidence that is no problem by itself: packets of an absent node arrive; it runs but has no two-way contact; an
-    // unlisted address sends packets.
+    // The next three kinds are only evidence, and are never reported as problems.
+    /// Packets from an absent node arrive.
     Heard,
+    /// An absent node is running, but has no two-way connectivity.
     Unreachable,
+    /// Packets arrive from an address that is not in the nodelist.
     Stranger,
     /// A kind of a later release.
     #[default]
@@ -119,7 +127,7 @@ impl Finding {
         Finding { kind, detail: detail.into(), ..Finding::default() }
     }
 
-    /// Adds it to a list, together with one that differs only in peers and figure.
+    /// Adds the finding to a list. It is merged with an existing one that differs only in `peers` and `figure`.
     pub fn merge_into(self, findings: &mut Vec<Finding>) {
         let is_alike =
             |other: &&mut Finding| (other.kind, other.link, &other.detail) == (self.kind, self.link, &self.detail);
@@ -137,7 +145,8 @@ impl Finding {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Reload {
-    /// The last request that it covers: the ring's sequence number, and the request's position on that ring.
+    /// The last reload request that this result answers: the ring sequence number, and the count of requests on that
+    /// ring.
     pub request: (u64, u64),
     /// Why it failed.
     pub error: Option<String>,
@@ -146,7 +155,8 @@ pub struct Reload {
     pub not_applied: Option<String>,
 }
 
-/// A member's summary. It says nothing about the key: members share one, and each compares it with its own file.
+/// A member's summary. It has nothing about the cluster key: all members necessarily use the same one, and each
+/// compares it with its own key file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Summary {
@@ -165,9 +175,9 @@ pub struct Summary {
 impl Summary {
     /// Applies the limits, which bound the work of a diagnosis.
     pub fn bounded(mut self) -> Summary {
-        let mut room = NAMED_MAX;
+        let mut remaining = NAMED_MAX;
         self.findings.truncate(FINDINGS_MAX);
-        self.findings.retain(|finding| room.checked_sub(finding.peers.len()).map(|rest| room = rest).is_some());
+        self.findings.retain(|finding| remaining.checked_sub(finding.peers.len()).map(|rest| remaining = rest).is_some());
         self.settings =
             self.settings.into_iter().filter(|(name, _)| name.len() <= TEXT_MAX).take(SETTINGS_MAX).collect();
         let details = self.findings.iter_mut().map(|finding| &mut finding.detail);
@@ -178,7 +188,7 @@ impl Summary {
         self
     }
 
-    /// Its bytes, without the last findings if they do not fit.
+    /// Encodes the summary. If it is too large, findings are dropped from the end.
     pub fn encode(&self) -> Vec<u8> {
         let mut sent = self.clone();
         loop {
@@ -194,7 +204,7 @@ impl Summary {
         serde_json::from_slice(bytes).ok().map(Summary::bounded)
     }
 
-    /// Whether the two differ at most in the details and figures of their findings.
+    /// Whether the two summaries differ at most in the `detail` and `figure` of their findings.
     pub fn is_like(&self, other: &Summary) -> bool {
         let alike =
             |(one, two): (&Finding, &Finding)| (one.kind, one.link, &one.peers) == (two.kind, two.link, &two.peers);

@@ -1,7 +1,8 @@
-//! The history: what happened on this node, kept in the state directory for `evensong history`.
+//! The history: a persistent record of the cluster events that this node saw, kept in the state directory for
+//! `evensong history`.
 //!
-//! `record` is the file format, `writer` appends on a thread of its own, and `timeline` reads and merges files,
-//! with the corrections of `skew`.
+//! `record` defines the file format, and `writer` appends to the file on its own thread. `timeline` reads and merges
+//! the files of several nodes, and `skew` corrects for differences between their clocks.
 
 mod record;
 mod skew;
@@ -16,12 +17,13 @@ pub use writer::History;
 
 use crate::config::{self, Source};
 
-/// Files are named this and the node id; the previous one has `.1` appended.
+/// A history file is named with this prefix and the node id. The rotated file has `.1` appended.
 const FILE_PREFIX: &str = "history_";
 /// A file is rotated before it exceeds this.
 const FILE_MAX: u64 = 4 << 20;
 
-/// The state directory of a daemon with this configuration file, or the usual one, even if the file has errors.
+/// The state directory that this configuration file selects, even if the file has errors. `None` means the daemon's
+/// default file.
 pub fn directory(config_file: Option<&Path>) -> PathBuf {
     config::state_dir(&Source::locate(config_file))
 }

@@ -41,19 +41,19 @@ pub struct Record {
     pub event: String,
     /// Its description.
     pub text: String,
-    /// The length of what ended with it.
+    /// The duration of the stall, outage or problem that ended with this event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration_ms: Option<u64>,
     /// The kind of problem that caused it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
-    /// The nodes that it is charged to.
+    /// The nodes that the event is attributed to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub charged: Vec<u32>,
     /// The link concerned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<u8>,
-    /// In a start: the kernel's boot id.
+    /// In a `start` event: the kernel's boot id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<String>,
 }
@@ -70,7 +70,7 @@ impl Record {
         Record { duration_ms: Some(duration.as_millis() as u64), ..self }
     }
 
-    /// Its line.
+    /// Encodes the record as one line of the file.
     pub(super) fn encode(&self) -> Vec<u8> {
         let json = serde_json::to_vec(self).expect("a record has only numbers and strings");
         [MARKER, format!("{:08x} ", crc32fast::hash(&json)).as_bytes(), &json, b"\n"].concat()

@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 
 use super::{event, Record};
 
-/// The members of a healthy ring install it closer together than this.
+/// The members of a healthy ring install it within this time of each other, so a smaller difference is not corrected.
 const TOLERANCE_MS: u64 = 1000;
 
-/// The id of the ring whose installation this is.
+/// The ring id, if the record is that of a new membership.
 fn ring(record: &Record) -> Option<&str> {
     let text = record.text.strip_prefix("Ring ").filter(|_| record.event == event::MEMBERSHIP)?;
     text.split(',').next()
 }
 
-/// The time of each ring that several nodes have recorded, by the clock of most. Of two, the later one counts, because
-/// a pause makes a clock lag.
+/// The reference time of each ring that several nodes recorded: the median of their timestamps. Of two middle values
+/// the later one is used, because a pause makes a clock lag.
 #[derive(Debug)]
 pub struct RingTimes(BTreeMap<String, u64>);
 
@@ -36,15 +36,16 @@ impl RingTimes {
         RingTimes(seen.into_iter().filter_map(median).collect())
     }
 
-    /// What to add to the time of a record that installs a shared ring.
+    /// The clock correction in milliseconds, if the record is that of a ring with a reference time.
     fn measure(&self, record: &Record) -> Option<i64> {
         let time = *self.0.get(ring(record)?)?;
         Some(if time.abs_diff(record.time_ms) < TOLERANCE_MS { 0 } else { time.wrapping_sub(record.time_ms) as i64 })
     }
 
-    /// What to add to the time of each record of one node.
+    /// The clock correction for each record of one node.
     ///
-    /// A pause is followed by what matters, so the next shared ring of the same run gives the correction, or else the last.
+    /// A record gets the correction of the next shared ring in the same run of the daemon, because the events after a
+    /// pause matter most. Records after the last shared ring get the correction of that ring.
     pub fn corrections(&self, records: &[Record]) -> Vec<i64> {
         let mut corrections = Vec::with_capacity(records.len());
         for run in records.chunk_by(|_, next| next.event != event::START) {

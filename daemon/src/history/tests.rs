@@ -1,4 +1,4 @@
-//! The format, damage, rotation and merging.
+//! Tests the history's file format, its recovery from damage, its rotation, and the merging of several nodes' files.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -131,7 +131,7 @@ fn case_vm_4_the_events_of_a_paused_guest_are_placed_by_the_rings() {
     let dir = tempfile::tempdir().expect("a directory");
     let ring =
         |node, second: u64, id: &str| record(node, 1000 * second, event::MEMBERSHIP, &format!("Ring {id}, some"));
-    // Node 3 stands still from second 10 to second 70. The others remove it meanwhile.
+    // Node 3 and its clock are paused from second 10 to second 70. The other nodes remove it meanwhile.
     for node in [1, 2] {
         let records = [ring(node, 1, "1.8"), ring(node, 20, "1.c"), ring(node, 80, "1.10"), ring(node, 95, "1.14")];
         fs::write(dir.path().join(format!("history_{node}")), lines(&records)).expect("writable");

@@ -1,4 +1,4 @@
-//! Reads the history files of any nodes into one timeline.
+//! Merges the history files of one or more nodes into one timeline.
 
 use std::collections::{BTreeMap, HashSet};
 use std::io::Read;
@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use super::skew::RingTimes;
 use super::{event, Record, FILE_MAX, FILE_PREFIX};
 
-/// Most bytes read from one file, which may be a concatenation of many.
+/// Maximum number of bytes read from one file, which may be a concatenation of many history files.
 const READ_MAX: u64 = 64 * FILE_MAX;
 
 /// Merged records.
@@ -15,9 +15,9 @@ const READ_MAX: u64 = 64 * FILE_MAX;
 pub struct Timeline {
     /// The records by time, corrected for clocks that disagree. Those of one node keep their order.
     pub records: Vec<Record>,
-    /// The files with damaged or unknown records, and how many places each has.
+    /// The files with damaged or unknown records, each with the number of damaged regions.
     pub damaged: Vec<(PathBuf, usize)>,
-    /// The nodes whose records were moved, each with the largest correction in milliseconds.
+    /// The nodes whose clocks were corrected for sorting, each with the largest correction in milliseconds.
     pub skewed: Vec<(u32, u64)>,
 }
 
@@ -91,7 +91,8 @@ fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Inserts what neither the daemon nor its sentinel could record about the end of a run.
+/// Inserts a `crash` event before a start if the previous run ended without a record, or if the host was reset without
+/// a clean shutdown. The boot id tells a crash of the daemon from a reset of the host.
 fn with_crashes(records: Vec<Record>) -> Vec<Record> {
     let (mut all, mut boot, mut end) = (Vec::<Record>::new(), None, None::<&str>);
     for record in records {

@@ -1,6 +1,6 @@
 //! Appends records on a thread of its own, so that a slow or full disk never delays the ring.
 //!
-//! Each batch is synchronized to disk at once, because the next event may be a fence.
+//! Each batch is synchronized to disk at once, because the node may be fenced next.
 
 use std::collections::VecDeque;
 use std::fs::{DirBuilder, File, OpenOptions};
@@ -13,24 +13,24 @@ use std::time::Duration;
 use super::{event, Record, FILE_MAX, FILE_PREFIX};
 use crate::log::{self, Subsystem};
 
-/// Most records that wait for the thread, and most that it keeps while writes fail.
+/// The capacity of the queue to the writer thread, and of the thread's own buffer while writes fail.
 pub(super) const QUEUE: usize = 1024;
 /// The interval of attempts while writes fail.
 const RETRY: Duration = Duration::from_secs(2);
 /// How long a shutdown waits for the disk.
-const PATIENCE: Duration = Duration::from_millis(500);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A record, after the number of those before it that found the queue full.
+/// The number of records dropped since the last one was queued, and the next record.
 type Queued = (u64, Box<Record>);
 
-/// The history of the running daemon. No method but `close` and `drop` waits.
+/// The writer of the running daemon's history. Only `close` and `drop` block.
 #[derive(Debug)]
 pub struct History {
     node: u32,
     queue: Option<SyncSender<Queued>>,
     /// Disconnects when the thread ends.
     ended: Receiver<()>,
-    /// Records that found the queue full.
+    /// The number of records dropped because the queue was full.
     lost: u64,
 }
 
@@ -57,21 +57,21 @@ impl History {
         self.lost = if is_queued { 0 } else { self.lost + 1 };
     }
 
-    /// Waits until all records are on the disk, for at most `patience`.
-    pub fn close(mut self, patience: Duration) {
-        self.wait(patience);
+    /// Waits until all records are on the disk, for at most `timeout`.
+    pub fn close(mut self, timeout: Duration) {
+        self.wait(timeout);
     }
 
-    fn wait(&mut self, patience: Duration) {
+    fn wait(&mut self, timeout: Duration) {
         if self.queue.take().is_some() {
-            let _late = self.ended.recv_timeout(patience);
+            let _late = self.ended.recv_timeout(timeout);
         }
     }
 }
 
 impl Drop for History {
     fn drop(&mut self) {
-        self.wait(PATIENCE);
+        self.wait(SHUTDOWN_TIMEOUT);
     }
 }
 
@@ -147,7 +147,8 @@ impl Appender {
         Ok(())
     }
 
-    /// Opens the file anew for each batch, since an operator may have removed it. Returns its size too.
+    /// Opens the file, and returns it with its size. It is reopened for each batch, since an operator may have removed
+    /// it.
     fn open(&self) -> io::Result<(File, u64)> {
         let dir = self.path.parent().unwrap_or(Path::new("."));
         DirBuilder::new().recursive(true).mode(0o755).create(dir)?;

@@ -1,4 +1,4 @@
-//! How a line looks: the formats of corosync 3.1.
+//! Formats log lines as corosync 3.1 does.
 //!
 //! - standard error: `Nov 30 23:16:12.713 notice  [MAIN  ] text`
 //! - file: `Nov 30 23:16:12.713 [PID] host program notice  [MAIN  ] text`
@@ -14,16 +14,16 @@ use crate::sys::clock::local_time;
 
 const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-/// A message on its way to the targets.
+/// A log message.
 #[derive(Clone, Debug)]
 pub struct Record {
     /// Its importance.
     pub level: Level,
-    /// Where it comes from.
+    /// The subsystem that logged it.
     pub subsystem: Subsystem,
     /// When it was logged.
     pub time: SystemTime,
-    /// What it says.
+    /// The message text.
     pub text: String,
     /// Module, file and line of the source.
     pub source: (&'static str, &'static str, u32),
@@ -95,7 +95,7 @@ impl Format {
             (false, false) => Ok(()),
         }
         .unwrap_or_default();
-        // One message is one line, whatever is in it.
+        // Escape control characters, so that a message is always one line.
         line.push_str(&printable(record.text.trim_end()));
     }
 }
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_have_the_originals_shape() {
+    fn lines_have_the_format_of_corosync() {
         let config = LogConfig { timestamp: Timestamp::Off, ..LogConfig::default() };
         let format = Format::new(&config);
         assert_eq!(format.for_stderr(&record("hello")), "notice  [MAIN  ] hello\n");
@@ -141,9 +141,9 @@ mod tests {
         assert!(syslog.ends_with(&format!("evensongd[{}]:   [MAIN  ] hello", std::process::id())), "{syslog}");
     }
 
-    /// Many system logs drop what is debugging; whoever asks this daemon for it gets it, as from the original.
+    /// Many syslog configurations drop debug messages, so these are sent at priority info, as corosync does.
     #[test]
-    fn debugging_gets_through_the_system_log() {
+    fn debug_messages_go_to_syslog_as_info() {
         let format = Format::new(&LogConfig::default());
         for (level, priority) in [(Level::Info, "<30>"), (Level::Debug, "<30>"), (Level::Trace, "<31>")] {
             let line = format.for_syslog(&Record { level, ..record("x") }, 3);

@@ -1,4 +1,4 @@
-//! Levels, subsystems, and the settings of the log as the `logging` section gives them.
+//! Log levels, subsystems, and the logger's settings from the `logging` section.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -13,17 +13,17 @@ pub enum Level {
     Alert = 1,
     /// A part has failed.
     Crit = 2,
-    /// Something asked for was not done.
+    /// An operation has failed.
     Error = 3,
     /// Something is likely wrong.
     Warning = 4,
-    /// An event that operators follow.
+    /// A normal event of interest to operators.
     Notice = 5,
-    /// What the daemon does.
+    /// Routine activity.
     Info = 6,
-    /// For finding errors.
+    /// Debugging detail.
     Debug = 7,
-    /// For finding errors, every step.
+    /// Debugging detail for every step.
     Trace = 8,
 }
 
@@ -43,7 +43,7 @@ impl Level {
         }
     }
 
-    /// The level that a configuration's word names, in letters of any size.
+    /// Parses the name of a level, ignoring case.
     pub fn from_word(word: &str) -> Option<Level> {
         Some(match word.to_ascii_lowercase().as_str() {
             "emerg" => Level::Emerg,
@@ -58,8 +58,8 @@ impl Level {
         })
     }
 
-    /// The number that syslog takes. It knows no trace; and as many system logs drop what is debugging, that goes as
-    /// info, as with the original.
+    /// The syslog priority. Many syslog configurations drop debug messages, so these are sent as info, as corosync
+    /// does. Syslog has no trace level, so trace is sent as debug.
     pub fn syslog_code(self) -> u8 {
         match self {
             Level::Debug => Level::Info as u8,
@@ -73,13 +73,13 @@ impl Level {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Subsystem {
-    /// Start, stop, everything without a name of its own.
+    /// Startup, shutdown, and everything without its own subsystem.
     Main,
     /// The configuration.
     Config,
     /// The ring.
     Totem,
-    /// Services as such.
+    /// The service framework.
     Serv,
     /// Local clients.
     Ipc,
@@ -89,11 +89,11 @@ pub enum Subsystem {
     Evs,
     /// The configuration map.
     Cmap,
-    /// Control of the cluster.
+    /// The CFG service: reload, shutdown and node status.
     Cfg,
     /// Quorum.
     Quorum,
-    /// Votes.
+    /// The votequorum service.
     Votequorum,
     /// The load test.
     Pload,
@@ -106,7 +106,7 @@ pub enum Subsystem {
 }
 
 impl Subsystem {
-    /// All of them, in the order of their numbers.
+    /// All subsystems, in the order of their discriminants.
     pub const ALL: [Subsystem; 15] = [
         Subsystem::Main,
         Subsystem::Config,
@@ -159,7 +159,7 @@ pub enum Timestamp {
     HighResolution,
 }
 
-/// Whether messages below the priorities are logged too.
+/// The `debug` setting, which enables debug messages regardless of the configured priorities.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Debug {
     /// No.
@@ -174,7 +174,7 @@ pub enum Debug {
 /// Facility `daemon` of the system log.
 pub const FACILITY_DAEMON: u8 = 3;
 
-/// Where messages go and from which level on.
+/// The destinations of a subsystem's messages, and the minimum level for each.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     /// To standard error.
@@ -249,11 +249,11 @@ pub struct LogConfig {
     pub timestamp: Timestamp,
     /// Whether file and line of the source are shown.
     pub fileline: bool,
-    /// Whether the module of the source is shown (Rust has no name of the function at hand).
+    /// Whether the source module is shown. It stands in for the function name, which Rust does not provide.
     pub function_name: bool,
     /// Whether the flight recorder runs.
     pub blackbox: bool,
-    /// What holds for all subsystems without an entry of their own.
+    /// The settings for all subsystems without their own entry.
     pub general: Target,
     /// Subsystems with settings of their own, by name in capitals.
     pub subsystems: BTreeMap<String, Target>,
@@ -274,7 +274,7 @@ impl Default for LogConfig {
 }
 
 impl LogConfig {
-    /// What holds for a subsystem.
+    /// The effective settings of a subsystem.
     pub fn target(&self, subsystem: Subsystem) -> &Target {
         self.subsystems.get(subsystem.name()).unwrap_or(&self.general)
     }

@@ -1,12 +1,12 @@
-//! The daemon's log: levels, subsystems, targets as corosync's `logging` section sets them.
+//! The daemon's logger, with the levels, subsystems and destinations (*targets*) of corosync's `logging` section.
 //!
-//! Whoever logs only puts a record into a bounded queue; a thread of the log's own writes.
-//! When the queue is full the record is dropped and counted, and the count is logged as soon
-//! as there is room: the protocol never waits for a disk, a terminal or the system log.
-//! Before [`init`] and after the [`Logger`] is gone, messages go straight to standard error.
+//! The protocol must never wait for a disk, a terminal or syslog. A logging call therefore only puts a record into a
+//! bounded queue, and the logging thread writes it. If the queue is full, the record is dropped, and the number of
+//! dropped records is logged later. Before [`init`] and after the [`Logger`] is dropped, messages go directly to
+//! standard error.
 //!
-//! Use the macros: `log::notice!(Subsystem::Main, "ring {id} formed")`. The flight recorder gets all of
-//! it, whatever the targets want.
+//! Use the macros: `log::notice!(Subsystem::Main, "ring {id} formed")`. The flight recorder gets every message,
+//! whatever the configured levels.
 
 pub mod flight;
 mod format;
@@ -43,11 +43,11 @@ pub enum StartError {
     Thread(#[source] std::io::Error),
 }
 
-/// Records that wait for the log's thread at most.
+/// The capacity of the queue to the logging thread.
 const QUEUE_MAX: usize = 4096;
-/// Longest text of a message in bytes; longer ones are cut, visibly.
+/// Maximum length of a message in bytes. A longer one is truncated and marked with `[cut]`.
 const TEXT_MAX: usize = 4096;
-/// Longest wait for the log's thread when the daemon ends.
+/// How long an exiting daemon waits for the logging thread.
 const FLUSH_MAX: Duration = Duration::from_secs(2);
 
 /// Least important level that is written, per subsystem, plus one; 0 means none.
@@ -57,37 +57,38 @@ static QUEUE: OnceLock<Queue> = OnceLock::new();
 
 enum Message {
     Record(Record),
-    /// Answer whether all files are open, if anybody wants to know.
+    /// Reopen the log files, and report on the channel, if there is one, whether all are open.
     Reopen(Option<SyncSender<bool>>),
-    /// Other targets are wanted from now on.
+    /// Apply the settings in `PendingConfig`.
     Configure,
-    /// Answer when everything before is written.
+    /// Reply once all earlier records are written.
     Flush(SyncSender<()>),
     Stop,
 }
 
-/// The way to the log's thread.
+/// The sending side of the queue to the logging thread.
 #[derive(Clone)]
 struct Queue {
     sender: SyncSender<Message>,
     dropped: Arc<AtomicU64>,
-    wanted: Arc<Mutex<Wanted>>,
+    pending: Arc<Mutex<PendingConfig>>,
 }
 
-/// The latest settings, until the log's thread takes them on.
+/// New settings that the logging thread has not applied yet.
 #[derive(Default)]
-struct Wanted {
+struct PendingConfig {
     config: Option<LogConfig>,
-    /// There was no room to tell it: the queue is full.
-    untold: bool,
+    /// Set if the `Configure` message did not fit into the queue. The thread checks this after every message that it
+    /// receives.
+    is_unsignalled: bool,
 }
 
-fn lock(wanted: &Mutex<Wanted>) -> MutexGuard<'_, Wanted> {
-    wanted.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(pending: &Mutex<PendingConfig>) -> MutexGuard<'_, PendingConfig> {
+    pending.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Queue {
-    /// Puts a record in, or counts it as dropped. `false` when the thread is gone.
+    /// Queues a record, or counts it as dropped. Returns `false` if the thread has exited.
     fn put(&self, record: Record) -> bool {
         match self.sender.try_send(Message::Record(record)) {
             Ok(()) => true,
@@ -99,7 +100,7 @@ impl Queue {
         }
     }
 
-    /// Puts a message in, waiting for room until `deadline`.
+    /// Queues a message, waiting for free space until `deadline`.
     fn put_by(&self, mut message: Message, deadline: Instant) -> bool {
         loop {
             match self.sender.try_send(message) {
@@ -111,22 +112,23 @@ impl Queue {
         }
     }
 
-    /// Other targets from now on. Where those in use hang and the queue is full, they count as soon as it moves.
+    /// Passes new settings to the thread. If the current targets block and the queue is full, the settings apply as
+    /// soon as the thread receives its next message.
     fn configure(&self, config: LogConfig) {
-        let mut wanted = lock(&self.wanted);
-        wanted.config = Some(config);
-        wanted.untold = self.sender.try_send(Message::Configure).is_err();
+        let mut pending = lock(&self.pending);
+        pending.config = Some(config);
+        pending.is_unsignalled = self.sender.try_send(Message::Configure).is_err();
     }
 
-    fn flush(&self, patience: Duration) -> bool {
-        let deadline = Instant::now() + patience;
+    fn flush(&self, timeout: Duration) -> bool {
+        let deadline = Instant::now() + timeout;
         let (sender, receiver) = mpsc::sync_channel(1);
         self.put_by(Message::Flush(sender), deadline)
             && receiver.recv_timeout(deadline.saturating_duration_since(Instant::now())).is_ok()
     }
 }
 
-/// Keeps the log's thread; when dropped, what is queued is written (for a bounded time).
+/// Owns the logging thread. Dropping it writes the queued records, with a timeout.
 pub struct Logger {
     queue: Queue,
     thread: Option<JoinHandle<()>>,
@@ -134,8 +136,8 @@ pub struct Logger {
 
 impl Drop for Logger {
     fn drop(&mut self) {
-        // A target that hangs must not keep the daemon from ending: only a thread that has
-        // answered is waited for.
+        // A blocked target must not prevent the daemon from exiting, so the thread is joined only if the flush
+        // succeeded.
         if self.queue.flush(FLUSH_MAX) && self.queue.put_by(Message::Stop, Instant::now() + FLUSH_MAX) {
             if let Some(thread) = self.thread.take() {
                 // A panic there has been reported by the panic hook.
@@ -145,9 +147,9 @@ impl Drop for Logger {
     }
 }
 
-/// Starts the log. To be called once, before other threads and before real-time scheduling
-/// (the log's thread keeps the ordinary class). Targets that cannot be opened are left out,
-/// with a message to the others.
+/// Starts the logger. Call it once, before starting other threads and before enabling real-time scheduling, so that the
+/// logging thread keeps the normal scheduling class. A target that cannot be opened is skipped, and the error is logged
+/// to the others.
 pub fn init(config: &LogConfig) -> Result<Logger, StartError> {
     let logger = start(config)?;
     set_levels(config);
@@ -165,7 +167,7 @@ fn set_levels(config: &LogConfig) {
     }
 }
 
-/// Does as `config` says from now on, while the daemon runs.
+/// Applies new settings while the daemon runs.
 pub fn reconfigure(config: LogConfig) {
     set_levels(&config);
     if let Some(queue) = QUEUE.get() {
@@ -174,46 +176,46 @@ pub fn reconfigure(config: LogConfig) {
 }
 
 fn start(config: &LogConfig) -> Result<Logger, StartError> {
-    let (targets, complaints) = Targets::open(config.clone());
+    let (targets, errors) = Targets::open(config.clone());
     let (sender, receiver) = mpsc::sync_channel(QUEUE_MAX);
-    let queue = Queue { sender, dropped: Arc::new(AtomicU64::new(0)), wanted: Arc::default() };
-    let (dropped, wanted) = (queue.dropped.clone(), queue.wanted.clone());
+    let queue = Queue { sender, dropped: Arc::new(AtomicU64::new(0)), pending: Arc::default() };
+    let (dropped, pending) = (queue.dropped.clone(), queue.pending.clone());
     let thread = std::thread::Builder::new()
         .name("log".to_owned())
-        .spawn(move || write_all(targets, &receiver, &dropped, &wanted))
+        .spawn(move || write_all(targets, &receiver, &dropped, &pending))
         .map_err(StartError::Thread)?;
-    for complaint in complaints {
-        // The target that is missing may be the only one.
+    for message in errors {
+        // The target that failed may be the only one, so write the error to standard error too.
         if !config.general.to_stderr {
-            tell_in_time(format!("{complaint}\n"));
+            tell_in_time(format!("{message}\n"));
         }
-        queue.put(record(Level::Error, Subsystem::Main, complaint, (module_path!(), file!(), line!())));
+        queue.put(record(Level::Error, Subsystem::Main, message, (module_path!(), file!(), line!())));
     }
     Ok(Logger { queue, thread: Some(thread) })
 }
 
-/// The log's thread.
-fn write_all(mut targets: Targets, receiver: &Receiver<Message>, dropped: &AtomicU64, wanted: &Mutex<Wanted>) {
+/// The main loop of the logging thread.
+fn write_all(mut targets: Targets, receiver: &Receiver<Message>, dropped: &AtomicU64, pending: &Mutex<PendingConfig>) {
     while let Ok(message) = receiver.recv() {
-        let mut is_due = std::mem::take(&mut lock(wanted).untold);
+        let mut is_due = std::mem::take(&mut lock(pending).is_unsignalled);
         match message {
             Message::Record(record) => targets.write(&record),
             Message::Reopen(answer) => {
                 let done = targets.reopen();
                 if let Some(answer) = answer {
-                    // Whoever asked may have stopped waiting.
+                    // The caller may have timed out.
                     let _ = answer.send(done);
                 }
             }
             Message::Configure => is_due = true,
             Message::Flush(answer) => {
-                // Whoever asked may have stopped waiting.
+                // The caller may have timed out.
                 let _ = answer.send(());
             }
             Message::Stop => return,
         }
-        // Not locked meanwhile: opening a file may take any time.
-        let config = lock(wanted).config.take_if(|_| is_due);
+        // The lock is released before the settings are applied, because opening a file can block.
+        let config = lock(pending).config.take_if(|_| is_due);
         if let Some(config) = config {
             configure(&mut targets, config);
         }
@@ -226,8 +228,8 @@ fn write_all(mut targets: Targets, receiver: &Receiver<Message>, dropped: &Atomi
 }
 
 fn configure(targets: &mut Targets, config: LogConfig) {
-    for complaint in targets.reconfigure(config) {
-        targets.write(&record(Level::Error, Subsystem::Main, complaint, (module_path!(), file!(), line!())));
+    for message in targets.reconfigure(config) {
+        targets.write(&record(Level::Error, Subsystem::Main, message, (module_path!(), file!(), line!())));
     }
 }
 
@@ -253,7 +255,7 @@ pub fn log(level: Level, subsystem: Subsystem, text: impl Into<String>) {
     log_from(level, subsystem, text.into(), ("", "", 0));
 }
 
-/// Logs a message that comes from a place in the source.
+/// Logs a message with the module, file and line of its source.
 pub fn log_from(level: Level, subsystem: Subsystem, text: String, source: (&'static str, &'static str, u32)) {
     flight::note(level, subsystem, &text);
     if !enabled(level, subsystem) {
@@ -264,14 +266,14 @@ pub fn log_from(level: Level, subsystem: Subsystem, text: String, source: (&'sta
         Some(queue) if queue.put(record.clone()) => {}
         _ => {
             let line = Format::new(&LogConfig::default()).for_stderr(&record);
-            // Nobody can be told about a broken standard error.
+            // A failed write to standard error cannot be reported anywhere.
             let _ = std::io::stderr().write_all(line.as_bytes());
         }
     }
 }
 
-/// Tells the system log why the daemon does not start: units of distributions throw standard error away. Once the log
-/// runs it has been told.
+/// Writes a startup error to syslog, because the distributions' systemd units discard standard error. Does nothing if
+/// the logger has started, since the error has then been logged already.
 pub fn last_words(ident: &str, text: &str) {
     if QUEUE.get().is_some() {
         return;
@@ -284,17 +286,17 @@ pub fn last_words(ident: &str, text: &str) {
     }
 }
 
-/// Has the log's files opened again.
+/// Asks the logging thread to reopen the log files.
 pub fn reopen() {
     if let Some(queue) = QUEUE.get() {
-        // When the queue is full, the next rotation asks again.
+        // If the queue is full, the request is dropped; the next log rotation repeats it.
         let _ = queue.sender.try_send(Message::Reopen(None));
     }
 }
 
-/// Has the log's files opened again; whether all are open within `patience`.
-pub fn reopen_and_wait(patience: Duration) -> bool {
-    let deadline = Instant::now() + patience;
+/// Reopens the log files, and returns whether all were open within `timeout`.
+pub fn reopen_and_wait(timeout: Duration) -> bool {
+    let deadline = Instant::now() + timeout;
     let (sender, receiver) = mpsc::sync_channel(1);
     let left = || deadline.saturating_duration_since(Instant::now());
     QUEUE.get().is_some_and(|queue| {
@@ -302,9 +304,9 @@ pub fn reopen_and_wait(patience: Duration) -> bool {
     })
 }
 
-/// Waits until everything logged so far is written, or `patience` is over.
-pub fn flush(patience: Duration) -> bool {
-    QUEUE.get().is_none_or(|queue| queue.flush(patience))
+/// Waits until everything logged so far is written. Returns `false` after `timeout`.
+pub fn flush(timeout: Duration) -> bool {
+    QUEUE.get().is_none_or(|queue| queue.flush(timeout))
 }
 
 thread_local! {
@@ -331,7 +333,7 @@ pub fn abort_on_panic() {
         if std::thread::current().name() != Some("log") {
             flush(FLUSH_MAX);
         }
-        flight::dump_at_the_end(FLUSH_MAX);
+        flight::dump_with_timeout(FLUSH_MAX);
         fatal::abort();
     }));
 }
@@ -368,11 +370,11 @@ macro_rules! error {
 macro_rules! warning {
     ($subsystem:expr, $($text:tt)+) => { $crate::log::at!($crate::log::Level::Warning, $subsystem, $($text)+) };
 }
-/// Logs an event that operators follow.
+/// Logs a normal event of interest to operators.
 macro_rules! notice {
     ($subsystem:expr, $($text:tt)+) => { $crate::log::at!($crate::log::Level::Notice, $subsystem, $($text)+) };
 }
-/// Logs what the daemon does.
+/// Logs routine activity.
 macro_rules! info {
     ($subsystem:expr, $($text:tt)+) => { $crate::log::at!($crate::log::Level::Info, $subsystem, $($text)+) };
 }

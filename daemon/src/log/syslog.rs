@@ -1,7 +1,8 @@
-//! The connection to syslog: datagrams or, as in syslog(3), NUL-terminated lines if its socket is a stream.
+//! The connection to syslog. It sends datagrams or, like syslog(3), NUL-terminated lines if the socket is a stream.
 //!
-//! Its queue may hold no more than ten lines, fewer than a starting daemon has to say, so a full one is waited for;
-//! only the log's thread waits, and most of its time is for the other targets. What is lost is counted, and told.
+//! The socket's queue may hold only ten lines, fewer than a starting daemon logs, so the logging thread waits when it
+//! is full. A time budget limits that wait, so that a stalled syslog leaves most of the thread's time to the other
+//! targets. Dropped lines are counted, and the count is sent later.
 
 use std::io;
 use std::os::fd::AsFd;
@@ -11,25 +12,26 @@ use std::time::{Duration, Instant};
 use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use socket2::{Domain, SockAddr, Socket, Type};
 
-/// Where it listens.
+/// The socket of the syslog daemon.
 const SOCKET: &str = "/dev/log";
-/// How long it is waited for at a stretch, and the part of the time after that.
-const PATIENCE: Duration = Duration::from_millis(500);
-const PART: u32 = 4;
-/// How often it is told that lines were lost, at most.
-const TELL_EVERY: Duration = Duration::from_secs(1);
+/// The maximum budget for waiting.
+const BUDGET_MAX: Duration = Duration::from_millis(500);
+/// The budget is refilled by the time between two sends, divided by this.
+const REFILL_DIVISOR: u32 = 4;
+/// The minimum interval between two reports of dropped lines.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The connection to the system log.
 #[derive(Debug)]
 pub struct Syslog {
     path: PathBuf,
     socket: Option<(Socket, Type)>,
-    /// How long it may be waited for now, and since when no time was added.
-    patience: Duration,
+    /// The remaining budget for waiting, and the time from which it is next refilled.
+    budget: Duration,
     since: Instant,
-    /// Lines for which there was no room and that it was not told of, and when it was told last.
+    /// The number of dropped lines not reported yet, and the time of the last report.
     lost: u64,
-    told: Option<Instant>,
+    reported: Option<Instant>,
 }
 
 impl Default for Syslog {
@@ -40,26 +42,26 @@ impl Default for Syslog {
 
 impl Syslog {
     fn at(path: PathBuf) -> Syslog {
-        Syslog { path, socket: None, patience: PATIENCE, since: Instant::now(), lost: 0, told: None }
+        Syslog { path, socket: None, budget: BUDGET_MAX, since: Instant::now(), lost: 0, reported: None }
     }
 
-    /// Sends a line; before it, if lines were lost, what `complaint` makes of their number. Where there is no system log,
-    /// nothing happens.
-    pub fn send(&mut self, line: &str, complaint: impl FnOnce(u64) -> String) {
-        let is_due = self.lost > 0 && self.told.is_none_or(|told| told.elapsed() >= TELL_EVERY);
-        if is_due && self.put(&complaint(self.lost), Duration::ZERO) {
-            (self.lost, self.told) = (0, Some(Instant::now()));
+    /// Sends a line. If earlier lines were dropped, it first sends the message that `loss_message` builds from their
+    /// number. Does nothing if syslog is not running.
+    pub fn send(&mut self, line: &str, loss_message: impl FnOnce(u64) -> String) {
+        let is_due = self.lost > 0 && self.reported.is_none_or(|reported| reported.elapsed() >= REPORT_INTERVAL);
+        if is_due && self.put(&loss_message(self.lost), Duration::ZERO) {
+            (self.lost, self.reported) = (0, Some(Instant::now()));
         }
         let began = Instant::now();
-        self.patience = PATIENCE.min(self.patience + began.duration_since(self.since) / PART);
-        self.lost += u64::from(!self.put(line, self.patience));
+        self.budget = BUDGET_MAX.min(self.budget + began.duration_since(self.since) / REFILL_DIVISOR);
+        self.lost += u64::from(!self.put(line, self.budget));
         self.since = Instant::now();
-        self.patience = self.patience.saturating_sub(self.since.duration_since(began));
+        self.budget = self.budget.saturating_sub(self.since.duration_since(began));
     }
 
-    /// Whether there was room for it in time.
-    fn put(&mut self, line: &str, patience: Duration) -> bool {
-        let deadline = Instant::now() + patience;
+    /// Sends one line. Returns `false` if the socket's queue stayed full for `timeout`.
+    fn put(&mut self, line: &str, timeout: Duration) -> bool {
+        let deadline = Instant::now() + timeout;
         let terminated = [line.as_bytes(), b"\0"].concat();
         let (mut is_fresh, mut sent) = (false, 0);
         loop {
@@ -80,10 +82,10 @@ impl Syslog {
                         return false;
                     }
                     let mut fds = [PollFd::new(socket.as_fd(), PollFlags::POLLOUT)];
-                    // An interrupted wait is one that ended early.
+                    // After an interrupted poll, the loop simply tries again.
                     let _count = poll(&mut fds, PollTimeout::try_from(left).unwrap_or(PollTimeout::ZERO));
                 }
-                // It may have been started anew since the last line.
+                // Syslog may have been restarted since the last line, so reconnect once.
                 Err(_) => self.socket = None,
             }
         }
@@ -105,14 +107,14 @@ mod tests {
     fn system_log() -> (tempfile::TempDir, UnixDatagram, Syslog) {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("log");
-        let socket = UnixDatagram::bind(&path).expect("the directory is ours");
+        let socket = UnixDatagram::bind(&path).expect("the directory is writable");
         socket.set_read_timeout(Some(Duration::from_secs(30))).expect("a timeout can be set");
         (dir, socket, Syslog::at(path))
     }
 
-    /// Sends more lines than its queue holds; how many.
+    /// Sends more lines than the socket's queue holds, and returns their number.
     fn send_many(syslog: &mut Syslog) -> u64 {
-        let queue = std::fs::read_to_string("/proc/sys/net/unix/max_dgram_qlen").expect("the kernel tells");
+        let queue = std::fs::read_to_string("/proc/sys/net/unix/max_dgram_qlen").expect("the sysctl is readable");
         let many = queue.trim().parse::<u64>().expect("a number") * 4;
         (0..many).for_each(|number| syslog.send(&number.to_string(), |lost| format!("{lost} lost")));
         many
@@ -141,24 +143,24 @@ mod tests {
     }
 
     #[test]
-    fn a_system_log_that_is_slower_gets_every_line() {
+    fn a_slow_syslog_gets_every_line() {
         let (_dir, socket, mut syslog) = system_log();
         let reader = std::thread::spawn(move || {
-            std::thread::sleep(PATIENCE / 10);
+            std::thread::sleep(BUDGET_MAX / 10);
             std::iter::from_fn(|| Some(receive(&socket)).filter(|line| line != "end")).collect::<Vec<_>>()
         });
         let many = send_many(&mut syslog);
         syslog.send("end", |lost| format!("{lost} lost"));
         let sent: Vec<String> = (0..many).map(|number| number.to_string()).collect();
-        assert_eq!(reader.join().expect("it ends"), sent);
+        assert_eq!(reader.join().expect("the reader does not panic"), sent);
     }
 
     #[test]
-    fn one_that_stands_still_costs_little_time_and_learns_what_it_missed() {
+    fn a_stalled_syslog_costs_little_time_and_gets_a_count_of_dropped_lines() {
         let (_dir, socket, mut syslog) = system_log();
         let began = Instant::now();
         let many = send_many(&mut syslog);
-        assert!(began.elapsed() < PATIENCE * 4, "{:?}", began.elapsed());
+        assert!(began.elapsed() < BUDGET_MAX * 4, "{:?}", began.elapsed());
         let lost = syslog.lost;
         assert!((1..many).contains(&lost), "{lost}");
         (0..many - lost).for_each(|number| assert_eq!(receive(&socket), number.to_string()));

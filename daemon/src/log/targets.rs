@@ -1,5 +1,5 @@
-//! The ends of the log: standard error, files, the system log. Used by the log's own thread
-//! only, so a write that blocks holds up nothing but other messages.
+//! The log targets: standard error, files and syslog. Only the logging thread writes to them, so a blocking write
+//! delays nothing but other log messages.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -28,7 +28,8 @@ struct LogFile {
     failing: bool,
 }
 
-/// Never waits: a pipe that nobody reads yet takes what it has room for, the rest is missing there.
+/// Opens a log file without blocking. A FIFO without a reader is opened for reading too and stays non-blocking, so it
+/// buffers what fits and drops the rest.
 fn open(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.append(true).create(true).mode(0o640).custom_flags(libc::O_NONBLOCK);
@@ -43,9 +44,9 @@ fn open(path: &Path) -> io::Result<File> {
 }
 
 impl Targets {
-    /// Opens the targets. Files that cannot be opened are left out; the messages say which.
+    /// Opens the targets. Files that cannot be opened are skipped, and an error message is returned for each.
     pub fn open(config: LogConfig) -> (Targets, Vec<String>) {
-        let mut complaints = Vec::new();
+        let mut errors = Vec::new();
         let mut files = BTreeMap::new();
         for target in config.subsystems.values().chain([&config.general]) {
             let Some(path) = target.logfile.as_ref().filter(|_| target.to_logfile) else { continue };
@@ -53,26 +54,27 @@ impl Targets {
                 continue;
             }
             let file = open(path).map_err(|error| {
-                complaints.push(format!("cannot write to log file {}: {error}; continuing without it", path.display()));
+                errors.push(format!("cannot write to log file {}: {error}; continuing without it", path.display()));
             });
             files.insert(path.clone(), LogFile { failing: file.is_err(), file: file.ok() });
         }
         let format = Format::new(&config);
-        (Targets { config, format, files, syslog: Syslog::default() }, complaints)
+        (Targets { config, format, files, syslog: Syslog::default() }, errors)
     }
 
-    /// Goes over to another configuration, if it is one; says what cannot be opened.
+    /// Switches to `config` if it differs from the current one. Returns an error message for each file that cannot be
+    /// opened.
     pub fn reconfigure(&mut self, config: LogConfig) -> Vec<String> {
         if config == self.config {
             return Vec::new();
         }
-        let (targets, complaints) = Targets::open(config);
+        let (targets, errors) = Targets::open(config);
         *self = targets;
-        complaints
+        errors
     }
 
-    /// Opens the files again, for a log rotation; whether all could be opened. What cannot be
-    /// opened again stays as it was.
+    /// Reopens the files after a log rotation, and returns whether all could be opened. If one cannot, its previous
+    /// descriptor stays in use.
     pub fn reopen(&mut self) -> bool {
         let mut all = true;
         for (path, file) in &mut self.files {
@@ -84,25 +86,25 @@ impl Targets {
         all
     }
 
-    /// Writes a message to all targets that want it.
+    /// Writes a message to each target whose level includes it.
     pub fn write(&mut self, record: &Record) {
         let target = self.config.target(record.subsystem).clone();
         let wanted = |level: Option<Level>| level.is_some_and(|level| record.level <= level);
         if wanted(target.stderr_level()) {
-            // Nobody can be told about a broken standard error.
+            // A failed write to standard error cannot be reported anywhere.
             let _ = io::stderr().write_all(self.format.for_stderr(record).as_bytes());
         }
         if wanted(target.syslog_level()) {
             self.send_to_syslog(record, target.syslog_facility);
         }
         if wanted(target.file_level()) {
-            if let Some(complaint) = target.logfile.and_then(|path| self.put_into_file(&path, record)) {
-                self.complain(complaint, record);
+            if let Some(message) = target.logfile.and_then(|path| self.put_into_file(&path, record)) {
+                self.report_file_error(message, record);
             }
         }
     }
 
-    /// Returns what to say when writing begins to fail.
+    /// Writes a record to a file. Returns an error message for the first of a series of failed writes.
     fn put_into_file(&mut self, path: &Path, record: &Record) -> Option<String> {
         let line = self.format.for_file(record);
         let file = self.files.get_mut(path)?;
@@ -119,8 +121,8 @@ impl Targets {
         }
     }
 
-    /// Tells the other targets about a failing file.
-    fn complain(&mut self, text: String, because: &Record) {
+    /// Reports a failing log file to standard error and syslog.
+    fn report_file_error(&mut self, text: String, because: &Record) {
         let record = Record { level: Level::Error, subsystem: Subsystem::Main, text, ..because.clone() };
         if self.config.general.to_stderr {
             let _ = io::stderr().write_all(self.format.for_stderr(&record).as_bytes());
@@ -130,7 +132,7 @@ impl Targets {
         }
     }
 
-    /// A system log that is absent, or does not keep up for long, loses messages.
+    /// Sends a record to syslog. It is lost if syslog is not running or stays too slow.
     fn send_to_syslog(&mut self, record: &Record, facility: u8) {
         let line = self.format.for_syslog(record, facility);
         self.syslog.send(&line, |lost| {

@@ -1,4 +1,4 @@
-//! Lines as they come out: what priority lets through, where, and when.
+//! Tests the logger: filtering by level, rotation, blocked targets and panics.
 
 use std::os::fd::AsRawFd;
 
@@ -20,7 +20,7 @@ fn put(logger: &Logger, level: Level, text: &str) {
 }
 
 #[test]
-fn file_gets_what_its_priority_lets_through_and_all_of_it_before_the_end() {
+fn a_file_gets_all_messages_of_its_priority_before_the_logger_stops() {
     let dir = tempfile::tempdir().expect("temporary directory");
     let path = dir.path().join("log");
     let logger = start(&quiet(&path)).expect("starts");
@@ -77,8 +77,8 @@ fn rotation_reopens_the_file() {
 }
 
 #[test]
-fn a_target_that_hangs_costs_messages_but_no_time() {
-    // A FIFO that nobody reads: the log's thread blocks in its first writes.
+fn a_blocked_target_drops_messages_without_blocking_the_caller() {
+    // The FIFO is open but never read, so the logging thread blocks once it is full.
     let dir = tempfile::tempdir().expect("temporary directory");
     let path = dir.path().join("fifo");
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).expect("makes a FIFO");
@@ -89,19 +89,20 @@ fn a_target_that_hangs_costs_messages_but_no_time() {
     let mut has_dropped = false;
     for _ in 0..QUEUE_MAX + 1000 {
         put(&logger, Level::Info, &long);
-        // The log's thread resets the count when it reports it, which it still can if it starts late.
+        // The logging thread resets the count when it reports it. That can happen during this loop if the thread starts
+        // late.
         has_dropped |= logger.queue.dropped.load(Ordering::Relaxed) > 0;
     }
     assert!(begin.elapsed() < Duration::from_secs(1), "logging took {:?}", begin.elapsed());
     assert!(has_dropped);
     let begin = Instant::now();
     drop(logger);
-    assert!(begin.elapsed() < FLUSH_MAX * 2, "the end waits for a bounded time");
+    assert!(begin.elapsed() < FLUSH_MAX * 2, "dropping the logger must time out");
     drop(reader);
 }
 
 #[test]
-fn other_targets_count_also_when_those_in_use_hang() {
+fn new_settings_apply_although_a_blocked_target_filled_the_queue() {
     let dir = tempfile::tempdir().expect("temporary directory");
     let (pipe, path) = (dir.path().join("fifo"), dir.path().join("log"));
     nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).expect("makes a FIFO");
@@ -109,7 +110,7 @@ fn other_targets_count_also_when_those_in_use_hang() {
     let capacity = nix::fcntl::fcntl(reader.as_raw_fd(), nix::fcntl::FcntlArg::F_GETPIPE_SZ).expect("a pipe") as usize;
     reader.write_all(&vec![0; capacity]).expect("fills the pipe");
     let logger = start(&quiet(&pipe)).expect("starts");
-    // The queue stays full only once the log's thread has taken one record, and hangs in writing it.
+    // The queue stays full only once the logging thread has received one record and is blocked writing it.
     let mut offered = 0;
     while offered - logger.queue.dropped.load(Ordering::Relaxed) <= QUEUE_MAX as u64 {
         put(&logger, Level::Info, &"x".repeat(1000));
@@ -118,13 +119,13 @@ fn other_targets_count_also_when_those_in_use_hang() {
     logger.queue.configure(quiet(&path));
     // This makes room for a few records, far fewer than are queued.
     std::io::Read::read_exact(&mut reader, &mut vec![0; capacity / 4]).expect("reads");
-    assert!(logger.queue.flush(Duration::from_secs(10)), "it still writes to the pipe");
+    assert!(logger.queue.flush(Duration::from_secs(10)), "the logger still writes to the FIFO");
     put(&logger, Level::Info, "after");
     drop(logger);
     assert!(std::fs::read_to_string(&path).expect("file is there").contains("after"));
 }
 
-/// Case B66: whoever reads it may be started later.
+/// The reader of a FIFO may be started after the daemon.
 #[test]
 fn a_pipe_without_a_reader_holds_up_neither_the_start_nor_other_targets() {
     let dir = tempfile::tempdir().expect("temporary directory");
@@ -134,7 +135,7 @@ fn a_pipe_without_a_reader_holds_up_neither_the_start_nor_other_targets() {
     config.subsystems.insert("MAIN".to_owned(), Target { logfile: Some(path.clone()), ..config.general.clone() });
     let (started, wait) = mpsc::channel();
     std::thread::spawn(move || started.send(start(&config).expect("starts")));
-    let logger = wait.recv_timeout(Duration::from_secs(10)).expect("it waits for a reader");
+    let logger = wait.recv_timeout(Duration::from_secs(10)).expect("the start must not wait for a reader");
     for _ in 0..QUEUE_MAX / 8 {
         put(&logger, Level::Info, &"x".repeat(1000));
     }
@@ -145,22 +146,22 @@ fn a_pipe_without_a_reader_holds_up_neither_the_start_nor_other_targets() {
     std::io::Read::read_exact(&mut std::fs::File::open(&pipe).expect("a pipe"), &mut first).expect("lines are there");
 }
 
-/// Runs itself again, to crash there.
+/// The test runs itself as a child process, which panics.
 #[test]
 fn a_panic_leaves_the_flight_record() {
     const DIR: &str = "EVENSONG_TEST_CRASHES_IN";
     if let Some(dir) = std::env::var_os(DIR) {
         flight::keep_at_the_end(std::path::Path::new(&dir));
         abort_on_panic();
-        panic!("as it was told to");
+        panic!("deliberate panic");
     }
     let dir = tempfile::tempdir().expect("temporary directory");
     let mut again = std::process::Command::new(std::env::current_exe().expect("it runs"));
     again.args(["--exact", "log::tests::a_panic_leaves_the_flight_record"]).env(DIR, dir.path());
     assert!(!again.output().expect("it runs").status.success());
     let record = std::fs::read(dir.path().join("fdata")).expect("it is written");
-    let record = evensong_core::flight::decode(&record).expect("it is whole");
-    assert!(record.iter().any(|entry| entry.text.contains("as it was told to")), "{record:?}");
+    let record = evensong_core::flight::decode(&record).expect("the dump is complete");
+    assert!(record.iter().any(|entry| entry.text.contains("deliberate panic")), "{record:?}");
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! The same file read by the original and here gives the same keys.
+//! Checks that a file yields the same cmap keys as in corosync. `original.keys` lists the keys that corosync 3.1.7
+//! derives from `original.conf`.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -10,12 +11,12 @@ use crate::config::{load_text, DaemonConfig, Host};
 const FILE: &str = include_str!("original.conf");
 
 fn load(text: &str) -> DaemonConfig {
-    let host = Host::imagined("tests", &[IpAddr::from([127, 0, 0, 1])]);
+    let host = Host::fake("tests", &[IpAddr::from([127, 0, 0, 1])]);
     let outcome = load_text(text.as_bytes(), &Arc::from(Path::new("t.conf")), "test", &host, None);
     outcome.config.unwrap_or_else(|| panic!("{:?}", outcome.problems))
 }
 
-/// As corosync-cmapctl prints it.
+/// Formats a key as corosync-cmapctl prints it.
 fn line((key, value): (&String, &Value)) -> String {
     let kind = ["", "i8", "u8", "i16", "u16", "i32", "u32", "i64", "u64", "flt", "dbl", "str", "bin"];
     let number = || match value {
@@ -27,32 +28,32 @@ fn line((key, value): (&String, &Value)) -> String {
 }
 
 #[test]
-fn keys_are_the_originals() {
-    let ours: Vec<String> = load(FILE).keys.iter().map(line).collect();
-    let theirs: Vec<&str> = include_str!("original.keys").lines().collect();
-    assert_eq!(ours, theirs);
+fn keys_match_those_of_corosync() {
+    let actual: Vec<String> = load(FILE).keys.iter().map(line).collect();
+    let expected: Vec<&str> = include_str!("original.keys").lines().collect();
+    assert_eq!(actual, expected);
 }
 
 #[test]
-fn edits_make_the_map_say_what_the_file_says() {
+fn edits_bring_the_map_in_line_with_the_file() {
     let mut map = Map::default();
-    let mut carry_out = |keys: &Keys| {
+    let mut apply = |keys: &Keys| {
         let edits = edits(&map, keys);
         for edit in &edits {
             match edit {
-                MapEdit::Set { key, value } => map.set(key, value.clone()).expect("a good key"),
-                MapEdit::Delete { key } => map.delete(key).expect("it is there"),
+                MapEdit::Set { key, value } => map.set(key, value.clone()).expect("a valid key"),
+                MapEdit::Delete { key } => map.delete(key).expect("the key exists"),
                 other => panic!("{other:?}"),
             }
         }
         (edits.len(), map.iter("").map(|(key, value)| (key.to_owned(), value.clone())).collect::<Keys>())
     };
     let first = load(FILE).keys;
-    assert_eq!(carry_out(&first), (first.len(), first.clone()));
-    assert_eq!(carry_out(&first).0, 0);
+    assert_eq!(apply(&first), (first.len(), first.clone()));
+    assert_eq!(apply(&first).0, 0);
     let second = load(&FILE.replace("token: 1000\n", "").replace("port: 5403", "port: 5404")).keys;
-    assert_eq!(carry_out(&second), (2, second));
-    // Timers follow from our own section, too.
-    carry_out(&load(&format!("{FILE}evensong {{\naccelerated_frames: 20\n}}\n")).keys);
-    assert_eq!(carry_out(&load(FILE).keys).1, load(FILE).keys);
+    assert_eq!(apply(&second), (2, second));
+    // Keys of the `evensong` section are deleted too, since timers are derived from them.
+    apply(&load(&format!("{FILE}evensong {{\naccelerated_frames: 20\n}}\n")).keys);
+    assert_eq!(apply(&load(FILE).keys).1, load(FILE).keys);
 }

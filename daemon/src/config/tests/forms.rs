@@ -1,11 +1,12 @@
-//! Encodings, line ends and comments.
+//! Tests that the encoding, line ends and comments of a file do not change its meaning.
 
 use super::*;
 
 fn load_bytes(bytes: &[u8]) -> Outcome {
-    load_text(bytes, &Arc::from(Path::new("/nowhere/t.conf")), "test", &Host::imagined("a", &[]), None)
+    load_text(bytes, &Arc::from(Path::new("/nowhere/t.conf")), "test", &Host::fake("a", &[]), None)
 }
 
+/// Variants of `text` with different encodings, line ends and comments.
 fn saved_forms(text: &str) -> Vec<Vec<u8>> {
     let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     vec![

@@ -28,13 +28,13 @@ fn net(outcome: Outcome) -> NetConfig {
 #[track_caller]
 fn clean(totem: &str, links: &[u8]) -> KnetConfig {
     let outcome = load_here(&file(totem, links));
-    assert_eq!(said(&outcome), [""; 0]);
+    assert_eq!(messages(&outcome), [""; 0]);
     net(outcome).knet
 }
 
 fn reloaded(old: &str, new: &str) -> Outcome {
     let before = load_here(old).for_start().expect("a valid file").keys;
-    load_text(new.as_bytes(), &Arc::from(Path::new("t")), "test", &Host::imagined("a", &[]), Some(&before))
+    load_text(new.as_bytes(), &Arc::from(Path::new("t")), "test", &Host::fake("a", &[]), Some(&before))
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn dscp_is_a_name_or_a_number() {
 }
 
 #[test]
-fn values_out_of_range_fail_only_the_test() {
+fn values_out_of_range_fail_only_the_configuration_test() {
     for setting in ["ip_dscp: 64", "ip_dscp: af44", "knet_mtu: 70000", "knet_mtu: 40", "knet_pmtud_interval: 86401"] {
         let load = || load_here(&file(setting, &[0]));
         has(&load(), &["3: error: totem."]);
@@ -131,7 +131,7 @@ fn files_of_cluster_tools_select_cipher_hash_and_key() {
         ("secauth: on\ncrypto_cipher: none", Cipher::None, Hash::Sha256),
         ("secauth: off\ncrypto_cipher: aes128\ncrypto_hash: md5", Cipher::Aes128, Hash::Md5),
     ] {
-        assert!(load(totem).for_test(totem != puppet).1, "{:?}", said(&load(totem)));
+        assert!(load(totem).for_test(totem != puppet).1, "{:?}", messages(&load(totem)));
         let key = Key::new(&[7; 4096]).expect("a valid length");
         assert_eq!(net(load(totem)).knet.crypto, CryptoConfig::new(cipher, hash, key), "{totem}");
     }
@@ -173,7 +173,7 @@ fn the_key_appears_in_no_message_and_no_other_cmap_value() {
 #[test]
 fn a_reload_changes_links_and_keys_but_not_sockets() {
     let old = file(&interface(1, "mcastport: 6001"), &[0, 1]);
-    assert_eq!(said(&reloaded(&old, &old)), [""; 0]);
+    assert_eq!(messages(&reloaded(&old, &old)), [""; 0]);
     let totem = format!("secauth: on\nkey: {}\nlink_mode: active\nip_dscp: ef\n", "k".repeat(200));
     let outcome = reloaded(&old, &file(&(totem + &interface(2, "mcastport: 6002")), &[1, 2]));
     for key in ["totem.link_mode", "totem.ip_dscp", "totem.interface.1.mcastport"] {

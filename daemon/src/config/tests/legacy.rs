@@ -21,7 +21,7 @@ fn unicast() -> String {
 fn reload(text: &str, before: Option<&Keys>) -> Outcome {
     let addresses =
         ["10.0.0.7", "192.168.1.7", "192.168.1.200", "fd00::7"].map(|text| text.parse().expect("an address"));
-    let host = Host::imagined("a", &addresses);
+    let host = Host::fake("a", &addresses);
     load_text(text.replace(';', "\n").as_bytes(), &Arc::from(Path::new("/nowhere/t.conf")), "test", &host, before)
 }
 
@@ -30,7 +30,7 @@ fn load(text: &str) -> Outcome {
 }
 
 fn start(text: &str) -> DaemonConfig {
-    assert!(load(text).for_test(false).1, "{:#?}", said(&load(text)));
+    assert!(load(text).for_test(false).1, "{:#?}", messages(&load(text)));
     load(text).for_start().expect("a valid file")
 }
 
@@ -105,7 +105,7 @@ fn protection_is_never_dropped_silently() {
 fn a_reload_changes_members_but_not_the_local_node() {
     for text in [MULTICAST.to_owned(), unicast() + QUORUM] {
         let before = start(&text).keys;
-        assert_eq!(said(&reload(&text, Some(&before))), said(&load(&text)));
+        assert_eq!(messages(&reload(&text, Some(&before))), messages(&load(&text)));
         assert!(reload(&text.replace("1.8", "1.9"), Some(&before)).config.is_some());
         rejected(&reload(&text.replace("#ring", "nodeid: 4"), Some(&before)), &["totem.nodeid", "cannot change"]);
         rejected(&reload(GOOD, Some(&before)), &["add or remove the nodelist"]);
@@ -127,7 +127,7 @@ fn upgraded_files_keep_encryption_and_both_rings() {
         (format!("{corosync2}nodelist {{;{}}};", listed.concat()), &[]),
     ] {
         let new = upgraded(&text, nodes).expect("it can be converted");
-        assert_eq!(said(&load(&new)), [""; 0], "{new}");
+        assert_eq!(messages(&load(&new)), [""; 0], "{new}");
         assert!(new.starts_with("# site A\n") && new.contains("link_mode: active") && new.contains("rrp_mode: active"));
         assert_eq!(upgraded(&new, &[]).as_ref(), Ok(&new));
         let config = start(&new);

@@ -1,4 +1,5 @@
-//! Values that are valid alone but wrong in context. All of these files start, as they did with 0.1.0.
+//! Tests values that are valid by themselves but wrong in context. `-t` reports them, but the files in `CASES` must
+//! still start, because they did with evensong 0.1.0.
 
 use super::*;
 
@@ -90,7 +91,7 @@ fn look_up(name: &str) -> std::io::Result<Vec<IpAddr>> {
 
 fn verify(old: &str, new: &str) -> Outcome {
     assert!(FILE.contains(old), "{old}");
-    let host = Host::imagined("a", &[IpAddr::from([10, 0, 0, 1])]).with_names(look_up).verifying();
+    let host = Host::fake("a", &[IpAddr::from([10, 0, 0, 1])]).with_names(look_up).verifying();
     let text = FILE.replace(old, new).replace(';', "\n");
     load_text(text.as_bytes(), &Arc::from(Path::new("/nowhere/t.conf")), "test", &host, None)
 }
@@ -124,7 +125,7 @@ fn the_local_node_can_be_named() {
 }
 
 #[test]
-fn sound_variations_cause_no_message() {
+fn valid_variations_cause_no_message() {
     let nodes: String =
         (4..200).map(|id| format!("node {{;nodeid: {id};ring0_addr: 10.0.0.{id}.ip.test;}};")).collect();
     for (old, new) in [
@@ -138,7 +139,7 @@ fn sound_variations_cause_no_message() {
         ("#quorum", "expected_votes: 5;device {;model: net;votes: 2;net {;host: q;algorithm: lms;tie_breaker: 2;};}"),
         ("#quorum", "expected_votes: 1;allow_downscale: 1"),
     ] {
-        assert_eq!(said(&verify(old, new)), [""; 0], "{new}");
+        assert_eq!(messages(&verify(old, new)), [""; 0], "{new}");
     }
 }
 
@@ -154,7 +155,7 @@ fn one_mistake_causes_one_error() {
     ] {
         let outcome = verify(old, new);
         rejected(&outcome, &[cause]);
-        assert_eq!(outcome.problems.len(), 1, "{:?}", said(&outcome));
+        assert_eq!(outcome.problems.len(), 1, "{:?}", messages(&outcome));
     }
     let knet = load_here(&two().replace("udpu", "knet").replace("nodeid: 2", "nodeid: 0"));
     rejected(&knet, &["14: error", "0 is reserved"]);
@@ -171,7 +172,7 @@ fn uidgid_d_is_read_and_checked_like_the_main_file() {
     std::fs::create_dir(dir.path().join("uidgid.d")).expect("it is writable");
     let load = |text: &str| {
         std::fs::write(dir.path().join("uidgid.d/app"), text).expect("it is writable");
-        load_text(GOOD.as_bytes(), &Arc::from(dir.path().join("t.conf")), "test", &Host::imagined("a", &[]), None)
+        load_text(GOOD.as_bytes(), &Arc::from(dir.path().join("t.conf")), "test", &Host::fake("a", &[]), None)
     };
     let saved = load("\u{feff}uidgid { # app\r\n uid: 4711 # its user\r\n}").for_start().expect("a valid file");
     assert!(saved.keys.contains_key("uidgid.config.uid.4711"));

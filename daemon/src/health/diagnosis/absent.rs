@@ -1,4 +1,5 @@
-//! Why configured nodes are not members: for each, the most specific evidence that any member has.
+//! Explains why configured nodes are not members of the ring. For each absent node, it chooses the most specific cause
+//! that the findings of any member support. Nodes with the same cause are reported as one problem.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,7 @@ use super::links::{self, distinct, Reports, ONE_SIDED};
 use super::{Cluster, Problem};
 use crate::health::summary::{Finding, Kind};
 
-/// What the members have found about one absent node.
+/// The findings about one absent node, each with the member that reported it.
 #[derive(Debug, Default)]
 struct Evidence<'a>(Vec<(u32, &'a Finding)>);
 
@@ -23,7 +24,8 @@ impl<'a> Evidence<'a> {
         distinct(self.of(kind).map(|(node, _)| node))
     }
 
-    /// The members that cannot send to the node on any link, by a fault of their own.
+    /// Whether a member that reports `kind` has a local or one-sided fault on every link to the node. `broken` lists
+    /// the members' local link faults.
     fn is_unable(&self, cluster: &Cluster<'_>, kind: Kind, broken: &[(u32, Option<u8>)]) -> bool {
         self.reporters(kind).into_iter().any(|reporter| {
             let own = self.0.iter().filter(|(node, finding)| *node == reporter && ONE_SIDED.contains(&finding.kind));
@@ -33,13 +35,15 @@ impl<'a> Evidence<'a> {
         })
     }
 
-    /// The cause, and the members that show it, each with its finding if it has one.
-    fn judge(&self, cluster: &Cluster<'_>, broken: &[(u32, Option<u8>)]) -> (Kind, Vec<(u32, Option<&'a Finding>)>) {
+    /// Chooses the cause of the absence. Also returns the members that are evidence of it, each with its finding if it
+    /// has one.
+    fn choose_cause(&self, cluster: &Cluster<'_>, broken: &[(u32, Option<u8>)]) -> (Kind, Vec<(u32, Option<&'a Finding>)>) {
         let by =
             |kind: Kind, shown: Kind| (kind, self.of(shown).map(|(node, finding)| (node, Some(finding))).collect());
         let (heard, unreachable) = (self.reporters(Kind::Heard), self.reporters(Kind::Unreachable));
         let is_decisive = |kind: &Kind| match kind {
-            // A running node is heard on one of its links, so these explain its absence if no link works.
+            // If any link worked, the reporter would receive the node's packets. These faults explain the absence only
+            // if it does not.
             Kind::Incompatible | Kind::WrongKey | Kind::Misaddressed => {
                 self.reporters(*kind).iter().any(|node| heard.binary_search(node).is_err())
             }
@@ -49,20 +53,21 @@ impl<'a> Evidence<'a> {
         };
         let specific =
             ONE_SIDED.into_iter().chain([Kind::Frozen, Kind::Lossy, Kind::Slow, Kind::DataPath]).find(is_decisive);
-        let deaf: Vec<u32> =
+        let not_receiving: Vec<u32> =
             cluster.reporters().map(|(node, _)| node).filter(|node| heard.binary_search(node).is_err()).collect();
         let runs = !heard.is_empty() || !unreachable.is_empty() || self.has(Kind::Apart);
         let one_way = self.reporters(Kind::OneWay);
         let departures = [Kind::Outdated, Kind::Killed, Kind::Stopped, Kind::Crashed, Kind::Stalls, Kind::Silent];
-        // The core remembers a node for some seconds after its last frame.
+        // The core reports a node as running for some seconds after its last frame, so evidence that the daemon exited
+        // takes precedence.
         let has_ended = heard.is_empty() && one_way.is_empty() && departures[..4].iter().any(|kind| self.has(*kind));
         match specific {
             Some(kind) => by(kind, kind),
-            None if !one_way.is_empty() && deaf.iter().all(|node| one_way.binary_search(node).is_ok()) => {
+            None if !one_way.is_empty() && not_receiving.iter().all(|node| one_way.binary_search(node).is_ok()) => {
                 by(Kind::OneWay, Kind::OneWay)
             }
-            None if (runs || !one_way.is_empty()) && !deaf.is_empty() && !has_ended => {
-                (Kind::PartialConnectivity, deaf.into_iter().map(|node| (node, None)).collect())
+            None if (runs || !one_way.is_empty()) && !not_receiving.is_empty() && !has_ended => {
+                (Kind::PartialConnectivity, not_receiving.into_iter().map(|node| (node, None)).collect())
             }
             None if !heard.is_empty() && !unreachable.is_empty() => by(Kind::OneWay, Kind::Unreachable),
             None if !heard.is_empty() && self.has(Kind::Probation) => by(Kind::Probation, Kind::Probation),
@@ -84,7 +89,7 @@ struct Group<'a> {
 
 /// One problem for each cause.
 pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
-    // Without a nodelist, a node is missed if any member remembers it.
+    // Without a nodelist, a node counts as absent if any member has a finding about it.
     let former = cluster.findings().filter(|_| cluster.layout.discovery).flat_map(|(_, finding)| &finding.peers);
     let known = cluster.layout.nodes.keys().chain(former).filter(|node| !cluster.is_member(**node));
     let mut absent: BTreeMap<u32, Evidence<'_>> = known.map(|node| (*node, Evidence::default())).collect();
@@ -96,9 +101,10 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     let (none, broken) = (Finding::default(), cluster.broken_links());
     let mut groups: BTreeMap<(Kind, &str), Group<'_>> = BTreeMap::new();
     for (node, evidence) in &absent {
-        let (kind, shown) = evidence.judge(cluster, &broken);
+        let (kind, shown) = evidence.choose_cause(cluster, &broken);
         let first = shown.iter().find_map(|(_, finding)| *finding).unwrap_or(&none);
-        // The details of link faults are examples, but those of departures differ in meaning.
+        // The detail of a link fault is only an example, so it does not split a group. That of a departure is part of
+        // the cause.
         let detail = if ONE_SIDED.contains(&kind) { "" } else { &first.detail };
         let group =
             groups.entry((kind, detail)).or_insert_with(|| Group { nodes: Vec::new(), reports: Reports::new(first) });
@@ -116,18 +122,19 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     groups.iter().map(problem).collect()
 }
 
-/// Whether a fault in the network can explain this cause of an absence. Behind such a fault, a node may hear some of
-/// its peers and nothing from the others.
+/// Whether a network fault can explain this cause of an absence. One such fault can show as several causes, because
+/// packets may arrive from some nodes behind it and not from others.
 fn may_be_cut_off(cause: Kind) -> bool {
     [Kind::Lossy, Kind::DataPath, Kind::Apart, Kind::Probation, Kind::Silent].contains(&cause)
 }
 
-/// `beyond` counts the absent nodes that may be on the other side of a fault in the network.
+/// Builds the problem for a group of absent nodes. `beyond` is the number of absent nodes that may be behind a network
+/// fault.
 fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<'_>, beyond: usize) -> Problem {
     let (layout, Finding { link, detail, .. }) = (cluster.layout, reports.first);
     let (names, are, ports) = (layout.names(nodes), layout.subject(nodes, "is", "are"), layout.ports(None));
     let members = cluster.ids();
-    // A fault between two sides is laid to the smaller one, even if it has shown on only one of the paths between them.
+    // A fault between two sets of nodes is blamed on the smaller set, even if only one path between them has shown it.
     let fewer = if members.len() < beyond { &members } else { nodes };
     let outside = |problem: Problem| Problem { what: format!("{are} not in the ring. {}", problem.what), ..problem };
     let start = "systemctl start corosync";
@@ -214,7 +221,7 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
     Problem::new(kind, &blamed, what, advice)
 }
 
-/// Nodes of which nothing arrives, for no known reason.
+/// Builds the problem for nodes from which no packets arrive, for no known reason.
 fn offline(cluster: &Cluster<'_>, kind: Kind, nodes: &[u32]) -> Problem {
     let layout = cluster.layout;
     let (are, ports) = (layout.subject(nodes, "is", "are"), layout.ports(None));

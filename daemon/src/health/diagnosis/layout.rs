@@ -6,7 +6,7 @@ use evensong_core::config::DataPath;
 
 use crate::net::TransportKind;
 
-/// Nodes that a message names one by one.
+/// Maximum number of nodes that a message lists by name.
 const NAMED: usize = 4;
 
 /// A node of the nodelist.
@@ -18,12 +18,12 @@ pub struct Listed {
     pub hosts: BTreeMap<u8, String>,
 }
 
-/// The shape of the cluster.
+/// The configured transport, links and nodes.
 #[derive(Clone, Debug, Default)]
 pub struct Layout {
     /// The transport.
     pub transport: TransportKind,
-    /// What limits the size of its packets.
+    /// How the transport sends data packets, which determines the advice when large ones are lost.
     pub data_path: DataPath,
     /// The UDP port of each link.
     pub ports: BTreeMap<u8, u16>,
@@ -50,7 +50,7 @@ impl Layout {
         names.into_iter().find(|name| !name.is_empty()).cloned().unwrap_or_else(|| format!("node {node}"))
     }
 
-    /// The titles of the first nodes, and how many follow.
+    /// A list of nodes for a message. A long list ends with "and N more".
     pub fn names(&self, nodes: &[u32]) -> String {
         let names = nodes.iter().take(NAMED).map(|node| self.title(*node)).collect::<Vec<_>>().join(", ");
         match nodes.len().saturating_sub(NAMED) {
@@ -64,14 +64,14 @@ impl Layout {
         format!("{} {}", self.names(nodes), if nodes.len() == 1 { singular } else { plural })
     }
 
-    /// A node's address on a link, or on the first one.
+    /// A node's address on a link, or else its first address.
     pub(super) fn host(&self, node: u32, link: Option<u8>) -> &str {
         let hosts = self.nodes.get(&node).map(|node| &node.hosts);
         let host = hosts.and_then(|hosts| link.and_then(|link| hosts.get(&link)).or(hosts.values().next()));
         host.map_or("ADDRESS", String::as_str)
     }
 
-    /// The port of a link, or those of all.
+    /// The text that names the UDP port of a link, or the ports of all links.
     pub(super) fn ports(&self, link: Option<u8>) -> String {
         let ports = self.ports.iter().filter(|(number, _)| link.is_none_or(|link| link == **number));
         let ports: Vec<String> = ports.map(|(_, port)| port.to_string()).collect();

@@ -1,4 +1,5 @@
-//! Faults of links: between members, and the words that absent nodes share with them.
+//! Diagnoses link faults between members. `absent` uses the same texts for link faults that keep a node out of the
+//! ring.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +8,7 @@ use crate::health::overload::SYMPTOMS;
 use crate::health::summary::{Finding, Kind};
 use crate::net::TransportKind;
 
-/// Pairs that a message names one by one.
+/// Maximum number of node pairs that a message lists by name.
 const PAIRS_NAMED: usize = 3;
 
 /// The faults that one end can diagnose alone. The other end sees only that the link is down.
@@ -17,10 +18,11 @@ pub const ONE_SIDED: [Kind; 6] =
 /// One kind of finding on one link, from all its reporters.
 #[derive(Debug)]
 pub struct Reports<'a> {
-    /// The first of them, for its detail.
+    /// The first of these findings. Its kind and detail stand for all.
     pub first: &'a Finding,
-    /// Reporter and peer.
+    /// Each reporter with the peer that its finding is about.
     pub pairs: Vec<(u32, u32)>,
+    /// The highest measurement in any of the findings.
     pub worst: u64,
 }
 
@@ -54,7 +56,7 @@ fn unordered((one, other): (u32, u32)) -> (u32, u32) {
     (one.min(other), one.max(other))
 }
 
-/// One problem for each link and kind of fault. A pair appears only under the most specific kind.
+/// One problem for each link and kind of fault. A pair of nodes appears only under the most specific kind.
 pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     let broken: BTreeSet<_> = cluster.broken_links().into_iter().collect();
     let overloaded: BTreeSet<u32> = cluster.reporters_of(Kind::Overloaded).collect();
@@ -95,10 +97,12 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     all.iter().filter_map(problem).collect()
 }
 
-/// The words for a fault in [`ONE_SIDED`]. Of the two sides, the smaller one is more likely wrong.
+/// Builds the problem for a fault in [`ONE_SIDED`]. If either the reporters or their peers could be misconfigured, it
+/// blames the smaller set.
 pub fn one_sided(layout: &Layout, link: u8, reports: &Reports<'_>) -> Problem {
     let (Finding { kind, detail, .. }, reporters, peers) = (reports.first, reports.reporters(), reports.peers());
-    // Of a ring without knet, only the representative is heard, so it may stand for all other nodes.
+    // If the other nodes form a udp or udpu ring, only packets from its representative arrive here. That one peer may
+    // therefore stand for all of them.
     let is_ring = *kind == Kind::Incompatible && layout.transport == TransportKind::Knet;
     let others = peers.len().max(if is_ring { layout.nodes.len().saturating_sub(reporters.len()) } else { 0 });
     let (fewer, more) = if reporters.len() < others { (&reporters, &peers) } else { (&peers, &reporters) };
@@ -144,17 +148,18 @@ pub fn one_sided(layout: &Layout, link: u8, reports: &Reports<'_>) -> Problem {
     Problem { link: Some(link), ..Problem::new(*kind, nodes, what, advice) }
 }
 
-/// The words for packets that pass in one direction only: the reporters receive, and get no answer.
+/// Builds the problem for a link that works in one direction only: the reporters receive from their peers, but their
+/// own packets are not answered.
 pub fn one_way(layout: &Layout, link: Option<u8>, reports: &Reports<'_>) -> Problem {
-    let (senders, deaf, ports) = (reports.reporters(), reports.peers(), layout.ports(link));
-    let (from, to) = (layout.names(&senders), layout.names(&deaf));
-    let (nodes, advice) = match senders.len().cmp(&deaf.len()) {
+    let (senders, receivers, ports) = (reports.reporters(), reports.peers(), layout.ports(link));
+    let (from, to) = (layout.names(&senders), layout.names(&receivers));
+    let (nodes, advice) = match senders.len().cmp(&receivers.len()) {
         std::cmp::Ordering::Less => {
             (senders, format!("Check the outbound firewall and the routes on {from} for {ports}"))
         }
-        std::cmp::Ordering::Greater => (deaf, format!("Check that the firewall on {to} admits {ports}")),
+        std::cmp::Ordering::Greater => (receivers, format!("Check that the firewall on {to} admits {ports}")),
         std::cmp::Ordering::Equal => (
-            distinct(senders.into_iter().chain(deaf)),
+            distinct(senders.into_iter().chain(receivers)),
             format!("Check the firewalls on both sides, and the route from {from} to {to}, for {ports}"),
         ),
     };
@@ -163,7 +168,8 @@ pub fn one_way(layout: &Layout, link: Option<u8>, reports: &Reports<'_>) -> Prob
     Problem { link, ..Problem::new(Kind::OneWay, &nodes, what, advice) }
 }
 
-/// The nodes to look at for a fault between these pairs, and the words for where it is.
+/// Locates a fault between these pairs: at a node that is in all of them, between all members, or else between the
+/// pairs themselves. Returns the nodes to check, and the text for the location.
 pub fn locate(layout: &Layout, pairs: &[(u32, u32)], members: usize) -> (Vec<u32>, String) {
     let pairs = distinct(pairs.iter().copied().map(unordered));
     let is_shared = |node: &u32| pairs.len() > 1 && pairs.iter().all(|pair| pair.0 == *node || pair.1 == *node);
@@ -180,11 +186,12 @@ pub fn locate(layout: &Layout, pairs: &[(u32, u32)], members: usize) -> (Vec<u32
     (nodes, format!("between {}", names.join(", ")))
 }
 
-/// The words for a fault that both ends see.
+/// Builds the problem for a fault that both ends of a link see.
 pub fn two_sided(cluster: &Cluster<'_>, link: u8, reports: &Reports<'_>) -> Problem {
     let (layout, kind, worst) = (cluster.layout, reports.first.kind, reports.worst);
     let (nodes, place) = locate(layout, &reports.pairs, cluster.members.len());
-    // Every member shows the same text, so it names both ends: one address alone would be the reader's own on that node.
+    // All members show the same text, so it names both ends. A single address would be the local address on one of
+    // them.
     let (one, other) = reports.pairs.iter().copied().map(unordered).min().unwrap_or_default();
     let route = format!("the route between {} and {}", layout.host(one, Some(link)), layout.host(other, Some(link)));
     let cabling = format!("Check cables, bonds and switch ports on {route}: ip -s link");

@@ -18,11 +18,11 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     problems
 }
 
-/// One problem for each finding that members have about themselves.
+/// Turns the members' findings about themselves into problems. Members with the same finding share one problem.
 fn own_findings<'a>(cluster: &'a Cluster<'_>) -> impl Iterator<Item = Problem> + 'a {
     let mut groups: BTreeMap<_, (Vec<u32>, u64)> = BTreeMap::new();
     let misnamed: Vec<u32> = cluster.reporters_of(Kind::WrongName).collect();
-    // A host that takes itself for another node lacks that node's addresses.
+    // A host that runs as the wrong node lacks that node's addresses, so its local link faults are only a symptom.
     let is_cause =
         |(node, it): &(u32, &Finding)| it.peers.is_empty() && !(it.kind == Kind::LocalLink && misnamed.contains(node));
     for (node, Finding { kind, link, detail, figure, .. }) in cluster.findings().filter(is_cause) {
@@ -161,7 +161,7 @@ struct Differences {
     needs_restart: bool,
 }
 
-/// One problem for each set of members whose settings differ from those of most.
+/// One problem for each set of members whose settings differ from the most common ones.
 fn settings(cluster: &Cluster<'_>) -> Vec<Problem> {
     let mut values: BTreeMap<&str, BTreeMap<&str, Vec<u32>>> = BTreeMap::new();
     for (node, summary) in cluster.members.iter().filter_map(|member| Some((member.node, member.summary?))) {
@@ -196,7 +196,8 @@ fn settings(cluster: &Cluster<'_>) -> Vec<Problem> {
     differences.into_iter().map(problem).collect()
 }
 
-/// votequorum knows the device of every member, also of those that run corosync.
+/// Reports quorum devices that are not registered, alive or voting. This uses the votequorum flags, which are also
+/// known for members that run corosync.
 fn device(cluster: &Cluster<'_>) -> Vec<Problem> {
     let flags = || cluster.members.iter().filter_map(|member| Some((member.node, member.flags?)));
     if !cluster.has_device && flags().all(|(_, flags)| flags & DEVICE == 0) {
@@ -235,7 +236,8 @@ fn device(cluster: &Cluster<'_>) -> Vec<Problem> {
     states.into_iter().filter_map(problem).collect()
 }
 
-/// A node that kept leaving has seen the others leave, so the view of most members counts.
+/// Reports an unstable membership. A node that keeps leaving sees the other nodes leave instead, so the most common
+/// view is used.
 fn unstable(cluster: &Cluster<'_>) -> Option<Problem> {
     let mut views: BTreeMap<&[u32], Vec<&Finding>> = BTreeMap::new();
     for (_, finding) in cluster.findings().filter(|(_, finding)| finding.kind == Kind::Unstable) {

@@ -1,7 +1,8 @@
-//! The diagnosis: a pure function from the members' summaries to problems.
+//! The diagnosis: a pure function from the members' summaries to a list of problems.
 //!
-//! It does not know which member runs it, so all reach the same result. The exception is a ring that does not deliver,
-//! because that also stops the summaries.
+//! Each member shares a [`Summary`] of its findings, which are its own observations. A [`Problem`] combines the
+//! findings of all members into a cause, the nodes to check and a remedy. The function does not know which member runs
+//! it, so all members reach the same result. The exception is a stalled ring, which does not deliver summaries either.
 
 mod absent;
 mod layout;
@@ -17,7 +18,7 @@ use serde::Serialize;
 pub use self::layout::{Layout, Listed};
 use super::summary::{Finding, Kind, Summary};
 
-/// Most problems that are reported.
+/// Maximum number of problems that are reported.
 const PROBLEMS_MAX: usize = 64;
 
 /// A member of the ring.
@@ -67,7 +68,7 @@ pub struct Problem {
     pub severity: Severity,
     /// Its cause.
     pub kind: Kind,
-    /// The nodes to look at.
+    /// The nodes that the operator should check.
     pub nodes: Vec<u32>,
     /// The link concerned.
     pub link: Option<u8>,
@@ -94,7 +95,7 @@ impl Problem {
         }
     }
 
-    /// A fault that the core has put into words.
+    /// A problem from a fault that the core has diagnosed and described.
     pub fn of_core(kind: Kind, diagnosis: Diagnosis, is_critical: bool) -> Problem {
         let nodes: Vec<u32> = diagnosis.fault.nodes().iter().map(|node| node.0).collect();
         let severity = if is_critical { Severity::Critical } else { Severity::Warning };
@@ -117,7 +118,8 @@ impl Cluster<'_> {
         current.filter(|(_, summary)| summary.ring == self.ring)
     }
 
-    /// Each finding with its reporter. Those about peers hold for one ring only.
+    /// Each finding with the member that reported it. Findings about peers are skipped if they were made for another
+    /// ring.
     fn findings(&self) -> impl Iterator<Item = (u32, &Finding)> {
         let summaries = self.members.iter().filter_map(|member| Some((member.node, member.summary?)));
         summaries.flat_map(move |(node, summary)| {
@@ -137,20 +139,20 @@ impl Cluster<'_> {
         local.map(|(node, finding)| (node, finding.link)).collect()
     }
 
-    /// Whether the ring is one node without a usable link, which can say nothing about the others.
+    /// Whether the ring is a single node without a usable link. Such a node has no evidence about the others.
     fn is_isolated(&self) -> bool {
         self.members.len() == 1 && self.broken_links().len() >= self.layout.ports.len().max(1)
     }
 }
 
-/// Everything that is wrong, the worst first.
+/// Returns all problems, the most severe first.
 pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
     let mut problems: Vec<Problem> = quorum(cluster).into_iter().chain(cluster.observed.iter().cloned()).collect();
     if !cluster.is_isolated() {
         problems.extend(absent::problems(cluster));
     }
     problems.extend(links::problems(cluster));
-    // Retransmits are only a symptom of any other fault of the network.
+    // If a link or delivery problem exists, retransmits are only its symptom.
     let is_explained = problems.iter().any(|problem| problem.link.is_some() || problem.kind == Kind::Delivery);
     problems.extend(members::problems(cluster).into_iter().filter(|it| it.kind != Kind::Retransmits || !is_explained));
     problems.sort_by_key(|problem| problem.severity);

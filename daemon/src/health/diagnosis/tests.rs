@@ -1,4 +1,5 @@
-//! The rules that combine the members' findings. The lab test `commands::faults` covers the evidence itself.
+//! Tests the rules that combine the members' findings into problems. The system tests in `c-tests/tests/diagnosis`
+//! check that real faults produce those findings.
 
 use super::*;
 use crate::health::summary::Kind::*;
@@ -15,7 +16,7 @@ fn layout(nodes: u32) -> Layout {
     }
 }
 
-/// Reporter, kind, link and peers.
+/// A finding: its reporter, kind, link and peers.
 type Seen<'a> = (u32, Kind, Option<u8>, &'a [u32]);
 
 fn summaries(members: u32, seen: &[Seen<'_>]) -> Vec<Summary> {
@@ -26,7 +27,7 @@ fn summaries(members: u32, seen: &[Seen<'_>]) -> Vec<Summary> {
     (1..=members).map(summary).collect()
 }
 
-fn judge(layout: &Layout, summaries: &[Summary]) -> Vec<Problem> {
+fn diagnose_summaries(layout: &Layout, summaries: &[Summary]) -> Vec<Problem> {
     let members =
         summaries.iter().zip(1..).map(|(summary, node)| Member { node, summary: Some(summary), ..Member::default() });
     diagnose(&Cluster {
@@ -39,10 +40,11 @@ fn judge(layout: &Layout, summaries: &[Summary]) -> Vec<Problem> {
     })
 }
 
-/// The only problem of a ring of the first `members` among `nodes`.
+/// Asserts that the findings `seen` yield exactly one problem, of this `kind`, which names the `blamed` nodes and
+/// contains `words`. The nodelist has the ids 1 to `nodes`, and the ring the ids 1 to `members`.
 #[track_caller]
 fn expect(members: u32, nodes: u32, seen: &[Seen<'_>], kind: Kind, blamed: &[u32], words: &str) {
-    let problems = judge(&layout(nodes), &summaries(members, seen));
+    let problems = diagnose_summaries(&layout(nodes), &summaries(members, seen));
     let [problem] = &problems[..] else { panic!("{problems:#?}") };
     let text = format!("{}. {}", problem.what, problem.advice);
     assert!(problem.kind == kind && problem.nodes == blamed && text.contains(words), "{problem:#?}");
@@ -75,7 +77,7 @@ fn a_link_fault_is_located_at_a_node_a_pair_or_the_switch() {
 fn case_vm_8_overload_explains_the_slow_links_of_its_node_and_no_others() {
     let (slow, busy) = ((1, Slow, Some(0), &[2, 3][..]), [1, 3].map(|node| (node, Overloaded, None, &[][..])));
     expect(3, 3, &[slow, (3, Lossy, Some(0), &[2]), busy[0], busy[1]], Overloaded, &[1, 3], "n1, n3 are overloaded");
-    let problems = judge(&layout(3), &summaries(3, &[slow, busy[1]]));
+    let problems = diagnose_summaries(&layout(3), &summaries(3, &[slow, busy[1]]));
     assert!(problems.iter().map(|it| (it.kind, &it.nodes[..])).eq([(Slow, &[1, 2][..]), (Overloaded, &[3])]));
 }
 
@@ -92,7 +94,7 @@ fn the_most_specific_end_of_a_link_explains_it() {
 fn a_node_that_is_alone_blames_itself_for_a_fault_that_showed_on_one_path() {
     for kind in [DataPath, Lossy] {
         let blamed = |seen: &[Seen<'_>]| {
-            let problems = judge(&layout(3), &summaries(1, seen));
+            let problems = diagnose_summaries(&layout(3), &summaries(1, seen));
             problems.into_iter().find(|problem| problem.kind == kind).expect("the fault").nodes
         };
         assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, kind, None, &[2])]), [1]);
@@ -117,7 +119,7 @@ fn evidence_of_a_running_node_outranks_why_it_left() {
     );
     expect(2, 3, &[stopped, (2, Heard, None, &[3])], PartialConnectivity, &[1, 3], "between n1 and n3");
     expect(2, 3, &[stopped, (2, Heard, None, &[3]), (1, Heard, None, &[3])], Apart, &[3], "n3 is running");
-    // The other link would work.
+    // A fault on only one of the two links does not explain the absence.
     expect(2, 3, &[stopped, (1, Unresolved, Some(1), &[3])], Stopped, &[3], "offline");
 }
 
@@ -126,7 +128,7 @@ fn a_lone_node_suspects_itself_first() {
     expect(1, 3, &[(1, WrongKey, Some(0), &[2, 3])], WrongKey, &[1], "from n2 to n1");
     expect(1, 2, &[(1, WrongKey, Some(0), &[2])], WrongKey, &[1, 2], "If n1 is the one that has changed");
     let knet = Layout { transport: crate::net::TransportKind::Knet, ..layout(3) };
-    let problems = judge(&knet, &summaries(1, &[(1, Incompatible, Some(0), &[2])]));
+    let problems = diagnose_summaries(&knet, &summaries(1, &[(1, Incompatible, Some(0), &[2])]));
     assert!(problems.iter().any(|it| it.nodes == [1] && it.advice.starts_with("Give n1 the")), "{problems:?}");
     expect(1, 3, &[(1, Silent, None, &[2, 3])], NoContact, &[1], "this node's cable");
     expect(1, 3, &[(1, Silent, None, &[2, 3])], NoContact, &[1], "virtual machine, it may have been paused");
@@ -138,14 +140,14 @@ fn a_lone_node_suspects_itself_first() {
 fn findings_about_peers_hold_for_their_ring_only() {
     let mut all = summaries(2, &[(2, LinkDown, Some(0), &[1]), (2, KeyChanged, None, &[])]);
     all[1].ring = 4;
-    assert!(judge(&layout(2), &all).iter().map(|problem| problem.kind).eq([KeyChanged]));
+    assert!(diagnose_summaries(&layout(2), &all).iter().map(|problem| problem.kind).eq([KeyChanged]));
 }
 
 #[test]
 fn without_a_nodelist_a_node_is_missed_if_any_member_remembers_it() {
     let all = summaries(2, &[(2, Crashed, None, &[7])]);
-    assert!(judge(&layout(2), &all).is_empty());
-    let problems = judge(&Layout { discovery: true, ..layout(0) }, &all);
+    assert!(diagnose_summaries(&layout(2), &all).is_empty());
+    let problems = diagnose_summaries(&Layout { discovery: true, ..layout(0) }, &all);
     assert!(problems[0].nodes == [7] && problems[0].advice.ends_with("corosync-cfgtool -R"), "{problems:?}");
 }
 
@@ -156,7 +158,7 @@ fn the_minority_has_the_wrong_setting() {
         summary.settings.insert("totem.token".to_owned(), token.to_owned());
     }
     all[2].settings.insert("a later one".to_owned(), String::new());
-    let problems = judge(&layout(3), &all);
+    let problems = diagnose_summaries(&layout(3), &all);
     assert!(problems
         .iter()
         .map(|it| &it.what)
@@ -178,7 +180,7 @@ fn any_findings_of_a_peer_give_bounded_printable_text() {
         for peers in [&[][..], &[1], &[2], &[3], &[0, 1, 2, 3, 3, 99]] {
             let mut all = summaries(2, &[(2, kind, link, peers)]);
             all[1].findings[0].detail = "\u{1b}[2J\n".to_owned();
-            for Problem { what, advice, .. } in judge(&layout(3), &all) {
+            for Problem { what, advice, .. } in diagnose_summaries(&layout(3), &all) {
                 assert!(!format!("{what}{advice}").contains(char::is_control) && what.len() < 300, "{what}");
             }
         }

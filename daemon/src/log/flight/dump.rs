@@ -1,4 +1,4 @@
-//! Writing the record to a file: `fdata-TIME-PID` in the directory for state, and the link `fdata` to it.
+//! Dumps the flight recorder to the file `fdata-TIME-PID` in the state directory, and points the symlink `fdata` at it.
 
 use std::fs;
 use std::io;
@@ -12,18 +12,18 @@ use evensong_core::flight;
 use super::entries;
 use crate::sys::clock::local_time;
 
-/// The link to the last file, and what the names of all begin with.
+/// The name of the symlink to the latest dump, and the prefix of the dumps' names.
 const LINK: &str = "fdata";
 const PREFIX: &str = "fdata-";
-/// How many files stay.
+/// The number of dumps that are kept.
 const FILES_MAX: usize = 10;
 
-/// Two of the same second have one name.
+/// Serializes dumps, because two dumps within one second have the same file name.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
-/// Writes the record into a directory; the file's path.
+/// Writes a dump into `dir`, and returns its path.
 pub fn dump(dir: &Path) -> io::Result<PathBuf> {
-    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let _guard = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let bytes = flight::encode(&entries());
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let time = local_time(now.as_secs() as i64);
@@ -38,20 +38,20 @@ pub fn dump(dir: &Path) -> io::Result<PathBuf> {
         std::process::id()
     );
     let path = dir.join(&name);
-    // Under another name first: whoever reads sees a whole file.
-    let beside = dir.join(format!(".{name}"));
-    let written = write(&beside, &bytes).and_then(|()| fs::rename(&beside, &path));
+    // Write under a temporary name and rename, so that a reader never sees a partial file.
+    let temporary = dir.join(format!(".{name}"));
+    let written = write(&temporary, &bytes).and_then(|()| fs::rename(&temporary, &path));
     if written.is_err() {
-        // What is there of it would take the last room of a full disk, and nobody else would find it.
-        let _gone = fs::remove_file(&beside);
+        // A partial file would use up the last free space of a full disk, and nothing else removes it.
+        let _ignored = fs::remove_file(&temporary);
     }
     written?;
     let link = dir.join(format!(".{LINK}"));
-    // It is there only if a daemon died just here.
-    let _left = fs::remove_file(&link);
+    // The temporary symlink exists only if an earlier daemon died at this point.
+    let _ignored = fs::remove_file(&link);
     symlink(&path, &link)?;
     fs::rename(&link, dir.join(LINK))?;
-    tidy(dir);
+    remove_old_dumps(dir);
     Ok(path)
 }
 
@@ -60,16 +60,16 @@ fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     io::Write::write_all(&mut file, bytes)
 }
 
-/// Takes the oldest files away.
-fn tidy(dir: &Path) {
+/// Removes all but the newest `FILES_MAX` dumps.
+fn remove_old_dumps(dir: &Path) {
     let Ok(list) = fs::read_dir(dir) else { return };
     let names = list.flatten().map(|entry| entry.file_name().to_string_lossy().into_owned());
     let mut names: Vec<String> = names.filter(|name| name.starts_with(PREFIX)).collect();
-    // By time, which stands in the name.
+    // The names contain the time, so this sorts by age.
     names.sort();
     for name in names.iter().rev().skip(FILES_MAX) {
-        // One that cannot go now goes next time.
-        let _stays = fs::remove_file(dir.join(name));
+        // After a failure, the next dump tries again.
+        let _ignored = fs::remove_file(dir.join(name));
     }
 }
 
@@ -78,14 +78,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_link_leads_to_the_last_of_a_few_files() {
+    fn old_dumps_are_removed_and_the_link_points_to_the_newest() {
         let dir = tempfile::tempdir().expect("a directory");
         for second in 10..30 {
-            fs::write(dir.path().join(format!("{PREFIX}2001-01-01T00:00:{second}-7")), "").expect("room");
+            fs::write(dir.path().join(format!("{PREFIX}2001-01-01T00:00:{second}-7")), "").expect("the file is written");
         }
-        let path = dump(dir.path()).expect("room");
+        let path = dump(dir.path()).expect("the dump is written");
         assert_eq!(fs::canonicalize(dir.path().join(LINK)).ok(), fs::canonicalize(&path).ok());
-        assert!(flight::decode(&fs::read(path).expect("it is there")).is_ok());
+        assert!(flight::decode(&fs::read(path).expect("the file exists")).is_ok());
         assert_eq!(fs::read_dir(dir.path()).expect("a directory").count(), FILES_MAX + 1);
     }
     #[test]
@@ -95,8 +95,8 @@ mod tests {
             std::thread::scope(|scope| {
                 let dumps: Vec<_> = (0..4).map(|_| scope.spawn(|| dump(dir.path()))).collect();
                 for dumped in dumps {
-                    let path = dumped.join().expect("no panic").expect("room");
-                    assert!(flight::decode(&fs::read(path).expect("it is there")).is_ok());
+                    let path = dumped.join().expect("no panic").expect("the dump is written");
+                    assert!(flight::decode(&fs::read(path).expect("the file exists")).is_ok());
                 }
             });
         }
@@ -105,16 +105,16 @@ mod tests {
     #[test]
     fn a_dump_that_fails_leaves_nothing_behind() {
         let dir = tempfile::tempdir().expect("a directory");
-        let path = dump(dir.path()).expect("room");
+        let path = dump(dir.path()).expect("the dump is written");
         let (name, _) = path.to_str().and_then(|path| path.rsplit_once('T')).expect("a date and a time");
-        fs::remove_dir_all(dir.path()).expect("it is ours");
-        // Directories are in the way of the names of the next minutes.
+        fs::remove_dir_all(dir.path()).expect("the directory is writable");
+        // Occupy the dump names of the next two minutes with directories, so that the rename fails.
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("after 1970").as_secs();
         for second in now..now + 120 {
             let time = local_time(second as i64);
             let (hour, minute, second) = (time.hour, time.minute, time.second);
             let there = format!("{name}T{hour:02}:{minute:02}:{second:02}-{}", std::process::id());
-            fs::create_dir_all(there).expect("it is ours");
+            fs::create_dir_all(there).expect("the directory is writable");
         }
         dump(dir.path()).expect_err("a directory is in the way");
         let left = fs::read_dir(dir.path()).expect("a directory").flatten().map(|entry| entry.file_name());

@@ -1,4 +1,4 @@
-//! What frames say, in short.
+//! Describes Totem frames in one line each, for the flight recorder.
 
 use evensong_core::wire::commit::CommitToken;
 use evensong_core::wire::frame::{decode_hold_cancel, decode_merge_detect, FrameHeader, FrameType};
@@ -8,7 +8,7 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use super::{Traffic, Way};
 
-/// What is kept of a token.
+/// The fields of a token that the flight recorder keeps.
 #[derive(Clone, Copy, Debug)]
 pub struct Token {
     from: NodeId,
@@ -20,7 +20,7 @@ pub struct Token {
 }
 
 impl Token {
-    /// Reads a token; none where it makes no sense.
+    /// Decodes a token; `None` if the frame is invalid.
     pub fn read(frame: &[u8]) -> Option<Token> {
         let header = FrameHeader::decode(frame).ok()?;
         let token = token::Token::decode(frame, header.order).ok()?;
@@ -34,7 +34,7 @@ impl Token {
         })
     }
 
-    /// One line.
+    /// Describes the token, and the data messages since the previous one.
     pub fn text(&self, way: Way, traffic: Traffic) -> String {
         let Token { ring, hop, seq, aru, missing, .. } = self;
         let peer = peer(way, self.from);
@@ -63,7 +63,7 @@ fn list(nodes: &[NodeId]) -> String {
     nodes.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join(" ")
 }
 
-/// One line for a frame about membership.
+/// Describes a frame that is neither a regular token nor a data message.
 pub fn describe(way: Way, frame: &[u8]) -> String {
     let damaged = || format!("invalid frame of {} bytes", frame.len());
     let Ok(header) = FrameHeader::decode(frame) else { return damaged() };

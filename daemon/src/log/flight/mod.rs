@@ -1,9 +1,9 @@
-//! The flight recorder: what happened last, in memory, for when something has gone wrong.
+//! The flight recorder (corosync's blackbox): keeps recent events in memory, so that they can be dumped after a
+//! failure.
 //!
-//! It keeps log records of every level, whether or not a target wants them, and what goes to and comes
-//! from other nodes: each frame about membership, each token, and of the messages between them how many
-//! there were. Each of the three has room of its own, so that a busy ring does not wipe out what
-//! led to it. `frames` says what frames mean, `dump` writes the file.
+//! It has three buffers: log records of every level, whatever the logging settings; membership frames; and tokens, each
+//! with the number of data messages since the previous one. The buffers are separate so that the tokens of a busy ring
+//! do not displace older log records and membership frames. `frames` describes the frames, and `dump` writes the file.
 
 mod dump;
 mod frames;
@@ -24,35 +24,34 @@ use crate::log::{Level, Subsystem};
 pub use dump::dump;
 use frames::Token;
 
-/// Most log records, and most bytes of their texts.
+/// The maximum number of log records, and the maximum total size of their texts in bytes.
 const RECORDS_MAX: usize = 4096;
 const TEXTS_MAX: usize = 1 << 20;
-/// Most frames about membership, and most tokens.
+/// The maximum numbers of membership frames and of tokens.
 const CHANGES_MAX: usize = 2048;
 const TOKENS_MAX: usize = 2048;
 
 static FLIGHT: Mutex<Flight> = Mutex::new(Flight::new());
-/// Where it is written when the daemon crashes.
+/// The directory for the dump after a crash.
 static DIR: OnceLock<PathBuf> = OnceLock::new();
 
-/// Where a frame went.
+/// The direction of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Way {
-    /// It came from another node.
+    /// Received from another node.
     In,
-    /// It goes to this node; 0: to all.
+    /// Sent to the given node, or to all nodes if the id is 0.
     Out(NodeId),
 }
 
-/// Messages since the last frame of another kind, kept by whoever sees the frames: they come too often to
-/// be written down one by one.
+/// Counts the data messages in one direction since the last token. They are too frequent to be recorded individually.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
     frames: u32,
     bytes: u64,
 }
 
-/// All that is kept.
+/// The recorder's buffers.
 struct Flight {
     on: bool,
     records: VecDeque<(SystemTime, Level, Subsystem, String)>,
@@ -71,7 +70,7 @@ fn flight() -> MutexGuard<'static, Flight> {
     FLIGHT.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// `logging.blackbox`: off, it forgets everything and stays empty.
+/// Applies `logging.blackbox`. Turning the recorder off discards its contents.
 pub fn switch(on: bool) {
     let mut flight = flight();
     if !on {
@@ -80,15 +79,15 @@ pub fn switch(on: bool) {
     flight.on = on;
 }
 
-/// Whether anything is noted.
+/// Whether the recorder is on.
 pub fn is_on() -> bool {
     flight().on
 }
 
-/// Has a crash write the record into this directory.
+/// Sets the directory for the dump after a crash.
 pub fn keep_at_the_end(dir: &Path) {
-    // The first one stays: a daemon has one.
-    let _other = DIR.set(dir.to_owned());
+    // Later calls are ignored, since a daemon has only one state directory.
+    let _already_set = DIR.set(dir.to_owned());
 }
 
 /// Dumps into the state directory; `None` if the blackbox is off.
@@ -96,16 +95,17 @@ pub fn dump_after_crash() -> Option<std::io::Result<PathBuf>> {
     DIR.get().filter(|_| is_on()).map(|dir| dump(dir))
 }
 
-/// Writes the record if that takes no longer than `patience`: whoever crashes may hold it.
-pub fn dump_at_the_end(patience: Duration) {
+/// Dumps after a panic. The dump runs on another thread with a timeout, because the panicking thread may hold the
+/// recorder's lock.
+pub fn dump_with_timeout(timeout: Duration) {
     let (done, wait) = mpsc::channel();
-    // Nobody is left to be told of a failure.
+    // Errors are ignored, because the process is about to abort.
     if std::thread::Builder::new().spawn(move || done.send(dump_after_crash())).is_ok() {
-        let _late = wait.recv_timeout(patience);
+        let _timed_out = wait.recv_timeout(timeout);
     }
 }
 
-/// Notes a log record.
+/// Records a log message.
 pub fn note(level: Level, subsystem: Subsystem, text: &str) {
     let mut flight = flight();
     if !flight.on {
@@ -122,7 +122,7 @@ pub fn note(level: Level, subsystem: Subsystem, text: &str) {
 }
 
 impl Traffic {
-    /// Notes a frame. Messages are only counted.
+    /// Records a frame. Data messages are only counted.
     pub fn note(&mut self, way: Way, frame: &[u8]) {
         const TOKEN: u8 = FrameType::Token as u8;
         match bundle::counted_type(frame) {
@@ -149,14 +149,14 @@ impl Traffic {
     }
 }
 
-fn push<T>(lane: &mut VecDeque<T>, most: usize, item: T) {
-    if lane.len() >= most {
-        lane.pop_front();
+fn push<T>(buffer: &mut VecDeque<T>, limit: usize, item: T) {
+    if buffer.len() >= limit {
+        buffer.pop_front();
     }
-    lane.push_back(item);
+    buffer.push_back(item);
 }
 
-/// All that is kept, by time.
+/// All entries, sorted by time.
 fn entries() -> Vec<Entry> {
     let flight = flight();
     let entry = |time: SystemTime, priority, place: &str, text| {
@@ -191,7 +191,7 @@ mod tests {
     use evensong_proto::cursor::Order;
     use evensong_proto::ids::RingId;
 
-    /// One test: there is one recorder.
+    /// This is a single test because the recorder is global.
     #[test]
     fn keeps_the_last_of_each_kind() {
         switch(false);
@@ -235,6 +235,6 @@ mod tests {
     }
 
     fn never() -> u32 {
-        panic!("arguments of what nobody takes must not be evaluated")
+        panic!("the arguments of a disabled log message must not be evaluated")
     }
 }
