@@ -1,5 +1,5 @@
-//! `corosync-blackbox`: has the daemon write its flight recorder to a file, and shows that. Lines are as
-//! `qb-blackbox` prints them. With a file it needs no daemon; `--json` is new.
+//! `corosync-blackbox`: makes the daemon dump its flight recorder to a file, and prints that file in the format of
+//! `qb-blackbox`. Given a file name, it needs no daemon. `--json` is an evensong extension.
 
 use std::fmt::Write;
 use std::io::Read;
@@ -16,7 +16,7 @@ use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::Value;
 
-/// Words for priorities, from 0 on.
+/// The names of the priorities, indexed by their numbers.
 const PRIORITIES: [&str; 9] = ["emerg", "alert", "crit", "error", "warning", "notice", "info", "debug", "trace"];
 
 /// Dump and print the daemon's flight recorder: recent log records, membership and token frames
@@ -51,7 +51,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     Ok(0)
 }
 
-/// Has the daemon write how things are, and then all it has kept; the file.
+/// Makes the daemon log its state and then dump its flight recorder. Returns the path of the dump.
 fn dump() -> Result<PathBuf, Failure> {
     let maps = Maps::config().map_err(|error| {
         Failure::connect(&format!("Failed to initialize the cmap API. Error {}", code_name(error)), error)

@@ -1,5 +1,6 @@
-//! `corosync-cfgtool`: links, nodes, reading the configuration again, stopping. Options, text and exit
-//! statuses are those of corosync 3.1.7; `--json` is new, and `-i` does what the manual says.
+//! `corosync-cfgtool`: shows link status, reloads the configuration, or stops a node. The options, output and exit
+//! statuses are those of corosync 3.1.7, except that `--json` is added and `-i` filters the links as the manual page
+//! describes.
 
 mod reload;
 mod state;
@@ -15,15 +16,15 @@ use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::NodeId;
 use evensong_proto::Status;
 
-/// What a node that is killed writes into its log.
+/// The reason that a killed node writes to its log.
 const REASON: &str = "Killed by corosync-cfgtool";
-/// Flags of a shutdown.
+/// The shutdown flags: ask the registered clients first, or ignore their vetoes.
 const ASK: u32 = 0;
 const REGARDLESS: u32 = 1;
-/// How often, a second apart, a shutdown is tried while the daemon cannot take it.
+/// The number of shutdown attempts, one second apart, while the daemon returns `CS_ERR_TRY_AGAIN`.
 const TRIES: u32 = 30;
 
-/// The switches that say what to do: the last one counts, as with the original.
+/// The options that select an action. The last one on the command line applies, as in corosync.
 const ACTIONS: [&str; 7] = ["status", "nodes", "reload", "reopen", "kill", "address", "shutdown"];
 
 /// Show link status, reload the configuration, or stop a node
@@ -94,7 +95,8 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     Ok(0)
 }
 
-/// Connects; the original gives the code as a number, or for some actions by its name.
+/// Connects to the CFG service. Corosync prints the error code as a name for some actions (`by_name`), and as a number
+/// for the others.
 fn connect(by_name: bool) -> Result<Session, Failure> {
     Session::open(Service::Cfg).map_err(|error| {
         let code = if by_name { code_name(error) } else { error.code().to_string() };
@@ -109,7 +111,7 @@ fn ask(session: &Session, request: Request) -> Result<Answer, Status> {
     }
 }
 
-fn tell(json: bool, result: Result<(), Status>) -> Result<(), Failure> {
+fn print_json_outcome(json: bool, result: Result<(), Status>) -> Result<(), Failure> {
     if json {
         return print_json(&Outcome::new(result.err()));
     }
@@ -118,7 +120,7 @@ fn tell(json: bool, result: Result<(), Status>) -> Result<(), Failure> {
 
 fn reopen(json: bool) -> Result<u8, Failure> {
     let result = connect(true)?.ask(Request::ReopenLogs).map(|_| ());
-    tell(json, result)?;
+    print_json_outcome(json, result)?;
     Ok(result.map_or_else(
         |error| {
             complain(&format!("Could not reopen corosync logging files. Error {}", code_name(error)));
@@ -134,7 +136,7 @@ fn kill(node: u32, json: bool) -> Result<(), Failure> {
     }
     let reason = REASON.as_bytes().to_vec();
     let result = connect(false)?.ask(Request::Kill { node: NodeId(node), reason }).map(|_| ());
-    tell(json, result)?;
+    print_json_outcome(json, result)?;
     result.map_err(|error| Failure::new(format!("Could not kill node (error = {})", code_name(error))))
 }
 
@@ -150,7 +152,7 @@ fn addresses(node: u32, json: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-/// As with the original, a refusal is told but is no failure.
+/// As in corosync, a refused shutdown prints an error but exits with status 0.
 fn shutdown(force: bool, json: bool) -> Result<(), Failure> {
     let session = connect(false)?;
     if !json {
@@ -165,7 +167,7 @@ fn shutdown(force: bool, json: bool) -> Result<(), Failure> {
         }
         std::thread::sleep(Duration::from_secs(1));
     }
-    tell(json, result)?;
+    print_json_outcome(json, result)?;
     if let Err(error) = result {
         complain(&format!("Could not shutdown (error = {})", error.code()));
     }
@@ -177,8 +179,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn switches_as_the_original_takes_them() {
-        let read = |line: &str| Arguments::try_parse_from(line.split(' ')).expect("good switches");
+    fn options_are_parsed_as_in_corosync() {
+        let read = |line: &str| Arguments::try_parse_from(line.split(' ')).expect("valid options");
         let both = read("x -sb");
         assert!(both.status && both.brief);
         let last = read("x -s -n --reload -k 7");

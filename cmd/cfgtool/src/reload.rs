@@ -1,4 +1,5 @@
-//! `-R`: reloads all members, and waits for their results.
+//! `corosync-cfgtool -R`: asks all members to reload their configuration, and waits for their results. The local daemon
+//! collects those results from the other members and publishes them in its statistics map.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -11,25 +12,26 @@ use evensong_proto::Status;
 
 use crate::{ask, connect};
 
-/// A member's reload may wait 15 s for a name server.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// How long to wait for the members. A reload can take 15 s if a name server is slow.
+const RESULT_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(50);
 
-/// What became of a request on the members.
+/// The results of one reload request on all members.
 #[derive(Debug, Default)]
 struct Results {
-    /// Node id, title and error.
+    /// The members whose reload failed: id, name and error.
     failed: Vec<(u32, String, String)>,
-    /// Node id, title, and why its result is unknown.
+    /// The members whose result is unknown: id, name and reason.
     unknown: Vec<(u32, String, &'static str)>,
-    /// Title, and the keys that it has not applied.
+    /// The members that could not apply some keys: name and keys.
     partial: Vec<(String, String)>,
-    /// Whether a member that could answer has not.
+    /// Whether a result is still missing from a member that is able to report one.
     incomplete: bool,
 }
 
 impl Results {
-    /// The results of `request` on the nodes that were `members` after it.
+    /// The results of `request` on the nodes that were `members` just after it. A request id is a ring sequence number
+    /// and the count of requests on that ring.
     fn of(request: [u64; 2], members: &[u32], records: &BTreeMap<u32, NodeRecord>) -> Results {
         let mut results = Results::default();
         // A node that the new file no longer lists cannot apply it.
@@ -55,9 +57,10 @@ impl Results {
         results
     }
 
-    /// Waits for the members. An earlier local daemon has no results.
+    /// Waits for the members' results. They are empty if the local daemon is from an older release that does not
+    /// collect them.
     fn collect(own: u32) -> Result<Results, Status> {
-        let (statistics, deadline) = (Maps::figures()?, Instant::now() + PATIENCE);
+        let (statistics, deadline) = (Maps::figures()?, Instant::now() + RESULT_TIMEOUT);
         let mut records = record::read(&statistics)?;
         let request = records.get(&own).and_then(|record| Some(record.daemon.as_ref()?.reload.as_ref()?.request));
         let members: Vec<u32> =

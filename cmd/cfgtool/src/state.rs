@@ -1,4 +1,4 @@
-//! Nodes and links, as the daemon tells them, and the original's two ways to show them.
+//! Queries the state of nodes and links, and prints it in corosync's formats: by link (`-s`) or by node (`-n`).
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -14,16 +14,16 @@ use crate::{ask, connect};
 /// Transport when none is set.
 const DEFAULT_TRANSPORT: &str = "knet";
 
-/// All that is shown.
+/// The state of all nodes and links, as seen from the local node.
 pub struct State {
     own: u32,
     transport: String,
-    /// What the links run over, where that is not the transport itself.
-    below: BTreeMap<u8, String>,
+    /// The `knet_transport` of each link that sets one.
+    link_transport: BTreeMap<u8, String>,
     nodes: Vec<Node>,
 }
 
-/// A node of the list.
+/// A node and the links to it.
 struct Node {
     id: u32,
     reachable: bool,
@@ -32,7 +32,7 @@ struct Node {
 }
 
 impl State {
-    /// Asks the daemon.
+    /// Queries the daemon.
     pub fn read() -> Result<State, Failure> {
         let session = connect(false)?;
         let maps = Maps::config().map_err(|error| {
@@ -72,28 +72,28 @@ impl State {
             }
         }
         let transport = maps.text("totem.transport").ok().flatten().unwrap_or_else(|| DEFAULT_TRANSPORT.to_owned());
-        let below = below(&maps);
-        Ok(State { own, transport, below, nodes })
+        let link_transport = read_link_transports(&maps);
+        Ok(State { own, transport, link_transport, nodes })
     }
 
     fn is_knet(&self) -> bool {
         !matches!(self.transport.as_str(), "udp" | "udpu")
     }
 
-    fn below(&self, link: u8) -> &str {
+    fn link_transport(&self, link: u8) -> &str {
         let default = if self.is_knet() { "udp" } else { "" };
-        self.below.get(&link).map_or(default, String::as_str)
+        self.link_transport.get(&link).map_or(default, String::as_str)
     }
 
     fn head(&self) -> String {
         format!("Local node ID {}, transport {}\n", self.own, self.transport)
     }
 
-    /// Link by link, with all nodes; only the one with this number or address, if any is named.
+    /// Prints each link with the state of all nodes on it (`-s`). `only` selects one link by number or address.
     pub fn show_links(&self, only: Option<&str>, brief: bool, json: bool) -> Result<(), Failure> {
-        // A node has one link to itself, so another one tells which there are.
+        // The local node has only a loopback link, so another node is needed to list the links.
         let other = self.nodes.iter().rfind(|node| node.id != self.own).or(self.nodes.first());
-        let wanted = |link: &&LinkStatus| link.enabled && only.is_none_or(|only| self.is_called(link.number.0, only));
+        let wanted = |link: &&LinkStatus| link.enabled && only.is_none_or(|only| self.link_matches(link.number.0, only));
         let links = other.into_iter().flat_map(|node| &node.links).filter(wanted);
         if json {
             let links = links.map(|link| self.shown_link(link)).collect();
@@ -102,7 +102,7 @@ impl State {
         let mut text = self.head();
         for link in links {
             let number = link.number.0;
-            let _infallible = write!(text, "LINK ID {number} {}\n\taddr\t= {}\n", self.below(number), link.source);
+            let _infallible = write!(text, "LINK ID {number} {}\n\taddr\t= {}\n", self.link_transport(number), link.source);
             text += if brief { "\tstatus\t= " } else { "\tstatus:\n" };
             for end in self.shown_link(link).nodes {
                 text += &if brief { digit(&end).to_string() } else { line(&end) };
@@ -113,8 +113,8 @@ impl State {
         Ok(())
     }
 
-    /// Whether somebody has this address on a link, or it has this number.
-    fn is_called(&self, number: u8, name: &str) -> bool {
+    /// Whether `name` is the number of this link, or the address of any node on it.
+    fn link_matches(&self, number: u8, name: &str) -> bool {
         let mut ends = self.nodes.iter().flat_map(|node| &node.links).filter(|link| link.number.0 == number);
         name.parse() == Ok(number) || ends.any(|link| link.source == name || link.destination == name)
     }
@@ -132,7 +132,7 @@ impl State {
         Link { link: link.number.0, address: &link.source, nodes: self.nodes.iter().map(end).collect() }
     }
 
-    /// Other nodes that can be reached, with their links.
+    /// Prints the other reachable nodes with their links (`-n`).
     pub fn show_nodes(&self, json: bool) -> Result<(), Failure> {
         let nodes = self.nodes.iter().filter(|node| node.reachable && node.id != self.own);
         if json {
@@ -151,9 +151,9 @@ impl State {
             text.push('\n');
             for link in node.links.iter().filter(|link| link.enabled) {
                 let (number, arrow) = (link.number.0, if self.is_knet() { "->" } else { "" });
-                let below = self.below(number);
+                let link_transport = self.link_transport(number);
                 let _infallible =
-                    write!(text, "   LINK: {number} {below} ({}{arrow}{}) enabled", link.source, link.destination);
+                    write!(text, "   LINK: {number} {link_transport} ({}{arrow}{}) enabled", link.source, link.destination);
                 text += if link.connected { " connected" } else { "" };
                 text += if link.dynamic { " dynconnected" } else { "" };
                 let _infallible = writeln!(text, " mtu: {}", link.mtu);
@@ -165,8 +165,8 @@ impl State {
     }
 }
 
-/// What each link of knet runs over.
-fn below(maps: &Maps) -> BTreeMap<u8, String> {
+/// Reads the `knet_transport` of each link that sets one.
+fn read_link_transports(maps: &Maps) -> BTreeMap<u8, String> {
     let keys = maps.all("totem.interface.").unwrap_or_default();
     let transport = |(key, value): &(String, evensong_proto::Value)| {
         let link = key.strip_prefix("totem.interface.")?.strip_suffix(".knet_transport")?;
@@ -176,15 +176,15 @@ fn below(maps: &Maps) -> BTreeMap<u8, String> {
 }
 
 fn shown_node(node: &Node) -> Peer<'_> {
-    let way = |link: &'_ LinkStatus| (link.number.0, link.connected, link.mtu);
+    let fields = |link: &'_ LinkStatus| (link.number.0, link.connected, link.mtu);
     let links = node.links.iter().filter(|link| link.enabled).map(|status| {
-        let (link, connected, mtu) = way(status);
+        let (link, connected, mtu) = fields(status);
         PeerLink { link, source: &status.source, destination: &status.destination, connected, mtu }
     });
     Peer { node: node.id, links: links.collect() }
 }
 
-/// 1: enabled, 2: connected, 3: both; `n` for this node.
+/// A node's character in the brief format: 1 for enabled, 2 for connected, 3 for both, and `n` for the local node.
 fn digit(end: &Endpoint) -> char {
     match end.own {
         true => 'n',

@@ -1,4 +1,4 @@
-//! Telling changes of keys as they come, until the user has seen enough.
+//! `corosync-cmapctl -t` and `-T`: tracks keys, and prints their changes as they happen.
 
 use std::io::BufRead;
 use std::os::fd::AsFd;
@@ -27,7 +27,7 @@ pub fn value_of(answer: Option<ControlAnswer>) -> Option<Value> {
     }
 }
 
-/// Tells changes until `q` is typed or standard input ends.
+/// Prints changes until `q` is typed or standard input ends.
 pub fn follow(maps: &Maps, keys: &[String], prefix: bool, style: Style) -> Result<(), Failure> {
     let events = ADD | MODIFY | DELETE | if prefix { PREFIX } else { 0 };
     for (mark, key) in (1..).zip(keys) {
@@ -40,9 +40,9 @@ pub fn follow(maps: &Maps, keys: &[String], prefix: bool, style: Style) -> Resul
     }
     let input = std::io::stdin();
     loop {
-        tell_all(maps, style)?;
+        print_pending_changes(maps, style)?;
         let mut fds = [maps.session().as_fd(), input.as_fd()].map(|fd| PollFd::new(fd, PollFlags::POLLIN));
-        // An interrupted wait is one that ended early.
+        // After an interrupted poll, the loop simply runs again.
         let _count = poll(&mut fds, PollTimeout::NONE);
         if fds[1].any() == Some(true) {
             let mut typed = String::new();
@@ -54,7 +54,7 @@ pub fn follow(maps: &Maps, keys: &[String], prefix: bool, style: Style) -> Resul
     }
 }
 
-fn tell_all(maps: &Maps, style: Style) -> Result<(), Failure> {
+fn print_pending_changes(maps: &Maps, style: Style) -> Result<(), Failure> {
     loop {
         match maps.session().event(Duration::ZERO) {
             Ok(Some(ControlEvent::Cmap(Event::Changed { event, key, old, new, .. }))) => {
@@ -64,7 +64,7 @@ fn tell_all(maps: &Maps, style: Style) -> Result<(), Failure> {
                     _ => ("modify", new),
                 };
                 if let Some(value) = value {
-                    tell(word, &key, &value, style);
+                    print_change(word, &key, &value, style);
                 }
             }
             Ok(Some(_)) => {}
@@ -74,7 +74,7 @@ fn tell_all(maps: &Maps, style: Style) -> Result<(), Failure> {
     }
 }
 
-fn tell(word: &str, key: &str, value: &Value, style: Style) {
+fn print_change(word: &str, key: &str, value: &Value, style: Style) {
     let mut text = Vec::new();
     if style.json {
         let object = serde_json::json!(Change { event: word, key: value::json(key, value) });

@@ -1,5 +1,5 @@
-//! `corosync-cmapctl`: shows, sets, deletes and follows keys of the configuration map and of the
-//! statistics. Options, text and exit statuses are those of corosync 3.1.7; `--json` is new.
+//! `corosync-cmapctl`: shows, sets, deletes and tracks keys of the configuration map and the statistics map. The
+//! options, output and exit statuses are those of corosync 3.1.7, except that `--json` is added.
 
 mod follow;
 
@@ -12,10 +12,10 @@ use evensong_command::{code_name, complain, print_json, printable, value, Failur
 use evensong_proto::cmap::Request;
 use evensong_proto::{Status, Value};
 
-/// How often, a second apart, a connection is tried while the daemon is not ready.
+/// The number of connection retries, one second apart, while the daemon returns `CS_ERR_TRY_AGAIN`.
 const TRIES: u32 = 10;
 
-/// The switches that say what to do: the last one counts, as with the original.
+/// The options that select an action. The last one on the command line applies, as in corosync.
 const ACTIONS: [&str; 8] = ["get", "set", "delete", "delete_prefix", "load", "clear", "track", "track_prefix"];
 
 const EXAMPLES: &str = "\
@@ -119,13 +119,13 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     let maps = connect(stats)?;
     if let Some(part) = arguments.clear {
         let name = part.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
-        return wrote(&maps, &format!("stats.clear.{name}"), Value::U32(1));
+        return set_key(&maps, &format!("stats.clear.{name}"), Value::U32(1));
     }
     if let Some(file) = &arguments.load {
         return load(&maps, file);
     }
     if set {
-        return wrote(&maps, &keys[0], value::parse(&keys[1], &keys[2])?);
+        return set_key(&maps, &keys[0], value::parse(&keys[1], &keys[2])?);
     }
     if delete {
         for key in keys {
@@ -146,7 +146,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
 fn connect(stats: bool) -> Result<Maps, Failure> {
     let mut tries = 0;
     loop {
-        let maps = if stats { Maps::figures() } else { Maps::config() };
+        let maps = if stats { Maps::statistics() } else { Maps::config() };
         match maps {
             Err(Status::TryAgain) if tries < TRIES => std::thread::sleep(Duration::from_secs(1)),
             Err(error) => {
@@ -159,7 +159,7 @@ fn connect(stats: bool) -> Result<Maps, Failure> {
     }
 }
 
-fn wrote(maps: &Maps, key: &str, value: Value) -> Result<u8, Failure> {
+fn set_key(maps: &Maps, key: &str, value: Value) -> Result<u8, Failure> {
     match maps.set(key, value) {
         Ok(()) => Ok(0),
         Err(error) => Err(Failure::new(format!("Failed to set key {key}. Error {}", code_name(error)))),
@@ -179,7 +179,7 @@ fn all(maps: &Maps, prefix: &str) -> Result<Vec<(String, Value)>, Failure> {
     maps.all(prefix).map_err(failed)
 }
 
-/// Keys that cannot be deleted are named; the others are gone.
+/// Deletes all keys with a prefix. A key that cannot be deleted is reported, but is not a failure.
 fn remove_all(maps: &Maps, prefix: &str) -> Result<(), Failure> {
     for (key, _) in all(maps, prefix)? {
         if let Err(error) = remove(maps, &key) {
@@ -189,7 +189,7 @@ fn remove_all(maps: &Maps, prefix: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Does what the lines of a file say, up to the first that is wrong.
+/// Executes the lines of a `-p` file. Stops at the first key that cannot be set.
 fn load(maps: &Maps, file: &str) -> Result<u8, Failure> {
     let text =
         std::fs::read_to_string(file).map_err(|error| Failure::new(format!("Couldn't open file {file}: {error}")))?;
@@ -205,7 +205,7 @@ fn load(maps: &Maps, file: &str) -> Result<u8, Failure> {
             let Some((kind, word)) = rest.trim_start().split_once([' ', '\t']) else {
                 return Err(Failure::new(format!("Both type and value for key {key} are required")));
             };
-            wrote(maps, key, value::parse(kind, word.trim_start())?)?;
+            set_key(maps, key, value::parse(kind, word.trim_start())?)?;
         }
     }
     Ok(0)
@@ -227,7 +227,7 @@ fn show_each(maps: &Maps, keys: &[String], style: Style) -> Result<u8, Failure> 
     missing.map_or(Ok(0), Err)
 }
 
-/// Nothing found at all is status 1.
+/// Prints the keys with these prefixes, or all keys. The exit status is 1 if there are none.
 fn show_all(maps: &Maps, prefixes: &[String], style: Style) -> Result<u8, Failure> {
     let mut found = Vec::new();
     for prefix in prefixes {
@@ -250,7 +250,7 @@ fn show(found: &[(String, Value)], style: Style) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A key as one line.
+/// Appends the output line for one key.
 fn line(key: &str, value: &Value, style: Style, text: &mut Vec<u8>) {
     let is_binary = matches!(value, Value::Binary(_));
     if !style.quiet {
@@ -266,8 +266,8 @@ fn line(key: &str, value: &Value, style: Style, text: &mut Vec<u8>) {
     text.push(b'\n');
 }
 
-/// Writes to standard output; whoever reads may have stopped.
+/// Writes to standard output. Errors are ignored, because the reader may have closed the pipe.
 fn put(text: &[u8]) {
     let mut out = std::io::stdout();
-    let _gone = out.write_all(text).and_then(|()| out.flush());
+    let _ignored = out.write_all(text).and_then(|()| out.flush());
 }

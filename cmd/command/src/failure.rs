@@ -1,5 +1,5 @@
-//! How commands fail: in the original's words, so that whoever looks for them finds them, with a hint
-//! at what to do.
+//! The errors of the commands. The first line of an error matches corosync's message, so that scripts and searches
+//! still find it. A hint for the operator may follow.
 
 use std::path::PathBuf;
 
@@ -9,38 +9,38 @@ use evensong_types::text;
 /// Why a command ends early.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// For standard error.
+    /// The message for standard error.
     pub text: String,
-    /// Its exit status.
+    /// The command's exit status.
     pub status: u8,
 }
 
 impl Failure {
-    /// With status 1.
+    /// A failure with exit status 1.
     pub fn new(text: impl Into<String>) -> Failure {
         Failure { text: text.into(), status: 1 }
     }
 
-    /// No connection: `words` are those of the original, `error` is a `cs_error_t`.
+    /// A failure to connect to the daemon. `words` is corosync's message, to which a hint for `error` is added.
     pub fn connect(words: &str, error: Status) -> Failure {
         Failure::new(format!("{words}\n{}", hint(error)))
     }
 
-    /// The same with another status.
+    /// Changes the exit status.
     #[must_use]
     pub fn status(self, status: u8) -> Failure {
         Failure { status, ..self }
     }
 }
 
-/// Text of a `cs_error_t`: the name of the code.
+/// The name of a `cs_error_t` value, such as `CS_ERR_TRY_AGAIN`.
 pub fn code_name(error: Status) -> String {
     text::text(error.code()).to_string_lossy().into_owned()
 }
 
-/// The folder of the instance that is asked, if it is not the usual one.
+/// The run directory that `EVENSONG_RUN_DIR` selects, if it is set.
 pub fn instance() -> Option<PathBuf> {
-    std::env::var_os(RUN_DIR_ENV).filter(|folder| !folder.is_empty()).map(PathBuf::from)
+    std::env::var_os(RUN_DIR_ENV).filter(|dir| !dir.is_empty()).map(PathBuf::from)
 }
 
 /// Whether the abstract cmap socket of this network namespace belongs to corosync. Needs no privileges.
@@ -50,13 +50,14 @@ pub fn corosync_is_running() -> bool {
 
 fn lists_cmap_socket(table: &str) -> bool {
     let names = || table.lines().filter_map(|line| line.split_whitespace().nth(7));
-    // evensongd has the same socket. Its native one is listed even if this mount namespace cannot reach it.
+    // evensongd also listens on `@cmap`, so look for its native socket too. The table lists that one even if its path
+    // is not visible in this mount namespace.
     let native = PathBuf::from(DEFAULT_RUN_DIR).join(SOCKET_NAME);
     // The kernel prints NUL as `@`, and libqb pads the name with NULs.
     names().any(|name| name.trim_end_matches('@') == "@cmap") && !names().any(|name| native.as_os_str() == name)
 }
 
-/// What a failed connection means.
+/// Explains why a connection failed with this error.
 fn hint(error: Status) -> String {
     let socket = instance().unwrap_or_else(|| PathBuf::from(DEFAULT_RUN_DIR)).join(SOCKET_NAME);
     let socket = socket.display();

@@ -1,4 +1,4 @@
-//! Process groups and who is in them.
+//! Lists the CPG groups and their members.
 
 use std::fmt::Write;
 
@@ -11,13 +11,13 @@ use evensong_proto::{reply, request, IterationKind, Status};
 pub struct Member {
     /// The group.
     pub group: GroupName,
-    /// Where the process runs.
+    /// The node on which the process runs.
     pub node: NodeId,
-    /// Its id there.
+    /// The process id on that node.
     pub pid: u32,
 }
 
-/// All members of all groups, group by group. The session is one for cpg; errors are `cs_error_t` values.
+/// All members of all groups, ordered by group. `session` must be connected to the CPG service.
 pub fn members(session: &Session, kind: IterationKind) -> Result<Vec<Member>, Status> {
     use request::kind::{CPG_ITERATION_END, CPG_ITERATION_NEXT, CPG_ITERATION_START};
     let library = |_| Status::Library;
@@ -39,7 +39,7 @@ pub fn members(session: &Session, kind: IterationKind) -> Result<Vec<Member>, St
     Ok(members)
 }
 
-/// A name with everything but printable characters as numbers.
+/// A group name with backslashes doubled, and all bytes other than printable ASCII escaped as `\xNN`.
 pub fn escaped(group: &GroupName) -> String {
     let mut text = String::new();
     for byte in group.bytes() {

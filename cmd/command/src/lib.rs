@@ -1,7 +1,8 @@
-//! What the commands share: arguments, connections, the configuration map, how they print and fail.
+//! Shared code of the `evensong` and `corosync-*` commands: argument parsing, connections to the daemon, cmap access,
+//! output and errors.
 //!
-//! A command is a function that returns a status or a [`Failure`]; its `main` is one call of [`main`].
-//! What it has to say goes to standard output in one piece, errors go to standard error.
+//! A command is a function that returns an exit status or a [`Failure`], and its `main` is one call of [`main`].
+//! Results go to standard output, and errors to standard error.
 
 mod completions;
 mod failure;
@@ -26,8 +27,8 @@ use serde::Serialize;
 pub use failure::{code_name, corosync_is_running, instance, Failure};
 pub use maps::Maps;
 
-/// Runs a command: reads its arguments, and turns what it returns into an exit status. Wrong arguments
-/// end with 1, as those of the original's commands do.
+/// Runs a command: parses its arguments, and turns its result into an exit status. Invalid arguments exit with status
+/// 1, as in corosync's commands.
 pub fn main<A: Parser>(run: impl FnOnce(A) -> Result<u8, Failure>) -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|first| first == "--completions") {
         return read(std::env::args_os())
@@ -59,16 +60,16 @@ fn read<A: Parser>(line: impl IntoIterator<Item = OsString>) -> Result<A, ExitCo
     })
 }
 
-/// Writes to standard output; whoever reads may have stopped.
+/// Writes to standard output. Errors are ignored, because the reader may have closed the pipe.
 pub fn print(text: &str) {
     let mut out = std::io::stdout();
-    let _gone = out.write_all(text.as_bytes()).and_then(|()| out.flush());
+    let _ignored = out.write_all(text.as_bytes()).and_then(|()| out.flush());
 }
 
 /// Writes lines to standard error, with unprintable characters escaped.
 pub fn complain(text: &str) {
     let text = text.split('\n').map(printable).collect::<Vec<_>>().join("\n");
-    let _gone = writeln!(std::io::stderr(), "{text}");
+    let _ignored = writeln!(std::io::stderr(), "{text}");
 }
 
 /// Prints a value as JSON, for `--json`.
@@ -78,7 +79,7 @@ pub fn print_json(value: &impl Serialize) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Escapes the unprintable characters that JSON allows in strings. The value stays the same.
+/// Escapes the unprintable characters that JSON allows in strings. The decoded value does not change.
 pub fn printable_json(json: &str) -> String {
     let mut out = String::with_capacity(json.len());
     for c in json.chars() {

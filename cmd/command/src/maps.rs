@@ -1,4 +1,4 @@
-//! Reading the daemon's maps.
+//! Access to the daemon's two cmap maps: the configuration and the statistics.
 
 use std::sync::OnceLock;
 
@@ -12,28 +12,28 @@ use crate::progress;
 /// A connection to one of the maps. Errors are `cs_error_t` values.
 pub struct Maps {
     session: Session,
-    /// The number of its map.
+    /// The selected map: 0 for the configuration, or `STATISTICS`.
     map: u32,
-    /// Whether the daemon knows bulk iteration, once that was asked.
+    /// Whether the daemon supports bulk iteration, which returns many keys per request. Probed on first use.
     has_bulk: OnceLock<bool>,
 }
 
 const STATISTICS: u32 = 1;
 
 impl Maps {
-    /// The configuration, and what services tell.
+    /// Connects to the configuration map, which also has the services' runtime state.
     pub fn config() -> Result<Maps, Status> {
         Session::open(Service::Cmap).map(|session| Maps { session, map: 0, has_bulk: OnceLock::new() })
     }
 
-    /// Statistics.
-    pub fn figures() -> Result<Maps, Status> {
+    /// Connects to the statistics map.
+    pub fn statistics() -> Result<Maps, Status> {
         let maps = Maps { map: STATISTICS, ..Maps::config()? };
         maps.session.ask(Request::UseMap { map: STATISTICS })?;
         Ok(maps)
     }
 
-    /// For requests and events that have no function here.
+    /// The underlying connection, for requests and events that have no method here.
     pub fn session(&self) -> &Session {
         &self.session
     }
@@ -57,12 +57,12 @@ impl Maps {
         }
     }
 
-    /// The text of a key, if it has one.
+    /// The value of a key, if it exists and is a string.
     pub fn text(&self, key: &str) -> Result<Option<String>, Status> {
         Ok(self.get(key)?.and_then(|value| value.as_text().map(str::to_owned)))
     }
 
-    /// The number of a key, if it has one.
+    /// The value of a key, if it exists and can be read as a `u64`.
     pub fn number(&self, key: &str) -> Result<Option<u64>, Status> {
         Ok(self.get(key)?.and_then(|value| value.as_u64()))
     }
@@ -72,7 +72,8 @@ impl Maps {
         self.session.ask(Request::Set { key: key.to_owned(), value }).map(|_| ())
     }
 
-    /// Looks for [`BULK_KEY`]. A connection with trackers cannot change its map, and then does without.
+    /// Checks for bulk iteration, which the daemon announces with [`BULK_KEY`] in the statistics map. A connection with
+    /// trackers cannot switch maps, and then iterates key by key.
     fn probe_bulk(&self) -> bool {
         let select = |map| self.map == STATISTICS || self.session.ask(Request::UseMap { map }).is_ok();
         if !select(STATISTICS) {
@@ -83,7 +84,7 @@ impl Maps {
         has_key && is_restored
     }
 
-    /// All keys that begin so, in their order. Those that vanish meanwhile may be missing.
+    /// All keys with this prefix, in the map's order. Keys that are deleted during the iteration may be missing.
     pub fn all(&self, prefix: &str) -> Result<Vec<(String, Value)>, Status> {
         let has_bulk = *self.has_bulk.get_or_init(|| self.probe_bulk());
         let Answer::Iteration { iteration } = self.ask(Request::IterationStart { prefix: prefix.to_owned() })? else {

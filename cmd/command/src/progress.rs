@@ -1,28 +1,29 @@
-//! Tells a slow daemon from one that does not answer at all.
+//! Distinguishes a slow daemon from an unresponsive one. A query of many requests may take any time, as long as the
+//! daemon keeps replying.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-/// The answers that this process has got.
+/// The number of replies that this process has received.
 static ANSWERS: AtomicU64 = AtomicU64::new(0);
-/// How often that count is looked at during one timeout.
-const LOOKS: u32 = 10;
+/// How many times that count is checked during one timeout.
+const CHECKS: u32 = 10;
 
-/// The daemon has answered.
+/// Records that the daemon has replied to a request.
 pub fn note_answer() {
     ANSWERS.fetch_add(1, Relaxed);
 }
 
-/// Waits for the result of a thread that asks the daemon, until no answer has come for `patience`.
-pub fn wait<T>(result: &Receiver<T>, patience: Duration) -> Result<T, RecvTimeoutError> {
+/// Waits for the result of a thread that queries the daemon. Gives up once no reply has arrived for `timeout`.
+pub fn wait<T>(result: &Receiver<T>, timeout: Duration) -> Result<T, RecvTimeoutError> {
     let (mut answers, mut since) = (ANSWERS.load(Relaxed), Instant::now());
     loop {
-        match result.recv_timeout(patience / LOOKS) {
+        match result.recv_timeout(timeout / CHECKS) {
             Err(RecvTimeoutError::Timeout) if answers != ANSWERS.load(Relaxed) => {
                 (answers, since) = (ANSWERS.load(Relaxed), Instant::now());
             }
-            Err(RecvTimeoutError::Timeout) if since.elapsed() < patience => {}
+            Err(RecvTimeoutError::Timeout) if since.elapsed() < timeout => {}
             other => return other,
         }
     }
@@ -34,15 +35,15 @@ mod tests {
 
     #[test]
     fn case_vm_3_the_wait_ends_only_without_answers() {
-        let ((sender, result), patience) = (std::sync::mpsc::channel(), Duration::from_secs(1));
-        let (theirs, began) = (sender.clone(), Instant::now());
+        let ((sender, result), timeout) = (std::sync::mpsc::channel(), Duration::from_secs(1));
+        let (thread_sender, began) = (sender.clone(), Instant::now());
         std::thread::spawn(move || {
-            while began.elapsed() < 2 * patience {
+            while began.elapsed() < 2 * timeout {
                 note_answer();
-                std::thread::sleep(patience / 100);
+                std::thread::sleep(timeout / 100);
             }
-            theirs.send(())
+            thread_sender.send(())
         });
-        assert_eq!([(); 2].map(|()| wait(&result, patience)), [Ok(()), Err(RecvTimeoutError::Timeout)]);
+        assert_eq!([(); 2].map(|()| wait(&result, timeout)), [Ok(()), Err(RecvTimeoutError::Timeout)]);
     }
 }

@@ -1,4 +1,4 @@
-//! What the daemon knows of quorum, votes and nodes.
+//! Queries the daemon for quorum, votes and nodes.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,8 +14,8 @@ use crate::{code_name, Failure, Maps};
 /// `CS_TRACK_*`.
 const CURRENT: u32 = 1;
 const CHANGES: u32 = 2;
-/// How long the daemon may take to tell how things are.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long to wait for the event with the current quorum state.
+const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// `VOTEQUORUM_INFO_*`.
 #[allow(missing_docs, reason = "the names are those of `votequorum.h`")]
@@ -32,7 +32,7 @@ pub mod flag {
     pub const DEVICE_WINS: u32 = 512;
 }
 
-/// Words for the flags of the cluster.
+/// The names under which the cluster-wide flags are printed.
 pub const FLAGS: [(u32, &str); 7] = [
     (flag::TWO_NODE, "2Node"),
     (flag::QUORATE, "Quorate"),
@@ -43,18 +43,18 @@ pub const FLAGS: [(u32, &str); 7] = [
     (flag::DEVICE, "Qdevice"),
 ];
 
-/// Connections to the services that know.
+/// Connections to the quorum, CFG and votequorum services.
 pub struct Cluster {
     quorum: Session,
-    /// Control of the cluster.
+    /// The CFG service.
     pub cfg: Session,
     /// Votequorum, if it is the quorum provider.
     pub votes: Option<Session>,
     /// Whether there is a quorum provider.
     pub has_provider: bool,
-    /// Its name.
+    /// The name of the quorum provider.
     pub provider: String,
-    /// This node; 0 where votequorum is not used, as in the original.
+    /// The local node id; 0 without votequorum, as in corosync.
     pub own: u32,
     names: BTreeMap<u32, String>,
 }
@@ -71,7 +71,7 @@ pub struct Partition {
 }
 
 impl Cluster {
-    /// Connects to all.
+    /// Connects to the services.
     pub fn connect() -> Result<Cluster, Failure> {
         let failed = |words: &'static str| move |error| Failure::connect(words, error);
         let maps = Maps::config().map_err(failed("Cannot initialize CMAP service"))?;
@@ -89,16 +89,16 @@ impl Cluster {
         Ok(Cluster { quorum, cfg, votes, has_provider, provider, own, names: names(&maps) })
     }
 
-    /// How things are.
+    /// The current state of the local partition.
     pub fn partition(&self) -> Result<Partition, Failure> {
         self.track(CURRENT)?;
-        match self.next(PATIENCE)? {
+        match self.next(EVENT_TIMEOUT)? {
             Some(partition) => Ok(partition),
             None => Err(Failure::new("Unable to dispatch quorum status: CS_ERR_TIMEOUT")),
         }
     }
 
-    /// From now on `next` tells changes, after how things are.
+    /// Starts tracking. `next` then returns the current state, followed by each change.
     pub fn follow(&self) -> Result<(), Failure> {
         self.track(CHANGES)
     }
@@ -108,10 +108,10 @@ impl Cluster {
         self.quorum.ask(quorum::Request::TrackStart { flags }).map(|_| ()).map_err(failed)
     }
 
-    /// What is told next, if anything is within that time.
-    pub fn next(&self, patience: Duration) -> Result<Option<Partition>, Failure> {
+    /// Waits for the next quorum event; `None` after `timeout`.
+    pub fn next(&self, timeout: Duration) -> Result<Option<Partition>, Failure> {
         let failed = |error| Failure::new(format!("Unable to dispatch quorum status: {}", code_name(error)));
-        let event = self.quorum.event(patience).map_err(failed)?;
+        let event = self.quorum.event(timeout).map_err(failed)?;
         Ok(event.and_then(|event| match event {
             ControlEvent::Quorum(quorum::Event::Quorum { quorate, ring, members }) => {
                 Some(Partition { quorate, ring, members: members.into_iter().map(|node| node.0).collect() })
@@ -120,7 +120,7 @@ impl Cluster {
         }))
     }
 
-    /// What votequorum knows of a node; nothing if it is not used. The error is a `cs_error_t`.
+    /// The votequorum information for a node; `None` if votequorum is not in use.
     pub fn info(&self, node: u32) -> Option<Result<votequorum::Info, Status>> {
         let asked = self.votes.as_ref()?.ask(votequorum::Request::Info { node: NodeId(node) });
         Some(asked.and_then(|answer| match answer {

@@ -1,4 +1,4 @@
-//! Values as text, as JSON, and out of the words of a command line.
+//! Formats cmap values as text or JSON, and parses them from the command line.
 
 use std::io::Read;
 
@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::output::cmap::Key;
 use crate::Failure;
 
-/// What types are called, in the order of their numbers.
+/// The names of the value types, in the order of their type numbers, which start at 1.
 pub(crate) const TYPES: [&str; 12] = ["i8", "u8", "i16", "u16", "i32", "u32", "i64", "u64", "flt", "dbl", "str", "bin"];
 
 /// The type of a value.
@@ -16,7 +16,7 @@ pub fn type_name(value: &Value) -> &'static str {
     TYPES[usize::from(value.kind()) - 1]
 }
 
-/// A value as text; bytes of a text may be any.
+/// Formats a value as text. A string is returned as it is, so the result can contain any bytes.
 pub fn shown(value: &Value) -> Vec<u8> {
     match value {
         Value::I8(number) => number.to_string().into(),
@@ -55,7 +55,7 @@ pub fn json<'a>(key: &'a str, value: &Value) -> Key<'a> {
     Key { key, kind: type_name(value), value: shown }
 }
 
-/// A value of a type, both given as words; for `bin` the word names a file, `-` standard input.
+/// Parses `word` as a value of the type named `kind`. For `bin`, `word` is a file name, or `-` for standard input.
 pub fn parse(kind: &str, word: &str) -> Result<Value, Failure> {
     let text = word.trim();
     let value = match kind {
@@ -73,7 +73,7 @@ pub fn parse(kind: &str, word: &str) -> Result<Value, Failure> {
         "bin" => Some(Value::Binary(contents(word)?)),
         _ => return Err(Failure::new(format!("Unknown type {kind}\nValid types: {}", TYPES.join(", ")))),
     };
-    // The original tells a number that does not fit from what is none.
+    // Corosync has different messages for an integer that is out of range and for text that is no integer.
     let what = if text.parse::<i128>().is_ok() { "integer" } else { "type value" };
     value.ok_or_else(|| Failure::new(format!("{word} is not valid {kind} {what}")))
 }

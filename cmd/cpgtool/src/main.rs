@@ -1,5 +1,5 @@
-//! `corosync-cpgtool`: process groups and their members. Options, text and exit statuses are those of
-//! corosync 3.1.7; `--json` is new.
+//! `corosync-cpgtool`: lists the process groups and their members. The options, output and exit statuses are those of
+//! corosync 3.1.7, except that `--json` is added.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -59,8 +59,9 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
         (false, Some(delimiter)) => fields(&members, delimiter, shown),
         (false, None) => table(&members, &nodes, shown),
     };
-    // Names are any bytes; whoever reads may have stopped.
-    let _gone = std::io::stdout().write_all(&text);
+    // Group names need not be UTF-8, so this writes bytes. Errors are ignored, because the reader may have closed the
+    // pipe.
+    let _ignored = std::io::stdout().write_all(&text);
     Ok(0)
 }
 
@@ -106,7 +107,7 @@ fn table(members: &[Member], nodes: &Session, shown: impl Fn(&GroupName) -> Vec<
     text
 }
 
-/// Addresses of a node; nothing where they are not known.
+/// The addresses of a node; empty if they are unknown.
 fn addresses(nodes: &Session, node: NodeId) -> String {
     match nodes.ask(Request::Addresses { node }) {
         Ok(Some(ControlAnswer::Cfg(Answer::Addresses { addresses }))) => {
@@ -121,7 +122,7 @@ mod tests {
     use super::*;
 
     fn member(group: &[u8], pid: u32) -> Member {
-        Member { group: GroupName::new(group).expect("short"), node: NodeId(7), pid }
+        Member { group: GroupName::new(group).expect("the name fits"), node: NodeId(7), pid }
     }
 
     #[test]

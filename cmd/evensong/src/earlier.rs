@@ -1,6 +1,9 @@
-//! The diagnosis for a daemon before 0.3, which keeps running after a package upgrade and has no summaries.
+//! Diagnoses problems for a daemon older than 0.3.
+//!
+//! Such a daemon keeps running after a package upgrade, but has no diagnosis of its own. The command therefore builds a
+//! health summary from the daemon's statistics, and runs the current diagnosis on that.
 
-use evensong_command::output::status::{Node, Picture, Problem};
+use evensong_command::output::status::{Node, Snapshot, Problem};
 use evensong_command::quorum::Cluster as Votes;
 use evensong_core::stats::health as keys;
 use evensong_daemon::health::diagnosis::{self, diagnose, Cluster, Layout, Listed, Member, Severity};
@@ -11,8 +14,8 @@ use evensong_proto::Value;
 use crate::source::Keys;
 
 /// The problems that the local node's own view shows.
-pub fn problems(picture: &Picture, statistics: &Keys, votes: &Votes, has_device: bool) -> Vec<Problem> {
-    let (layout, summary) = (layout(picture), summary(picture, statistics));
+pub fn problems(snapshot: &Snapshot, statistics: &Keys, votes: &Votes, has_device: bool) -> Vec<Problem> {
+    let (layout, summary) = (layout(snapshot), summary(snapshot, statistics));
     let info = |node: u32| votes.info(node).and_then(Result::ok);
     let member = |node: &Node| Member {
         node: node.node,
@@ -31,39 +34,39 @@ pub fn problems(picture: &Picture, statistics: &Keys, votes: &Votes, has_device:
     let cluster = Cluster {
         layout: &layout,
         ring: 0,
-        members: picture.nodes.iter().filter(|node| node.member).map(member).collect(),
-        votes: info(picture.node),
+        members: snapshot.nodes.iter().filter(|node| node.member).map(member).collect(),
+        votes: info(snapshot.node),
         has_device,
         observed: keys::SUBJECTS.iter().zip(kinds).filter_map(observed).collect(),
     };
     diagnose(&cluster).iter().filter_map(|problem| serde_json::from_value(serde_json::json!(problem)).ok()).collect()
 }
 
-fn layout(picture: &Picture) -> Layout {
+fn layout(snapshot: &Snapshot) -> Layout {
     let listed = |node: &Node| {
         let links = node.links.iter().map(|link| link.link).chain(0..);
         (node.node, Listed { name: node.name.clone(), hosts: links.zip(node.addresses.iter().cloned()).collect() })
     };
-    let links = picture.nodes.iter().flat_map(|node| &node.links).map(|link| link.link);
+    let links = snapshot.nodes.iter().flat_map(|node| &node.links).map(|link| link.link);
     Layout {
-        transport: match picture.ring.transport.as_str() {
+        transport: match snapshot.ring.transport.as_str() {
             "knet" => TransportKind::Knet,
             "udp" => TransportKind::Udp,
             _ => TransportKind::Udpu,
         },
-        ports: links.map(|link| (link, (picture.ring.port as u16).wrapping_add(link.into()))).collect(),
-        nodes: picture.nodes.iter().map(listed).collect(),
+        ports: links.map(|link| (link, (snapshot.ring.port as u16).wrapping_add(link.into()))).collect(),
+        nodes: snapshot.nodes.iter().map(listed).collect(),
         ..Layout::default()
     }
 }
 
-fn summary(picture: &Picture, statistics: &Keys) -> Summary {
+fn summary(snapshot: &Snapshot, statistics: &Keys) -> Summary {
     let mut findings = Vec::new();
     let trouble = statistics.get("stats.network.trouble").and_then(Value::as_text);
-    for (link, trouble) in layout(picture).ports.into_keys().filter_map(|link| Some((link, trouble?))) {
+    for (link, trouble) in layout(snapshot).ports.into_keys().filter_map(|link| Some((link, trouble?))) {
         findings.push(Finding { link: Some(link), ..Finding::new(Kind::LocalLink, trouble) });
     }
-    for node in picture.nodes.iter().filter(|node| !node.local) {
+    for node in snapshot.nodes.iter().filter(|node| !node.local) {
         let mut add =
             |finding: Finding, link| Finding { peers: vec![node.node], link, ..finding }.merge_into(&mut findings);
         match &node.speaks {

@@ -1,10 +1,10 @@
-//! Snapshots for the tests of the output.
+//! Example cluster snapshots for the tests of the output.
 
 use std::collections::BTreeMap;
 
 use evensong_command::output::record::Daemon;
 use evensong_command::output::status::{
-    Client, Counters, Group, Link, Node, Picture, Problem, Process, Quorum, Rates, Ring, Severity,
+    Client, Counters, Group, Link, Node, Snapshot, Problem, Process, Quorum, Rates, Ring, Severity,
 };
 
 fn problem(kind: &str, nodes: &[u32], what: &str, advice: &str) -> Problem {
@@ -12,8 +12,8 @@ fn problem(kind: &str, nodes: &[u32], what: &str, advice: &str) -> Problem {
     Problem { severity: Severity::Warning, kind, nodes: nodes.to_vec(), link: None, what, advice }
 }
 
-/// Three nodes where all is well.
-pub fn healthy() -> Picture {
+/// A healthy cluster of three nodes.
+pub fn healthy() -> Snapshot {
     let node = |id: u32| Node {
         node: id,
         name: format!("node{id}"),
@@ -47,7 +47,7 @@ pub fn healthy() -> Picture {
         ..Client::default()
     };
     let members = (1..=3).map(|node| Process { node, pid: 80 + node }).collect();
-    Picture {
+    Snapshot {
         cluster: "lab".to_owned(),
         node: 1,
         ring: Ring {
@@ -80,36 +80,36 @@ pub fn healthy() -> Picture {
             tokens: 2400.0,
         }),
         counters: Counters::default(),
-        ..Picture::default()
+        ..Snapshot::default()
     }
 }
 
-/// The same over encrypted knet with links 0 and 2, of which link 2 is down.
-pub fn link_down() -> Picture {
-    let mut picture = healthy();
+/// The healthy cluster, but over encrypted knet with links 0 and 2, of which link 2 is down.
+pub fn link_down() -> Snapshot {
+    let mut snapshot = healthy();
     let (cipher, hash) = (Some("aes256".to_owned()), Some("sha256".to_owned()));
-    picture.ring = Ring { transport: "knet".to_owned(), cipher, hash, ..picture.ring };
-    for node in &mut picture.nodes[1..] {
+    snapshot.ring = Ring { transport: "knet".to_owned(), cipher, hash, ..snapshot.ring };
+    for node in &mut snapshot.nodes[1..] {
         let address = format!("198.51.100.{}", node.node);
         (node.links[0].latency_us, node.links[0].mtu) = (Some(250), Some(1397));
         node.addresses.push(address.clone());
         node.links.push(Link { link: 2, address, ..Link::default() });
     }
     let what = "Link 2 to node1 is down; traffic uses another link";
-    picture.problems =
+    snapshot.problems =
         vec![Problem { link: Some(2), ..problem("link_down", &[1], what, "Check the route to 198.51.100.1") }];
-    picture
+    snapshot
 }
 
-/// The same after two nodes have died.
-pub fn alone() -> Picture {
-    let mut picture = healthy();
-    picture.nodes[1..].iter_mut().for_each(|node| node.member = false);
-    picture.quorum = Quorum { quorate: false, total_votes: 1, flags: Vec::new(), ..picture.quorum };
+/// The healthy cluster after two of its nodes have crashed.
+pub fn alone() -> Snapshot {
+    let mut snapshot = healthy();
+    snapshot.nodes[1..].iter_mut().for_each(|node| node.member = false);
+    snapshot.quorum = Quorum { quorate: false, total_votes: 1, flags: Vec::new(), ..snapshot.quorum };
     let what = "No quorum: 1 of 3 votes, 2 needed. Activity blocked";
-    picture.problems = vec![
+    snapshot.problems = vec![
         Problem { severity: Severity::Critical, ..problem("no_quorum", &[], what, "Bring nodes back online") },
         problem("crashed", &[2, 3], "node2, node3 are offline: the daemon crashed or was killed", "Read the log"),
     ];
-    picture
+    snapshot
 }

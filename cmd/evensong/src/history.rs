@@ -129,8 +129,8 @@ pub fn text(records: &[Record], width: Option<usize>) -> String {
         }
         let text = printable(text);
         let head = format!("{}  {:>4}  {:<10} ", time.format("%H:%M:%S%.3f"), record.node, printable(&record.event));
-        let room = width.map(|width| width.saturating_sub(head.chars().count()));
-        let lines: Vec<String> = room.map_or_else(|| vec![text.clone()], |room| folded(&text, room).collect());
+        let text_width = width.map(|width| width.saturating_sub(head.chars().count()));
+        let lines: Vec<String> = text_width.map_or_else(|| vec![text.clone()], |text_width| folded(&text, text_width).collect());
         out += &format!("{head}{}\n", lines.join(&format!("\n{:INDENT$}", "")));
     }
     out

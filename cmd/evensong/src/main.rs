@@ -1,10 +1,11 @@
-//! `evensong`: the state of the cluster on one screen, once (`status`) or live (`top`), with what is wrong
-//! and what to do about it at the top.
+//! The `evensong` command. Its main subcommands show the state of the cluster, once (`status`) or live (`top`), with
+//! any problems and their remedies at the top. `report` adds the configuration, history and statistics, for deeper
+//! troubleshooting.
 //!
-//! `report` adds the configuration and what is counted, for those who have to find out more.
-//!
-//! `source` asks the daemon, through the interfaces that every program has, and makes a `Picture` of the
-//! answers, with the problems that the daemon has diagnosed; `table` lays it out; `report`, `support` and `top` show it.
+//! The module `source` queries the daemon through the ordinary client interfaces and builds a `Snapshot`, which
+//! includes the problems that the daemon has diagnosed. `table` lays a snapshot out. The modules `report`, `support`
+//! and `top` print it for the subcommands `status`, `report` and `top` respectively. The remaining subcommands each
+//! have a module of the same name.
 
 mod config;
 mod earlier;
@@ -24,17 +25,17 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
-use evensong_command::output::status::{Picture, Severity};
+use evensong_command::output::status::{Snapshot, Severity};
 use evensong_command::{output, print, print_json, Failure};
 
 use source::Source;
 
-/// How long `status` counts messages before it tells how many there are in a second.
+/// The period over which `status` measures message rates.
 const SAMPLE: Duration = Duration::from_millis(500);
-/// Exit status of a partition without quorum, as `corosync-quorumtool` has it.
+/// The exit status without quorum, the same as in `corosync-quorumtool`.
 const NOT_QUORATE: u8 = 2;
-/// Exit status when something else is wrong.
-const TROUBLED: u8 = 3;
+/// The exit status for any other problem.
+const DEGRADED: u8 = 3;
 
 /// Show the cluster status as seen from this node
 #[derive(Parser)]
@@ -103,19 +104,19 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
 }
 
 fn status(json: bool) -> Result<u8, Failure> {
-    let picture = Source::query(|source| source.sample(SAMPLE))?;
+    let snapshot = Source::query(|source| source.sample(SAMPLE))?;
     if json {
-        print_json(&picture)?;
+        print_json(&snapshot)?;
     } else {
-        print(&report::text(&picture, report::Colours::of_output()));
+        print(&report::text(&snapshot, report::Colours::of_output()));
     }
-    Ok(exit_status(&picture))
+    Ok(exit_status(&snapshot))
 }
 
-fn exit_status(picture: &Picture) -> u8 {
-    match picture.severity() {
-        _ if !picture.quorum.quorate => NOT_QUORATE,
-        Some(Severity::Warning | Severity::Critical) => TROUBLED,
+fn exit_status(snapshot: &Snapshot) -> u8 {
+    match snapshot.severity() {
+        _ if !snapshot.quorum.quorate => NOT_QUORATE,
+        Some(Severity::Warning | Severity::Critical) => DEGRADED,
         None => 0,
     }
 }

@@ -1,15 +1,15 @@
-//! What `status` prints.
+//! Formats the text output of `evensong status`.
 
 use std::fmt::Write;
 use std::io::IsTerminal;
 
-use evensong_command::output::status::{Picture, Problem, Severity};
+use evensong_command::output::status::{Snapshot, Problem, Severity};
 use evensong_command::printable;
 use ratatui::crossterm::style::{Color, ContentStyle, Stylize};
 
 use crate::table::{self, Look, Table};
 
-/// Rows of links, groups and clients that one screen has room for.
+/// The maximum number of rows in each of the link, group and client tables, so that the output fits on a screen.
 const ROWS: usize = 8;
 
 /// Whether text is coloured.
@@ -20,7 +20,7 @@ pub enum Colours {
 }
 
 impl Colours {
-    /// On a terminal, unless the user has said that colours are unwanted.
+    /// Uses colours if standard output is a terminal, unless `NO_COLOR` is set.
     pub fn of_output() -> Colours {
         let unwanted = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         if std::io::stdout().is_terminal() && !unwanted {
@@ -39,41 +39,41 @@ impl Colours {
 }
 
 /// The whole report.
-pub fn text(picture: &Picture, colours: Colours) -> String {
-    let mut text = headline(picture, colours);
-    for problem in &picture.problems {
-        text += &trouble(problem, colours);
+pub fn text(snapshot: &Snapshot, colours: Colours) -> String {
+    let mut text = headline(snapshot, colours);
+    for problem in &snapshot.problems {
+        text += &problem_text(problem, colours);
     }
     text.push('\n');
-    for (name, line) in table::summary(picture) {
+    for (name, line) in table::summary(snapshot) {
         let _infallible = writeln!(text, "{name:<10}{line}");
     }
-    put(&mut text, &table::nodes(picture), 0, "", colours);
-    let mut links = table::links(picture);
+    put(&mut text, &table::nodes(snapshot), 0, "", colours);
+    let mut links = table::links(snapshot);
     let count = links.rows.len();
     links.rows.truncate(ROWS);
     put(&mut text, &links, count, "links", colours);
-    let clients = &picture.clients;
+    let clients = &snapshot.clients;
     put(&mut text, &table::clients(clients.iter().take(ROWS)), clients.len(), "clients", colours);
-    let groups = &picture.groups;
-    put(&mut text, &table::groups(picture, groups.iter().take(ROWS)), groups.len(), "groups", colours);
+    let groups = &snapshot.groups;
+    put(&mut text, &table::groups(snapshot, groups.iter().take(ROWS)), groups.len(), "groups", colours);
     text
 }
 
-fn headline(picture: &Picture, colours: Colours) -> String {
-    let verdict = picture.verdict();
-    let (word, colour) = match picture.severity() {
+fn headline(snapshot: &Snapshot, colours: Colours) -> String {
+    let verdict = snapshot.verdict();
+    let (word, colour) = match snapshot.severity() {
         Some(Severity::Critical) => (verdict, Color::Red),
         Some(Severity::Warning) => (verdict, Color::Yellow),
         None => (verdict, Color::Green),
     };
-    let (members, all) = (picture.members(), picture.nodes.len());
+    let (members, all) = (snapshot.members(), snapshot.nodes.len());
     let word = colours.paint(word, ContentStyle::new().with(colour).bold());
-    let name = printable(if picture.cluster.is_empty() { "(unnamed)" } else { &picture.cluster });
+    let name = printable(if snapshot.cluster.is_empty() { "(unnamed)" } else { &snapshot.cluster });
     format!("Cluster {name}: {word}; {members} of {all} nodes online\n")
 }
 
-fn trouble(problem: &Problem, colours: Colours) -> String {
+fn problem_text(problem: &Problem, colours: Colours) -> String {
     let (mark, colour) = match problem.severity {
         Severity::Critical => ("!!", Color::Red),
         Severity::Warning => (" !", Color::Yellow),
@@ -82,7 +82,8 @@ fn trouble(problem: &Problem, colours: Colours) -> String {
     format!("{what}\n   {}\n", problem.advice)
 }
 
-/// Appends a table with the first rows of `all`.
+/// Appends a table. `all` is the number of rows before truncation, and `what` names them in the line about the omitted
+/// ones.
 fn put(text: &mut String, table: &Table, all: usize, what: &str, colours: Colours) {
     if table.rows.is_empty() {
         return;
@@ -106,7 +107,7 @@ mod tests {
     use crate::examples::{alone, healthy, link_down};
 
     #[test]
-    fn a_screen_says_it_all() {
+    fn a_healthy_cluster_fits_on_one_screen() {
         let shown = text(&healthy(), Colours::No);
         let expected = "\
 Cluster lab: healthy; 3 of 3 nodes online
@@ -149,37 +150,37 @@ attrd        3  node1 node2 node3
 
     #[test]
     fn fast_membership_shows_its_timeout_charges_and_probation() {
-        let mut picture = healthy();
-        (picture.ring.failure_timeout_ms, picture.ring.sentinel) = (Some(1000), Some(true));
-        (picture.nodes[1].stalls, picture.nodes[1].stalled_ms) = (2, 1500);
-        (picture.nodes[2].member, picture.nodes[2].probation_ms) = (false, 4000);
-        let shown = text(&picture, Colours::No);
+        let mut snapshot = healthy();
+        (snapshot.ring.failure_timeout_ms, snapshot.ring.sentinel) = (Some(1000), Some(true));
+        (snapshot.nodes[1].stalls, snapshot.nodes[1].stalled_ms) = (2, 1500);
+        (snapshot.nodes[2].member, snapshot.nodes[2].probation_ms) = (false, 4000);
+        let shown = text(&snapshot, Colours::No);
         let expected = "\nFailover  failure timeout 1000 ms, sentinel running\nStalls    2 by node2 (1500 ms)\n";
         assert!(shown.contains(expected) && shown.contains(" 3  node3  on probation "), "{shown}");
     }
 
     #[test]
     fn case_u08_a_mixed_ring_shows_what_each_member_runs() {
-        let mut picture = healthy();
-        picture.nodes[2].daemon = Some(Daemon { implementation: "corosync".to_owned(), ..Daemon::default() });
+        let mut snapshot = healthy();
+        snapshot.nodes[2].daemon = Some(Daemon { implementation: "corosync".to_owned(), ..Daemon::default() });
         let expected = "\nVersion   corosync on node3\n          evensong 0.3.0+1a on node1, node2\n\
                         Unknown   settings, reloads, clients and next start on node3\n";
-        assert!(text(&picture, Colours::No).contains(expected), "{}", text(&picture, Colours::No));
+        assert!(text(&snapshot, Colours::No).contains(expected), "{}", text(&snapshot, Colours::No));
     }
 
     #[test]
     fn a_node_by_itself_has_no_transport() {
-        let mut picture = healthy();
-        picture.cluster.clear();
-        picture.nodes.truncate(1);
-        picture.ring.transport = "none".to_owned();
-        let shown = text(&picture, Colours::No);
+        let mut snapshot = healthy();
+        snapshot.cluster.clear();
+        snapshot.nodes.truncate(1);
+        snapshot.ring.transport = "none".to_owned();
+        let shown = text(&snapshot, Colours::No);
         assert!(shown.starts_with("Cluster (unnamed): healthy; 1 of 1 nodes online\n"), "{shown}");
         assert!(shown.contains("\nRing      1.1c, single node\n"), "{shown}");
     }
 
     #[test]
-    fn trouble_stands_at_the_top() {
+    fn problems_are_listed_first() {
         let shown = text(&alone(), Colours::No);
         let lines: Vec<&str> = shown.lines().collect();
         assert_eq!(lines[0], "Cluster lab: not quorate; 1 of 3 nodes online");

@@ -1,4 +1,4 @@
-//! Asks the daemon. The connections stay open, so that looking again costs it little.
+//! Queries the daemon for a snapshot of the cluster. The connections stay open, so that repeated queries are cheap.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use evensong_command::groups::{self, escaped};
 use evensong_command::output::record::{self, NodeRecord};
 use evensong_command::output::status::{
-    Client, Counters, Device, Group, Impairment, Link, Node, Picture, Process, Quorum, Ring,
+    Client, Counters, Device, Group, Impairment, Link, Node, Snapshot, Process, Quorum, Ring,
 };
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
 use evensong_command::{code_name, corosync_is_running, instance, progress, Failure, Maps, Service, Session};
@@ -26,22 +26,22 @@ use crate::earlier;
 
 /// Transport when none is set.
 const DEFAULT_TRANSPORT: &str = "knet";
-/// That of a node without others.
-const ALONE: &str = "none";
-/// Bytes of a packet when nothing is set.
+/// The transport that is shown for a single node.
+const NO_TRANSPORT: &str = "none";
+/// The packet size when `netmtu` is not set.
 const DEFAULT_PACKET: u64 = 1500;
 /// Links per node.
 const LINKS_MAX: u8 = 8;
 /// UDP port when none is set.
 const DEFAULT_PORT: u64 = 5405;
-/// What services are called, by their numbers.
+/// The service names, by the service number in the `stats.ipcs` keys.
 const SERVICES: [(&str, &str); 6] =
     [("0", "cmap"), ("1", "cfg"), ("2", "cpg"), ("3", "quorum"), ("5", "votequorum"), ("20", "evs")];
 
 /// `CS_TRACK_CURRENT`.
 const CURRENT: u32 = 1;
-/// How long the daemon may take to tell how things are.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long to wait for an event with the current membership.
+const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Longest time without an answer during a query. Single calls have no timeout.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(15);
@@ -56,11 +56,11 @@ pub type Keys = BTreeMap<String, Value>;
 pub struct Source {
     cluster: Cluster,
     config: Maps,
-    figures: Maps,
+    statistics: Maps,
     groups: Session,
-    /// Tells members also where no quorum provider is configured.
+    /// A quorum connection with model 1, which reports the members even without a quorum provider.
     ring: Session,
-    before: Option<Picture>,
+    before: Option<Snapshot>,
 }
 
 fn lost(error: Status) -> Failure {
@@ -76,19 +76,19 @@ impl Source {
                 failure.text += &match instance() {
                     None if corosync_is_running() => "\nTo query corosync, use its own corosync-quorumtool".to_owned(),
                     None => "\nTo start it: systemctl start corosync. What happened: evensong history, journalctl -u corosync".to_owned(),
-                    Some(folder) => format!(
+                    Some(dir) => format!(
                         "\nEVENSONG_RUN_DIR selects this instance. To start it: EVENSONG_RUN_DIR={} evensongd -f -c FILE",
-                        folder.display()
+                        dir.display()
                     ),
                 };
             }
             failure
         };
-        let (config, figures) = (Maps::config().map_err(failed)?, Maps::figures().map_err(failed)?);
+        let (config, statistics) = (Maps::config().map_err(failed)?, Maps::statistics().map_err(failed)?);
         let groups = Session::open(Service::Cpg).map_err(failed)?;
         let ring = Session::open(Service::Quorum).map_err(failed)?;
         ring.ask(quorum::Request::Model { model: 1 }).map_err(failed)?;
-        Ok(Source { cluster: Cluster::connect()?, config, figures, groups, ring, before: None })
+        Ok(Source { cluster: Cluster::connect()?, config, statistics, groups, ring, before: None })
     }
 
     /// Connects and runs `work`. Fails if the daemon freezes meanwhile.
@@ -104,106 +104,106 @@ impl Source {
 
     /// A snapshot with rates over at least `time`. It waits for a token visit, so that a ring which has just stopped
     /// does not pass as healthy.
-    pub fn sample(&mut self, time: Duration) -> Result<Picture, Failure> {
-        self.look()?;
+    pub fn sample(&mut self, time: Duration) -> Result<Snapshot, Failure> {
+        self.status()?;
         let began = Instant::now();
         std::thread::sleep(time);
         while began.elapsed() < TOKEN_WAIT && self.awaits_token(began.elapsed()).map_err(lost)? {
             std::thread::sleep(TOKEN_POLL);
         }
-        self.look()
+        self.status()
     }
 
-    /// Whether the ring counts as running, but has not proved it within `period`.
+    /// Whether the daemon reports the ring as running, but has seen no token progress within `period`.
     fn awaits_token(&self, period: Duration) -> Result<bool, Status> {
-        let running = self.figures.text(health::DELIVERY)?.is_some_and(|state| state == "running");
+        let running = self.statistics.text(health::DELIVERY)?.is_some_and(|state| state == "running");
         Ok(running
-            && self.figures.number(health::SINCE_PROGRESS)?.is_some_and(|ms| Duration::from_millis(ms) >= period))
+            && self.statistics.number(health::SINCE_PROGRESS)?.is_some_and(|ms| Duration::from_millis(ms) >= period))
     }
 
     /// All keys of both maps.
     pub fn keys(&self) -> Result<[Vec<(String, Value)>; 2], Failure> {
-        Ok([self.config.all("").map_err(lost)?, self.figures.all("").map_err(lost)?])
+        Ok([self.config.all("").map_err(lost)?, self.statistics.all("").map_err(lost)?])
     }
 
-    /// How things are now.
-    pub fn look(&mut self) -> Result<Picture, Failure> {
-        self.snapshot().map(|(picture, _)| picture)
+    /// The current status.
+    pub fn status(&mut self) -> Result<Snapshot, Failure> {
+        self.snapshot().map(|(snapshot, _)| snapshot)
     }
 
     /// The current status, and the statistics that it was derived from.
-    pub fn snapshot(&mut self) -> Result<(Picture, Keys), Failure> {
+    pub fn snapshot(&mut self) -> Result<(Snapshot, Keys), Failure> {
         let read = |maps: &Maps, prefix| maps.all(prefix).map(|keys| keys.into_iter().collect::<Keys>()).map_err(lost);
         let partition = self.partition()?;
         let listed = read(&self.config, "nodelist.node.")?;
         let seen = read(&self.config, "runtime.members.")?;
         let sent = read(&self.config, "runtime.services.cpg.")?;
-        let figures = read(&self.figures, "stats.")?;
+        let statistics = read(&self.statistics, "stats.")?;
         let own = self.own()?;
         let text = |key| self.config.text(key).map_err(lost);
         let timeout = self.config.number("runtime.config.totem.token").map_err(lost)?;
         let port = self.config.number("totem.interface.0.mcastport").map_err(lost)?;
         let size = self.config.number("totem.netmtu").map_err(lost)?;
-        let nodes = self.nodes(own, &partition.members, &listed, &seen, &figures);
+        let nodes = self.nodes(own, &partition.members, &listed, &seen, &statistics);
         let transport = match nodes.len() {
-            0 | 1 => ALONE.to_owned(),
+            0 | 1 => NO_TRANSPORT.to_owned(),
             _ => text("totem.transport")?.unwrap_or_else(|| DEFAULT_TRANSPORT.to_owned()),
         };
-        let longer = if nodes.iter().any(Node::is_v6) { IPV6_EXTRA.into() } else { 0 };
+        let ipv6_extra = if nodes.iter().any(Node::is_v6) { IPV6_EXTRA.into() } else { 0 };
         let secauth = text("totem.secauth")?.is_some_and(|value| value == "on");
         let algorithm = |key, implied: &str| {
             let name = text(key)?.or_else(|| secauth.then(|| implied.to_owned()));
             Ok(name.filter(|name| name != "none" && transport == "knet"))
         };
         let (cipher, hash) = (algorithm("totem.crypto_cipher", "aes256")?, algorithm("totem.crypto_hash", "sha256")?);
-        let mut picture = Picture {
+        let mut snapshot = Snapshot {
             cluster: text("totem.cluster_name")?.unwrap_or_default(),
             node: own,
             ring: Ring {
                 id: format!("{}.{:x}", partition.ring.rep.0, partition.ring.seq),
                 transport,
                 token_timeout_ms: timeout.unwrap_or_default(),
-                failure_timeout_ms: Some(number(&figures, membership::FAILURE_TIMEOUT)).filter(|ms| *ms != 0),
-                sentinel: figures.get("stats.sentinel.running").map(|running| running.as_u64() == Some(1)),
+                failure_timeout_ms: Some(number(&statistics, membership::FAILURE_TIMEOUT)).filter(|ms| *ms != 0),
+                sentinel: statistics.get("stats.sentinel.running").map(|running| running.as_u64() == Some(1)),
                 port: port.unwrap_or(DEFAULT_PORT),
-                packet_bytes: size.filter(|size| *size != 0).map_or(DEFAULT_PACKET, |size| size + longer),
-                window_bytes: number(&figures, "stats.window.bytes"),
-                delivery: figures.get(health::DELIVERY).and_then(Value::as_text).map(str::to_owned),
-                since_progress_ms: number(&figures, health::SINCE_PROGRESS),
+                packet_bytes: size.filter(|size| *size != 0).map_or(DEFAULT_PACKET, |size| size + ipv6_extra),
+                window_bytes: number(&statistics, "stats.window.bytes"),
+                delivery: statistics.get(health::DELIVERY).and_then(Value::as_text).map(str::to_owned),
+                since_progress_ms: number(&statistics, health::SINCE_PROGRESS),
                 cipher,
                 hash,
-                session_cipher: figures.get("stats.network.session_cipher").and_then(Value::as_text).map(str::to_owned),
+                session_cipher: statistics.get("stats.network.session_cipher").and_then(Value::as_text).map(str::to_owned),
             },
             quorum: self.quorum(own, partition.quorate),
             nodes,
             groups: self.groups()?,
-            clients: clients(&figures, std::process::id()),
-            counters: counters(&figures, &sent),
-            ..Picture::default()
+            clients: clients(&statistics, std::process::id()),
+            counters: counters(&statistics, &sent),
+            ..Snapshot::default()
         };
         if let Some(before) = &self.before {
-            picture.compare(before);
+            snapshot.compare(before);
         }
-        let records: BTreeMap<u32, NodeRecord> = record::parse(&figures, record::PREFIX).collect();
-        picture.problems = match records.is_empty() {
-            true => earlier::problems(&picture, &figures, &self.cluster, text("quorum.device.model")?.is_some()),
-            false => record::parse(&figures, HEALTH_PROBLEMS).map(|(_, problem)| problem).collect(),
+        let records: BTreeMap<u32, NodeRecord> = record::parse(&statistics, record::PREFIX).collect();
+        snapshot.problems = match records.is_empty() {
+            true => earlier::problems(&snapshot, &statistics, &self.cluster, text("quorum.device.model")?.is_some()),
+            false => record::parse(&statistics, HEALTH_PROBLEMS).map(|(_, problem)| problem).collect(),
         };
-        add_records(&mut picture.nodes, records);
-        self.before = Some(picture.clone());
-        Ok((picture, figures))
+        add_records(&mut snapshot.nodes, records);
+        self.before = Some(snapshot.clone());
+        Ok((snapshot, statistics))
     }
 
-    /// This node's ring, and whether it may act.
+    /// The local ring, and whether it is quorate.
     fn partition(&self) -> Result<Partition, Failure> {
         self.ring.ask(quorum::Request::TrackStart { flags: CURRENT }).map_err(lost)?;
         let (mut ring, mut members) = (RingId::default(), Vec::new());
         loop {
-            match self.ring.event(PATIENCE).map_err(lost)? {
+            match self.ring.event(EVENT_TIMEOUT).map_err(lost)? {
                 Some(ControlEvent::Quorum(quorum::Event::Nodes { ring: id, members: nodes, .. })) => {
                     (ring, members) = (id, nodes.into_iter().map(|node| node.0).collect());
                 }
-                // It comes last.
+                // The quorum event follows the membership event.
                 Some(ControlEvent::Quorum(quorum::Event::Quorum { quorate, .. })) => {
                     return Ok(Partition { quorate, ring, members });
                 }
@@ -241,7 +241,7 @@ impl Source {
     }
 
     /// Configured nodes, and members that are not configured.
-    fn nodes(&self, own: u32, members: &[u32], listed: &Keys, seen: &Keys, figures: &Keys) -> Vec<Node> {
+    fn nodes(&self, own: u32, members: &[u32], listed: &Keys, seen: &Keys, statistics: &Keys) -> Vec<Node> {
         let mut nodes: BTreeMap<u32, Node> = BTreeMap::new();
         for (key, id) in listed {
             let (Some(place), Some(id)) = (key.strip_suffix(".nodeid"), id.as_u64()) else { continue };
@@ -265,10 +265,10 @@ impl Source {
             node.seen = seen.contains_key(&format!("runtime.members.{id}.status"));
             node.config_version = number(seen, &format!("runtime.members.{id}.config_version"));
             [node.stalls, node.stalled_ms, node.probation_ms] =
-                membership::standing_keys(NodeId(*id)).map(|key| number(figures, &key));
+                membership::standing_keys(NodeId(*id)).map(|key| number(statistics, &key));
             node.votes = self.cluster.info(*id).and_then(Result::ok).map(|info| info.votes);
             if !node.member {
-                let speaks = figures.get(&format!("stats.peers.{id}.speaks")).and_then(Value::as_text);
+                let speaks = statistics.get(&format!("stats.peers.{id}.speaks")).and_then(Value::as_text);
                 node.speaks = speaks.map(str::to_owned);
             }
             let used = self.cluster.addresses(*id).unwrap_or_default();
@@ -276,7 +276,7 @@ impl Source {
             if node.addresses.is_empty() {
                 node.addresses = used.iter().map(ToString::to_string).collect();
             }
-            // The daemon omits unresolved links, and the positions then do not match.
+            // The daemon omits unresolved links, so the addresses can be paired by position only if none is missing.
             if used.len() == node.addresses.len() {
                 let pairs = node.addresses.iter().cloned().zip(used.iter().copied());
                 node.resolved = pairs.filter(|(host, _)| host.parse::<IpAddr>().is_err()).collect();
@@ -284,9 +284,9 @@ impl Source {
             if node.local {
                 node.links.clear();
             } else {
-                self.measure_links(node, figures);
+                self.measure_links(node, statistics);
                 let address = node.addresses.first().and_then(|address| address.parse::<IpAddr>().ok());
-                // Where the file has a name, the daemon knows its address.
+                // If the configured address is a host name, use the address that the daemon resolved.
                 node.path_bytes = address.or(used.first().copied()).and_then(longest_packet);
             }
         }
@@ -294,24 +294,24 @@ impl Source {
     }
 
     /// Adds the transport's state to a node's configured links.
-    fn measure_links(&self, node: &mut Node, figures: &Keys) {
+    fn measure_links(&self, node: &mut Node, statistics: &Keys) {
         let states = match self.cluster.cfg.ask(Request::NodeStatus { node: NodeId(node.node) }) {
             Ok(Some(ControlAnswer::Cfg(Answer::NodeStatus { links, .. }))) => links,
             _ => Vec::new(),
         };
         for link in &mut node.links {
             let prefix = format!("stats.knet.node{}.link{}", node.node, link.link);
-            let value = |name: &str| number(figures, &format!("{prefix}.{name}"));
+            let value = |name: &str| number(statistics, &format!("{prefix}.{name}"));
             link.connected = states.iter().any(|state| state.number.0 == link.link && state.enabled && state.connected);
             link.latency_us = (link.connected && value("latency_samples") > 0).then(|| value("latency_ave"));
             link.mtu = Some(value("mtu")).filter(|mtu| *mtu > 0);
             let quality = |name: &str| format!("stats.network.quality.node{}.link{}.{name}", node.node, link.link);
-            let condition = figures.get(&quality("condition")).and_then(Value::as_text);
+            let condition = statistics.get(&quality("condition")).and_then(Value::as_text);
             link.impairment =
                 condition.filter(|condition| link.connected && *condition != "good").map(|condition| Impairment {
                     condition: condition.to_owned(),
-                    round_trip_us: number(figures, &quality("round_trip_us")),
-                    loss_percent: number(figures, &quality("loss_percent")),
+                    round_trip_us: number(statistics, &quality("round_trip_us")),
+                    loss_percent: number(statistics, &quality("loss_percent")),
                 });
         }
     }
@@ -335,11 +335,11 @@ fn number(keys: &Keys, key: &str) -> u64 {
     keys.get(key).and_then(Value::as_u64).unwrap_or_default()
 }
 
-fn counters(figures: &Keys, sent: &Keys) -> Counters {
-    let ring = |name: &str| number(figures, &format!("stats.srp.{name}"));
+fn counters(statistics: &Keys, sent: &Keys) -> Counters {
+    let ring = |name: &str| number(statistics, &format!("stats.srp.{name}"));
     Counters {
         at: Instant::now(),
-        // 3 is the number of the message that carries what programs send.
+        // CPG message type 3 carries the clients' multicasts.
         messages_sent: number(sent, "runtime.services.cpg.3.tx"),
         messages_delivered: number(sent, "runtime.services.cpg.3.rx"),
         packets_sent: ring("mcast_tx"),
@@ -360,10 +360,10 @@ fn add_records(nodes: &mut [Node], mut records: BTreeMap<u32, NodeRecord>) {
     }
 }
 
-/// Programs with what all their connections did; `except` is this one.
-fn clients(figures: &Keys, except: u32) -> Vec<Client> {
+/// The local client processes, each summed over its connections. `except` is the process id of this command.
+fn clients(statistics: &Keys, except: u32) -> Vec<Client> {
     let mut clients: BTreeMap<u32, Client> = BTreeMap::new();
-    for (key, value) in figures {
+    for (key, value) in statistics {
         let mut parts = key.strip_prefix("stats.ipcs.service").unwrap_or_default().split('.');
         let (Some(service), Some(pid), Some(_connection), Some(what)) =
             (parts.next(), parts.next().and_then(|pid| pid.parse().ok()), parts.next(), parts.next())
@@ -397,7 +397,7 @@ mod tests {
     #[test]
     fn connections_of_a_program_are_one_client() {
         let key = |name: &str, value: Value| (format!("stats.ipcs.service{name}"), value);
-        let figures: Keys = [
+        let statistics: Keys = [
             key("0.7.0x1.procname", Value::text("attrd")),
             key("0.7.0x1.requests", Value::U64(3)),
             key("2.7.0x2.flow_control", Value::U32(1)),
@@ -407,7 +407,7 @@ mod tests {
             key("2.8.0x3.procname", Value::text("evensong")),
         ]
         .into();
-        let clients = clients(&figures, 8);
+        let clients = clients(&statistics, 8);
         assert_eq!(clients.len(), 1);
         let Client { program, services, requests, waiting, held_back, .. } = &clients[0];
         assert_eq!(

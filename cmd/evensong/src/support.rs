@@ -1,12 +1,12 @@
-//! What `report` prints: the status, the configuration in force, where the file differs from it, and all
-//! that is counted. One text for whoever has to find out what went wrong.
+//! `evensong report`: collects the status, the history, the active configuration, its differences from the file, and
+//! all statistics in one text for troubleshooting.
 
 use std::fmt::Write;
 use std::path::Path;
 
 use evensong_command::output::cmap::Key;
 use evensong_command::output::report::{Difference, File, Report};
-use evensong_command::output::status::Picture;
+use evensong_command::output::status::Snapshot;
 use evensong_command::{print, print_json, printable, value, Failure};
 use evensong_core::input::MapEdit;
 use evensong_core::map::{Map, SECRET_KEY as SECRET};
@@ -19,34 +19,34 @@ use crate::{exit_status, history, report, SAMPLE};
 
 /// What a report shows in place of the cluster's secret key.
 const MASK: &str = "(hidden)";
-/// The latest events that a report includes.
+/// The number of recent history events in a report.
 const EVENTS: usize = 500;
 
-/// Asks and prints; the exit status is that of `status`.
+/// Queries the daemon and prints the report. The exit status is the same as for `evensong status`.
 pub fn run(file: Option<&Path>, as_json: bool) -> Result<u8, Failure> {
-    let (picture, [mut config, figures]) = Source::query(|source| Ok((source.sample(SAMPLE)?, source.keys()?)))?;
+    let (snapshot, [mut config, statistics]) = Source::query(|source| Ok((source.sample(SAMPLE)?, source.keys()?)))?;
     let mut map = Map::default();
     for (key, value) in &config {
-        // It came out of such a map.
-        let _fits = map.set(key, value.clone());
+        // This cannot fail, because the keys come from the daemon's own map.
+        let _infallible = map.set(key, value.clone());
     }
-    let in_force = figures.iter().find(|(key, _)| key == FILE_FIGURE).and_then(|(_, value)| value.as_text());
-    let mut compared = compare(file.or(in_force.map(Path::new)), &map);
+    let active_file = statistics.iter().find(|(key, _)| key == FILE_FIGURE).and_then(|(_, value)| value.as_text());
+    let mut compared = compare(file.or(active_file.map(Path::new)), &map);
     hide_secret(&mut config, &mut map, compared.as_mut().map_or(&mut [], |compared| &mut compared.changes));
-    let events = Timeline::read(&[directory(in_force.map(Path::new))]).map(|timeline| timeline.records);
+    let events = Timeline::read(&[directory(active_file.map(Path::new))]).map(|timeline| timeline.records);
     let events = events.as_deref().map(|all| &all[all.len().saturating_sub(EVENTS)..]).map_err(String::as_str);
     if as_json {
         print_json(&Report {
-            status: &picture,
+            status: &snapshot,
             file: compared.as_ref().map(|compared| as_object(compared, &map)),
             history: history::events(events.unwrap_or_default()),
             configuration: list(&config),
-            figures: list(&figures),
+            figures: list(&statistics),
         })?;
     } else {
-        print(&text(&picture, compared.as_ref(), events, &map, &figures));
+        print(&text(&snapshot, compared.as_ref(), events, &map, &statistics));
     }
-    Ok(exit_status(&picture))
+    Ok(exit_status(&snapshot))
 }
 
 /// Replaces the secret key in the active configuration and in the changes from the file.
@@ -63,7 +63,7 @@ fn hide_secret(config: &mut [(String, Value)], map: &mut Map, changes: &mut [Map
     }
 }
 
-/// A key that the file would change, with what is in force and what the file says.
+/// A key that a reload would change, with its active value and its value in the file.
 fn difference<'a>(change: &'a MapEdit, map: &'a Map) -> Option<(&'a str, Option<&'a Value>, Option<&'a Value>)> {
     match change {
         MapEdit::Set { key, value } => Some((key, map.get(key), Some(value))),
@@ -91,15 +91,15 @@ fn as_object<'a>(compared: &'a Comparison, map: &'a Map) -> File<'a> {
 }
 
 fn text(
-    picture: &Picture,
+    snapshot: &Snapshot,
     compared: Option<&Comparison>,
     events: Result<&[Record], &str>,
     map: &Map,
-    figures: &[(String, Value)],
+    statistics: &[(String, Value)],
 ) -> String {
-    let mut text = report::text(picture, report::Colours::No);
+    let mut text = report::text(snapshot, report::Colours::No);
     text += "\nCONFIGURATION FILE\n";
-    let key_differs = picture.problems.iter().any(|it| it.kind == "key_changed" && it.nodes.contains(&picture.node));
+    let key_differs = snapshot.problems.iter().any(|it| it.kind == "key_changed" && it.nodes.contains(&snapshot.node));
     match compared {
         Some(compared) => file(compared, key_differs, map, &mut text),
         None => text += "none: using built-in defaults\n",
@@ -109,7 +109,7 @@ fn text(
     text += "\nACTIVE CONFIGURATION\n";
     put(map.iter(""), &mut text);
     text += "\nSTATISTICS\n";
-    put(figures.iter().map(|(key, value)| (key.as_str(), value)), &mut text);
+    put(statistics.iter().map(|(key, value)| (key.as_str(), value)), &mut text);
     text
 }
 
@@ -148,7 +148,7 @@ mod tests {
     #[test]
     fn the_secret_key_is_hidden_everywhere() {
         let (mut map, mut config) = (Map::default(), [(SECRET.to_owned(), Value::text("old s3cret"))]);
-        map.set(SECRET, config[0].1.clone()).expect("there is room");
+        map.set(SECRET, config[0].1.clone()).expect("a valid key");
         let mut changes = vec![MapEdit::Set { key: SECRET.to_owned(), value: Value::text("new s3cret") }];
         hide_secret(&mut config, &mut map, &mut changes);
         let compared = Comparison { file: "c.conf".into(), problems: Vec::new(), good: true, changes };
@@ -159,10 +159,10 @@ mod tests {
     }
 
     #[test]
-    fn differences_are_told_with_both_values() {
+    fn differences_are_shown_with_both_values() {
         let mut map = Map::default();
-        map.set("totem.token", Value::U32(1000)).expect("there is room");
-        map.set("quorum.two_node", Value::U8(1)).expect("there is room");
+        map.set("totem.token", Value::U32(1000)).expect("a valid key");
+        map.set("quorum.two_node", Value::U8(1)).expect("a valid key");
         let changes = vec![
             MapEdit::Set { key: "totem.token".to_owned(), value: Value::U32(3000) },
             MapEdit::Delete { key: "quorum.two_node".to_owned() },

@@ -1,34 +1,34 @@
-//! The tables that both commands show: what stands in them, and how wide.
+//! The contents and layout of the tables and summary lines that `evensong status` and `evensong top` share.
 
 use std::collections::BTreeMap;
 
 use evensong_command::output::quorum::ring_text;
 use evensong_command::output::record::Daemon;
-use evensong_command::output::status::{Client, Group, Link, Node, Picture};
+use evensong_command::output::status::{Client, Group, Link, Node, Snapshot};
 use evensong_command::printable;
 
-/// Nodes that a line of the summary names one by one.
+/// Maximum number of nodes that a summary line lists by name.
 const NAMED: usize = 4;
 
 /// How a row looks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Look {
-    /// As it should be.
+    /// A normal row.
     Plain,
-    /// Something is wrong there.
+    /// A row that shows a fault, and is highlighted.
     Bad,
 }
 
 /// A table.
 #[derive(Clone, Debug)]
 pub struct Table {
-    /// Names of the columns; those that begin with a blank are for numbers and are set to the right.
+    /// The column titles. A leading space marks a numeric column, which is right-aligned.
     pub head: &'static [&'static str],
     pub rows: Vec<(Look, Vec<String>)>,
 }
 
 impl Table {
-    /// Head and rows, with columns under one another.
+    /// The heading and the rows as text, with aligned columns.
     pub fn lines(&self) -> (String, Vec<(Look, String)>) {
         let width = |(at, head): (usize, &&str)| {
             let cells =
@@ -51,7 +51,7 @@ impl Table {
 }
 
 /// All nodes.
-pub fn nodes(picture: &Picture) -> Table {
+pub fn nodes(snapshot: &Snapshot) -> Table {
     let row = |node: &Node| {
         let state = match node {
             Node { local: true, .. } => "this node",
@@ -71,11 +71,11 @@ pub fn nodes(picture: &Picture) -> Table {
         let cells = vec![node.node.to_string(), node.name.clone(), state.to_owned(), votes, addresses.join("  ")];
         (if is_bad { Look::Bad } else { Look::Plain }, cells)
     };
-    Table { head: &[" ID", "NODE", "STATE", " VOTES", "LINKS"], rows: picture.nodes.iter().map(row).collect() }
+    Table { head: &[" ID", "NODE", "STATE", " VOTES", "LINKS"], rows: snapshot.nodes.iter().map(row).collect() }
 }
 
 /// The knet links to other nodes, those that are down or impaired first. Other transports do not monitor links.
-pub fn links(picture: &Picture) -> Table {
+pub fn links(snapshot: &Snapshot) -> Table {
     let row = |node: &Node, link: &Link| {
         let (look, state) = match &link.impairment {
             _ if !link.connected => (Look::Bad, "DOWN".to_owned()),
@@ -86,13 +86,13 @@ pub fn links(picture: &Picture) -> Table {
         let mtu = link.mtu.map(|mtu| mtu.to_string()).unwrap_or_default();
         (look, vec![link.link.to_string(), node.title(), node.label(&link.address), state, latency, mtu])
     };
-    let nodes = picture.nodes.iter().filter(|_| picture.ring.transport == "knet");
+    let nodes = snapshot.nodes.iter().filter(|_| snapshot.ring.transport == "knet");
     let mut rows: Vec<_> = nodes.flat_map(|node| node.links.iter().map(move |link| row(node, link))).collect();
     rows.sort_by_key(|(look, _)| *look == Look::Plain);
     Table { head: &[" LINK", "TO", "ADDRESS", "STATE", " LATENCY", " MTU"], rows }
 }
 
-/// Programs of this node.
+/// The local clients.
 pub fn clients<'a>(clients: impl IntoIterator<Item = &'a Client>) -> Table {
     let row = |client: &Client| {
         let state = match client {
@@ -111,11 +111,11 @@ pub fn clients<'a>(clients: impl IntoIterator<Item = &'a Client>) -> Table {
 }
 
 /// Process groups, with the nodes that have members.
-pub fn groups<'a>(picture: &Picture, groups: impl IntoIterator<Item = &'a Group>) -> Table {
+pub fn groups<'a>(snapshot: &Snapshot, groups: impl IntoIterator<Item = &'a Group>) -> Table {
     let row = |group: &Group| {
         let member = |node: u32, count: usize| match count {
-            1 => picture.title(node),
-            count => format!("{} ({count})", picture.title(node)),
+            1 => snapshot.title(node),
+            count => format!("{} ({count})", snapshot.title(node)),
         };
         let by_node = group.members.chunk_by(|one, other| one.node == other.node);
         let members: Vec<String> = by_node.map(|run| member(run[0].node, run.len())).collect();
@@ -131,7 +131,7 @@ fn without_nul(name: &str) -> &str {
     name.strip_suffix(r"\x00").filter(|rest| !rest.is_empty()).filter(is_complete).unwrap_or(name)
 }
 
-/// A sentence in lines of at most `width` characters.
+/// Wraps text at spaces into lines of at most `width` characters.
 pub fn folded(text: &str, width: usize) -> std::vec::IntoIter<String> {
     let mut lines = vec![String::new()];
     for word in text.split(' ') {
@@ -148,7 +148,7 @@ pub fn folded(text: &str, width: usize) -> std::vec::IntoIter<String> {
     lines.into_iter()
 }
 
-/// A number of things in a second, short.
+/// Formats a rate per second compactly, such as `0.5`, `100k` or `2.3M`.
 pub fn rate(rate: f64) -> String {
     match rate {
         ..0.05 => "0".to_owned(),
@@ -159,16 +159,16 @@ pub fn rate(rate: f64) -> String {
     }
 }
 
-/// What the members run, and of which ones the health is only partly known.
-fn versions(picture: &Picture) -> Vec<(&'static str, String)> {
-    if picture.nodes.iter().any(|node| node.local && node.daemon.is_none()) {
+/// The summary lines for the members' daemon versions, and for the members that do not report their own health.
+fn versions(snapshot: &Snapshot) -> Vec<(&'static str, String)> {
+    if snapshot.nodes.iter().any(|node| node.local && node.daemon.is_none()) {
         return vec![(
             "Version",
             "the local daemon is older than this command; restart it for the full diagnosis".to_owned(),
         )];
     }
     let (mut running, mut unchecked) = (BTreeMap::<String, Vec<String>>::new(), Vec::new());
-    for node in picture.nodes.iter().filter(|node| node.member) {
+    for node in snapshot.nodes.iter().filter(|node| node.member) {
         let name =
             |daemon: &Daemon| format!("{} {}", daemon.implementation, daemon.version.as_deref().unwrap_or_default());
         running.entry(node.daemon.as_ref().map_or("unknown".to_owned(), name)).or_default().push(node.title());
@@ -187,9 +187,9 @@ fn versions(picture: &Picture) -> Vec<(&'static str, String)> {
     ["Version"].into_iter().chain(std::iter::repeat("")).zip(running.iter().map(line)).chain(unknown).collect()
 }
 
-/// What is going on between the nodes, as pairs of a name and text.
-pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
-    let (quorum, ring) = (&picture.quorum, &picture.ring);
+/// The summary of quorum, ring and traffic, as pairs of a label and a text.
+pub fn summary(snapshot: &Snapshot) -> Vec<(&'static str, String)> {
+    let (quorum, ring) = (&snapshot.quorum, &snapshot.ring);
     let flags: Vec<&str> = quorum.flags.iter().filter(|flag| **flag != "Quorate").copied().collect();
     let flags = if flags.is_empty() { String::new() } else { format!("  ({})", flags.join(", ")) };
     let votes = match &quorum.provider {
@@ -209,7 +209,7 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
     let mut lines = vec![("Quorum", votes)];
     lines.push((
         "Ring",
-        match picture.nodes.len() {
+        match snapshot.nodes.len() {
             0 | 1 => format!("{}, single node", ring_text(&ring.id)),
             _ => format!(
                 "{}, {}, token timeout {} ms{window}",
@@ -219,12 +219,12 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
             ),
         },
     ));
-    lines.extend(versions(picture));
+    lines.extend(versions(snapshot));
     if let Some(ms) = ring.failure_timeout_ms {
         let sentinel = if ring.sentinel == Some(true) { "sentinel running" } else { "NO sentinel" };
         lines.push(("Failover", format!("failure timeout {ms} ms, {sentinel}")));
     }
-    let charged = picture.nodes.iter().filter(|node| node.stalls > 0);
+    let charged = snapshot.nodes.iter().filter(|node| node.stalls > 0);
     let charges: Vec<String> =
         charged.map(|node| format!("{} by {} ({} ms)", node.stalls, node.title(), node.stalled_ms)).collect();
     if !charges.is_empty() {
@@ -241,7 +241,7 @@ pub fn summary(picture: &Picture) -> Vec<(&'static str, String)> {
         };
         lines.push(("Crypto", crypto));
     }
-    if let Some(rates) = &picture.rates {
+    if let Some(rates) = &snapshot.rates {
         let [sent, delivered, packets_sent, packets_received, resent] = [
             rates.messages_sent,
             rates.messages_delivered,
@@ -265,7 +265,7 @@ mod tests {
     fn only_a_terminating_nul_is_hidden() {
         let shown = |name: &str| {
             let group = Group { name: name.to_owned(), members: Vec::new() };
-            groups(&Picture::default(), [&group]).rows[0].1[0].clone()
+            groups(&Snapshot::default(), [&group]).rows[0].1[0].clone()
         };
         assert_eq!([r"crmd\x00", r"a\\\x00"].map(shown), ["crmd", r"a\\"]);
         let unchanged = ["crmd", r"a\x00b", r"a\\x00", r"\x00"];

@@ -1,6 +1,7 @@
-//! `corosync-keygen`: makes a key for the transport. Options, text and exit statuses are those of
-//! corosync 3.1.7; `--json` is new. The key is complete or not there: it is written beside the file and
-//! put in its place.
+//! `corosync-keygen`: generates the cluster's authentication key. The options, output and exit statuses are those of
+//! corosync 3.1.7, except that `--json` is added.
+//!
+//! The key is written to a temporary file and then renamed, so the key file is never partly written.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -47,15 +48,15 @@ fn main() -> ExitCode {
 
 fn run(arguments: Arguments) -> Result<u8, Failure> {
     let Arguments { key_file, random_file, size, json, .. } = &arguments;
-    let tell = |text: String| {
+    let progress = |text: String| {
         if !json {
             print(&text)
         }
     };
-    tell("Corosync Cluster Engine Authentication key generator.\n".to_owned());
-    tell(format!("Gathering {} bits for key from {}.\n", size * 8, random_file.display()));
+    progress("Corosync Cluster Engine Authentication key generator.\n".to_owned());
+    progress(format!("Gathering {} bits for key from {}.\n", size * 8, random_file.display()));
     let key = gather(random_file, *size)?;
-    tell(format!("Writing corosync key to {}.\n", key_file.display()));
+    progress(format!("Writing corosync key to {}.\n", key_file.display()));
     put(key_file, &key)?;
     if *json {
         print_json(&KeyFile { file: key_file, bytes: *size })?;
@@ -71,35 +72,35 @@ fn gather(source: &Path, size: usize) -> Result<Vec<u8>, Failure> {
     Ok(key)
 }
 
-/// Writes the key where its owner alone can read it.
+/// Writes the key to a file that only its owner can read.
 fn put(path: &Path, key: &[u8]) -> Result<(), Failure> {
     let failed = |what: &str, status: u8| {
         let text = format!("{what} {}", path.display());
         move |error: io::Error| Failure::new(format!("{text}: {error}")).status(status)
     };
-    // The old key may be a link to where keys are kept.
+    // The existing key file may be a symlink. Replace its target, not the link.
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     if target.exists() && !target.is_file() {
         // A device or a pipe cannot be replaced.
         return fs::write(&target, key).map_err(failed("Could not write", 4));
     }
-    let mut beside = target.clone().into_os_string();
-    beside.push(format!(".{}", std::process::id()));
-    let beside = PathBuf::from(beside);
+    let mut temporary = target.clone().into_os_string();
+    temporary.push(format!(".{}", std::process::id()));
+    let temporary = PathBuf::from(temporary);
     let mut file = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(0o600)
-        .open(&beside)
+        .open(&temporary)
         .map_err(failed("Could not create", 2))?;
     let written = file
         .set_permissions(fs::Permissions::from_mode(0o400))
         .map_err(failed("Failed to set the permissions of", 3))
         .and_then(|()| file.write_all(key).and_then(|()| file.sync_all()).map_err(failed("Could not write", 4)))
-        .and_then(|()| fs::rename(&beside, &target).map_err(failed("Could not write", 4)));
+        .and_then(|()| fs::rename(&temporary, &target).map_err(failed("Could not write", 4)));
     if written.is_err() {
-        // It may never have been there.
-        let _gone = fs::remove_file(&beside);
+        // The write error is the one to report, so a failed cleanup is ignored.
+        let _ignored = fs::remove_file(&temporary);
     }
     written
 }
@@ -110,17 +111,17 @@ mod tests {
 
     #[test]
     fn a_key_replaces_the_old_one_as_a_whole() {
-        let folder = std::env::temp_dir().join(format!("keygen-{}", std::process::id()));
-        fs::create_dir_all(&folder).expect("a folder");
-        let path = folder.join("authkey");
+        let dir = std::env::temp_dir().join(format!("keygen-{}", std::process::id()));
+        fs::create_dir_all(&dir).expect("a directory");
+        let path = dir.join("authkey");
         for key in [&[1_u8; 300][..], &[2; 128]] {
-            put(&path, key).expect("room for a key");
-            assert_eq!(fs::read(&path).expect("it is there"), key);
-            assert_eq!(fs::metadata(&path).expect("it is there").permissions().mode() & 0o777, 0o400);
+            put(&path, key).expect("the key is written");
+            assert_eq!(fs::read(&path).expect("the file exists"), key);
+            assert_eq!(fs::metadata(&path).expect("the file exists").permissions().mode() & 0o777, 0o400);
         }
-        assert_eq!(fs::read_dir(&folder).expect("a folder").count(), 1, "nothing is left beside it");
-        assert_eq!(put(&folder.join("no/such/folder"), b"").map_err(|failure| failure.status), Err(2));
-        fs::remove_dir_all(&folder).expect("it is ours");
+        assert_eq!(fs::read_dir(&dir).expect("a directory").count(), 1, "no temporary file is left");
+        assert_eq!(put(&dir.join("no/such/folder"), b"").map_err(|failure| failure.status), Err(2));
+        fs::remove_dir_all(&dir).expect("the directory can be removed");
     }
 
     #[test]

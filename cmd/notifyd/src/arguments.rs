@@ -1,4 +1,4 @@
-//! The command line.
+//! The command-line options of `corosync-notifyd`.
 
 use clap::Parser;
 
@@ -47,8 +47,8 @@ impl Arguments {
         if !(self.log || self.print || self.dbus) {
             return Some("no event type enabled, see corosync-notifyd -h, exiting.");
         }
-        let alone = self.print && !self.foreground;
-        alone.then_some("configured to print to stdout and run in the background, exiting")
+        let prints_in_background = self.print && !self.foreground;
+        prints_in_background.then_some("configured to print to stdout and run in the background, exiting")
     }
 }
 
@@ -57,9 +57,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_cannot_be_is_refused() {
+    fn unsupported_and_contradictory_options_are_refused() {
         let complaint = |line: &str| {
-            let arguments = Arguments::try_parse_from(line.split(' ')).expect("good switches");
+            let arguments = Arguments::try_parse_from(line.split(' ')).expect("valid options");
             arguments.complaint().unwrap_or_default().split([',', ' ']).next().unwrap_or_default()
         };
         for good in ["x -fo", "x -l", "x -fd -o -n", "x -d -c public"] {

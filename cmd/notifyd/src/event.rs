@@ -1,13 +1,13 @@
-//! What is told, and how keys of the daemon's maps say it.
+//! The events that `corosync-notifyd` reports, and how they are parsed from the daemon's cmap keys.
 
 use std::fmt;
 
 use evensong_proto::Value;
 
-/// Something that happened, on this node or to a node.
+/// A cluster event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A node has come or gone.
+    /// A node has joined or left.
     Member {
         /// Its name.
         name: String,
@@ -18,30 +18,30 @@ pub enum Event {
         /// `joined` or `left`.
         state: String,
     },
-    /// This node's partition may act now, or no longer.
+    /// The local partition has gained or lost quorum.
     Quorum {
-        /// Whether it may.
+        /// Whether it is quorate.
         quorate: bool,
     },
-    /// A program has connected, or is gone.
+    /// A local client has connected or disconnected.
     Client {
-        /// Number of the connection, process, name of the program.
+        /// The connection id, process id and process name, joined by dots.
         name: String,
-        /// Which of the two.
+        /// Whether it has connected.
         connected: bool,
     },
-    /// A link to a node works again, or no longer.
+    /// A link to a node has come up or gone down.
     Link {
         /// The node.
         node: u32,
         /// The link.
         link: u32,
-        /// Which of the two.
+        /// Whether the link is up.
         connected: bool,
     },
 }
 
-/// This node, as events name it.
+/// The local node's identity in events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Local {
     /// Its host name.
@@ -51,7 +51,7 @@ pub struct Local {
 }
 
 impl Event {
-    /// The word for it in signals.
+    /// The state string in D-Bus signals and log lines.
     pub fn state(&self) -> &str {
         match self {
             Event::Member { state, .. } => state,
@@ -63,7 +63,7 @@ impl Event {
         }
     }
 
-    /// The line of the log.
+    /// The log line for the event.
     pub fn line(&self, local: &Local) -> impl fmt::Display {
         let Local { name: own, node: id } = local;
         let state = self.state();
@@ -79,18 +79,19 @@ impl Event {
     }
 }
 
-/// Id of the node whose state a key of the configuration map has.
+/// The node id in a `runtime.members.ID.status` key.
 pub fn member(key: &str) -> Option<u32> {
     key.strip_prefix("runtime.members.")?.strip_suffix(".status")?.parse().ok()
 }
 
-/// The address in `r(0) ip(192.0.2.1) `; the last one, as with the original.
+/// Extracts the address from a value such as `r(0) ip(192.0.2.1) `. With several links it is the last one, as in
+/// corosync.
 pub fn address(ip: &str) -> Option<&str> {
     let (_, rest) = ip.rsplit_once('(')?;
     Some(rest.split_once(')')?.0)
 }
 
-/// What a key of a connection and its value tell.
+/// The client event for the `procname` key of a connection in `stats.ipcs`; `None` for any other key.
 pub fn client(key: &str, value: &Value, connected: bool) -> Option<Event> {
     let mut parts = key.strip_prefix("stats.ipcs.service")?.split('.');
     let (_service, pid, number) = (parts.next()?, parts.next()?, parts.next()?);
@@ -99,7 +100,7 @@ pub fn client(key: &str, value: &Value, connected: bool) -> Option<Event> {
         .then(|| Event::Client { name: format!("{number}.{pid}.{}", value.as_text().unwrap_or_default()), connected })
 }
 
-/// Node and link of a key that tells whether a link works.
+/// The node and link in a `stats.knet.nodeN.linkL.connected` key.
 pub fn link(key: &str) -> Option<(u32, u32)> {
     let (node, rest) = key.strip_prefix("stats.knet.node")?.split_once(".link")?;
     Some((node.parse().ok()?, rest.strip_suffix(".connected")?.parse().ok()?))
@@ -110,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_say_what_happened() {
+    fn events_are_parsed_from_keys() {
         assert_eq!(member("runtime.members.7.status"), Some(7));
         assert_eq!((member("runtime.members.7.ip"), member("runtime.members.x.status")), (None, None));
         assert_eq!(address("r(0) ip(10.0.0.1) r(1) ip(fe80::1) "), Some("fe80::1"));
@@ -125,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_the_originals() {
+    fn log_lines_match_those_of_corosync() {
         let local = Local { name: "node1".to_owned(), node: 1 };
         let line = |event: Event| event.line(&local).to_string();
         let (name, ip, state) = ("node3".to_owned(), "192.0.2.3".to_owned(), "left".to_owned());

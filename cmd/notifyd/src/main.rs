@@ -1,7 +1,7 @@
-//! `corosync-notifyd`: tells what happens in the cluster, to the system log, the terminal and programs on
-//! D-Bus. Options, text and exit statuses are those of corosync 3.1.7; it sends no SNMP traps.
+//! `corosync-notifyd`: reports cluster events to syslog, the terminal and D-Bus. The options, output and exit statuses
+//! are those of corosync 3.1.7, except that SNMP traps are not supported.
 
-mod tell;
+mod sinks;
 mod watch;
 
 use std::process::ExitCode;
@@ -10,7 +10,7 @@ use clap::CommandFactory;
 use evensong_command::Failure;
 use evensong_notifyd::arguments::Arguments;
 
-use tell::Tellers;
+use sinks::Sinks;
 use watch::Watch;
 
 fn main() -> ExitCode {
@@ -19,7 +19,7 @@ fn main() -> ExitCode {
 
 fn run(arguments: Arguments) -> Result<u8, Failure> {
     if arguments.help {
-        // To standard error and with status 1, as with the original.
+        // As in corosync, the help goes to standard error, with exit status 1.
         return Err(Failure::new(Arguments::command().render_help().to_string().trim_end()));
     }
     if let Some(complaint) = arguments.complaint() {
@@ -28,16 +28,16 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     if !arguments.foreground {
         nix::unistd::daemon(false, false).map_err(|error| Failure::new(format!("daemon() failed: {error}")))?;
     }
-    let mut tellers = Tellers::new(arguments.log || arguments.print, arguments.print, arguments.dbus);
+    let mut sinks = Sinks::new(arguments.log || arguments.print, arguments.print, arguments.dbus);
     let ended = Watch::begin(!arguments.numeric).and_then(|mut watch| {
-        // Nobody has to wait for it.
-        let _told = evensong_notify::notify_ready();
-        watch.run(|event| tellers.tell(event))
+        // A failure is ignored, because there may be no service manager waiting for this.
+        let _ignored = evensong_notify::notify_ready();
+        watch.run(|event| sinks.publish(event))
     });
     match ended {
         Ok(()) => Ok(0),
         Err(failure) => {
-            tellers.complain(&failure.text);
+            sinks.report_error(&failure.text);
             Ok(failure.status)
         }
     }

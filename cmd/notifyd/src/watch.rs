@@ -1,4 +1,4 @@
-//! Following the daemon: its maps and its quorum service, until it or this program ends.
+//! Tracks the daemon's cmap keys and quorum state, and turns their changes into events.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -21,61 +21,61 @@ const ADD: u32 = 4;
 const PREFIX: u32 = 8;
 /// `CS_TRACK_CHANGES`.
 const CHANGES: u32 = 2;
-/// Signals that end it in order.
-const ENDINGS: [Signal; 3] = [Signal::SIGINT, Signal::SIGQUIT, Signal::SIGTERM];
+/// The signals that cause a clean exit.
+const EXIT_SIGNALS: [Signal; 3] = [Signal::SIGINT, Signal::SIGQUIT, Signal::SIGTERM];
 
 /// Connections to the daemon.
 pub struct Watch {
     config: Maps,
-    figures: Maps,
+    statistics: Maps,
     quorum: Session,
     signals: SignalFd,
-    /// Whether nodes are called by the names of their addresses.
+    /// Whether node addresses are resolved to host names.
     names: bool,
     quorate: bool,
-    /// What tells of each link's state: the mark of the tracking, by key.
+    /// The id (`mark`) of the tracker on each link's `connected` key.
     links: BTreeMap<String, u64>,
     last_mark: u64,
     local: Option<Local>,
 }
 
 impl Watch {
-    /// Connects, and asks to be told. Signals that end the program are taken from now on.
+    /// Connects and starts tracking. The exit signals are blocked from here on, and read from a signalfd.
     pub fn begin(names: bool) -> Result<Watch, Failure> {
-        let signals: SigSet = ENDINGS.into_iter().collect();
+        let signals: SigSet = EXIT_SIGNALS.into_iter().collect();
         let no_signals = |error| Failure::new(format!("Could not wait for signals: {error}"));
         signals.thread_block().map_err(no_signals)?;
         let signals = SignalFd::with_flags(&signals, SfdFlags::SFD_CLOEXEC).map_err(no_signals)?;
         let no_map = |error: Status| {
             Failure::connect(&format!("Failed to initialize the cmap API. Error {}", error.code()), error)
         };
-        let (config, figures) = (Maps::config().map_err(no_map)?, Maps::figures().map_err(no_map)?);
+        let (config, statistics) = (Maps::config().map_err(no_map)?, Maps::statistics().map_err(no_map)?);
         track(&config, "runtime.members.", ADD | MODIFY | PREFIX, 1)?;
-        track(&figures, "stats.ipcs.", ADD | DELETE | PREFIX, 2)?;
-        track(&figures, "stats.knet.", ADD | DELETE | PREFIX, 3)?;
+        track(&statistics, "stats.ipcs.", ADD | DELETE | PREFIX, 2)?;
+        track(&statistics, "stats.knet.", ADD | DELETE | PREFIX, 3)?;
         let no_quorum = |error| Failure::connect("Could not connect to corosync(quorum)", error);
         let quorum = Session::open(Service::Quorum).map_err(no_quorum)?;
         quorum
             .ask(quorum::Request::TrackStart { flags: CHANGES })
             .map_err(|error| Failure::new(format!("Could not start tracking: {}", code_name(error))))?;
         let (links, last_mark, local, quorate) = (BTreeMap::new(), 3, None, false);
-        let mut watch = Watch { config, figures, quorum, signals, names, quorate, links, last_mark, local };
+        let mut watch = Watch { config, statistics, quorum, signals, names, quorate, links, last_mark, local };
         let no_links =
             |error: Status| Failure::new(format!("Failed to initialize knet stats iterator. Error {}", error.code()));
-        for (key, _) in watch.figures.all("stats.knet.").map_err(no_links)? {
+        for (key, _) in watch.statistics.all("stats.knet.").map_err(no_links)? {
             watch.follow_link(&key)?;
         }
         Ok(watch)
     }
 
-    /// Tells what happens until a signal comes. The daemon's end is a failure.
-    pub fn run(&mut self, mut tell: impl FnMut((&Event, &Local))) -> Result<(), Failure> {
+    /// Passes each event to `publish` until an exit signal arrives. Losing the daemon is an error.
+    pub fn run(&mut self, mut publish: impl FnMut((&Event, &Local))) -> Result<(), Failure> {
         loop {
-            // One of each at a time, so that none waits for another that has many.
+            // Read one event from each connection in turn, so that a busy one cannot starve the others.
             let next = [
                 (self.quorum.event(Duration::ZERO), "quorum"),
                 (self.config.session().event(Duration::ZERO), "cmap"),
-                (self.figures.session().event(Duration::ZERO), "cmap"),
+                (self.statistics.session().event(Duration::ZERO), "cmap"),
             ];
             let mut quiet = true;
             for (event, what) in next {
@@ -84,7 +84,7 @@ impl Watch {
                 let Some(event) = event.map_err(lost)? else { continue };
                 quiet = false;
                 if let Some(event) = self.read(event)? {
-                    tell((&event, self.local()?));
+                    publish((&event, self.local()?));
                 }
             }
             if self.wait(quiet) {
@@ -93,14 +93,14 @@ impl Watch {
         }
     }
 
-    /// Waits for the next event, if there is none; whether a signal wants the end.
+    /// Returns whether an exit signal has arrived. If `quiet`, it first blocks until there is an event or a signal.
     fn wait(&self, quiet: bool) -> bool {
-        let sessions = [&self.quorum, self.config.session(), self.figures.session()].map(AsFd::as_fd);
+        let sessions = [&self.quorum, self.config.session(), self.statistics.session()].map(AsFd::as_fd);
         let mut fds: Vec<PollFd<'_>> = std::iter::once(self.signals.as_fd())
             .chain(sessions)
             .map(|fd| PollFd::new(fd, PollFlags::POLLIN))
             .collect();
-        // An interrupted wait is one that ended early.
+        // After an interrupted poll, the caller's loop simply runs again.
         let _count = poll(&mut fds, if quiet { PollTimeout::NONE } else { PollTimeout::ZERO });
         fds[0].any() == Some(true)
     }
@@ -133,7 +133,7 @@ impl Watch {
         Some(Event::Member { name, node, ip, state: state.to_owned() })
     }
 
-    /// A link has come, has gone, or its state has changed.
+    /// Handles the creation, deletion or change of a link's `connected` key. Only a change is an event.
     fn link(
         &mut self,
         key: &str,
@@ -146,8 +146,8 @@ impl Watch {
             ADD => self.follow_link(key)?,
             DELETE => {
                 if let Some(mark) = self.links.remove(key) {
-                    // The key is gone, and with it what could be told.
-                    let _gone = self.figures.session().ask(cmap::Request::TrackDelete { mark });
+                    // The key no longer exists, so it does not matter if this fails.
+                    let _ignored = self.statistics.session().ask(cmap::Request::TrackDelete { mark });
                 }
             }
             _ => return Ok(now.map(|connected| Event::Link { node, link, connected: connected != 0 })),
@@ -155,17 +155,17 @@ impl Watch {
         Ok(None)
     }
 
-    /// Only the state of links is followed: their figures change all the time.
+    /// Tracks `key` if it is a link's `connected` key. The other keys of a link are counters that change constantly.
     fn follow_link(&mut self, key: &str) -> Result<(), Failure> {
         if event::link(key).is_some() && !self.links.contains_key(key) {
             self.last_mark += 1;
-            track(&self.figures, key, MODIFY, self.last_mark)?;
+            track(&self.statistics, key, MODIFY, self.last_mark)?;
             self.links.insert(key.to_owned(), self.last_mark);
         }
         Ok(())
     }
 
-    /// This node; asked for when there is something to tell, as the original does.
+    /// The local node. As in corosync, it is looked up only when the first event needs it.
     fn local(&mut self) -> Result<&Local, Failure> {
         let local = match self.local.take() {
             Some(local) => local,

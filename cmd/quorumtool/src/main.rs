@@ -1,5 +1,5 @@
-//! `corosync-quorumtool`: quorum, votes and members, and changing votes. Options, text and exit
-//! statuses are those of corosync 3.1.7; `--json` is new.
+//! `corosync-quorumtool`: shows quorum, votes and members, and changes votes. The options, output and exit statuses are
+//! those of corosync 3.1.7, except that `--json` is added.
 
 mod show;
 
@@ -17,10 +17,10 @@ use show::Style;
 
 /// Exit status of a partition without quorum.
 const NOT_QUORATE: u8 = 2;
-/// As long as a wait can be; then it begins anew.
+/// A practically unlimited timeout. If it does expire, the monitor waits again.
 const FOREVER: Duration = Duration::from_secs(1 << 30);
 
-/// The switches that say what to do: the last one counts, as with the original.
+/// The options that select an action. The last one on the command line applies, as in corosync.
 const ACTIONS: [&str; 6] = ["status", "monitor", "list", "votes", "expected", "unregister"];
 
 /// Show quorum, votes and members of this node's partition
@@ -82,7 +82,7 @@ enum Order {
     I,
 }
 
-/// A number as the original takes it: no larger than its `int`.
+/// Parses a number in an inclusive range. Votes are limited to `i32::MAX`, because corosync stores them in an `int`.
 fn number(text: &str, least: u32, most: u32, complaint: &str) -> Result<u32, String> {
     text.parse().ok().filter(|number| (least..=most).contains(number)).ok_or_else(|| complaint.to_owned())
 }
@@ -164,7 +164,8 @@ fn monitor(cluster: &Cluster, style: Style) -> Result<u8, Failure> {
     }
 }
 
-/// Asks for a change of votes, which only votequorum knows.
+/// Sends a request to votequorum, or fails if that is not the quorum provider. `refused` builds the message for an
+/// error code.
 fn change(
     cluster: &Cluster,
     request: Request,
@@ -196,8 +197,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn switches_as_the_original_takes_them() {
-        let read = |line: &str| Arguments::try_parse_from(line.split(' ')).expect("good switches");
+    fn options_are_parsed_as_in_corosync() {
+        let read = |line: &str| Arguments::try_parse_from(line.split(' ')).expect("valid options");
         let last = read("x -s -l -e 3 -v 0 -n 4294967295");
         assert_eq!((last.list, last.expected, last.votes, last.node), (false, None, Some(0), Some(u32::MAX)));
         let several = read("x -aspHi -o n");
@@ -205,9 +206,9 @@ mod tests {
         assert!(several.order == Order::N);
     }
 
-    /// Case B49: values that make no sense are refused before anybody is asked.
+    /// Invalid numbers are rejected before the command connects to the daemon.
     #[test]
-    fn b49_numbers_that_are_none() {
+    fn b49_invalid_numbers_are_rejected() {
         for bad in ["-e 0", "-e -1", "-e abc", "-e 4294967296", "-e 2147483648", "-v -1", "-v x", "-n 0", "-o x"] {
             assert!(Arguments::try_parse_from(format!("x {bad}").split(' ')).is_err(), "{bad}");
         }

@@ -1,4 +1,4 @@
-//! The original's tables, and the same as JSON.
+//! Prints the quorum status and the member table, in corosync's format or as JSON.
 
 use std::fmt::Write;
 
@@ -9,20 +9,20 @@ use evensong_proto::votequorum::Info;
 
 use crate::Order;
 
-/// How it is shown.
+/// The output options.
 #[derive(Clone, Copy)]
 pub struct Style {
     /// Addresses instead of names.
     pub addresses: bool,
     /// All addresses of each node.
     pub all: bool,
-    /// The column of devices also where there are none.
+    /// Show the Qdevice column even if no device is registered.
     pub devices: bool,
     /// Ids in hexadecimal.
     pub hexadecimal: bool,
     /// Order of the nodes.
     pub order: Order,
-    /// JSON.
+    /// Print JSON instead of text.
     pub json: bool,
 }
 
@@ -39,12 +39,12 @@ impl Member {
     }
 }
 
-/// Everything.
+/// Prints the quorum status and the members (`-s`).
 pub fn all(cluster: &Cluster, partition: &Partition, style: Style) -> Result<(), Failure> {
     let info = match cluster.info(cluster.own) {
         Some(Ok(info)) => info,
         Some(Err(error)) => return Err(Failure::new(format!("Unable to get node info: {}", code_name(error)))),
-        // The original asks votequorum although it is not there.
+        // Corosync queries votequorum even without a provider and fails with this error, which is reproduced here.
         None => {
             let text = "Unable to start votequorum status tracking: CS_ERR_BAD_HANDLE\n\
                         No quorum provider is configured: every partition is quorate";
@@ -90,7 +90,7 @@ pub fn all(cluster: &Cluster, partition: &Partition, style: Style) -> Result<(),
     Ok(())
 }
 
-/// Members alone.
+/// Prints only the members (`-l`).
 pub fn members(cluster: &Cluster, partition: &Partition, style: Style) -> Result<(), Failure> {
     let listed = list(cluster, partition, style);
     if style.json {
@@ -137,8 +137,8 @@ fn list(cluster: &Cluster, partition: &Partition, style: Style) -> Vec<Member> {
     listed
 }
 
-/// What a node is called: its configured name, or that of its first address; further addresses only
-/// if wanted.
+/// The text for the Name column: the configured name, or else the host name of the first address. With `-a`, the other
+/// addresses follow.
 fn name(cluster: &Cluster, node: u32, style: Style) -> String {
     let configured = cluster.name(node).filter(|_| !style.addresses);
     let addresses = cluster.addresses(node).unwrap_or_else(|error| {
@@ -177,7 +177,8 @@ fn table(cluster: &Cluster, listed: &[Member], style: Style) -> String {
     }
     if let Some(info) = listed.first().and_then(|first| first.info.as_ref()).filter(|_| any_device) {
         let votes = listed.iter().any(|member| member.node == cluster.own && member.has(flag::DEVICE_VOTES));
-        // One that does not vote here is shown without votes, so that the column adds up.
+        // A device that does not vote for the local node is shown with 0 votes, so that the column adds up to the
+        // total.
         let (counted, left) =
             if votes { (info.device_votes, String::new()) } else { (0, format!(" (votes {})", info.device_votes)) };
         let name = printable(&info.device);

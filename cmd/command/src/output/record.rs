@@ -1,4 +1,4 @@
-//! What the local daemon has on record about each node.
+//! The local daemon's health record of each node. The daemon publishes these as JSON strings in the statistics map.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -23,7 +23,7 @@ pub struct NodeRecord {
     pub listed: bool,
     /// While it is a member: the sequence number of the ring that it joined.
     pub member_since: Option<u64>,
-    /// What it runs.
+    /// The daemon that it runs.
     pub daemon: Option<Daemon>,
     /// Why it last left.
     pub departure: Option<Incident>,
@@ -88,7 +88,7 @@ pub struct Evidence {
     pub errors: Vec<Incident>,
 }
 
-/// The JSON values below `prefix` among `keys`, with the rest of their names.
+/// Parses the JSON values of the keys that consist of `prefix` and a number, and returns each with that number.
 pub fn parse<'a, T: DeserializeOwned>(
     keys: impl IntoIterator<Item = (&'a String, &'a Value)> + 'a,
     prefix: &'a str,

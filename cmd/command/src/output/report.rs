@@ -7,13 +7,13 @@ use serde::Serialize;
 
 use super::cmap::Key;
 use super::history::Event;
-use super::status::Picture;
+use super::status::Snapshot;
 
 /// A diagnostic report.
 #[derive(Serialize, JsonSchema)]
 pub struct Report<'a> {
     /// The output of `evensong status`.
-    pub status: &'a Picture,
+    pub status: &'a Snapshot,
     /// The configuration file; null if there is none.
     pub file: Option<File<'a>>,
     /// The latest events of the local history; empty if it cannot be read.

@@ -14,7 +14,7 @@ pub fn schema() -> Value {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "JSON output of the evensong and corosync-* commands",
         "$defs": {
-            "status": define::<status::Picture>("evensong status"),
+            "status": define::<status::Snapshot>("evensong status"),
             "report": define::<report::Report>("evensong report"),
             "history": define::<Vec<history::Event>>("evensong history"),
             "process": define::<status::Process>("A member of a process group"),

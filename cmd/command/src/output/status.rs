@@ -11,7 +11,7 @@ use super::record::{Daemon, Evidence, Incident};
 
 /// A snapshot of the cluster.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
-pub struct Picture {
+pub struct Snapshot {
     /// Cluster name; empty if not configured.
     pub cluster: String,
     /// Local node ID.
@@ -287,7 +287,7 @@ impl Node {
         self.resolved.get(host).map_or_else(|| host.to_owned(), |address| format!("{host} ({address})"))
     }
 
-    /// Its name, or what it is known by.
+    /// The node's name, or else its first address or its id.
     pub fn title(&self) -> String {
         let called = [self.name.as_str()].into_iter().chain(self.addresses.iter().map(String::as_str));
         called.into_iter().find(|name| !name.is_empty()).map_or_else(|| format!("node {}", self.node), str::to_owned)
@@ -299,8 +299,8 @@ impl Node {
     }
 }
 
-impl Picture {
-    /// What a node is called.
+impl Snapshot {
+    /// The name of a node for display.
     pub fn title(&self, node: u32) -> String {
         self.nodes.iter().find(|other| other.node == node).map_or_else(|| format!("node {node}"), Node::title)
     }
@@ -325,11 +325,11 @@ impl Picture {
         self.nodes.iter().filter(|node| node.member).count()
     }
 
-    /// Tells what happened in a second since the look before, and puts the busiest clients first.
-    pub fn compare(&mut self, before: &Picture) {
+    /// Computes the rates per second since the snapshot `before`, and sorts the clients with the busiest first.
+    pub fn compare(&mut self, before: &Snapshot) {
         let (now, then) = (&self.counters, &before.counters);
         let seconds = now.at.saturating_duration_since(then.at).as_secs_f64().max(0.001);
-        // Counters are cleared by operators, and begin anew with the daemon.
+        // A counter can go backwards, when an operator clears it or the daemon restarts.
         let rate = |now: u64, then: u64| now.saturating_sub(then) as f64 / seconds;
         self.rates = Some(Rates {
             messages_sent: rate(now.messages_sent, then.messages_sent),
@@ -341,7 +341,7 @@ impl Picture {
         });
         for client in &mut self.clients {
             let then = before.clients.iter().find(|other| other.pid == client.pid);
-            // Whatever a new one has done it did since then.
+            // A client that is not in the previous snapshot has connected since, so it starts from zero.
             let (requests, events) = then.map_or((0, 0), |then| (then.requests, then.events));
             client.requests_per_second = rate(client.requests, requests);
             client.events_per_second = rate(client.events, events);
@@ -362,9 +362,9 @@ mod tests {
     #[test]
     fn rates_are_per_second_and_clients_in_order() {
         let client = |pid, requests| Client { pid, requests, ..Client::default() };
-        let mut before = Picture { clients: vec![client(1, 50), client(2, 900)], ..Picture::default() };
+        let mut before = Snapshot { clients: vec![client(1, 50), client(2, 900)], ..Snapshot::default() };
         before.counters.tokens = 100;
-        let mut now = Picture { clients: vec![client(1, 70), client(2, 100), client(3, 8)], ..Picture::default() };
+        let mut now = Snapshot { clients: vec![client(1, 70), client(2, 100), client(3, 8)], ..Snapshot::default() };
         now.counters = Counters { at: before.counters.at + Duration::from_secs(2), tokens: 300, ..before.counters };
         now.compare(&before);
         assert_eq!(now.rates.as_ref().map(|rates| rates.tokens), Some(100.0));

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use evensong_command::output::status::{Client, Node, Picture, Problem, Quorum, Severity};
+use evensong_command::output::status::{Client, Node, Snapshot, Problem, Quorum, Severity};
 use evensong_command::printable;
 use evensong_core::stats::{self, health};
 use evensong_proto::Value;
@@ -16,7 +16,7 @@ pub fn down() -> String {
 }
 
 /// The metrics of a running daemon.
-pub fn up(status: &Picture, stats: &Keys) -> String {
+pub fn up(status: &Snapshot, stats: &Keys) -> String {
     encode(true, |out| {
         cluster(out, status, stats);
         problems(out, status);
@@ -37,7 +37,7 @@ pub fn up(status: &Picture, stats: &Keys) -> String {
                 );
             }
             if status.ring.failure_timeout_ms.is_some() {
-                standing(&out, node);
+                stalls_and_probation(&out, node);
             }
             if status.ring.transport == "knet" {
                 links(&out, node, stats);
@@ -55,7 +55,7 @@ fn encode(up: bool, fill: impl FnOnce(&Samples)) -> String {
     TextEncoder::new().encode_to_string(&out.registry.gather()).expect("gathered families have a name and samples")
 }
 
-fn cluster(out: &Samples, status: &Picture, stats: &Keys) {
+fn cluster(out: &Samples, status: &Snapshot, stats: &Keys) {
     let info = out.label("cluster_name", &status.cluster).label("node_id", status.node);
     info.label("transport", &status.ring.transport).flag("info", "Identity of the local node.", true);
     if let Some(version) =
@@ -78,7 +78,7 @@ fn cluster(out: &Samples, status: &Picture, stats: &Keys) {
     }
 }
 
-fn problems(out: &Samples, status: &Picture) {
+fn problems(out: &Samples, status: &Snapshot) {
     out.gauge("problems", "Problems that evensong status lists.", status.problems.len() as f64);
     for Problem { severity, kind, nodes, link, .. } in &status.problems {
         let severity = if *severity == Severity::Critical { "critical" } else { "warning" };
@@ -108,7 +108,7 @@ fn quorum(out: &Samples, quorum: &Quorum) {
     }
 }
 
-fn ring(out: &Samples, status: &Picture, stats: &Keys) {
+fn ring(out: &Samples, status: &Snapshot, stats: &Keys) {
     let number = |key: &str| stats.get(key).and_then(Value::as_u64);
     let scaled = |key, divisor: f64| number(key).map(|value| value as f64 / divisor);
     // A daemon of release 0.1.0 reports only whole milliseconds.
@@ -133,7 +133,8 @@ fn ring(out: &Samples, status: &Picture, stats: &Keys) {
     }
 }
 
-fn standing(out: &Samples, node: &Node) {
+/// The stalls that are attributed to a node, and the rest of its probation after a removal.
+fn stalls_and_probation(out: &Samples, node: &Node) {
     out.gauge("node_stalls", "Recent stalls of the ring that are charged to the node.", node.stalls as f64);
     out.gauge("node_stalled_seconds", "Total length of those stalls.", node.stalled_ms as f64 / 1e3);
     out.gauge(
@@ -211,12 +212,12 @@ mod tests {
     use crate::examples::link_down;
 
     #[test]
-    fn standings_are_exported_only_with_fast_membership() {
-        let mut picture = link_down();
-        assert!(!up(&picture, &Keys::new()).contains("node_stalls"));
-        (picture.ring.failure_timeout_ms, picture.ring.sentinel) = (Some(1500), Some(true));
-        (picture.nodes[1].stalls, picture.nodes[1].stalled_ms, picture.nodes[2].probation_ms) = (2, 2500, 4000);
-        let text = up(&picture, &Keys::new());
+    fn stalls_and_probation_are_exported_only_with_fast_membership() {
+        let mut snapshot = link_down();
+        assert!(!up(&snapshot, &Keys::new()).contains("node_stalls"));
+        (snapshot.ring.failure_timeout_ms, snapshot.ring.sentinel) = (Some(1500), Some(true));
+        (snapshot.nodes[1].stalls, snapshot.nodes[1].stalled_ms, snapshot.nodes[2].probation_ms) = (2, 2500, 4000);
+        let text = up(&snapshot, &Keys::new());
         for line in [
             "evensong_failure_timeout_seconds 1.5",
             "evensong_sentinel_running 1",

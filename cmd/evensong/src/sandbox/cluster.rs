@@ -1,4 +1,7 @@
-//! The daemons of a sandbox.
+//! Starts the daemons of a sandbox, and injects faults into them: kill, pause and network split.
+//!
+//! Each daemon starts a sentinel, a helper process that reports to the other nodes when the daemon exits or stops
+//! running.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -22,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
 const LOG_LINES: usize = 10;
 
-/// A daemon that was started. It leads a process group, with its sentinel.
+/// A running daemon. It leads a process group that also contains its sentinel.
 struct Process {
     child: Child,
     is_paused: bool,
@@ -48,11 +51,11 @@ pub struct Cluster<'a> {
     directory: &'a Directory,
     installation: &'a Installation,
     interrupt: Interrupt,
-    /// The nodes' addresses differ from this in the last byte.
+    /// The first three bytes of the nodes' addresses. The last byte is the node id.
     network: [u8; 3],
     processes: Vec<Option<Process>>,
     /// The nodes that are split from the others.
-    apart: Vec<u32>,
+    split_off: Vec<u32>,
 }
 
 impl<'a> Cluster<'a> {
@@ -66,7 +69,7 @@ impl<'a> Cluster<'a> {
         let [.., high, low] = std::process::id().to_be_bytes();
         let processes = (0..nodes).map(|_| None).collect();
         let network = [127, high | 0x80, low];
-        let mut cluster = Cluster { directory, installation, interrupt, network, processes, apart: Vec::new() };
+        let mut cluster = Cluster { directory, installation, interrupt, network, processes, split_off: Vec::new() };
         cluster.configure().map_err(|error| format!("Cannot set up {}: {error}", directory.path().display()))?;
         (1..=nodes).try_for_each(|node| cluster.launch(node))?;
         cluster.settle().map(|_| cluster)
@@ -130,7 +133,7 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
-    /// How to reach the nodes.
+    /// The text that tells the user how to reach the nodes.
     pub fn describe(&self) -> String {
         let line = |node| {
             let (variable, path) = (evensong_proto::RUN_DIR_ENV, self.directory.node(node));
@@ -170,7 +173,7 @@ impl<'a> Cluster<'a> {
 
     pub fn kill(&mut self, node: u32) -> Result<String, String> {
         let start = Instant::now();
-        // Only the daemon, as in a crash: its sentinel then tells the others, and exits.
+        // Kill only the daemon, as in a crash. Its sentinel then notifies the other nodes and exits.
         let process = self.process(node)?;
         let _ = process.child.kill().and_then(|()| process.child.wait());
         self.wait_for_removal(node, "killed", start)
@@ -178,8 +181,8 @@ impl<'a> Cluster<'a> {
 
     pub fn pause(&mut self, node: u32) -> Result<String, String> {
         let (start, process) = (Instant::now(), self.process(node)?);
-        // The sentinel goes on, so it can still end when the daemon does. The others drop its reports, which would make
-        // them wait longer than the failure timeout.
+        // Stop only the daemon, so that the sentinel can still exit when the daemon does. The sentinel's reports would
+        // make the other nodes wait longer than the failure timeout, so `settle` has them drop this node's packets.
         let _ =
             i32::try_from(process.child.id()).map(|pid| nix::sys::signal::kill(Pid::from_raw(pid), Signal::SIGSTOP));
         process.is_paused = true;
@@ -206,12 +209,12 @@ impl<'a> Cluster<'a> {
         if self.numbers().all(|node| nodes.contains(&node)) {
             return Err("That leaves no node for the other side: name only the nodes of one side".to_owned());
         }
-        self.apart = nodes;
+        self.split_off = nodes;
         self.settle().map(|rings| describe_rings(&rings))
     }
 
     pub fn heal(&mut self) -> Result<String, String> {
-        self.apart.clear();
+        self.split_off.clear();
         self.settle().map(|rings| describe_rings(&rings))
     }
 
@@ -227,10 +230,11 @@ impl<'a> Cluster<'a> {
         Ok(format!("Node {node} is in the ring of {ring:?}.\n"))
     }
 
-    /// Cuts the links that are to be down, waits until the active nodes of each side share a ring, and returns the rings.
+    /// Tells each active node which packets to drop, waits until the active nodes on each side of a split share a ring,
+    /// and returns those rings.
     fn settle(&mut self) -> Result<Vec<Vec<u32>>, String> {
         let (start, active) = (Instant::now(), self.active());
-        let (one, other) = active.into_iter().partition(|node| !self.apart.contains(node));
+        let (one, other) = active.into_iter().partition(|node| !self.split_off.contains(node));
         let rings = Vec::from_iter([one, other].into_iter().filter(|ring: &Vec<u32>| !ring.is_empty()));
         let members = || rings.iter().flat_map(|ring| ring.iter().map(move |node| (*node, ring)));
         for (node, _) in members() {
@@ -251,12 +255,13 @@ impl<'a> Cluster<'a> {
         Ok(rings)
     }
 
-    /// The addresses that a node must not hear: those of the other side, and those of paused nodes.
+    /// The addresses from which a node must drop packets: those on the other side of the split, and those of paused
+    /// nodes.
     fn cut_off(&mut self, node: u32) -> String {
         let mut addresses = Vec::new();
         for other in self.numbers() {
             let is_paused = self.process(other).is_ok_and(|process| process.is_paused);
-            if is_paused || self.apart.contains(&other) != self.apart.contains(&node) {
+            if is_paused || self.split_off.contains(&other) != self.split_off.contains(&node) {
                 addresses.push(self.address(other).to_string());
             }
         }

@@ -8,19 +8,19 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// Names the directory of a sandbox.
+/// The environment variable that names the directory of a sandbox.
 pub const VARIABLE: &str = "EVENSONG_SANDBOX";
 
 pub struct Directory(PathBuf);
 
 impl Directory {
-    /// The one that the variable names, or else the one that all terminals of this user find.
+    /// The directory in `EVENSONG_SANDBOX`, or else a per-user default, so that other terminals find the same sandbox.
     pub fn shared() -> Directory {
         let named = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
         Directory::at(named.unwrap_or_else(|| temporary(&nix::unistd::geteuid().to_string())))
     }
 
-    /// One for a single command, which finds it through the variable.
+    /// A directory for a sandbox that runs a single command. The command finds it through `EVENSONG_SANDBOX`.
     pub fn private() -> Directory {
         Directory::at(temporary(&format!("{}-{}", nix::unistd::geteuid(), std::process::id())))
     }
@@ -59,7 +59,7 @@ fn temporary(suffix: &str) -> PathBuf {
 /// A directory that this process has created. It is removed when the process ends, even by SIGKILL.
 pub struct Owned {
     directory: Directory,
-    /// Removes it at the end of its input.
+    /// A shell that removes the directory when its standard input closes, which happens however this process ends.
     remover: Child,
 }
 
@@ -73,7 +73,8 @@ impl Owned {
             ErrorKind::AlreadyExists => format!("{path} exists: remove it, or set {VARIABLE} to a new directory"),
             _ => format!("Cannot create {path}: {error}"),
         })?;
-        // Without the marker, the directory has been replaced. A dying daemon may still create a file.
+        // If the marker file is missing, the directory has been replaced and must stay. The removal is tried twice,
+        // because an exiting daemon may still create a file.
         let script =
             r#"trap '' HUP INT TERM; read -r _; [ ! -e "$2" ] || rm -rf -- "$1" || { sleep 1; rm -rf -- "$1"; }"#;
         let marker = directory.0.join(format!("owner-{}", std::process::id()));
@@ -96,7 +97,7 @@ impl Owned {
 
 impl Drop for Owned {
     fn drop(&mut self) {
-        // This closes its input first.
+        // `wait` closes the shell's standard input first, which triggers the removal.
         let _ = self.remover.wait();
     }
 }

@@ -1,4 +1,4 @@
-//! The daemon, commands and libraries that belong to this program, in the build tree or installed.
+//! Locates the daemon, commands and libraries that belong to this executable, in the build tree or in an installation.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ impl Installation {
         }
     }
 
-    /// The variables with which a client finds these commands and libraries first.
+    /// The search path variables that make a client find this installation's commands and libraries first.
     pub fn search_paths(&self) -> Vec<(&'static str, OsString)> {
         let paths = [
             ("PATH", "sbin", DAEMON),
@@ -39,7 +39,7 @@ impl Installation {
             let joined = std::env::join_paths(own.iter().cloned().chain(others)).ok();
             Some((variable, joined.filter(|_| !own.is_empty())?))
         };
-        // The system finds its own, and the user's order should hold.
+        // An installation in `/usr` is found anyway, so the user's search order is left alone.
         let variables =
             ["PATH", "LD_LIBRARY_PATH", "PKG_CONFIG_PATH"].into_iter().filter(|_| self.prefix != Path::new("/usr"));
         variables.filter_map(value).collect()

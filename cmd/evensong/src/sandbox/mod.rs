@@ -29,7 +29,7 @@ use self::installation::Installation;
 const POLL: Duration = Duration::from_millis(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_MAX: u64 = 1024;
-/// What a shell adds to the number of a signal for the exit status.
+/// A shell reports death by a signal as this number plus the signal number.
 const SIGNALLED: u8 = 128;
 
 #[derive(Args)]
@@ -123,7 +123,7 @@ impl Interrupt {
     }
 }
 
-/// Has the kernel signal a program when the sandbox ends, however that happens.
+/// Makes the kernel send `signal` to the child when the sandbox process ends, for whatever reason.
 fn end_with_sandbox(program: &mut Command, signal: Signal) -> &mut Command {
     // SAFETY: the closure makes one system call, which is allowed between fork and exec.
     unsafe { program.pre_exec(move || Ok(nix::sys::prctl::set_pdeathsig(signal)?)) }
@@ -131,7 +131,8 @@ fn end_with_sandbox(program: &mut Command, signal: Signal) -> &mut Command {
 
 fn serve(nodes: u32, command: &[OsString]) -> Result<u8, String> {
     let (interrupt, installation) = (Interrupt::watch()?, Installation::find()?);
-    // Declared first, so that `stop` returns when all is gone.
+    // The connection of a `stop` request. It is declared first so that it closes last, and `stop` returns only after
+    // the cleanup.
     let _stopper: UnixStream;
     let owned = Owned::create(if command.is_empty() { Directory::shared() } else { Directory::private() })?;
     let directory = owned.directory();
@@ -219,7 +220,7 @@ fn client(directory: &Directory, installation: &Installation, node: u32, command
     let mut program = Command::new(name);
     program.args(arguments).envs(installation.search_paths());
     program.env(evensong_proto::RUN_DIR_ENV, directory.node(node)).env(directory::VARIABLE, directory.path());
-    // `history` and `config` find the node's files through it.
+    // `evensong history` and `evensong config` find the node's files through this variable.
     program.env(evensong_daemon::CONFIG_FILE_ENV, directory.node(node).join("corosync.conf"));
     Some(program)
 }

@@ -1,5 +1,7 @@
-//! The live screen. A thread asks the daemon, so that keys work also while that does not answer. The
-//! terminal is as before whichever way this ends: by a key, a signal, a failure or a panic.
+//! `evensong top`: the live screen.
+//!
+//! A separate thread queries the daemon, so that the keys work even while the daemon does not respond. The terminal is
+//! restored however the program ends: by a key, a signal, an error or a panic.
 
 mod screen;
 
@@ -10,7 +12,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::sync::Arc;
 use std::time::Duration;
 
-use evensong_command::output::status::Picture;
+use evensong_command::output::status::Snapshot;
 use evensong_command::Failure;
 use nix::errno::Errno;
 use nix::poll::{poll, PollFd, PollFlags};
@@ -22,33 +24,33 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 use crate::source::Source;
 use screen::{Action, Screen};
 
-/// How long signals may wait at most, in milliseconds.
-const TURN: u8 = 100;
-/// Signals that end it.
-const ENDINGS: [i32; 4] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM];
+/// The poll timeout in milliseconds, which bounds the delay of redraws and of the reaction to a signal.
+const POLL_TIMEOUT_MS: u8 = 100;
+/// The signals that end the program.
+const EXIT_SIGNALS: [i32; 4] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM];
 
-/// What the daemon said, or why it says nothing.
-type News = Result<Picture, String>;
+/// A new snapshot, or the error message of a failed query.
+type Update = Result<Snapshot, String>;
 
-/// Shows it until the user has seen enough.
+/// Shows the screen until the user quits.
 pub fn run(interval: Duration) -> Result<(), Failure> {
     if !(std::io::stdin().is_terminal() && std::io::stdout().is_terminal()) {
         return Err(Failure::new("evensong top needs a terminal; use evensong status instead"));
     }
-    // Before the screen changes, so that a missing daemon is told as everywhere.
+    // Connect before switching screens, so that a missing daemon gives the same error as in the other subcommands.
     let mut source = Source::open()?;
-    let first = source.look()?;
+    let first = source.status()?;
     let broken = |error: std::io::Error| Failure::new(format!("Terminal error: {error}"));
     let ended = Arc::new(AtomicBool::new(false));
-    for signal in ENDINGS {
+    for signal in EXIT_SIGNALS {
         signal_hook::flag::register(signal, ended.clone()).map_err(broken)?;
     }
-    let (intervals, wanted) = mpsc::channel();
-    let (sender, news) = mpsc::channel();
-    std::thread::spawn(move || ask(source, interval, &wanted, &sender));
-    // Restores the terminal when something panics, too.
+    let (intervals, new_intervals) = mpsc::channel();
+    let (sender, updates) = mpsc::channel();
+    std::thread::spawn(move || query_loop(source, interval, &new_intervals, &sender));
+    // `try_init` also installs a panic hook that restores the terminal.
     let shown = ratatui::try_init().map_err(broken).and_then(|mut terminal| {
-        show(&mut terminal, Screen::new(first, interval), &news, &intervals, &ended).map_err(broken)
+        show(&mut terminal, Screen::new(first, interval), &updates, &intervals, &ended).map_err(broken)
     });
     ratatui::restore();
     shown
@@ -57,25 +59,25 @@ pub fn run(interval: Duration) -> Result<(), Failure> {
 fn show(
     terminal: &mut DefaultTerminal,
     mut screen: Screen,
-    news: &Receiver<News>,
+    updates: &Receiver<Update>,
     intervals: &Sender<Duration>,
     ended: &AtomicBool,
 ) -> std::io::Result<()> {
     while !ended.load(Ordering::Relaxed) {
-        while let Ok(news) = news.try_recv() {
-            screen.hear(news);
+        while let Ok(update) = updates.try_recv() {
+            screen.update(update);
         }
         terminal.draw(|frame| screen.draw(frame))?;
         if !wait_for_keys()? {
             continue;
         }
         while event::poll(Duration::ZERO)? {
-            // A change of size is seen by the next drawing.
+            // Resize events are ignored, because the next draw picks up the new size.
             let Event::Key(key) = event::read()? else { continue };
             match screen.key(key).filter(|_| key.kind != KeyEventKind::Release) {
                 Some(Action::End) => return Ok(()),
                 Some(Action::Pause) => *terminal = pause()?,
-                // The thread lives as long as this loop.
+                // The send cannot fail, because the query thread lives as long as this loop.
                 Some(Action::Interval(interval)) => drop(intervals.send(interval)),
                 None => {}
             }
@@ -84,20 +86,21 @@ fn show(
     Ok(())
 }
 
-/// Stops as other programs do on Ctrl-Z, which is a key like others here, and begins with a new screen.
+/// Suspends the process, and sets the terminal up again when it resumes. In raw mode Ctrl-Z is an ordinary key, so the
+/// signal must be raised here.
 fn pause() -> std::io::Result<DefaultTerminal> {
     ratatui::restore();
     raise(Signal::SIGTSTP)?;
     ratatui::try_init()
 }
 
-/// Whether keys were typed within a turn. A terminal that is gone is an error: whoever reads on there is
-/// told of its end again and again.
+/// Waits up to `POLL_TIMEOUT_MS` for input, and returns whether there is any. A hangup is an error, because reading
+/// from a closed terminal would return end-of-file in an endless loop.
 fn wait_for_keys() -> std::io::Result<bool> {
     let stdin = std::io::stdin();
     let mut terminal = [PollFd::new(stdin.as_fd(), PollFlags::POLLIN)];
-    match poll(&mut terminal, TURN) {
-        // A signal: the caller looks which.
+    match poll(&mut terminal, POLL_TIMEOUT_MS) {
+        // The caller checks whether the signal ends the program.
         Err(Errno::EINTR) => return Ok(false),
         polled => polled?,
     };
@@ -108,20 +111,21 @@ fn wait_for_keys() -> std::io::Result<bool> {
     Ok(seen.contains(PollFlags::POLLIN))
 }
 
-/// Asks the daemon again and again, and looks for it when it is gone, until nobody listens.
-fn ask(source: Source, mut interval: Duration, wanted: &Receiver<Duration>, news: &Sender<News>) {
+/// Queries the daemon at each interval, and reconnects after a failure. Returns when the main thread has closed its
+/// channels.
+fn query_loop(source: Source, mut interval: Duration, new_intervals: &Receiver<Duration>, updates: &Sender<Update>) {
     let mut source = Some(source);
     loop {
-        match wanted.recv_timeout(interval) {
+        match new_intervals.recv_timeout(interval) {
             Ok(other) => interval = other,
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return,
         }
-        let looked = match source.take().map_or_else(Source::open, Ok) {
-            Ok(mut open) => open.look().inspect(|_| source = Some(open)),
+        let update = match source.take().map_or_else(Source::open, Ok) {
+            Ok(mut open) => open.status().inspect(|_| source = Some(open)),
             Err(failure) => Err(failure),
         };
-        if news.send(looked.map_err(|failure| failure.text)).is_err() {
+        if updates.send(update.map_err(|failure| failure.text)).is_err() {
             return;
         }
     }

@@ -1,9 +1,9 @@
-//! What is on the live screen, and what keys do to it.
+//! Draws the screen of `evensong top`, and handles its keys.
 
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
-use evensong_command::output::status::{Client, Group, Picture, Severity};
+use evensong_command::output::status::{Client, Group, Snapshot, Severity};
 use evensong_command::printable;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use ratatui::layout::{Constraint, Layout, Rect};
@@ -14,14 +14,14 @@ use ratatui::Frame;
 
 use crate::table::{self, folded, Look, Table};
 
-/// Times between two looks that `+` and `-` go through.
+/// The refresh intervals in milliseconds that `+` and `-` step through.
 const INTERVALS: [u64; 7] = [200, 500, 1000, 2000, 5000, 10_000, 60_000];
-/// How long the daemon may take to answer before that is told.
-const PATIENCE: Duration = Duration::from_secs(3);
-/// Lines that problems take at most.
+/// The daemon is shown as unresponsive once an update is this late.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+/// The number of lines after which further problems are only counted.
 const PROBLEM_LINES: usize = 6;
-/// Rows of the list that there must be room for, whatever else there is.
-const LIST_LEAST: u16 = 5;
+/// The minimum height of the list at the bottom, in lines.
+const LIST_HEIGHT_MIN: u16 = 5;
 
 const HELP: &str = "
  Tab         switch between clients (p), process groups (g) and knet links (l)
@@ -37,14 +37,14 @@ const HELP: &str = "
  EVENTS/S    messages and membership changes delivered to the client
  blocked     flow control: a member of the client's group reads too slowly";
 
-/// What a key asks of the others.
+/// The effect of a key that the main loop must carry out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Enough.
+    /// Quit.
     End,
-    /// Give the terminal to the shell until it wants this program back.
+    /// Suspend the process, as on Ctrl-Z.
     Pause,
-    /// Look that often.
+    /// Change the refresh interval.
     Interval(Duration),
 }
 
@@ -58,27 +58,27 @@ enum List {
 
 /// The screen.
 pub struct Screen {
-    picture: Picture,
-    /// Why there is nothing newer.
-    trouble: Option<String>,
-    /// When the daemon was heard last.
-    heard: Instant,
+    snapshot: Snapshot,
+    /// The error of the last query, if it failed.
+    error: Option<String>,
+    /// When the last query finished.
+    updated: Instant,
     interval: Duration,
-    held: bool,
+    paused: bool,
     help: bool,
     list: List,
-    /// Place in the orders of the list.
+    /// The selected sort order, modulo the number of orders that the list has.
     order: usize,
-    /// Rows of the list above its first visible one.
+    /// The scroll position: the number of rows above the first visible one.
     above: usize,
-    /// Rows of the list that were visible.
+    /// The number of rows that fitted into the list at the last draw.
     visible: usize,
 }
 
 type Order<T> = (&'static str, fn(&mut Vec<&T>));
 
 const PROGRAM_ORDERS: [Order<Client>; 3] = [
-    // As the picture has them.
+    // The snapshot is already in this order.
     ("busiest first", |_| ()),
     ("by name", |clients| clients.sort_by(|one, other| (&one.program, one.pid).cmp(&(&other.program, other.pid)))),
     ("slowest readers first", |clients| clients.sort_by_key(|client| Reverse((client.waiting, client.held_back)))),
@@ -87,27 +87,27 @@ const GROUP_ORDERS: [Order<Group>; 2] =
     [("by name", |_| ()), ("largest first", |groups| groups.sort_by_key(|group| Reverse(group.members.len())))];
 
 impl Screen {
-    /// With the first look.
-    pub fn new(picture: Picture, interval: Duration) -> Screen {
-        let (trouble, heard, held, help) = (None, Instant::now(), false, false);
-        Screen { picture, trouble, heard, interval, held, help, list: List::Programs, order: 0, above: 0, visible: 1 }
+    /// A screen that shows the first snapshot.
+    pub fn new(snapshot: Snapshot, interval: Duration) -> Screen {
+        let (error, updated, paused, help) = (None, Instant::now(), false, false);
+        Screen { snapshot, error, updated, interval, paused, help, list: List::Programs, order: 0, above: 0, visible: 1 }
     }
 
-    /// Takes what the daemon said, or why it does not.
-    pub fn hear(&mut self, news: Result<Picture, String>) {
-        self.heard = Instant::now();
-        match news {
-            Ok(picture) => {
-                self.trouble = None;
-                if !self.held {
-                    self.picture = picture;
+    /// Records the result of a query.
+    pub fn update(&mut self, result: Result<Snapshot, String>) {
+        self.updated = Instant::now();
+        match result {
+            Ok(snapshot) => {
+                self.error = None;
+                if !self.paused {
+                    self.snapshot = snapshot;
                 }
             }
-            Err(why) => self.trouble = Some(why),
+            Err(why) => self.error = Some(why),
         }
     }
 
-    /// What a key does.
+    /// Handles a key press.
     pub fn key(&mut self, key: KeyEvent) -> Option<Action> {
         let control = key.modifiers.contains(KeyModifiers::CONTROL);
         if std::mem::take(&mut self.help) && !(control && matches!(key.code, KeyCode::Char('c' | 'z'))) {
@@ -124,12 +124,12 @@ impl Screen {
             KeyCode::Char('g') => self.choose(List::Groups),
             KeyCode::Tab | KeyCode::Char('p') => self.choose(List::Programs),
             KeyCode::Char('s') => (self.order, self.above) = (self.order + 1, 0),
-            KeyCode::Char(' ') => self.held = !self.held,
+            KeyCode::Char(' ') => self.paused = !self.paused,
             KeyCode::Char('+') => {
-                return Some(self.look_every(INTERVALS.iter().rfind(|ms| Duration::from_millis(**ms) < self.interval)))
+                return Some(self.set_interval(INTERVALS.iter().rfind(|ms| Duration::from_millis(**ms) < self.interval)))
             }
             KeyCode::Char('-') => {
-                return Some(self.look_every(INTERVALS.iter().find(|ms| Duration::from_millis(**ms) > self.interval)))
+                return Some(self.set_interval(INTERVALS.iter().find(|ms| Duration::from_millis(**ms) > self.interval)))
             }
             KeyCode::Up => self.above = self.above.saturating_sub(1),
             KeyCode::Down => self.above += 1,
@@ -143,19 +143,19 @@ impl Screen {
     }
 
     fn links(&self) -> usize {
-        table::links(&self.picture).rows.len()
+        table::links(&self.snapshot).rows.len()
     }
 
     fn choose(&mut self, list: List) {
         (self.list, self.order, self.above) = (list, 0, 0);
     }
 
-    fn look_every(&mut self, ms: Option<&u64>) -> Action {
+    fn set_interval(&mut self, ms: Option<&u64>) -> Action {
         self.interval = ms.map_or(self.interval, |ms| Duration::from_millis(*ms));
         Action::Interval(self.interval)
     }
 
-    /// Draws it all.
+    /// Draws the whole screen.
     pub fn draw(&mut self, frame: &mut Frame<'_>) {
         let area = frame.area();
         let problems = self.problems(usize::from(area.width));
@@ -165,17 +165,17 @@ impl Screen {
                 .chain(std::iter::repeat(""))
                 .zip(folded(&text, usize::from(area.width).saturating_sub(10)))
         };
-        let summary: Vec<Line<'_>> = table::summary(&self.picture)
+        let summary: Vec<Line<'_>> = table::summary(&self.snapshot)
             .into_iter()
             .flat_map(wrapped)
             .map(|(name, text)| Line::from(vec![Span::from(format!("{name:<10}")).bold(), Span::from(text)]))
             .collect();
         let (problem_lines, summary_lines) = (problems.len() as u16, summary.len() as u16);
-        let taken = 2 + problem_lines + summary_lines + LIST_LEAST;
+        let taken = 2 + problem_lines + summary_lines + LIST_HEIGHT_MIN;
         let nodes = self.nodes(usize::from(area.height.saturating_sub(taken)));
-        // Blank lines, as far as there is room.
-        let room = area.height.saturating_sub(taken + nodes.len() as u16);
-        let gap = |number: u16| Constraint::Length(u16::from(room >= number));
+        // The spare lines become blank lines between the parts.
+        let spare = area.height.saturating_sub(taken + nodes.len() as u16);
+        let gap = |number: u16| Constraint::Length(u16::from(spare >= number));
         let length = Constraint::Length;
         let rows = [
             length(1),
@@ -185,7 +185,7 @@ impl Screen {
             gap(2),
             length(nodes.len() as u16),
             gap(1),
-            Constraint::Min(LIST_LEAST),
+            Constraint::Min(LIST_HEIGHT_MIN),
             length(1),
         ];
         let areas = Layout::vertical(rows).split(area);
@@ -204,32 +204,32 @@ impl Screen {
     }
 
     fn headline(&self) -> Line<'static> {
-        let picture = &self.picture;
-        let verdict = picture.verdict();
-        let (word, colour) = match picture.severity() {
-            _ if self.silence().is_some() => ("unknown", Color::Red),
+        let snapshot = &self.snapshot;
+        let verdict = snapshot.verdict();
+        let (word, colour) = match snapshot.severity() {
+            _ if self.stale_reason().is_some() => ("unknown", Color::Red),
             Some(Severity::Critical) => (verdict, Color::Red),
             Some(Severity::Warning) => (verdict, Color::Yellow),
             None => (verdict, Color::Green),
         };
-        let pace = if self.held { "paused".to_owned() } else { format!("every {} s", self.interval.as_secs_f64()) };
-        let (members, all) = (picture.members(), picture.nodes.len());
-        let rest = format!("  {members} of {all} nodes  seen from {}  {pace}", picture.title(picture.node));
+        let refresh = if self.paused { "paused".to_owned() } else { format!("every {} s", self.interval.as_secs_f64()) };
+        let (members, all) = (snapshot.members(), snapshot.nodes.len());
+        let rest = format!("  {members} of {all} nodes  seen from {}  {refresh}", snapshot.title(snapshot.node));
         let word = Span::from(format!(" {word} ")).style(Style::new().fg(Color::Black).bg(colour).bold());
         Line::from(vec![
-            Span::from(format!("{}  ", printable(&picture.cluster))).bold(),
+            Span::from(format!("{}  ", printable(&snapshot.cluster))).bold(),
             word,
             Span::from(printable(rest)),
         ])
     }
 
-    /// Why what is shown may no longer be so.
-    fn silence(&self) -> Option<String> {
-        let silent = self.heard.elapsed();
-        match &self.trouble {
+    /// The reason why the snapshot on the screen may be out of date, if there is one.
+    fn stale_reason(&self) -> Option<String> {
+        let silent = self.updated.elapsed();
+        match &self.error {
             // The first line says what failed, the second why.
             Some(why) => why.lines().take(2).last().map(str::to_owned),
-            None if silent > self.interval + PATIENCE => {
+            None if silent > self.interval + RESPONSE_TIMEOUT => {
                 Some(format!("The daemon has not responded for {} s: it is stopped or hung", silent.as_secs()))
             }
             None => None,
@@ -238,13 +238,13 @@ impl Screen {
 
     fn problems(&self, width: usize) -> Vec<Line<'static>> {
         let style = |severity| Style::new().fg(if severity == Severity::Critical { Color::Red } else { Color::Yellow });
-        let silence = self.silence().map(|why| {
+        let stale_reason = self.stale_reason().map(|why| {
             let advice = "Showing the last known state while reconnecting";
             (Severity::Critical, why, advice.to_owned())
         });
-        let known = self.picture.problems.iter();
+        let known = self.snapshot.problems.iter();
         let known = known.map(|problem| (problem.severity, problem.what.clone(), problem.advice.clone()));
-        let all: Vec<_> = silence.into_iter().chain(known).collect();
+        let all: Vec<_> = stale_reason.into_iter().chain(known).collect();
         let mut lines = Vec::new();
         for (at, (severity, what, advice)) in all.iter().enumerate() {
             let more = all.len() - at;
@@ -262,14 +262,14 @@ impl Screen {
         lines
     }
 
-    /// The nodes; where there is no room for all, those with trouble come first.
-    fn nodes(&self, room: usize) -> Vec<Line<'static>> {
-        let (head, mut rows) = table::nodes(&self.picture).lines();
-        let room = room.max(3);
-        if rows.len() + 1 > room {
+    /// The node table. If not all nodes fit into `height` lines, those with a fault come first.
+    fn nodes(&self, height: usize) -> Vec<Line<'static>> {
+        let (head, mut rows) = table::nodes(&self.snapshot).lines();
+        let height = height.max(3);
+        if rows.len() + 1 > height {
             rows.sort_by_key(|(look, _)| *look == Look::Plain);
-            let hidden = rows.len() + 2 - room;
-            rows.truncate(room - 2);
+            let hidden = rows.len() + 2 - height;
+            rows.truncate(height - 2);
             rows.push((Look::Plain, format!("... and {hidden} more")));
         }
         std::iter::once(Line::from(head).bold().underlined()).chain(rows.into_iter().map(styled)).collect()
@@ -288,7 +288,7 @@ impl Screen {
                 title
             }
         };
-        let (programs, groups) = (self.picture.clients.len(), self.picture.groups.len());
+        let (programs, groups) = (self.snapshot.clients.len(), self.snapshot.groups.len());
         let mut title = vec![tab(List::Programs, "Clients", programs), tab(List::Groups, "Groups", groups)];
         title.extend(Some(self.links()).filter(|count| *count > 0).map(|count| tab(List::Links, "Links", count)));
         let last = (self.above + self.visible).min(rows.len());
@@ -303,17 +303,17 @@ impl Screen {
     fn table(&self) -> (Table, &'static str) {
         match self.list {
             List::Programs => {
-                let mut clients: Vec<&Client> = self.picture.clients.iter().collect();
+                let mut clients: Vec<&Client> = self.snapshot.clients.iter().collect();
                 let (name, sort) = PROGRAM_ORDERS[self.order % PROGRAM_ORDERS.len()];
                 sort(&mut clients);
                 (table::clients(clients), name)
             }
-            List::Links => (table::links(&self.picture), "down first"),
+            List::Links => (table::links(&self.snapshot), "down first"),
             List::Groups => {
-                let mut groups: Vec<&Group> = self.picture.groups.iter().collect();
+                let mut groups: Vec<&Group> = self.snapshot.groups.iter().collect();
                 let (name, sort) = GROUP_ORDERS[self.order % GROUP_ORDERS.len()];
                 sort(&mut groups);
-                (table::groups(&self.picture, groups), name)
+                (table::groups(&self.snapshot, groups), name)
             }
         }
     }
@@ -336,8 +336,8 @@ mod tests {
     use crate::examples::{alone, healthy, link_down};
 
     fn shown(screen: &mut Screen, width: u16, height: u16) -> Vec<String> {
-        let mut terminal = Terminal::new(TestBackend::new(width, height)).expect("memory");
-        terminal.draw(|frame| screen.draw(frame)).expect("memory");
+        let mut terminal = Terminal::new(TestBackend::new(width, height)).expect("the test backend does not fail");
+        terminal.draw(|frame| screen.draw(frame)).expect("the test backend does not fail");
         let buffer = terminal.backend().buffer();
         let row = |y| (0..width).map(|x| buffer[(x, y)].symbol()).collect::<String>().trim_end().to_owned();
         (0..height).map(row).collect()
@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn trouble_stands_at_the_top_and_leaves_room_for_the_rest() {
+    fn problems_come_first_and_leave_space_for_the_tables() {
         let lines = shown(&mut Screen::new(alone(), SECOND), 80, 24);
         assert!(lines[0].starts_with("lab   not quorate   1 of 3 nodes"), "{lines:#?}");
         assert_eq!(lines[1], "! No quorum: 1 of 3 votes, 2 needed. Activity blocked");
@@ -372,9 +372,9 @@ mod tests {
 
     #[test]
     fn case_u11_a_long_problem_keeps_the_node() {
-        let mut picture = alone();
-        picture.problems[0].what = format!("{}waiting for node 3", "Message delivery stalled. ".repeat(3));
-        assert!(shown(&mut Screen::new(picture, SECOND), 80, 24)[2].ends_with("waiting for node 3"));
+        let mut snapshot = alone();
+        snapshot.problems[0].what = format!("{}waiting for node 3", "Message delivery stalled. ".repeat(3));
+        assert!(shown(&mut Screen::new(snapshot, SECOND), 80, 24)[2].ends_with("waiting for node 3"));
     }
 
     #[test]
@@ -387,10 +387,10 @@ mod tests {
 
     #[test]
     fn keys_choose_sort_and_scroll() {
-        let mut picture = healthy();
-        picture.clients =
+        let mut snapshot = healthy();
+        snapshot.clients =
             (0..50).map(|pid| Client { pid, program: format!("p{}", 49 - pid), ..Client::default() }).collect();
-        let mut screen = Screen::new(picture, SECOND);
+        let mut screen = Screen::new(snapshot, SECOND);
         assert!(shown(&mut screen, 80, 24)[15].starts_with("p49"));
         screen.key(KeyEvent::new(KeyCode::End, KeyModifiers::NONE));
         let lines = shown(&mut screen, 80, 24);
@@ -405,12 +405,12 @@ mod tests {
     }
 
     #[test]
-    fn a_daemon_that_is_gone_is_told_and_comes_back() {
+    fn a_lost_connection_is_shown_until_the_daemon_returns() {
         let mut screen = Screen::new(healthy(), SECOND);
-        screen.hear(Err("Could not\nCannot connect to ipc.sock: is evensongd running?".to_owned()));
+        screen.update(Err("Could not\nCannot connect to ipc.sock: is evensongd running?".to_owned()));
         let lines = shown(&mut screen, 80, 24);
         assert!(lines[0].contains("unknown") && lines[1].starts_with("! Cannot connect"), "{lines:#?}");
-        screen.hear(Ok(healthy()));
+        screen.update(Ok(healthy()));
         assert!(shown(&mut screen, 80, 24)[0].contains("healthy"));
     }
 

@@ -1,4 +1,4 @@
-//! Who is told: the system log, the terminal, programs on D-Bus.
+//! The destinations of events: syslog, the terminal and D-Bus.
 
 use std::fmt::Display;
 
@@ -9,34 +9,34 @@ use zbus::blocking::Connection;
 
 use evensong_notifyd::event::{Event, Local};
 
-/// The name of the original, of its objects and of its interface.
+/// Corosync's D-Bus interface name and object path.
 const NAME: &str = "org.corosync";
 const PATH: &str = "/org/corosync";
-/// Longest wait for the bus.
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(5);
+/// The timeout of D-Bus method calls.
+const BUS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 
-/// All who are told.
-pub struct Tellers {
+/// All enabled destinations.
+pub struct Sinks {
     log: SystemLog,
-    /// Whether events go to the log.
+    /// Whether events go to syslog.
     events: bool,
-    /// Whether what is logged is printed too.
+    /// Whether logged events are also printed on standard error.
     print: bool,
     bus: Option<Bus>,
 }
 
-impl Tellers {
-    /// Events go to the log, to the terminal, to D-Bus.
-    pub fn new(events: bool, print: bool, dbus: bool) -> Tellers {
-        let mut tellers = Tellers { log: SystemLog::default(), events, print, bus: dbus.then(Bus::default) };
-        if let Some(complaint) = tellers.bus.as_mut().and_then(Bus::connect) {
-            tellers.complain(&complaint);
+impl Sinks {
+    /// The flags enable syslog, the terminal and D-Bus respectively.
+    pub fn new(events: bool, print: bool, dbus: bool) -> Sinks {
+        let mut sinks = Sinks { log: SystemLog::default(), events, print, bus: dbus.then(Bus::default) };
+        if let Some(message) = sinks.bus.as_mut().and_then(Bus::connect) {
+            sinks.report_error(&message);
         }
-        tellers
+        sinks
     }
 
-    /// Tells everybody.
-    pub fn tell(&mut self, (event, local): (&Event, &Local)) {
+    /// Sends an event to all enabled destinations.
+    pub fn publish(&mut self, (event, local): (&Event, &Local)) {
         if self.events {
             let line = printable(event.line(local).to_string());
             if self.print {
@@ -44,19 +44,19 @@ impl Tellers {
             }
             self.log.write(line, false);
         }
-        if let Some(complaint) = self.bus.as_mut().and_then(|bus| bus.tell(event, local)) {
-            self.complain(&complaint);
+        if let Some(message) = self.bus.as_mut().and_then(|bus| bus.publish(event, local)) {
+            self.report_error(&message);
         }
     }
 
-    /// Tells what went wrong: to the log, and where events are printed, or this is in the foreground.
-    pub fn complain(&mut self, text: &str) {
+    /// Writes an error to standard error and to syslog.
+    pub fn report_error(&mut self, text: &str) {
         complain(&if self.print { format!("[error] {text}") } else { text.to_owned() });
         text.lines().for_each(|line| self.log.write(printable(line), true));
     }
 }
 
-/// The system log, opened again after it was restarted.
+/// The connection to syslog. It reconnects after syslog has restarted.
 #[derive(Default)]
 struct SystemLog(Option<Logger<LoggerBackend, Formatter3164>>);
 
@@ -68,7 +68,7 @@ impl SystemLog {
                 let (facility, pid) = (Facility::LOG_DAEMON, std::process::id());
                 self.0 = syslog::unix(Formatter3164 { facility, hostname: None, process, pid }).ok();
             }
-            // A machine without a system log has no use for this.
+            // On a host without syslog, the line is dropped.
             let Some(log) = &mut self.0 else { return };
             let wrote = if is_error { log.err(&line) } else { log.notice(&line) };
             if wrote.is_ok() {
@@ -79,20 +79,20 @@ impl SystemLog {
     }
 }
 
-/// The system's bus. One that is away is looked for again with each event.
+/// The connection to the system bus. While the bus is unavailable, each event tries to reconnect.
 #[derive(Default)]
 struct Bus {
     connection: Option<Connection>,
-    /// Whether a failure has been told since the last success.
+    /// Whether a failure has been reported since the last success.
     failing: bool,
 }
 
 impl Bus {
-    /// What to say, if events begin to get lost.
-    fn tell(&mut self, event: &Event, local: &Local) -> Option<String> {
+    /// Sends an event. Returns an error message for the first of a series of failures.
+    fn publish(&mut self, event: &Event, local: &Local) -> Option<String> {
         let mut sent = self.connected().and_then(|bus| send(bus, event, local));
         if sent.is_err() && self.connection.take().is_some() {
-            // It was that of a bus which has been restarted meanwhile.
+            // The bus may have restarted since the connection was made, so reconnect once.
             sent = self.connected().and_then(|bus| send(bus, event, local));
         }
         self.first_failure(sent)
@@ -106,7 +106,7 @@ impl Bus {
     fn connected(&mut self) -> zbus::Result<&Connection> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
-            None => Builder::system()?.method_timeout(PATIENCE).build()?,
+            None => Builder::system()?.method_timeout(BUS_TIMEOUT).build()?,
         };
         Ok(self.connection.insert(connection))
     }
@@ -117,7 +117,7 @@ impl Bus {
     }
 }
 
-/// Signals and their arguments as the original's; those of links are called after quorum there too.
+/// Emits the same signals and arguments as corosync, which also sends link events as `QuorumStateChange`.
 fn send(bus: &Connection, event: &Event, local: &Local) -> zbus::Result<()> {
     let (own, id, state) = (local.name.as_str(), local.node, event.state());
     let to = None::<&str>;
