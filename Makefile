@@ -1,4 +1,4 @@
-# Thin on purpose: cargo and the small tools under tools/ do the work.
+# This Makefile is deliberately thin: cargo and the small tools under tools/ do the work.
 # `make help` lists the targets.
 
 PREFIX     ?= /usr/local
@@ -24,7 +24,8 @@ RELEASES   ?= bookworm trixie
 ARCHES     ?= aarch64 s390x
 FUZZ_SECONDS ?= 120
 SOAK_SECONDS ?= 14400
-# nodes:depth:depth without interrupted synchronization
+# The bounds of make quorum-search, each as NODES:DEPTH:DEPTH. The first depth applies to the search with all kinds of
+# step, the second to the search in which service synchronization is never interrupted.
 QUORUM_DEPTHS ?= 2:4:4 3:3:3 4:2:2 5:1:2 6:1:1
 STORM_SECONDS ?= 1800
 VERIFY = deny loom mutations sim-contract sim-failover sim-relay sim-large quorum-search fuzz bench-check test-lib32 test-slow \
@@ -34,20 +35,20 @@ LOAD_PROFILES = congestion readers reader-faults
 # ORIGINAL=1 is a synonym of COROSYNC=1
 COROSYNC   ?= $(ORIGINAL)
 
-# the releases that test-upgrade runs against; RELEASE_TREE may name checkouts of releases in which make has run
+# The releases that test-upgrade runs against. RELEASE_TREE may instead name checkouts that are already built.
 COMMIT_0.1.0   := 51d588703750921627201afacb449fb5173e18da
 COMMIT_0.2.0   := 8b19d55c01cacc49d76a58e8f25de5854774cee5
 COMMIT_0.3.0   := ae9cb158879b238ca06656cb728bb2172cf17fbc
 RELEASE_BUILDS := target/release-0.1.0 target/release-0.2.0 target/release-0.3.0
 RELEASE_TREE   ?= $(RELEASE_BUILDS)
 
-# Property tests draw the same cases in every run; make soak draws others.
+# A fixed seed makes the property tests repeatable. make soak uses a new one.
 export PROPTEST_RNG_SEED ?= 1
 
-# Each package is in one of three test builds. Cargo chooses the features of dependencies by the selected packages, so
-# a target that selects anything else compiles them again.
+# The packages are split into three test builds: system, unit and simulator. Cargo chooses the features of dependencies
+# from the set of selected packages, so a target that selects any other set recompiles the dependencies.
 #
-# These packages need the staged tree, or have few tests and large dependencies.
+# The system packages need the staged tree, or have few tests and large dependencies.
 SYSTEM_PACKAGES := c-tests evensong-bench evensong-headers corosync-notifyd
 SYSTEM_TESTS    := $(SYSTEM_PACKAGES:%=-p %) --no-default-features
 UNIT_TESTS      := --workspace --exclude evensong-sim $(SYSTEM_PACKAGES:%=--exclude %)
@@ -139,7 +140,7 @@ help:
 deps:
 	@sh tools/deps.sh $(if $(COROSYNC),--corosync)
 
-# quiet when nothing is missing, so that bench and test can always ask
+# Like deps, but silent if nothing is missing, so that other targets can always depend on it.
 need:
 	@sh tools/deps.sh --check $(if $(COROSYNC),--corosync) 2>/dev/null || sh tools/deps.sh $(if $(COROSYNC),--corosync)
 
@@ -154,7 +155,7 @@ lib32:
 test-lib32: need stage lib32
 	$(CARGO) test $(SYSTEM_TESTS) $(TEST_ARGS) --test linking --test saf -- --ignored
 
-# The demo has a tree of its own, which make install never reads.
+# The demo is staged in its own tree, so that make install never installs this build.
 demo:
 	@$(CARGO) build --profile quick --target-dir target -p evensongd -p evensong -p evensong-evs4
 	@install -D -t $(DEMO)/sbin target/quick/evensongd target/quick/evensong-sentinel
@@ -195,7 +196,7 @@ test-unit-rest: stage
 	$(CARGO) test $(UNIT_TESTS) --tests -q -- $(LONG_UNIT_TEST)
 	$(CARGO) test $(UNIT_TESTS) --doc -q
 
-# The simulator is built and run with the CPU time that the other parts leave.
+# The simulator is built and run at idle priority, in parallel with the other tests.
 test-parallel:
 	@$(MAKE) --no-print-directory -j2 --keep-going test-foreground test-sim; status=$$?; cat $(SIM_LOG); exit $$status
 
@@ -288,8 +289,9 @@ sim-hashes:
 quorum-search:
 	QUORUM_DEPTHS='$(QUORUM_DEPTHS)' $(CARGO) test --profile plain -p evensong-core --lib deep_search -- --ignored --nocapture
 
-# daemons in labs first, restarts and partitions side by side; then the simulator: a quarter of the time each for
-# ordinary runs, knet links with SA Forum services and failover, flow control, and runs with half an hour of faults without a break
+# First the property tests and the tests on real daemons, including the storm of restarts and partitions. Then the
+# simulator, with a quarter of SOAK_SECONDS for each of: ordinary runs; knet links, SA Forum services and failover; flow
+# control; and runs with half an hour of continuous faults.
 soak: need stage quorum-search
 	export PROPTEST_RNG_SEED="$$(date +%s)"; echo "PROPTEST_RNG_SEED=$$PROPTEST_RNG_SEED"; \
 	    PROPTEST_CASES=4096 $(CARGO) test $(UNIT_TESTS) --tests
@@ -310,18 +312,18 @@ soak: need stage quorum-search
 	$(CARGO) run -q --profile plain -p evensong-sim -- --profile storm --seed "$$(date +%s)" --seeds 1000000000 \
 	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
 
-# rules that can be switched off are a feature of the core, so it has a target folder of its own
+# Disabling protocol rules needs a cargo feature of the core, so this build has its own target directory.
 mutations:
 	$(CARGO) run -q --profile plain -p evensong-sim --features mutation --target-dir target/mutation -- --mutations
 
-# loom replaces the atomics of the ring, so it has a target folder of its own
+# loom replaces the atomics of the shared-memory ring buffer, so this build has its own target directory.
 loom:
 	RUSTFLAGS='--cfg loom' $(CARGO) test -p evensong-shm --test loom --profile plain --target-dir target/loom
 
 fuzz:
 	@sh core/fuzz/run.sh $(FUZZ_SECONDS)
 
-# a kernel and an emulator, 90 MB, are fetched once, and not installed
+# The first run downloads a kernel and an emulator (90 MB) into target/machine, without installing them.
 watchdog: need stage
 	@sh tools/machine.sh target/machine
 	EVENSONG_MACHINE='$(CURDIR)/target/machine' $(CARGO) test $(SYSTEM_TESTS) --test watchdog -- --ignored
@@ -333,7 +335,7 @@ compare: need stage
 	@$(CARGO) run -q -p evensong-stage -- original
 	EVENSONG_REQUIRE_ORIGINAL=1 $(CARGO) test $(SYSTEM_TESTS) --test same_output
 
-# under sudo nothing is built: it would leave files of root in target/
+# Under sudo nothing is built, because that would leave files owned by root in target/.
 install:
 	@if [ -z "$$SUDO_UID" ] && command -v $(CARGO) >/dev/null; then $(MAKE) --no-print-directory stage; fi
 	@[ -x $(TOOL) ] || { echo 'nothing is built yet: run make first' >&2; exit 1; }
@@ -356,7 +358,7 @@ deb:
 dist:
 	@sh tools/dist.sh
 
-# --nodeps: on Debian, rpm knows no installed packages
+# --nodeps is needed because rpm's database of installed packages is empty on Debian.
 rpm: dist
 	@sh tools/deps.sh --rpm
 	rm -rf target/rpm
@@ -371,12 +373,13 @@ test-packages: deb dist target/release-0.2.0/packaged
 	lintian --fail-on error target/deb/*.changes
 	for release in $(RELEASES); do bash c-tests/packages/run.sh $$release $(SCENARIOS) || exit; done
 
-# Debian 12 has no package of the suite.
+# This runs on Debian 13, because Debian 12 does not package Pacemaker's test suite.
 test-cts: deb target/release-0.2.0/packaged
 	@sh tools/deps.sh --containers
 	bash c-tests/packages/run.sh trixie cts
 
-# The dlm_stonith of Debian 13 loads a library that its pacemaker no longer has, and so never confirms a fencing.
+# This runs on Debian 12. In Debian 13, dlm_stonith loads a library that pacemaker no longer ships, and so never
+# confirms a fencing.
 test-vm: deb target/release-0.2.0/packaged
 	@sh tools/deps.sh --containers
 	@sh tools/machine.sh target/machine

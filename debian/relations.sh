@@ -1,11 +1,11 @@
 #!/bin/sh
-# relations.sh LIBDIR - write the version of corosync that the packages stand for, and the Debian packages that the
-# legacy and development packages replace, to the substitution variables.
+# relations.sh LIBDIR - set the substitution variables of debian/control: the corosync version that these packages
+# provide, and the Debian packages that the legacy and development packages replace.
 set -eu
 libdir=$1
 version=$(sed -n 's/^Version: //p' "debian/tmp/$libdir/pkgconfig/corosync.pc")
 
-# replaces PACKAGE: reads one name per line
+# replaces PACKAGE: reads package names, one per line, and makes PACKAGE replace and provide them
 replaces() {
 	names=$(sort -u)
 	{
@@ -14,7 +14,7 @@ replaces() {
 	} >>"debian/$1.substvars"
 }
 
-# links PACKAGE: its library links, spelled as in package names
+# links PACKAGE: lists the library symlinks of PACKAGE, spelled as in Debian package names
 links() { find "debian/$1/$libdir" -maxdepth 1 -type l -printf '%f\n' | tr 'A-Z_' 'a-z-'; }
 
 echo "corosync:Version=$version" >>debian/evensong.substvars

@@ -1,4 +1,4 @@
-# Functions of all maintainer scripts.
+# Shell functions that debhelper inserts into each maintainer script.
 
 has_systemd() { [ -d /run/systemd/system ]; }
 is_installed() { [ "$(dpkg-query -Wf '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]; }
@@ -24,8 +24,10 @@ undivert() {
 	done
 }
 
-# When apt installs corosync as a dependency, its postinst enables and starts the unit, or restarts a running node.
-# It runs between this package's preinst and postinst, which undo or prevent that.
+# When apt installs corosync as a dependency, corosync's postinst enables and starts the unit, or restarts a running
+# node. That happens between this package's preinst and postinst. The preinst therefore calls hold_unit, which blocks
+# the start with a temporary policy-rc.d and notes whether the unit was disabled. The postinst disables it again if so,
+# and calls release_unit.
 policy=/usr/sbin/policy-rc.d
 policy_mark='# Exists until the evensong package is configured.'
 keep_disabled=/var/lib/evensong.dpkg-disabled
@@ -41,8 +43,8 @@ is_enabled() {
 hold_unit() {
 	is_enabled || touch $keep_disabled
 	! grep -qsxF "$policy_mark" $policy || return 0
-	# The policy stays if this package is never configured, so it restrains only corosync's own scripts, and no stop.
-	# An administrator's policy still decides all other cases.
+	# The policy remains if this package is never configured. It therefore blocks only the actions of corosync's own
+	# maintainer scripts, and never a stop. An existing policy of the administrator still decides all other cases.
 	if [ -e $policy ] || [ -L $policy ]; then mv $policy $policy.evensong; fi
 	cat >$policy <<-EOF
 	#!/bin/sh

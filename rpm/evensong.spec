@@ -6,7 +6,7 @@
 # The release of corosync whose interfaces these packages have.
 %global corosync_version 3.1.10
 %{!?_unitdir:%global _unitdir %{_prefix}/lib/systemd/system}
-# Lists the units that were enabled before a transaction.
+# The file that lists the units that were enabled before the transaction.
 %global enabled_units /run/evensong.rpm-enabled
 # Only three files have debug information, and only line tables.
 %global debug_package %{nil}
@@ -95,7 +95,8 @@ make stage
 
 %check
 %if %{with check}
-# The test suite needs root, real networks and a second build. This forms a ring of three with the programs as built.
+# The test suite needs root, real networks and a second build. This check only forms a three-node ring with the programs
+# just built.
 target/stage/usr/bin/evensong sandbox -- target/stage/usr/bin/evensong status
 %endif
 
@@ -129,8 +130,8 @@ current='/lib(cfg.so.7|cmap.so.4|corosync_common.so.4|cpg.so.4|evs.so.4|quorum.s
 grep -E "$current" libraries >current.files
 grep -vE "$current" libraries >legacy.files
 
-# The scripts never start or restart a service. When this package replaces corosync's, that one disables the units as
-# it is erased, so they are enabled again at the end of the transaction.
+# The scripts never start or restart a service. When this package replaces the corosync package, erasing that one
+# disables the units, so they are enabled again at the end of the transaction.
 %pre
 if [ "$1" = 1 ]; then
     for unit in corosync.service corosync-notifyd.service; do

@@ -1,5 +1,5 @@
 #!/bin/sh
-# demo.sh - what make demo shows. It runs on node 1 of a sandbox, whose PATH names the build tree.
+# demo.sh - the script of make demo. It runs as a client of node 1 in a sandbox, with the build tree first in PATH.
 set -eu
 
 evensong=$(command -v evensong)
@@ -14,7 +14,7 @@ echo '== Node 3 crashes:'
 evensong sandbox kill 3
 echo
 echo '== evensong status on node 1:'
-# 3 means degraded, as a cluster with a dead node is.
+# Exit status 3 means degraded, which is expected with a dead node.
 evensong status || [ $? = 3 ]
 echo
 echo "To keep a sandbox running: ${evensong#"$PWD"/} sandbox. To program against it, see docs/TUTORIAL.md."

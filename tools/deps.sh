@@ -42,7 +42,7 @@ have_multilib() {
 }
 
 have_libclang() {
-	# libclang-cpp is another library
+	# the patterns must not match libclang-cpp, which is a different library
 	for folder in "${LIBCLANG_PATH:-/nonexistent}" /usr/lib/llvm-*/lib /usr/lib/* /usr/lib /usr/lib64; do
 		for found in "$folder"/libclang.so* "$folder"/libclang-[0-9]*.so*; do [ -e "$found" ] && return 0; done
 	done
@@ -50,7 +50,7 @@ have_libclang() {
 }
 
 missing='' wanted='' required=no
-# want PACKAGE WHY TEST...: single tests depend on it
+# want PACKAGE WHY TEST...: an optional package, which only individual tests need; it is missing if TEST fails
 want() {
 	package=$1 why=$2; shift 2
 	"$@" && return
@@ -59,7 +59,7 @@ want() {
   $package	$why"
 	return 1
 }
-# need PACKAGE WHY TEST...: the test suite cannot run without it
+# need PACKAGE WHY TEST...: a required package, without which the test suite cannot run
 need() { want "$@" || required=yes; }
 
 need gcc 'C compiler and linker' have cc
@@ -156,7 +156,7 @@ fi
 
 echo "deps: installing$missing"
 install_packages() {
-	# the list of packages is a list of words
+	# $missing must be split into words
 	# shellcheck disable=SC2086
 	DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $missing </dev/null
 }
@@ -164,7 +164,7 @@ install_packages || { apt-get update -q </dev/null && install_packages; } || {
 	echo "deps: could not install$missing" >&2
 	exit 1
 }
-# these packages start and enable their services; nobody asked for a running cluster
+# these packages start and enable their services on installation, which the tests do not need
 for service in prometheus booth corosync-notifyd corosync-qdevice corosync-qnetd sbd pacemaker corosync; do
 	case "$missing " in *" $service "*) ;; *) continue ;; esac
 	if [ -d /run/systemd/system ]; then systemctl disable --now "$service"

@@ -24,7 +24,8 @@ directory = "vendor"
 EVENSONG_COMMIT = "$(git rev-parse --short=12 HEAD)"
 EOF
 
-# provide WHAT PACKAGE...: lists the crates of these packages in the spec, as Fedora asks of bundled code
+# provide WHAT PACKAGE...: adds a bundled() Provides line to the RPM spec for each crate that these cargo packages
+# depend on, as Fedora requires. WHAT selects the marker comment after which the lines go.
 provide() {
 	what=$1
 	shift
@@ -41,7 +42,7 @@ provide programs evensongd $(packages cmd/commands.tsv)
 # shellcheck disable=SC2046
 provide libraries $(packages ffi/abi/libraries.tsv)
 
-# The same commit gives the same bytes.
+# Fixed order, times and owners make the archive reproducible.
 tar -C target/dist --sort=name --mtime="@$(git log -1 --format=%ct)" --owner=0 --group=0 --numeric-owner \
 	--mode=u=rwX,go=rX --use-compress-program='gzip -n' -cf "$tree.tar.gz" "$name"
 rm -rf "$tree"

@@ -9,7 +9,7 @@ set -eu
 mkdir -p "$1"
 cd "$1"
 
-# words: the names of packages
+# $kernel and $emulator are lists of package names.
 kernel=$(apt-cache depends --important linux-image-amd64 | sed -n 's/.*Depends: //p')
 emulator=''
 if ! command -v qemu-system-x86_64 >/dev/null; then
