@@ -60,7 +60,7 @@ impl Results {
     /// Waits for the members' results. They are empty if the local daemon is from an older release that does not
     /// collect them.
     fn collect(own: u32) -> Result<Results, Status> {
-        let (statistics, deadline) = (Maps::figures()?, Instant::now() + RESULT_TIMEOUT);
+        let (statistics, deadline) = (Maps::statistics()?, Instant::now() + RESULT_TIMEOUT);
         let mut records = record::read(&statistics)?;
         let request = records.get(&own).and_then(|record| Some(record.daemon.as_ref()?.reload.as_ref()?.request));
         let members: Vec<u32> =
