@@ -1,4 +1,4 @@
-//! Fragmentation: outgoing frames as data packets, without copying them.
+//! Splits outgoing Totem frames into knet data packets, without copying the payload.
 
 use evensong_proto::ids::NodeId;
 
@@ -6,7 +6,7 @@ use super::wire::{Data, DATA_HEADER};
 use super::Overhead;
 use crate::run::Run;
 
-/// Frames with their sequence numbers and fragment size.
+/// Frames that are sent together, with their knet sequence numbers and the fragment size.
 #[derive(Clone, Debug)]
 pub struct Batch {
     pub(super) node: NodeId,
@@ -33,7 +33,7 @@ impl Batch {
         })
     }
 
-    /// The number of datagrams and their bytes.
+    /// The number of datagrams in the batch, and their total size including `overhead`.
     pub(super) fn size(&self, overhead: Overhead) -> (usize, usize) {
         let datagram = |payload| if payload == 0 { 0 } else { overhead.sealed_len(DATA_HEADER + payload) };
         let bytes = |frame: usize| frame / self.fragment * datagram(self.fragment) + datagram(frame % self.fragment);

@@ -1,14 +1,15 @@
-//! Which recent frames of a peer have been delivered.
+//! The duplicate filter for one peer's frames. A frame can arrive once on each link.
 
 use super::wire::Data;
 
-/// Sequence numbers remembered.
+/// The number of sequence numbers that the filter remembers.
 const WINDOW: u16 = 4096;
 
-/// The sequence number of the sentinel's packets, which are sent repeatedly. The window ignores it.
+/// The sequence number of [`Data::DETACHED`]. Such packets are sent repeatedly, so the filter ignores this number.
 const EXEMPT: u16 = Data::DETACHED.seq;
 
-/// A sliding window. In doubt a frame counts as new, because Totem drops duplicates too.
+/// A sliding window of delivered sequence numbers. A frame outside the window counts as new, which is safe because
+/// Totem drops duplicates too.
 #[derive(Debug)]
 pub(super) struct Dedup {
     newest: u16,
@@ -36,8 +37,8 @@ impl Dedup {
         self.newest = seq;
     }
 
-    /// The peer says that it has sent nothing after `seq`. Later marks may stem from replayed packets, and would make
-    /// its next frames look like duplicates.
+    /// The peer reports that it has sent nothing after `seq`. Later numbers may have been marked as delivered by
+    /// replayed packets, and would make its next frames look like duplicates, so they are cleared.
     pub fn forget_after(&mut self, seq: u16) {
         if self.covers(seq) {
             self.unmark(self.newest, self.newest.wrapping_sub(seq));
@@ -48,7 +49,7 @@ impl Dedup {
         (0..count).map(|back| bit(last.wrapping_sub(back))).for_each(|(at, mask)| self.delivered[at] &= !mask);
     }
 
-    /// `seq` must be covered.
+    /// Whether frame `seq` has been delivered. The window must cover `seq`.
     pub fn is_delivered(&self, seq: u16) -> bool {
         let (at, mask) = bit(seq);
         self.delivered[at] & mask != 0 && seq != EXEMPT
@@ -71,8 +72,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_sentinel_s_packets_always_pass_and_leave_no_trace() {
-        // It shares its bit with this number.
+    fn the_exempt_sequence_number_always_passes_and_is_not_recorded() {
+        // `seq` maps to the same bit as `EXEMPT`.
         let (mut window, seq) = (Dedup::new(), 8 * WINDOW);
         window.slide(seq);
         for is_marked in [false, true] {

@@ -1,18 +1,19 @@
-//! The session keys of one sender that a node has derived.
+//! A cache of the [session](super::session) keys of one sender, which limits the work that forged packets cause.
 //!
-//! A packet names its phase before it is authenticated, and a derivation costs much more than a rejection. So the keys of
-//! the phases next to the sender's current one are derived once and kept, and earlier phases are refused. Later ones
-//! cannot be refused, because a sender's counter also advances with the packets that it sends to other members. They are
-//! tried at a limited rate.
+//! A sender changes its key with each *phase*, the high bits of its packet counter. The receiver must derive the key of
+//! the phase that a packet claims before it can authenticate the packet, and a derivation costs much more than a
+//! rejection. So the keys of the sender's current phase and the adjacent ones are derived once and cached, and earlier
+//! phases are rejected. Later phases cannot be rejected, because a sender's counter also advances with the packets that
+//! it sends to other members. They are tried at a limited rate.
 
 use super::keyring::Role;
 use crate::time::{Instant, Span};
 
-/// So many packets of distant phases are tried in each period, which takes about 3 % of it.
+/// Packets of distant phases that are tried per [`PERIOD`]. Deriving their keys takes about 3 % of that time.
 const TRIES: u32 = 16;
 const PERIOD: Span = Span::from_millis(10);
 
-/// The budget of a session for packets of distant phases.
+/// The rate limit for packets that claim a phase more than one ahead. All senders of a session share it.
 #[derive(Debug, Default)]
 pub(super) struct Tries {
     used: u32,
@@ -34,7 +35,7 @@ impl Tries {
     }
 }
 
-/// The keys of the sender's current phase and its neighbours.
+/// The keys of the sender's current phase and the adjacent phases.
 #[derive(Debug)]
 pub(super) struct DerivedKeys<S> {
     /// The highest phase of an authentic packet.
@@ -49,7 +50,7 @@ impl<S> Default for DerivedKeys<S> {
 }
 
 impl<S> DerivedKeys<S> {
-    /// Whether a packet that claims this phase is worth opening.
+    /// Whether to try to authenticate a packet that claims this phase. A distant phase uses up one of the `tries`.
     #[inline]
     pub fn admits(&self, phase: u64, tries: &mut Tries) -> bool {
         self.is_near(phase) || phase > self.phase && tries.take()
@@ -59,7 +60,8 @@ impl<S> DerivedKeys<S> {
         phase.abs_diff(self.phase) <= 1
     }
 
-    /// Calls `apply` with the key of this role and phase. Its success shows that the sender has reached the phase.
+    /// Calls `apply` with the key of this role and phase, and derives that key if it is not cached. If `apply`
+    /// succeeds, the sender has reached the phase, and the keys of old phases are dropped.
     #[inline]
     pub fn with_key<T>(
         &mut self,
@@ -88,7 +90,7 @@ impl<S> DerivedKeys<S> {
         result
     }
 
-    /// The cluster's keys have changed.
+    /// Empties the cache, because the cluster's keys have changed.
     pub fn clear(&mut self) {
         self.keys.clear();
     }
@@ -105,7 +107,8 @@ mod tests {
     }
 
     impl Receiver {
-        /// Offers packets of these phases at once. Returns how many opened, and the number of derivations.
+        /// Receives one packet for each of `phases` at the same instant. Returns how many were accepted, and how many
+        /// keys were derived.
         fn offer(&mut self, phases: &[u64], are_authentic: bool) -> (usize, u32) {
             let mut derivations = 0;
             let opens = |phase: &&u64| {
@@ -124,7 +127,7 @@ mod tests {
         assert_eq!(receiver.offer(&[0, 1].repeat(1000), false), (0, 2));
         assert_eq!(receiver.offer(&Vec::from_iter(10..10_010), false), (0, 16));
         assert_eq!(receiver.offer(&[0, 1, 2, 3], true), (4, 2));
-        assert_eq!(receiver.offer(&[50; 100], false), (0, 0), "an authentic packet earns no tries");
+        assert_eq!(receiver.offer(&[50; 100], false), (0, 0), "an authentic packet must not refill the rate limit");
         assert_eq!(receiver.offer(&[0; 100], true), (0, 0));
     }
 

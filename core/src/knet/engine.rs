@@ -1,4 +1,8 @@
-//! The protocol state of one node towards all its peers.
+//! The knet state machine of one node: it routes outgoing frames over the links to its peers, accepts incoming packets,
+//! and runs the timers of pings and path MTU probes. It performs no I/O.
+//!
+//! Status frames get special treatment. They are an evensong extension of Totem (`crate::wire::status`): members
+//! exchange them while the token is late, to find out which nodes are still alive.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -7,7 +11,7 @@ use evensong_proto::ids::{LinkId, NodeId};
 
 use super::batch::{advance, Batch};
 use super::event::{Control, Event, Kind, LinkStatus, Local, Path};
-use super::heartbeat::{Restraint, FULL_RATE_PEERS};
+use super::heartbeat::{PingThrottle, FULL_RATE_PEERS};
 use super::host::{Arrival, Host};
 use super::link::Link;
 use super::session::Serial;
@@ -20,11 +24,12 @@ use crate::time::{Instant, Span};
 use crate::wire::frame::{FrameHeader, FrameType};
 use crate::wire::status::{is_status, Mark};
 
-/// All peers are told the sequence number at its multiples of this, even if they get no data.
+/// Each time the data sequence number passes a multiple of this, an extra ping reports it to all peers. That keeps the
+/// duplicate filter of a peer current even if it receives no data.
 const ANNOUNCE_EVERY: u16 = 8191;
 /// A timer that runs this late means that the process was paused.
 const PAUSE: Span = Span::from_millis(100);
-/// The data MTU allows for the largest header; a data packet has this much more space.
+/// The data MTU reserves space for the largest header. A data packet's header is shorter by this many bytes.
 const SPARE: u32 = (HEADER_MAX - DATA_HEADER) as u32;
 /// Frames up to this size fit the minimum MTU with any encryption.
 const SMALL: usize = 400;
@@ -34,7 +39,7 @@ const SMALL: usize = 400;
 pub struct Frame<'a> {
     /// The sender.
     pub from: NodeId,
-    /// The model that `bytes` are compressed with, or 0.
+    /// The compression model of `bytes`, or 0 if they are not compressed.
     pub compression: u8,
     /// The contents.
     pub bytes: &'a [u8],
@@ -51,14 +56,14 @@ pub struct Engine {
     measured_mtu: Option<u32>,
     last_unicast: (NodeId, Vec<u8>),
     reassembled: Vec<u8>,
-    /// Bytes of the last probe handed out.
+    /// The size of the last probe that [`Engine::poll_control`] returned, in bytes.
     last_probe: u64,
     dropped: DropCounters,
 }
 
 impl Engine {
-    /// Starts to ping all peers. `nonce` must be random. Sequence numbers begin after its top 16 bits, so that a
-    /// delayed fragment of the previous run is unlikely to share its number with a new frame and corrupt it.
+    /// Starts to ping all peers. `nonce` must be random. Its top 16 bits set the first sequence number, so that a
+    /// delayed fragment from before a restart is unlikely to share its number with a new frame and corrupt it.
     pub fn new(node: NodeId, settings: Settings, nonce: u64, now: Instant) -> Engine {
         let (controls, events) = (VecDeque::new(), VecDeque::new());
         let (seq, carried) = ((nonce >> 48) as u16, [0; LINKS_MAX]);
@@ -68,7 +73,7 @@ impl Engine {
                 nonce,
                 seq,
                 carried,
-                restraint: Restraint::default(),
+                throttle: PingThrottle::default(),
                 settings: Settings::default(),
                 controls,
                 events,
@@ -111,7 +116,7 @@ impl Engine {
     /// Checks all links and their MTUs now, because a local interface changed.
     pub fn recheck(&mut self, now: Instant) {
         for link in self.links_mut() {
-            link.heartbeat.hurry();
+            link.heartbeat.ping_early();
             link.pmtu.refresh();
         }
         self.advance(now);
@@ -120,7 +125,8 @@ impl Engine {
     /// Prepares `frames` for one peer, or for all if `to` is 0. Every packet of the batch goes to each of `paths`.
     /// Returns `None` if no destination is reachable, or a frame is empty or too large.
     ///
-    /// Status frames take all links, whatever their state. They must not be compressed or share a run with others.
+    /// Status frames take all links, up or down, except those that lose most pings. A status frame must be uncompressed
+    /// and alone in `frames`.
     pub fn send(
         &mut self,
         to: NodeId,
@@ -132,7 +138,8 @@ impl Engine {
         self.send_with(to, (frames, compression), self.local.settings.overhead, now, paths)
     }
 
-    /// The same for packets that get this `overhead`, which is at most that of the settings.
+    /// Like [`Engine::send`], for packets that are sealed with this `overhead`. It must not exceed the overhead in the
+    /// settings.
     pub(super) fn send_with(
         &mut self,
         to: NodeId,
@@ -156,9 +163,9 @@ impl Engine {
         let first = Data { seq: advance(before, 1), compression, broadcast, ..Data::default() };
         let batch = Batch { node: self.local.node, frames, first, fragment: (self.data_mtu + SPARE) as usize };
         let (packets, bytes) = batch.size(overhead);
-        // Early pings serve to choose among links. With many peers and no choice, they would only add to the delay.
-        let is_crowded = self.hosts.len() > FULL_RATE_PEERS as usize && self.local.settings.links.len() == 1;
-        let mut is_hurried = false;
+        // Early pings help to choose among links. With many peers and only one link, they would just add load.
+        let skips_early_pings = self.hosts.len() > FULL_RATE_PEERS as usize && self.local.settings.links.len() == 1;
+        let mut pings_early = false;
         for host in self.hosts.iter_mut().filter(|host| broadcast || host.node == to) {
             let route = if status { host.status_route() } else { host.route(self.local.settings.policy, urgent) };
             let known = paths.len();
@@ -166,15 +173,15 @@ impl Engine {
                 link.on_data_sent(packets, bytes, &mut self.local);
                 link.sent_large |= batch.frames.stride() > SMALL;
                 paths.push(link.path);
-                if status && !(is_crowded && link.heartbeat.is_up()) {
+                if status && !(skips_early_pings && link.heartbeat.is_up()) {
                     link.heartbeat.on_late_token(now);
                     self.deadline = self.deadline.min(Some(link.deadline(&self.local.settings).max(now)));
                 }
             }
-            // libknet notices the next restart only after a ping with a sequence number other than 0.
+            // libknet detects the next restart of this node only if it has seen a ping with a nonzero sequence number.
             if paths.len() > known && host.on_data_sent() {
-                host.links.iter_mut().filter(|link| link.heartbeat.is_up()).for_each(|link| link.heartbeat.hurry());
-                is_hurried = true;
+                host.links.iter_mut().filter(|link| link.heartbeat.is_up()).for_each(|link| link.heartbeat.ping_early());
+                pings_early = true;
             }
         }
         if paths.is_empty() {
@@ -186,11 +193,11 @@ impl Engine {
             let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
             links.for_each(|link| link.announce(&mut self.local));
         }
-        if urgent && !is_crowded {
-            self.links_mut().filter(|link| link.heartbeat.is_up()).for_each(|link| link.heartbeat.hurry());
-            is_hurried = true;
+        if urgent && !skips_early_pings {
+            self.links_mut().filter(|link| link.heartbeat.is_up()).for_each(|link| link.heartbeat.ping_early());
+            pings_early = true;
         }
-        if is_hurried {
+        if pings_early {
             self.summarize(now);
         }
         Some(batch)
@@ -203,6 +210,7 @@ impl Engine {
         }
     }
 
+    /// Whether `frame` equals the previous unicast frame and has the same destination. Remembers it for the next call.
     fn repeats(&mut self, to: NodeId, frame: &[u8]) -> bool {
         let (node, last) = &mut self.last_unicast;
         let same = std::mem::replace(node, to) == to && last == frame;
@@ -210,12 +218,12 @@ impl Engine {
         same
     }
 
-    /// The peers that a broadcast of data reaches.
+    /// The peers to which a broadcast is currently sent.
     pub(super) fn recipients(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.hosts.iter().filter(|host| host.has_route()).map(|host| host.node)
     }
 
-    /// [`Engine::receive_opened`] for a packet without a session.
+    /// Like [`Engine::receive_opened`], for a packet that was not sealed with a session key.
     #[inline]
     pub fn receive<'a>(
         &'a mut self,
@@ -293,7 +301,8 @@ impl Engine {
             _ => {}
         }
         host.advance(&mut self.local, now);
-        // Visiting every peer for each peer's ping and pong would be a quadratic cost.
+        // `summarize` visits every peer, so calling it for each ping and pong would have quadratic cost. It is skipped
+        // if the packet changed neither the earliest deadline nor an MTU.
         let (all, earliest) = (&self.local.settings, self.deadline);
         let unaffected = before.is_some_and(|(was_due, mtus)| {
             let due = host.deadline(all);
@@ -324,7 +333,7 @@ impl Engine {
         }
     }
 
-    /// The last probe was not sent because it exceeds the IP MTU of the local route.
+    /// Reports that the kernel rejected the last probe because it exceeds the IP MTU of the local route.
     pub fn too_big(&mut self, path: Path, route_mtu: u32, now: Instant) {
         let bytes = self.last_probe;
         let Some(link) = self.link_mut(path) else { return };
@@ -351,7 +360,7 @@ impl Engine {
     /// Runs expired timers.
     pub fn tick(&mut self, now: Instant) {
         if self.deadline.is_some_and(|due| due <= now) {
-            self.excuse_pause(now);
+            self.compensate_pause(now);
             for host in &mut self.hosts {
                 if host.deadline(&self.local.settings).is_some_and(|due| due <= now) {
                     host.links.iter_mut().for_each(|link| link.heartbeat.tick(&link.settings, now));
@@ -362,9 +371,10 @@ impl Engine {
         }
     }
 
-    fn excuse_pause(&mut self, now: Instant) {
+    /// If the timers run late because this process was paused, extends the wait for outstanding pongs by the pause.
+    fn compensate_pause(&mut self, now: Instant) {
         if let Some(late) = self.deadline.take().map(|due| now.since(due)).filter(|late| *late > PAUSE) {
-            self.links_mut().for_each(|link| link.heartbeat.excuse(late, now));
+            self.links_mut().for_each(|link| link.heartbeat.extend_wait(late, now));
         }
     }
 
@@ -375,9 +385,9 @@ impl Engine {
 
     /// Updates the values that depend on all links.
     fn summarize(&mut self, now: Instant) {
-        self.excuse_pause(now);
+        self.compensate_pause(now);
         let is_busy = |host: &&Host| host.links.iter().any(|link| link.heartbeat.is_busy());
-        self.local.restraint = Restraint::new(self.hosts.len(), self.hosts.iter().filter(is_busy).count());
+        self.local.throttle = PingThrottle::new(self.hosts.len(), self.hosts.iter().filter(is_busy).count());
         let all = &self.local.settings;
         self.deadline = self.all_links().map(|link| link.deadline(all).max(now)).min();
         let in_use = || self.hosts.iter().flat_map(Host::links_in_use);
@@ -404,8 +414,8 @@ impl Engine {
         self.data_mtu
     }
 
-    /// The largest frame that needs no fragmentation, leaving aside links whose MTU is still being discovered.
-    /// Ethernet is assumed until the first result. `None` without peers.
+    /// The largest frame that needs no fragmentation, ignoring links whose MTU is still being discovered. Until the
+    /// first result, Ethernet's MTU is assumed. `None` without peers.
     pub fn datagram_payload(&self) -> Option<u32> {
         let mtu = self.measured_mtu.unwrap_or_else(|| self.local.settings.overhead.data_mtu(1500, false));
         (!self.hosts.is_empty()).then_some(mtu + SPARE)
@@ -429,7 +439,7 @@ impl Engine {
         self.links_mut().for_each(|link| link.counters = LinkCounters::default());
     }
 
-    /// Bytes of incomplete frames.
+    /// The bytes that are buffered for reassembly.
     pub fn buffered(&self) -> usize {
         self.hosts.iter().map(Host::buffered).sum()
     }
@@ -452,14 +462,15 @@ impl Engine {
     }
 }
 
-/// Whether a frame is the join of a ring without leases. A leave message names node 0.
+/// Whether a frame is a join message of corosync's membership protocol ("classic"), without the [`Mark`] of evensong's
+/// lease-based one. Leave messages, which are joins from node 0, do not count.
 #[inline]
 fn is_classic_join(frame: &[u8]) -> bool {
     FrameHeader::decode(frame).is_ok_and(|header| header.kind == FrameType::Join && header.node != NodeId(0))
         && Mark::decode(frame).is_none()
 }
 
-/// Whether a frame for one peer may be a token, rather than relayed data.
+/// Whether a unicast frame may be a token, rather than relayed data. A compressed frame cannot be inspected.
 #[inline]
 fn is_token(frame: &[u8], compression: u8) -> bool {
     compression != 0

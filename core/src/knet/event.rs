@@ -1,11 +1,12 @@
-//! What the engine hands to its caller, other than frames.
+//! The control packets, events and link states that the knet engine returns to its caller, and the local node's state
+//! that all links share.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
 
 use evensong_proto::ids::{LinkId, NodeId};
 
-use super::heartbeat::Restraint;
+use super::heartbeat::PingThrottle;
 use super::settings::Settings;
 use super::LINKS_MAX;
 use crate::stats::knet::LinkQuality;
@@ -26,15 +27,15 @@ pub enum Kind {
     Data,
     /// A heartbeat.
     Ping,
-    /// Its answer.
+    /// The reply to a ping.
     Pong,
     /// A path MTU probe, which IP must not fragment.
     Probe,
-    /// Its answer.
+    /// The reply to a probe.
     ProbeReply,
 }
 
-/// A packet of the protocol itself, to be sealed and sent.
+/// A ping, pong, probe or probe reply, which the caller must encrypt and send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Control {
     /// Its destination.
@@ -50,13 +51,13 @@ pub struct Control {
 pub enum Event {
     /// A link answers pings.
     LinkUp(Path),
-    /// A link timed out, or is failing.
+    /// A link timed out, or loses most pings.
     LinkDown(Path),
-    /// A link loses most pings, and stays down until that ends.
+    /// A link loses most pings, and stays down until the loss ends.
     Failing(Path),
     /// A link is slow or lossy, so data prefers the others.
     Impaired(Path, LinkQuality),
-    /// It has proved itself again.
+    /// An impaired link has been free of faults long enough to count as good again.
     Recovered(Path),
     /// The usable links to a peer changed, in passive mode.
     BestLink {
@@ -65,11 +66,11 @@ pub enum Event {
         /// Its priority.
         priority: u8,
     },
-    /// The same in the other modes.
+    /// The usable links to a peer changed, in active or round-robin mode.
     ActiveLinks {
         /// The peer.
         node: NodeId,
-        /// Its usable links.
+        /// The number of its usable links.
         count: u32,
     },
     /// A peer lost its last usable link.
@@ -107,21 +108,21 @@ pub struct LinkStatus {
     pub address: Option<IpAddr>,
     /// Whether the link is up and has a valid MTU.
     pub connected: bool,
-    /// The data MTU; it stays while the link is down.
+    /// The data MTU. It keeps its last value while the link is down.
     pub mtu: u32,
 }
 
-/// The local node's state and output queues, as hosts and links use them.
+/// The local node's state and output queues, which the code for each peer and link uses.
 #[derive(Debug)]
 pub(super) struct Local {
     pub node: NodeId,
-    /// Marks this run's pings, so that replayed pongs of an earlier run are ignored.
+    /// A random value in this process's pings, so that replayed pongs from before a restart are ignored.
     pub nonce: u64,
     /// The last data sequence number used.
     pub seq: u16,
     /// Data bytes sent to and received from all peers, by link number.
     pub carried: [u64; LINKS_MAX],
-    pub restraint: Restraint,
+    pub throttle: PingThrottle,
     pub settings: Settings,
     pub controls: VecDeque<Control>,
     pub events: VecDeque<Event>,

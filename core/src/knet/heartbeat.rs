@@ -1,47 +1,54 @@
-//! Whether one link is up, judged by the pongs to this node's pings.
+//! Decides when to ping on one link, and whether the link is up, from the pongs that come back.
+//!
+//! Pings follow `knet_ping_interval`, as with libknet. To detect faults and recoveries sooner, there are extra pings:
+//! an *early* ping is sent once, on an event such as a late token, and *repeated* pings are sent at a high rate while a
+//! pong is overdue or the link's quality is being measured.
 
 use super::settings::LinkSettings;
 use crate::time::{Instant, Span};
 
-/// Status frames that are closer than this belong to one delay of the token.
-const LATE_SERIES: Span = Span::from_millis(500);
+/// [`Heartbeat::on_late_token`] calls that are closer together than this belong to the same delay of the token.
+const SAME_TOKEN_DELAY: Span = Span::from_millis(500);
 /// The longest interval between the pings to an unreachable peer in a small cluster.
 const SEARCH_INTERVAL: Span = Span::from_millis(1000);
-/// Shortest interval between timed pings.
+/// The shortest interval between pings.
 const SPACING: Span = Span::from_millis(10);
-/// Shortest time after which an answer is overdue.
+/// The shortest time after which a pong is overdue.
 const OVERDUE_MIN: Span = Span::from_millis(50);
-/// A link under observation is pinged this many times per ping interval, but at most once in [`OVERDUE_MIN`].
+/// A link whose quality is being measured is pinged this many times per ping interval, but at most once in
+/// [`OVERDUE_MIN`].
 const WATCH_RATE: u64 = 32;
-/// Repeated pings are at least this fraction of the silence apart. The ping timeout grows with the cluster, to 84 s with
-/// 256 nodes, and all of them would otherwise ping a dead peer 20 times per second for that long.
+/// The interval of repeated pings is at least the time without a pong divided by this. The ping timeout grows with the
+/// cluster, to 84 s with 256 nodes, and every node would otherwise ping a dead peer 20 times per second for that long.
 const BACKOFF_DIVISOR: u64 = 64;
-/// Peers that can get extra pings at the full rate.
+/// With up to this many peers, extra pings are not throttled.
 pub(super) const FULL_RATE_PEERS: u64 = 16;
-/// A series of lost pings counts as at most this many, so that a clean outage does not look like a lossy link.
+/// Consecutive lost pings count as at most this many, so that a single outage does not look like a lossy link.
 const GAP_MAX: u32 = 12;
-/// Each lost ping adds one to a link's debt and each pong repays this much, so it grows above a loss of two thirds.
-const REPAYMENT: u32 = 2;
-/// The debt that takes a link down until all of it is repaid. It takes three series of losses.
-const DEBT_MAX: u32 = 2 * GAP_MAX;
+/// Each lost ping adds one to a link's loss score, and each pong subtracts this much. The score therefore grows only if
+/// more than two thirds of the pings are lost.
+const PONG_CREDIT: u32 = 2;
+/// The loss score at which a link goes down, until the score is back at 0. Reaching it takes at least three separate
+/// gaps in the pongs.
+const LOSS_SCORE_MAX: u32 = 2 * GAP_MAX;
 
-/// Limits on extra pings, which grow with the square of the peers. When all pongs are late because the nodes or the
-/// network are overloaded, more pings would keep them so.
+/// Slows down extra pings in a large cluster, in proportion to the square of the number of peers. If all pongs are late
+/// because the nodes or the network are overloaded, more pings would prolong the overload.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Restraint {
+pub(super) struct PingThrottle {
     /// Added to the shortest interval of repeated pings.
     repeated: Span,
     /// The least time between two early pings on one link.
     early: Span,
 }
 
-impl Restraint {
-    /// For a node with this many `peers`, of which it pings the `busy` ones more often than configured.
-    pub fn new(peers: usize, busy: usize) -> Restraint {
+impl PingThrottle {
+    /// The throttle for a node with this many `peers`, of which `busy` currently get repeated pings.
+    pub fn new(peers: usize, busy: usize) -> PingThrottle {
         let full = FULL_RATE_PEERS.pow(2);
         let excess = |count: usize| OVERDUE_MIN.0 * ((count * peers) as u64).saturating_sub(full) / full;
-        let crowd = (peers as u64 / (2 * FULL_RATE_PEERS)).max(1);
-        Restraint { repeated: Span(crowd * excess(busy)), early: Span(2 * excess(peers)) }
+        let scale = (peers as u64 / (2 * FULL_RATE_PEERS)).max(1);
+        PingThrottle { repeated: Span(scale * excess(busy)), early: Span(2 * excess(peers)) }
     }
 }
 
@@ -53,11 +60,12 @@ pub(super) struct Stamp {
     pub sent: Instant,
 }
 
-/// What a pong shows.
+/// The measurement that one pong provides.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Answer {
     pub round_trip: Span,
-    /// Pings since the last pong that got none, at most [`GAP_MAX`]. A queue delays pings but keeps their order.
+    /// Pings that were skipped since the previous pong, at most [`GAP_MAX`]. They are lost rather than delayed, because
+    /// a queue keeps pings in order.
     pub lost: u32,
     /// The link carried enough of the ring's own data to overflow a queue.
     pub loaded: bool,
@@ -69,11 +77,12 @@ pub(super) struct Heartbeat {
     up: bool,
     /// Timely pongs since the last timeout.
     pongs: u32,
-    /// The peer has no better link, so pongs are collected without waiting for the ping interval.
+    /// The link is down and the peer has no good link. The `knet_pong_count` pongs are then collected without waiting
+    /// for the ping interval.
     needed: bool,
-    /// The next ping is wanted early.
-    hurried: bool,
-    /// That is because the peer has sent something on a link that is down.
+    /// An early ping is pending.
+    early_ping: bool,
+    /// The early ping was triggered by a packet from the peer on a link that is down.
     prompted: bool,
     /// When the token was last late.
     token_late: Option<Instant>,
@@ -85,16 +94,16 @@ pub(super) struct Heartbeat {
     /// Since when a pong has been outstanding.
     waiting: Option<Instant>,
     round_trip: Span,
-    /// The numbers of the last ping and of the newest answered one.
+    /// The number of the last ping that was sent.
     last_number: u64,
     answered_number: u64,
-    debt: u32,
+    loss_score: u32,
     /// The link is down because it loses most pings.
     failing: bool,
     watched: bool,
-    restraint: Restraint,
-    /// Until then, the link gets no further early ping, unless it is down and the last one is answered.
-    restrained_until: Instant,
+    throttle: PingThrottle,
+    /// No further early ping is sent before this time. A pong on a link that is down lifts the restriction.
+    throttled_until: Instant,
 }
 
 impl Heartbeat {
@@ -113,9 +122,9 @@ impl Heartbeat {
         self.failing
     }
 
-    /// Sets whether pings are wanted at a high rate, to measure the link.
-    pub fn watch(&mut self, watched: bool, restraint: Restraint) {
-        (self.watched, self.restraint) = (watched, restraint);
+    /// Starts or stops the repeated pings that measure the link's quality.
+    pub fn watch(&mut self, watched: bool, throttle: PingThrottle) {
+        (self.watched, self.throttle) = (watched, throttle);
     }
 
     /// Whether the link is pinged more often than configured.
@@ -123,59 +132,61 @@ impl Heartbeat {
         self.watched || self.overdue
     }
 
-    /// Whether the next ping is only one of those.
+    /// Whether the next ping serves only to measure the link's quality.
     pub fn is_measuring(&self) -> bool {
-        self.watched && !self.hurried
+        self.watched && !self.early_ping
     }
 
     pub fn answered(&self) -> Option<Instant> {
         self.answered
     }
 
-    /// The time after which an answer is overdue.
-    pub fn allowance(&self) -> Span {
+    /// The time after which a pong is overdue: four round trips, but at least [`OVERDUE_MIN`].
+    pub fn overdue_after(&self) -> Span {
         OVERDUE_MIN.max(Span(self.round_trip.0.saturating_mul(4)))
     }
 
-    pub fn hurry(&mut self) {
-        self.hurried = true;
+    /// Requests an early ping.
+    pub fn ping_early(&mut self) {
+        self.early_ping = true;
     }
 
-    /// The token is late, so data may need another link, or one that has just returned. A link that is up gets one early
-    /// ping per series: on a slow ring, more would all leave while its own queue is longest, and make the link look slow.
+    /// The token is late, so data may need another link, or one that has just returned. A link that is up gets only one
+    /// early ping per delay. On a slow ring, further pings would all be sent while the ring's own data fills the queue,
+    /// and the link would look slow.
     pub fn on_late_token(&mut self, now: Instant) {
-        let is_first = self.token_late.replace(now).is_none_or(|last| now.since(last) > LATE_SERIES);
-        self.hurried |= !self.up || is_first;
+        let is_first = self.token_late.replace(now).is_none_or(|last| now.since(last) > SAME_TOKEN_DELAY);
+        self.early_ping |= !self.up || is_first;
     }
 
-    /// No other link to the peer works.
-    pub fn need(&mut self) {
+    /// Reports that the peer has no good link, so this one should come up as fast as possible.
+    pub fn mark_needed(&mut self) {
         if !self.up && !self.needed {
-            (self.needed, self.hurried) = (true, true);
+            (self.needed, self.early_ping) = (true, true);
         }
     }
 
     /// A packet from the peer arrived on the link.
     pub fn on_activity(&mut self) {
-        self.hurried |= self.needed;
+        self.early_ping |= self.needed;
         self.prompted |= self.needed;
     }
 
     pub fn next_ping(&self, settings: &LinkSettings) -> Instant {
         let Some(last) = self.last_ping else { return Instant(0) };
-        let mut interval = match self.hurried {
-            true => self.restrained_until.since(last).min(settings.ping_interval),
+        let mut interval = match self.early_ping {
+            true => self.throttled_until.since(last).min(settings.ping_interval),
             false => settings.ping_interval,
         };
-        let shortest = Span(OVERDUE_MIN.0 + self.restraint.repeated.0);
+        let shortest = Span(OVERDUE_MIN.0 + self.throttle.repeated.0);
         if self.overdue {
             // Repeated pings keep moderate loss from taking the link down.
             let Span(silence) = self.waiting.map_or(Span(0), |since| last.since(since));
-            interval = interval.min(self.allowance().max(shortest).max(Span(silence / BACKOFF_DIVISOR)));
+            interval = interval.min(self.overdue_after().max(shortest).max(Span(silence / BACKOFF_DIVISOR)));
         }
         if self.needed {
             // With a long token timeout, the configured interval would delay the peer's return by many seconds.
-            interval = interval.min(SEARCH_INTERVAL + self.restraint.early);
+            interval = interval.min(SEARCH_INTERVAL + self.throttle.early);
         }
         if self.watched || (self.failing && self.pongs > 0) {
             interval = interval.min(shortest.max(Span(settings.ping_interval.0 / WATCH_RATE)));
@@ -184,16 +195,16 @@ impl Heartbeat {
     }
 
     pub fn on_ping_sent(&mut self, now: Instant) -> Stamp {
-        if std::mem::take(&mut self.prompted) || self.hurried && self.up {
-            self.restrained_until = now.after(self.restraint.early);
+        if std::mem::take(&mut self.prompted) || self.early_ping && self.up {
+            self.throttled_until = now.after(self.throttle.early);
         }
-        (self.last_ping, self.hurried) = (Some(now), false);
+        (self.last_ping, self.early_ping) = (Some(now), false);
         self.waiting.get_or_insert(now);
         self.last_number += 1;
         Stamp { number: self.last_number, sent: now }
     }
 
-    /// Takes the pong to a ping, unless it is replayed or overtaken.
+    /// Handles the pong to `ping`. Returns `None` if it is replayed, or older than a pong that has already arrived.
     pub fn on_pong(&mut self, ping: Stamp, loaded: bool, settings: &LinkSettings, now: Instant) -> Option<Answer> {
         let Stamp { number, sent } = ping;
         // Path MTU discovery sends several pings at one instant.
@@ -201,40 +212,40 @@ impl Heartbeat {
         if !is_new || Some(sent) > self.last_ping || number > self.last_number {
             return None;
         }
-        // Before its first pong, the peer may not have been running.
+        // Pings before the first pong do not count as lost, because the peer may not have been running.
         let skipped = if self.answered.is_some() { number - self.answered_number - 1 } else { 0 };
         let answer = Answer { round_trip: now.since(sent), lost: skipped.min(GAP_MAX.into()) as u32, loaded };
         (self.answered, self.answered_number, self.last_pong) = (Some(sent), number, now);
         self.waiting = (self.answered < self.last_ping).then_some(now);
-        self.charge(if loaded && self.up { 0 } else { answer.lost });
+        self.update_loss_score(if loaded && self.up { 0 } else { answer.lost });
         if answer.round_trip <= settings.ping_timeout {
             (self.round_trip, self.overdue) = (answer.round_trip, false);
             self.pongs = self.pongs.saturating_add(1);
-            self.restrained_until = if self.up { self.restrained_until } else { now };
-            self.up |= self.pongs > settings.pong_count && !self.failing && self.debt < GAP_MAX;
+            self.throttled_until = if self.up { self.throttled_until } else { now };
+            self.up |= self.pongs > settings.pong_count && !self.failing && self.loss_score < GAP_MAX;
             self.needed &= !self.up;
             self.on_activity();
         }
         Some(answer)
     }
 
-    fn charge(&mut self, lost: u32) {
-        self.debt = (self.debt + lost).saturating_sub(REPAYMENT).min(DEBT_MAX);
-        self.failing = self.debt == DEBT_MAX || (self.failing && self.debt > 0);
+    fn update_loss_score(&mut self, lost: u32) {
+        self.loss_score = (self.loss_score + lost).saturating_sub(PONG_CREDIT).min(LOSS_SCORE_MAX);
+        self.failing = self.loss_score == LOSS_SCORE_MAX || (self.failing && self.loss_score > 0);
         self.up &= !self.failing;
     }
 
     /// Takes the link down if it has lost more pings than one outage explains. Returns whether it did.
     pub fn fail_if_lossy(&mut self) -> bool {
-        let is_lossy = self.up && self.debt >= GAP_MAX;
+        let is_lossy = self.up && self.loss_score >= GAP_MAX;
         if is_lossy {
             (self.up, self.failing) = (false, true);
         }
         is_lossy
     }
 
-    /// This process did not run for `pause`; a pong may be waiting in the socket.
-    pub fn excuse(&mut self, pause: Span, now: Instant) {
+    /// Extends the wait for a pong by the time that this process was paused. The pong may already be in the socket.
+    pub fn extend_wait(&mut self, pause: Span, now: Instant) {
         self.waiting = self.waiting.map(|since| since.after(pause).min(now));
     }
 
@@ -242,8 +253,8 @@ impl Heartbeat {
     fn limits(&self, settings: &LinkSettings) -> Option<(Instant, Instant)> {
         let since = self.waiting.filter(|_| self.pongs > 0)?;
         let timeout = self.last_pong.after(settings.ping_timeout).after(self.round_trip).after(self.round_trip);
-        // A ping that left late still gets time for its answer.
-        Some((since.after(self.allowance()), timeout.max(since.after(Span(settings.ping_timeout.0 / 2)))))
+        // A ping that was sent late still gets half the timeout for its pong.
+        Some((since.after(self.overdue_after()), timeout.max(since.after(Span(settings.ping_timeout.0 / 2)))))
     }
 
     pub fn tick(&mut self, settings: &LinkSettings, now: Instant) {

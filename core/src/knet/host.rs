@@ -1,4 +1,8 @@
-//! One peer: the choice among its links, its access list and its incoming frames.
+//! The state for one peer (a "host" in libknet): which of its links carry data, from which addresses its packets are
+//! accepted, and the deduplication and reassembly of its frames.
+//!
+//! Pings share their queues with data, so load alone can make all links time out. Data is therefore still exchanged for
+//! a *grace period* after the peer's last data or pong (see [`Link::grace`]).
 
 use std::cmp::Reverse;
 use std::net::IpAddr;
@@ -35,7 +39,7 @@ impl LinkSet {
     }
 }
 
-/// What became of a data packet.
+/// The result of receiving a data packet.
 pub(super) enum Arrival {
     /// Its payload is a new frame.
     Frame,
@@ -55,10 +59,10 @@ pub(super) struct Host {
     /// The links that carry data.
     chosen: LinkSet,
     turn: u32,
-    /// The last data or pong; `None` before the first pong.
-    heard: Option<Instant>,
-    /// The peer gets no grace until it is reachable again.
-    given_up: bool,
+    /// When data or a pong last arrived; `None` before the first pong.
+    last_received: Option<Instant>,
+    /// The grace period is cancelled until the peer is reachable again.
+    grace_cancelled: bool,
     /// Until data is sent to the peer, pings carry sequence number 0, which tells it that this node restarted.
     sent_data: bool,
     dedup: Dedup,
@@ -67,12 +71,12 @@ pub(super) struct Host {
 }
 
 impl Host {
-    /// The earliest timer of its links.
+    /// The earliest deadline of the peer's links.
     pub fn deadline(&self, all: &Settings) -> Option<Instant> {
         self.links.iter().map(|link| link.deadline(all)).min()
     }
 
-    /// The lowest data MTU of its links in use, and of the measured ones among them.
+    /// The lowest data MTU of the links in use, and the lowest of those whose MTU discovery has finished.
     pub fn data_mtus(&self, all: &Settings) -> [Option<u32>; 2] {
         let measured = self.links_in_use().filter(|link| link.pmtu.is_measured());
         [self.links_in_use().map(|link| link.data_mtu(all)).min(), measured.map(|link| link.data_mtu(all)).min()]
@@ -86,8 +90,8 @@ impl Host {
             best: None,
             chosen: LinkSet::default(),
             turn: 0,
-            heard: None,
-            given_up: false,
+            last_received: None,
+            grace_cancelled: false,
             sent_data: false,
             dedup: Dedup::new(),
             replays: ReplayWindow::new(),
@@ -95,7 +99,7 @@ impl Host {
         }
     }
 
-    /// Links keep their state unless their address changes.
+    /// Applies new settings. A link keeps its state unless its address changes.
     pub fn configure(&mut self, peer: &PeerSettings, all: &Settings) {
         let mut old = std::mem::take(&mut self.links);
         for &settings in &all.links {
@@ -113,7 +117,7 @@ impl Host {
         self.best.is_some()
     }
 
-    /// Whether data for the peer is sent, which it also is during the grace.
+    /// Whether data is sent to the peer: it is reachable, or in its grace period.
     pub fn has_route(&self) -> bool {
         self.chosen.len() > 0
     }
@@ -131,33 +135,36 @@ impl Host {
     pub fn advance(&mut self, local: &mut Local, now: Instant) {
         let mut usable = self.links.iter().filter(|link| link.is_usable(&local.settings)).peekable();
         let unreachable = usable.peek().is_none();
-        let needy = !usable.any(|link| !link.is_suspect() && !link.quality.is_impaired());
+        let lacks_good_link = !usable.any(|link| !link.is_suspect() && !link.quality.is_impaired());
         for link in &mut self.links {
-            if needy {
-                link.heartbeat.need();
+            if lacks_good_link {
+                link.heartbeat.mark_needed();
             }
-            // During the grace, only frequent pings tell a lossy link from a long queue in time.
+            // During the grace period, only frequent pings can distinguish a lossy link from a long queue in time.
             let in_grace = unreachable && self.chosen.has(link);
-            link.heartbeat.watch(in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()), local.restraint);
+            link.heartbeat.watch(in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()), local.throttle);
         }
         let seq = if self.sent_data { local.seq } else { 0 };
         self.links.iter_mut().for_each(|link| link.advance(seq, local, now));
         self.reassembly.expire(now, |seq| self.dedup.covers(seq));
         self.report(local);
-        self.given_up &= !self.is_reachable();
+        self.grace_cancelled &= !self.is_reachable();
         self.chosen = self.choose(local.settings.policy, now);
     }
 
-    /// A classic ring has ended, so links get no more patience than with libknet. The few packets of a lossy link would
-    /// restart consensus timeouts, which stalls the healthy nodes or keeps the lossy one quorate beside them.
+    /// This node has sent a join message of corosync's membership protocol ("classic", without leases). As with
+    /// libknet, an unreachable peer then gets no grace period, and lossy links are taken down early. Otherwise the few
+    /// packets that cross a lossy link would restart the consensus timeout, which stalls the healthy nodes or keeps the
+    /// lossy node quorate beside them.
+    ///
     /// Returns whether anything changed.
     pub fn on_classic_gather(&mut self) -> bool {
         let mut changed = false;
         for link in &mut self.links {
             changed |= link.heartbeat.fail_if_lossy();
         }
-        if changed || !(self.given_up || self.is_reachable()) {
-            (self.given_up, changed) = (true, true);
+        if changed || !(self.grace_cancelled || self.is_reachable()) {
+            (self.grace_cancelled, changed) = (true, true);
         }
         changed
     }
@@ -181,12 +188,15 @@ impl Host {
     }
 
     fn is_in_grace(&self, link: &Link, now: Instant) -> bool {
-        !self.given_up && self.heard.is_some_and(|heard| now.since(heard) < link.grace())
+        !self.grace_cancelled && self.last_received.is_some_and(|last_received| now.since(last_received) < link.grace())
     }
 
-    /// A suspect link is backed up at once: waiting for its timeout would use up most of the token's. If all links are
-    /// impaired, passive mode uses two, which masks loss and leaves no choice to waver over. A lossy link also stays in use
-    /// beside a much slower good one, since the first copy counts.
+    /// Chooses the links that carry data.
+    ///
+    /// If the best link is suspect, a second link is added at once, because waiting for the ping timeout would use up
+    /// most of the token timeout. If all links are impaired, passive mode uses two, which masks loss and avoids
+    /// flapping between them. A lossy link also stays in use beside a much slower good one, because the receiver
+    /// delivers the copy that arrives first.
     fn choose(&self, policy: Policy, now: Instant) -> LinkSet {
         if !self.is_reachable() {
             return LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link) && self.is_in_grace(link, now)));
@@ -213,12 +223,13 @@ impl Host {
         }
     }
 
-    /// All links that can be sent on, up or down.
+    /// All links whose address is known, up or down.
     pub fn addressed(&self) -> LinkSet {
         LinkSet::of(self.links.iter().filter(|link| link.address.is_some()))
     }
 
-    /// The links for a status frame. One that loses most pings carries no data, so a status over it would keep a member
+    /// The links for a status frame, by which a member shows that it is alive while the token is late. A link that
+    /// loses most pings is left out: it carries no data, so status frames on it would keep a node in the membership
     /// that the token cannot reach.
     pub fn status_route(&self) -> LinkSet {
         LinkSet::of(self.links.iter().filter(|link| link.address.is_some() && !link.heartbeat.is_failing()))
@@ -236,7 +247,7 @@ impl Host {
         }
     }
 
-    /// Returns true the first time.
+    /// Records that data was sent to the peer. Returns true the first time.
     pub fn on_data_sent(&mut self) -> bool {
         !std::mem::replace(&mut self.sent_data, true)
     }
@@ -264,10 +275,11 @@ impl Host {
     }
 
     pub fn on_pong(&mut self, now: Instant) {
-        self.heard = Some(now);
+        self.last_received = Some(now);
     }
 
-    /// Keeps the duplicate window in step with a peer that restarted or sends only to others.
+    /// Updates the duplicate filter from the sequence number in a ping. The peer may have restarted, or used up
+    /// sequence numbers on frames for other nodes.
     pub fn on_ping(&mut self, ping: &Ping) {
         match (ping.timed, ping.seq) {
             (true, 0) => self.forget_frames(),
@@ -280,19 +292,19 @@ impl Host {
         (self.dedup, self.reassembly) = (Dedup::new(), PartialFrames::default());
     }
 
-    /// Whether data from a peer without a usable link is accepted. Outside the grace Totem could not answer it, and
-    /// its joins would only break the ring of the others.
+    /// Whether to accept data from a peer without a usable link. Status frames are always accepted, other frames only
+    /// in the grace period. After it, Totem could not reply, and the peer's joins would only break up the ring.
     #[cold]
-    fn tolerates(&mut self, on: LinkId, data: Data, payload: &[u8], now: Instant) -> bool {
+    fn accepts_while_unreachable(&mut self, on: LinkId, data: Data, payload: &[u8], now: Instant) -> bool {
         let frame = if data.count == 1 && data.compression == 0 { payload } else { &[] };
         if is_status(frame) {
             return true;
         }
         let in_grace = self.links.iter().any(|link| link.path.link == on && self.is_in_grace(link, now));
-        // Only the traffic of a working ring explains why pongs are missing.
+        // Only the traffic of a working ring can crowd out pongs, so joins and merge-detects extend no grace period.
         let kind = FrameHeader::decode(frame).map(|header| header.kind);
         if in_grace && !matches!(kind, Ok(FrameType::Join | FrameType::MergeDetect)) {
-            self.heard = Some(now);
+            self.last_received = Some(now);
         }
         in_grace
     }
@@ -310,8 +322,8 @@ impl Host {
             return Ok(Arrival::Duplicate);
         }
         if self.is_reachable() {
-            self.heard = Some(now);
-        } else if !self.tolerates(on, data, payload, now) {
+            self.last_received = Some(now);
+        } else if !self.accepts_while_unreachable(on, data, payload, now) {
             return Ok(Arrival::Nothing);
         }
         self.dedup.slide(data.seq);
@@ -319,7 +331,8 @@ impl Host {
         if data.channel != 0 {
             return Ok(Arrival::Nothing);
         }
-        // Replayed envelopes can mark any sequence number, and must not suppress the packets of a session.
+        // Packets in libknet's format can be replayed to mark any sequence number as delivered. So packets with a
+        // session key bypass this filter; the replay window above has checked them.
         if serial.is_none() && self.dedup.is_delivered(data.seq) {
             return Ok(Arrival::Duplicate);
         }

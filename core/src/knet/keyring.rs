@@ -1,14 +1,15 @@
 //! Key rotation: which keys are accepted, when to switch to a reloaded key, and when to drop the old one.
 //!
-//! corosync takes each step on delivery of its own `crypto_reconfig` message, trusting that one token rotation has
-//! let every node catch up. That does not hold with a background reload or a resting token, so each step here waits
-//! for the message of all members. A corosync node does not wait: its first packet with the new key ends the wait.
+//! corosync takes each step on delivery of its own `crypto_reconfig` message, trusting that one token rotation has let
+//! every node catch up. That does not hold if the reload runs in the background or the token is held, so each step here
+//! waits for the message of all members. A corosync node does not wait, so its first packet with the new key ends the
+//! wait.
 
 use crate::output::CryptoPhase;
 use crate::time::{Instant, Span};
 
-/// How long a loaded key waits for the next member. Switching cuts off a member that has not reloaded yet, as where
-/// each node reloads by itself, or a name lookup is slow.
+/// How long to wait for another member to load the new key before switching anyway. Switching cuts off members that
+/// lack the key, and they can lag if each node reloads by itself or a name lookup is slow.
 pub const CONFIRM_TIMEOUT: Span = Span::from_millis(30_000);
 /// How long the old key is still accepted after all members have switched, for packets in flight.
 const LINGER: Span = Span::from_millis(250);
@@ -42,9 +43,9 @@ struct Next<K> {
     activation: Activation,
 }
 
-/// The key that seals, and the others that are accepted during a rotation. Keys are opaque, and only compared.
+/// The key for sending, and the other keys that are accepted during a rotation. Keys are opaque, and only compared.
 ///
-/// Clear text takes part like any key, so it is accepted only while encryption is off or being switched.
+/// Clear text is treated as a key, so it is accepted only while encryption is off or being switched on or off.
 #[derive(Debug)]
 pub struct Keyring<K> {
     active: K,
@@ -61,12 +62,13 @@ impl<K: PartialEq> Keyring<K> {
         Keyring { active: key, next: None, previous: None, slot: 1, generation: 0 }
     }
 
-    /// A reload has read `key`, which is accepted from now on. Returns whether to announce [`CryptoPhase::Loaded`].
-    /// A cluster-wide reload resets every member's count, so a key that still waits is announced again.
+    /// Adds a key that a reload has read, and accepts it from now on. Returns whether the caller must announce
+    /// [`CryptoPhase::Loaded`]. A cluster-wide reload makes every member forget the announcements so far, so a key that
+    /// is not yet active is announced again.
     #[must_use]
     pub fn load(&mut self, key: K, now: Instant) -> bool {
         if key != *self.next.as_ref().map_or(&self.active, |next| &next.key) {
-            // A change that is reverted need not wait: the members have that key.
+            // A return to the active key need not wait, because the members have that key.
             let (due, activation) = match key == self.active {
                 true => (now, Activation::Confirmed),
                 false => (now.after(CONFIRM_TIMEOUT), Activation::TimedOut),
@@ -97,8 +99,9 @@ impl<K: PartialEq> Keyring<K> {
         self.next.as_ref().map(|next| next.due).into_iter().chain(previous).min()
     }
 
-    /// Takes the steps that are due. The old key outlasts a switch by at most `token_timeout`. After a switch, the
-    /// caller gives the engine the new overhead and announces [`CryptoPhase::Activated`].
+    /// Activates the next key and drops the previous one when their time has come. The previous key is accepted for at
+    /// most `token_timeout` after a switch. After a switch, the caller passes the new key's overhead to the engine and
+    /// announces [`CryptoPhase::Activated`].
     #[must_use]
     pub fn tick(&mut self, token_timeout: Span, now: Instant) -> Option<Activation> {
         self.generation += u64::from(self.previous.take_if(|(_, until)| *until <= now).is_some());
@@ -109,7 +112,7 @@ impl<K: PartialEq> Keyring<K> {
         Some(activation)
     }
 
-    /// The key that seals.
+    /// The key for sending.
     pub fn active(&self) -> &K {
         &self.active
     }
@@ -133,7 +136,7 @@ impl<K: PartialEq> Keyring<K> {
         }
     }
 
-    /// Changes whenever a key comes, goes or gets another role.
+    /// A counter that changes whenever a key is added, dropped or activated.
     pub(super) fn generation(&self) -> u64 {
         self.generation
     }
@@ -210,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reload_announces_only_a_key_that_waits_and_keeps_its_deadline() {
+    fn a_reload_announces_only_a_pending_key_and_keeps_its_deadline() {
         let mut keys = loaded();
         assert!(keys.load('b', ms(9000)));
         assert_eq!(keys.deadline(), Some(ms(30_000)));
@@ -228,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_further_key_replaces_the_one_that_waits() {
+    fn a_further_key_replaces_the_pending_one() {
         let mut keys = loaded();
         assert!(keys.load('c', ms(5)));
         assert_eq!((accepted(&keys), keys.deadline()), ("ac".into(), Some(ms(30_005))));

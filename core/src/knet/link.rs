@@ -1,4 +1,5 @@
-//! One link to one peer: its control packets, counters and events.
+//! One link to one peer. It combines the heartbeat, quality measurement and path MTU discovery, sends their pings and
+//! probes, and reports their state changes as events.
 
 use std::net::IpAddr;
 
@@ -11,12 +12,12 @@ use super::wire::{Body, Packet, Ping, Probe, HEADER_MAX, PROBE_HEADER};
 use crate::stats::knet::{LinkCounters, PacketCounters};
 use crate::time::{Instant, Span};
 
-/// `knet_pmtud_interval` applies once for each this many peers, which bounds the probes of an idle node.
+/// `knet_pmtud_interval` is multiplied by the number of peers divided by this, to limit the probe traffic of a node.
 const PEERS_PER_MTU_INTERVAL: usize = 64;
-/// For this many ping timeouts after its last data or pong, data is still exchanged with a peer without a usable link.
-/// Pings share their queues with data, and load alone must not cut a peer off.
+/// The grace period, in ping timeouts. Data is still exchanged with a peer without a usable link for this long after
+/// its last data or pong. Pings share their queues with data, and load alone must not cut a peer off.
 const GRACE_TIMEOUTS: u64 = 8;
-/// A link is loaded if it carries a byte of the ring's data in this time, which is 4 Mbit/s.
+/// A link counts as loaded if it carries more than one byte of the ring's data per this time, which is 4 Mbit/s.
 const LOADED: Span = Span(2000);
 
 /// The state last reported as events.
@@ -30,7 +31,7 @@ struct Reported {
     black_hole: Option<u32>,
 }
 
-/// A link.
+/// The state of a link.
 #[derive(Debug)]
 pub(super) struct Link {
     pub path: Path,
@@ -42,11 +43,11 @@ pub(super) struct Link {
     pub counters: LinkCounters,
     /// Data above the minimum MTU was sent since the last ping, so a new black hole would matter.
     pub sent_large: bool,
-    /// When that last caused a probe.
+    /// When `sent_large` last triggered an MTU probe.
     verified: Instant,
     /// The mean round-trip time in nanoseconds.
     latency: u64,
-    /// The time of the last pong, and [`Local::carried`] then.
+    /// The time of the last pong, and the value of [`Local::carried`] at that time.
     carried: (Instant, u64),
     reported: Reported,
 }
@@ -68,7 +69,7 @@ impl Link {
             reported: Reported { up: false, failing: false, impaired: false, valid: true, mtu: 0, black_hole: None },
         };
         link.reported.mtu = link.data_mtu(all);
-        link.heartbeat.need();
+        link.heartbeat.mark_needed();
         link
     }
 
@@ -80,12 +81,12 @@ impl Link {
         self.heartbeat.is_up() && (self.pmtu.is_valid() || all.mtu.is_some())
     }
 
-    /// Whether data may be getting lost, although the link has not been given up.
+    /// Whether data may be getting lost although the link is still up: a pong is overdue, or MTU probes are lost.
     pub fn is_suspect(&self) -> bool {
         self.heartbeat.is_overdue() || self.pmtu.is_in_doubt()
     }
 
-    /// How long after the last sign of the peer the link carries data, if no link is usable.
+    /// How long the link still carries data after the peer's last data or pong, if no link is usable.
     pub fn grace(&self) -> Span {
         Span(if self.heartbeat.is_failing() { 0 } else { self.settings.ping_timeout.0.saturating_mul(GRACE_TIMEOUTS) })
     }
@@ -115,7 +116,8 @@ impl Link {
         }
     }
 
-    /// Tells the peer the current sequence number. The pong is ignored, so load does not bring a link up sooner.
+    /// Sends an extra ping that reports the current sequence number. Its pong is ignored, so that load does not bring a
+    /// link up sooner.
     pub fn announce(&mut self, local: &mut Local) {
         let ping = Ping { link: self.path.link, time: [0xff; 16], seq: local.seq, timed: false };
         self.send(Kind::Ping, Body::Ping(ping), local);
@@ -205,7 +207,7 @@ impl Link {
     fn probe_deadline(&self, all: &Settings) -> Option<Instant> {
         let rounds = (all.peers.len().saturating_sub(1) / PEERS_PER_MTU_INTERVAL).max(1);
         let interval = Span(all.pmtud_interval.0.saturating_mul(rounds as u64));
-        let deadline = self.pmtu.deadline(interval, self.heartbeat.answered(), self.heartbeat.allowance());
+        let deadline = self.pmtu.deadline(interval, self.heartbeat.answered(), self.heartbeat.overdue_after());
         deadline.filter(|_| self.heartbeat.is_up() && all.mtu.is_none())
     }
 
@@ -218,7 +220,7 @@ impl Link {
     pub fn advance(&mut self, seq: u16, local: &mut Local, now: Instant) {
         self.report(local);
         let mut ping = self.heartbeat.next_ping(&self.settings) <= now;
-        // A probe with each of the pings that measure a link would be a load of its own.
+        // Pings that measure link quality are frequent, and an MTU probe with each would itself load the link.
         let may_verify = !self.heartbeat.is_measuring() || now.since(self.verified) >= self.settings.ping_interval;
         if ping && may_verify && std::mem::take(&mut self.sent_large) {
             self.verified = now;

@@ -1,10 +1,12 @@
 //! The knet (kronosnet) protocol of libknet 1.x: Totem frames over up to eight monitored links per peer.
 //!
-//! The [`Engine`] sees packets in clear text. The [`Keyring`] rotates keys, and the [`Opener`] selects the key of
-//! each datagram. The caller owns sockets, time, compression and the cryptography behind [`PacketKey`].
+//! The [`Engine`] sees packets in clear text. To *seal* a packet is to encrypt and authenticate it, and to *open* a
+//! datagram is the reverse. The [`Keyring`] rotates keys, and the [`Opener`] selects the key of each datagram. The
+//! caller owns sockets, time, compression and the cryptography behind [`PacketKey`].
 //!
-//! knet neither acknowledges nor orders frames, and its deduplication is no protection against replay;
-//! Totem's sequence numbers provide all three. A [`session`] also rejects replayed packets.
+//! knet neither acknowledges nor orders frames, and its deduplication is no protection against replay; Totem's sequence
+//! numbers provide all three. A ring of only evensong nodes can use [`session`] keys in place of libknet's encryption
+//! format, the *envelope*. Then replayed packets are rejected here too.
 
 mod batch;
 mod dedup;
@@ -37,7 +39,7 @@ pub use reassembly::REASSEMBLY_MAX;
 pub use settings::{LinkSettings, PeerSettings, Policy, Settings};
 pub use wire::Rejected;
 
-/// Links per peer.
+/// The maximum number of links per peer.
 pub const LINKS_MAX: usize = 8;
-/// Bytes of the largest frame.
+/// The maximum size of a frame, in bytes.
 pub const FRAME_MAX: usize = 65_536;

@@ -1,4 +1,5 @@
-//! Key selection. No datagram names its key, so the accepted keys are tried in turn.
+//! Decrypts and authenticates ("opens") received datagrams. A datagram does not name its key, and several keys are
+//! accepted during a key rotation, so they are tried in turn.
 
 use std::ops::Range;
 
@@ -8,14 +9,14 @@ use super::keyring::{Keyring, Role};
 use super::session::{is_marked, Serial, Session};
 use super::PacketKey;
 
-/// What is known about the freshness of a packet.
+/// How a packet was encrypted, which determines whether a replay can be detected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protection {
-    /// It came in knet's envelope or as clear text, and may be replayed.
+    /// It came in libknet's encryption format (the envelope) or as clear text, and may be a replay.
     Envelope,
-    /// It belongs to the current session.
+    /// It was sealed with a [session](super::session) key of the current ring.
     Session(Serial),
-    /// It is empty, because the datagram belongs to another session or is forged.
+    /// The datagram has the session format, but belongs to another ring or is forged. The packet is empty.
     Stale,
 }
 
@@ -24,15 +25,15 @@ pub enum Protection {
 pub struct OpenedPacket<'a> {
     /// The packet.
     pub bytes: &'a [u8],
-    /// It opened with the key that is loaded but not yet active. Clear text opens anything, so this shows that the
-    /// sender has switched only if the engine accepts the packet.
+    /// The packet opened with the key that is loaded but not yet active. If that key is clear text, every datagram
+    /// opens with it, so this proves that the sender has switched keys only if the engine accepts the packet.
     pub has_next_key: bool,
     /// How it was sealed.
     pub protection: Protection,
 }
 
 impl OpenedPacket<'_> {
-    /// A packet of the active key's envelope.
+    /// A packet that arrived in libknet's format with the active key.
     pub fn new(bytes: &[u8]) -> OpenedPacket<'_> {
         OpenedPacket { bytes, has_next_key: false, protection: Protection::Envelope }
     }
@@ -79,8 +80,9 @@ impl<K: PacketKey + PartialEq> Opener<K> {
         }
     }
 
-    /// The first key gets the whole batch, and the others only what has failed so far. `passes` says whether each tries
-    /// clear text, which must come last because it never fails. An error is that of the first key.
+    /// Opens datagrams in libknet's format. The first key is tried on the whole batch, and each further key on the
+    /// datagrams that have failed so far. In each of the `passes`, false tries the real keys and true tries clear text,
+    /// which must come last because it never fails. If all keys fail, the first key's error is kept.
     fn open_envelopes(&mut self, keys: &Keyring<K>, passes: &[bool], datagrams: &[u8], stride: usize) {
         let Opener { buffer, results } = self;
         let first = results.len();
@@ -126,7 +128,7 @@ mod tests {
 
     const CLEAR: u8 = b'-';
 
-    /// Seals by putting its letter in front.
+    /// A fake key that seals a packet by prepending its letter.
     #[derive(Debug, PartialEq)]
     struct Letter(u8);
 
@@ -182,7 +184,8 @@ mod tests {
         }
     }
 
-    /// Opens one datagram each of the keys `a` to `d`. `+` marks the next key, and `!` precedes an error.
+    /// Opens four datagrams, sealed with the keys `a` to `d`. In the result, `+` marks a packet that opened with the
+    /// next key, and `!` precedes an error.
     fn open(keys: &Keyring<Letter>) -> String {
         let (mut datagrams, mut opener) = (BytesMut::new(), Opener::default());
         (0..4).for_each(|n| Letter(b'a' + n).seal([([b'1' + n], [])], &mut datagrams));

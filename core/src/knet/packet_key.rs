@@ -1,4 +1,6 @@
-//! Packet protection, as the protocol sees it. The daemon supplies the cryptography.
+//! The interface to the cryptography that the daemon supplies, and the size overhead of encryption.
+//!
+//! To *seal* a packet is to encrypt and authenticate it, and to *open* a datagram is the reverse.
 
 use std::ops::Range;
 
@@ -9,20 +11,20 @@ use super::session::SessionKey;
 use super::wire::HEADER_MAX;
 use crate::output::Salt;
 
-/// A key with its algorithms. Clear text is a key without overhead, which opens every datagram.
+/// A key with its algorithms. Clear text is modelled as a key that adds no overhead and opens every datagram.
 ///
 /// Both directions work on batches, so that an implementation can interleave packets and select its algorithm once.
 pub trait PacketKey {
     /// Why a datagram did not open.
     type Error: Copy;
-    /// The keys that are derived from it.
+    /// The type of the per-ring [session](super::session) keys that are derived from this key.
     type Session: SessionKey;
 
     /// What sealing adds to a packet.
     fn overhead(&self) -> Overhead;
 
-    /// Appends one datagram of [`Overhead::sealed_len`] bytes for each `(header, payload)`. Send workers call this
-    /// concurrently, and may seal a packet twice.
+    /// Appends one datagram of [`Overhead::sealed_len`] bytes for each `(header, payload)`. The daemon's sender threads
+    /// call this concurrently, and may seal a packet twice.
     fn seal(&self, packets: impl IntoIterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>, out: &mut BytesMut);
 
     /// Opens datagrams of `stride` bytes each, of which the last may be shorter. For each, in order, it appends the
@@ -35,10 +37,10 @@ pub trait PacketKey {
         report: impl FnMut(Result<Range<usize>, Self::Error>),
     );
 
-    /// A collision-resistant hash, which turns the description of a session into its salt.
+    /// A collision-resistant hash. It computes a session's salt from the ring id and the members' random values.
     fn digest(bytes: &[u8]) -> Salt;
 
-    /// The session key of one sender and phase; `None` if this key has no cipher.
+    /// The session key of one sender for one range of packet counters (`phase`); `None` if this key has no cipher.
     fn derive(&self, salt: &Salt, node: NodeId, phase: u64) -> Option<Self::Session>;
 
     /// Whether packets are left unchanged.
@@ -84,7 +86,7 @@ impl Overhead {
         plain.checked_rem(self.block).map_or(0, |partial| self.block - partial)
     }
 
-    /// The payload of one packet as libknet computes it, allowing for the largest header.
+    /// The payload of one packet at this IP MTU. Like libknet, it reserves space for the largest knet header.
     pub fn data_mtu(self, ip_mtu: u32, ipv6: bool) -> u32 {
         let body = (ip_mtu as usize).saturating_sub(if ipv6 { 48 } else { 28 } + self.header + self.tag);
         let plain = body.checked_rem(self.block).map_or(body, |partial| (body - partial).saturating_sub(1));

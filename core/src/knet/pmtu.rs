@@ -11,7 +11,7 @@ const IP_MAX: u32 = 65_535;
 const ETHERNET: u32 = 1500;
 /// Lost probes after which a size is too large.
 const ATTEMPTS: u32 = 4;
-/// The same for the minimum MTU, whose failure takes the link out of use.
+/// Lost probes after which even the minimum MTU counts as too large, which takes the link out of use.
 const ATTEMPTS_AT_MINIMUM: u32 = 20;
 /// Pause between searches on a link without a valid MTU.
 const RETRY: Span = Span::from_millis(1000);
@@ -20,11 +20,11 @@ const RETRY: Span = Span::from_millis(1000);
 struct Search {
     /// The largest size that arrived, or 0.
     good: u32,
-    /// The smallest size that did not.
+    /// The smallest size that is known to be too large.
     bad: u32,
     /// The route's MTU, once known.
     route: u32,
-    /// Only checks that the current MTU still works.
+    /// This is no full search, only a check that the current MTU still works.
     verifying: bool,
     size: u32,
     lost: u32,
@@ -46,7 +46,7 @@ pub(super) struct Pmtu {
     measured: bool,
     /// The route's MTU, if the last search ended below it.
     black_hole: Option<u32>,
-    /// When the last full search ended; `None` if one is wanted.
+    /// When the last full search ended; `None` if a new one is pending.
     searched: Option<Instant>,
     search: Option<Search>,
 }
@@ -57,7 +57,7 @@ impl Pmtu {
         Pmtu { minimum, mtu: minimum, valid: true, measured: false, black_hole: None, searched: None, search: None }
     }
 
-    /// The MTU in use, given `knet_mtu`.
+    /// The MTU in use. `fixed` is `knet_mtu`, which overrides discovery.
     pub fn mtu(&self, fixed: Option<u32>) -> u32 {
         fixed.map_or(self.mtu, |mtu| mtu.clamp(576, IP_MAX))
     }
@@ -85,7 +85,7 @@ impl Pmtu {
         (self.searched, self.search) = (None, None);
     }
 
-    /// The same, unless one is under way.
+    /// Requests a full search, unless a search is under way.
     pub fn refresh(&mut self) {
         self.searched = None;
     }
@@ -95,7 +95,8 @@ impl Pmtu {
         self.search.get_or_insert(Search::new(self.mtu, true));
     }
 
-    /// `answered` is the time of the newest answered ping, `wait` the time allowed for a reply.
+    /// When to call [`Pmtu::advance`]. `answered` is the send time of the newest answered ping, and `wait` the time
+    /// allowed for a probe's reply.
     pub fn deadline(&self, interval: Span, answered: Option<Instant>, wait: Span) -> Option<Instant> {
         match (self.search, self.searched) {
             (Some(Search { sent: Some(sent), .. }), _) => (answered >= Some(sent)).then(|| sent.after(wait)),
@@ -113,7 +114,7 @@ impl Pmtu {
                 // A search takes seconds and the path may shrink meanwhile, so the good size is confirmed.
                 *search = Search { good: 0, bad: search.size, size: search.good, lost: 0, ..*search };
             } else {
-                // The MTU in use failed. The new search tries it once more: the cause may be congestion.
+                // The MTU in use failed. The new search will try it once more, because the cause may be congestion.
                 self.next_size(now);
             }
         }

@@ -1,32 +1,35 @@
-//! Whether a link that is up is impaired: slow or lossy enough that data should prefer another.
+//! Decides from a link's pongs whether it is *impaired*: up, but so slow or lossy that data should prefer another link.
+//! An impaired link counts as good again after a *probation*, a number of good pongs.
 //!
-//! The ring's own traffic must not count. It is clocked by the token, so its queues drain once per rotation, and a
-//! link is slow only if *every* pong is late for seconds. Its bursts overflow shallow queues now and then, so a ping
-//! that is lost under load counts half.
+//! The ring's own traffic must not impair a link. That traffic is paced by the token, so its queues drain once per
+//! rotation, and a link counts as slow only if *every* pong is late for seconds. Its bursts also overflow shallow
+//! queues now and then, so a ping that is lost under load counts half.
 
 use super::heartbeat::Answer;
 use crate::stats::knet::{Condition, LinkQuality};
 use crate::time::{Instant, Span};
 
-/// A pong is slow if it takes this much longer than the link's best, and twice as long.
-/// Pings and status frames that queue up during a visit leave about half of this on a link of 2 Mbit/s.
+/// A pong is slow if its round trip exceeds the link's best by this much, and is also twice the best. On a link of 2
+/// Mbit/s, the pings and status frames that queue up while a node holds the token add about half of this.
 const QUEUE_MIN: Span = Span::from_millis(100);
-/// A link's best round trip counts as at most this much above that of the peer's fastest link. A link that was
-/// congested from the start has never shown its own.
+/// A link's best round trip counts as at most this much above that of the peer's fastest link, because a link that was
+/// congested from the start has never shown its real round trip.
 const SKEW_MAX: Span = Span::from_millis(100);
-/// A link is much slower than another if its round trip exceeds twice the other's by this.
+/// A link is much slower than another if its round trip exceeds twice the other's by this much.
 const DETOUR_MIN: Span = Span::from_millis(5);
-/// Slow pongs must keep arriving for this long. Those that a paused peer owes arrive all at once.
+/// Pongs must be slow for this long to impair a link. The late pongs of a paused peer all arrive at once, and so do not
+/// count.
 const SLOW_FOR: Span = Span::from_millis(2000);
-/// They must also be this many, and a quarter as many restart the proof.
+/// The number of consecutive slow pongs that is also needed. A quarter as many restart the probation.
 const SLOW_PONGS: u32 = 40;
-/// Slow pongs cause more pings only after this long, or the pings would add to every queue of the ring's own.
+/// Slow pongs raise the ping rate only after this long. Otherwise every burst of the ring would cause extra pings.
 const SLOW_WATCHED: Span = Span::from_millis(500);
-/// The weight of losses that impairs a link: four in 64 pings, or eight under load. Half of it restarts the proof.
+/// The weight of losses in the last 64 pings that impairs a link. A loss weighs 2, or 1 under load. Half of this weight
+/// restarts the probation.
 const LOSS_WEIGHT: u32 = 8;
-/// Good pongs that end the first impairment.
-const PROOF: u32 = 128;
-/// The proof doubles with each relapse, up to this many times.
+/// The length of the first probation, in good pongs.
+const PROBATION: u32 = 128;
+/// The probation doubles with each relapse, up to this many times.
 const DOUBLINGS_MAX: u32 = 5;
 /// An impairment within this time of the end of the last one is a relapse.
 const RELAPSE: Span = Span::from_millis(600_000);
@@ -34,14 +37,14 @@ const RELAPSE: Span = Span::from_millis(600_000);
 /// The current series of slow pongs.
 #[derive(Clone, Copy, Debug)]
 struct SlowPongs {
-    /// The arrival of the first.
+    /// When the first one arrived.
     since: Instant,
-    /// From then to the arrival of the last.
+    /// The time from the first to the latest one.
     lasted: Span,
     count: u32,
 }
 
-/// The recent pongs of a link, and the verdict on them.
+/// The recent pongs of a link, and whether it is impaired.
 #[derive(Debug, Default)]
 pub(super) struct Quality {
     round_trip: Span,
@@ -50,25 +53,25 @@ pub(super) struct Quality {
     slow: Option<SlowPongs>,
     /// One bit for each of the last pings, set if it was lost. The newest is the lowest.
     lost: u64,
-    /// The same for those lost without load.
+    /// Like `lost`, but only for pings that were lost while the link was not loaded.
     lost_idle: u64,
-    /// The good pongs that an impaired link still owes.
-    owed: u32,
+    /// Good pongs that are still needed to end the probation; 0 if the link is not impaired.
+    probation_left: u32,
     doublings: u32,
     recovered: Option<Instant>,
 }
 
-/// Series of adjacent set bits. An outage counts once, however long it is.
+/// Counts the groups of adjacent set bits, so that an outage counts as one loss however long it is.
 fn series(bits: u64) -> u32 {
     (bits & !(bits >> 1)).count_ones()
 }
 
 impl Quality {
     pub fn is_impaired(&self) -> bool {
-        self.owed > 0
+        self.probation_left > 0
     }
 
-    /// Whether more pings are needed to reach or to revise a verdict.
+    /// Whether frequent pings are needed, to decide that the link is impaired or has recovered.
     pub fn is_unsettled(&self) -> bool {
         self.is_impaired() || self.slow.is_some_and(|slow| slow.lasted >= SLOW_WATCHED) || self.lost != 0
     }
@@ -77,13 +80,13 @@ impl Quality {
         self.best
     }
 
-    /// Whether the link has no queue, and the `other` is much slower at its best.
+    /// Whether this link's pongs are not slow, and its best round trip is much shorter than that of `other`.
     pub fn is_much_faster(&self, other: &Quality) -> bool {
         let slower = |(own, other): (Span, Span)| other.0 > 2 * own.0 + DETOUR_MIN.0;
         self.slow.is_none() && self.best.zip(other.best).is_some_and(slower)
     }
 
-    /// `fastest` is the best round trip of any link to the peer.
+    /// Records a pong. `fastest` is the best round trip of any link to the peer.
     pub fn on_answer(&mut self, answer: Answer, fastest: Option<Span>, now: Instant) {
         let Answer { round_trip, lost, loaded } = answer;
         let best = self.best.map_or(round_trip, |best| best.min(round_trip));
@@ -101,14 +104,14 @@ impl Quality {
 
         if self.is_impaired() {
             match count >= SLOW_PONGS / 4 || weight >= LOSS_WEIGHT / 2 {
-                true => self.owed = PROOF << self.doublings,
-                false => self.owed -= u32::from(!is_slow),
+                true => self.probation_left = PROBATION << self.doublings,
+                false => self.probation_left -= u32::from(!is_slow),
             }
             self.recovered = Some(now);
         } else if (count >= SLOW_PONGS && lasted >= SLOW_FOR) || weight >= LOSS_WEIGHT {
             let relapse = self.recovered.is_some_and(|at| now.since(at) < RELAPSE);
             self.doublings = if relapse { DOUBLINGS_MAX.min(self.doublings + 1) } else { 0 };
-            self.owed = PROOF << self.doublings;
+            self.probation_left = PROBATION << self.doublings;
         }
     }
 
@@ -119,7 +122,7 @@ impl Quality {
             (true, None, 1..) => Condition::Lossy,
             (true, None, 0) => Condition::Recovering,
         };
-        // Pings before the oldest loss may precede the fault, and would dilute the share.
+        // Pings before the oldest loss may precede the fault, and would dilute the loss percentage.
         let pings = if series(self.lost) > 2 { u64::BITS - self.lost.leading_zeros() } else { u64::BITS };
         LinkQuality {
             condition,

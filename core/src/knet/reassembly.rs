@@ -7,17 +7,17 @@ use crate::time::{Instant, Span};
 
 /// Incomplete frames kept per peer. Senders keep the fragments of a frame together, so few are ever needed.
 const PARTIALS_MAX: usize = 16;
-/// Most bytes of incomplete frames per peer.
+/// The maximum number of bytes in the incomplete frames of one peer.
 pub const REASSEMBLY_MAX: usize = PARTIALS_MAX * FRAME_MAX;
 /// An incomplete frame is dropped this long after its latest fragment.
 const TIMEOUT: Span = Span::from_millis(2000);
 
-/// What the fragments of one frame have in common.
+/// Identifies the frame to which a fragment belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FrameId {
-    /// The sequence number, which a replayed fragment can share.
+    /// In libknet's format: the frame's sequence number. A replayed fragment can have the same one.
     Envelope(u16),
-    /// The session, and the packet counter of the first fragment.
+    /// With session keys: the number of the session, and the packet counter of the first fragment.
     Session(u32, u64),
 }
 
@@ -35,7 +35,7 @@ struct Partial {
     header: Data,
     received: [u64; 4],
     missing: u8,
-    /// All fragments but the last; empty until one of them shows their size.
+    /// All fragments but the last. It stays empty until one of them arrives and shows the fragment size.
     body: Vec<u8>,
     last: Vec<u8>,
     updated: Instant,

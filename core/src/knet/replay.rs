@@ -2,15 +2,17 @@
 
 use super::session::Serial;
 
-/// Words of the bitmap. It spans more than two windows of the ring, so a slower link's packets still count.
+/// The size of the bitmap in words. It covers more than twice Totem's flow control window, so that packets from a
+/// slower link are still accepted.
 const WORDS: u64 = 128;
 const WORD: u64 = u64::BITS as u64;
 
-/// Which recent counters have arrived. In doubt a packet counts as replayed, and Totem retransmits its frame.
+/// Records which recent packet counters have arrived. A packet that is older than the window is dropped as a replay,
+/// which is safe because Totem retransmits its frame.
 #[derive(Debug)]
 pub(super) struct ReplayWindow {
     session: u32,
-    /// The word of the highest counter.
+    /// The highest counter so far, divided by [`WORD`].
     newest: u64,
     seen: [u64; WORDS as usize],
 }
@@ -20,7 +22,7 @@ impl ReplayWindow {
         ReplayWindow { session: 0, newest: 0, seen: [0; WORDS as usize] }
     }
 
-    /// Records an authentic packet; false if it is not new.
+    /// Records an authentic packet. Returns false if it is a replay or too old.
     #[inline]
     pub fn admit(&mut self, serial: Serial) -> bool {
         if serial.session != self.session {

@@ -1,13 +1,18 @@
-//! Authenticated encryption of one ring's frames, with a key for each sender (docs/KNET.md).
+//! Session keys: authenticated encryption of one ring's frames, with a key for each sender (docs/KNET.md).
+//!
+//! This evensong extension is faster than libknet's encryption format (the *envelope*) and rejects replays. A session
+//! lasts as long as its ring. To *seal* a packet is to encrypt and authenticate it, and to *open* is the reverse. A
+//! datagram has this format:
 //!
 //! ```text
 //! magic (4) | sender u16 | packet counter u48 | encrypted packet | tag (16)
 //! ```
 //!
 //! Integers are big-endian. The first 12 bytes are both the nonce and the associated data. A key is derived from the
-//! cluster key, the session's salt, the sender's id, and the counter's high bits, its *phase*. The counter only grows, also
-//! across key rotations, so no nonce repeats under a key. The salt is a hash of the ring id and of a random value from
-//! every member, so it is new even if one member's generator repeats itself, as after the revert of a virtual machine.
+//! cluster key, the session's salt, the sender's id, and the counter's high bits, its *phase*. The counter only grows,
+//! also across key rotations, so no nonce repeats under a key. The salt is a hash of the ring id and of a random value
+//! from every member, so it is new even if one member's random generator repeats itself, as after a virtual machine is
+//! reverted to a snapshot.
 
 use std::fmt::Debug;
 use std::ops::Range;
@@ -22,7 +27,7 @@ use crate::output::{Salt, SessionStep};
 use crate::run::Run;
 use crate::time::Instant;
 
-/// Starts every datagram of a session. Its first byte is no knet version.
+/// Starts every datagram of a session. Its first byte is not a valid knet version.
 const MAGIC: [u8; 4] = [0xe5, 0x6e, 0xc3, 0x01];
 /// Bytes of the header.
 pub const NONCE: usize = 12;
@@ -60,7 +65,7 @@ pub struct Sealer<S> {
 }
 
 impl<S: SessionKey> Sealer<S> {
-    /// What sealing adds. It is less than any envelope with a cipher, so both fit the same MTU.
+    /// The bytes that sealing adds. libknet's format adds more with any cipher, so a packet fits the MTU in both.
     pub const OVERHEAD: Overhead = Overhead { header: NONCE, block: 0, tag: TAG };
 
     /// The key, and the counters that are reserved for the batch.
@@ -83,7 +88,7 @@ impl<S: SessionKey> Sealer<S> {
     }
 }
 
-/// The keys of the current ring. Without any, all frames keep knet's envelope.
+/// The session keys of the current ring. Without a session, all frames are sent in libknet's format.
 #[derive(Debug)]
 pub struct Session<K: PacketKey> {
     node: NodeId,
@@ -95,7 +100,7 @@ pub struct Session<K: PacketKey> {
     /// All members can open this node's packets.
     started: bool,
     counter: u64,
-    /// The state of the keyring that the members' keys were derived from.
+    /// The [`Keyring::generation`] from which the members' keys were derived.
     generation: u64,
     tries: Tries,
 }
@@ -107,12 +112,12 @@ impl<K: PacketKey + PartialEq> Session<K> {
         Session { node, number: 0, ring, salt, members: Vec::new(), started: false, counter: 0, generation: 0, tries }
     }
 
-    /// Takes a step of the node, before the frames that follow it are sent.
+    /// Applies a change of session that the node has output. Call it before sending the frames of later outputs.
     pub fn apply(&mut self, step: SessionStep) {
         match step {
             SessionStep::End => (self.members, self.started) = (Vec::new(), false),
             SessionStep::Accept { ring, salts } => {
-                let (number, salt) = (self.number.wrapping_add(1), K::digest(&describe(ring, &salts)));
+                let (number, salt) = (self.number.wrapping_add(1), K::digest(&salt_input(ring, &salts)));
                 let members = salts.into_iter().map(|(node, _)| (node, DerivedKeys::default())).collect();
                 *self = Session { number, ring, salt, members, ..Session::new(self.node) };
             }
@@ -120,14 +125,15 @@ impl<K: PacketKey + PartialEq> Session<K> {
         }
     }
 
-    /// Whether frames for all peers are sealed with session keys. A reachable node outside the ring must be able to read
-    /// them, or two busy rings would not find each other.
+    /// Whether frames for all peers are sealed with session keys. A reachable node outside the ring must be able to
+    /// read them, or two busy rings would not find each other.
     pub fn is_in_use(&mut self, engine: &Engine, keys: &Keyring<K>) -> bool {
         self.started && engine.recipients().all(|node| self.position(node).is_some()) && self.own_key(keys).is_some()
     }
 
-    /// [`Engine::send`] for frames of `ring`, as [`ring_of`](crate::wire::frame::ring_of) finds it before compression.
-    /// Without a sealer, the batch takes the envelope.
+    /// Like [`Engine::send`], and also returns the sealer for the batch. `ring` is the result of
+    /// [`ring_of`](crate::wire::frame::ring_of) for the uncompressed frames. If there is no sealer, the caller sends
+    /// the batch in libknet's format.
     pub fn send(
         &mut self,
         (engine, keys): (&mut Engine, &Keyring<K>),
@@ -158,20 +164,21 @@ impl<K: PacketKey + PartialEq> Session<K> {
     }
 
     fn own_key(&mut self, keys: &Keyring<K>) -> Option<K::Session> {
-        self.follow(keys);
+        self.drop_outdated_keys(keys);
         let own = self.position(self.node)?;
         let phase = self.counter >> K::Session::PHASE_BITS;
         let derive = || keys.active().derive(&self.salt, self.node, phase);
         self.members[own].1.with_key(Role::Active, phase, derive, |key| Some(key.clone()))
     }
 
-    /// Tells the time before datagrams are opened, which limits the work that forged ones cause.
+    /// Must be called before datagrams are opened. It refills the rate limit on key derivations for forged packets.
     #[inline]
     pub fn on_reception(&mut self, now: Instant) {
         self.tries.refill(now);
     }
 
-    /// Appends the packet of a datagram to `out`. Returns its range there, and the key that opened it.
+    /// Opens a datagram and appends its packet to `out`. Returns the packet's range there, the role of the key that
+    /// opened it, and its serial.
     #[inline]
     pub(super) fn open(
         &mut self,
@@ -179,7 +186,7 @@ impl<K: PacketKey + PartialEq> Session<K> {
         datagram: &[u8],
         out: &mut BytesMut,
     ) -> Option<(Range<usize>, Role, Serial)> {
-        self.follow(keys);
+        self.drop_outdated_keys(keys);
         let (&nonce, sealed) = datagram.split_first_chunk::<NONCE>().filter(|(_, sealed)| sealed.len() > TAG)?;
         let fields = u64::from_be_bytes(*nonce.last_chunk()?);
         let (sender, counter) = (NodeId((fields >> COUNTER_BITS) as u32), fields % (1 << COUNTER_BITS));
@@ -203,7 +210,7 @@ impl<K: PacketKey + PartialEq> Session<K> {
 
     /// Drops the derived keys when the cluster's keys have changed.
     #[inline]
-    fn follow(&mut self, keys: &Keyring<K>) {
+    fn drop_outdated_keys(&mut self, keys: &Keyring<K>) {
         if std::mem::replace(&mut self.generation, keys.generation()) != keys.generation() {
             self.members.iter_mut().for_each(|(_, keys)| keys.clear());
         }
@@ -214,8 +221,8 @@ impl<K: PacketKey + PartialEq> Session<K> {
     }
 }
 
-/// What the salt of a session is the hash of: the ring id, and each member's id and random value.
-fn describe(ring: RingId, salts: &[(NodeId, Salt)]) -> Vec<u8> {
+/// The input to the hash that gives a session's salt: the ring id, and each member's id and random value.
+fn salt_input(ring: RingId, salts: &[(NodeId, Salt)]) -> Vec<u8> {
     let mut bytes = [&ring.rep.0.to_be_bytes()[..], &ring.seq.to_be_bytes()].concat();
     for (node, salt) in salts {
         bytes.extend(node.0.to_be_bytes().iter().chain(salt));
@@ -223,7 +230,7 @@ fn describe(ring: RingId, salts: &[(NodeId, Salt)]) -> Vec<u8> {
     bytes
 }
 
-/// Whether a datagram looks like one of a session. One random IV in four billion does too.
+/// Whether a datagram starts with [`MAGIC`]. In libknet's format, one random IV in four billion does too.
 #[inline]
 pub(super) fn is_marked(datagram: &[u8]) -> bool {
     datagram.starts_with(&MAGIC)

@@ -1,4 +1,4 @@
-//! The engine's configuration.
+//! The configuration of the knet engine. Most fields correspond to options in corosync.conf.
 
 use std::net::IpAddr;
 
@@ -32,7 +32,7 @@ pub struct LinkSettings {
     pub ping_timeout: Span,
     /// `knet_ping_precision`: samples in the mean latency.
     pub ping_precision: u32,
-    /// `knet_pong_count`: the link comes up with the pong after these.
+    /// `knet_pong_count`: the link comes up after more than this many pongs.
     pub pong_count: u32,
 }
 
@@ -66,7 +66,7 @@ pub struct Settings {
     pub pmtud_interval: Span,
     /// `knet_mtu`: a fixed IP MTU instead of discovery.
     pub mtu: Option<u32>,
-    /// `block_unlisted_ips`. Data must come from one of the sender's addresses in any case.
+    /// `block_unlisted_ips`. Even if it is off, data must come from one of the sender's configured addresses.
     pub block_unlisted: bool,
     /// The overhead of the active key.
     pub overhead: Overhead,

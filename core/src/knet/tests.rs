@@ -1,4 +1,6 @@
-//! Two engines joined by two links.
+//! Tests of the knet engine: two engines are joined by two simulated links with adjustable MTU, delay and loss.
+//!
+//! A status frame is an evensong extension of Totem, which members exchange while the token is late.
 
 mod quality;
 
@@ -35,13 +37,13 @@ type Queue = VecDeque<(Instant, Vec<u8>)>;
 struct Pair {
     engines: [Engine; 2],
     /// The largest IP packet that each link carries; the interfaces have an MTU of 1500.
-    carries: [usize; 2],
-    /// Nanoseconds in the queue, and the loss in percent, by link and sending side.
+    path_mtu: [usize; 2],
+    /// The delay in nanoseconds, by link and sending side. `loss` is in percent, and indexed likewise.
     delay: [[u64; 2]; 2],
     loss: [[u32; 2]; 2],
     queues: [[Queue; 2]; 2],
-    dice: u32,
-    /// The last sequence number of a frame that a test made for node 2.
+    random: u32,
+    /// The sequence number of the last packet that a test injected as coming from node 2.
     seq: u16,
     now: Instant,
     /// Control packets that node 2 sent.
@@ -54,11 +56,11 @@ impl Pair {
         let engines = [0, 1].map(|side| engine(side, policy, Instant(0)));
         let mut pair = Pair {
             engines,
-            carries: [1500; 2],
+            path_mtu: [1500; 2],
             delay: [[0; 2]; 2],
             loss: [[0; 2]; 2],
             queues: Default::default(),
-            dice: 1,
+            random: 1,
             seq: 0,
             now: Instant(0),
             captured: vec![],
@@ -70,8 +72,8 @@ impl Pair {
 
     fn carry(&mut self, side: usize, link: LinkId, packet: &[u8]) {
         let at = usize::from(link.0);
-        self.dice = self.dice.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
-        if packet.len() + 28 <= self.carries[at] && (self.dice >> 16) % 100 >= self.loss[at][side] {
+        self.random = self.random.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+        if packet.len() + 28 <= self.path_mtu[at] && (self.random >> 16) % 100 >= self.loss[at][side] {
             self.queues[at][side].push_back((self.now.after(Span(self.delay[at][side])), packet.to_vec()));
             self.drain(side, link);
         }
@@ -139,15 +141,15 @@ fn each_policy_delivers_every_frame_once() {
 fn a_retransmitted_token_fails_over_long_before_the_ping_timeout() {
     let mut pair = Pair::new(Policy::Passive);
     pair.events();
-    pair.carries[0] = 0;
+    pair.path_mtu[0] = 0;
     assert_eq!([pair.send(2, b"token"), pair.send(2, b"token")], [vec![0], vec![0, 1]]);
     pair.run(70);
     assert_eq!((pair.send(0, b"data"), pair.events()), (vec![0, 1], vec![]));
     pair.run(1500);
     assert_eq!(pair.events(), [Event::LinkDown(path(0)), Event::BestLink { path: path(1), priority: 1 }]);
-    pair.carries[0] = 1500;
+    pair.path_mtu[0] = 1500;
     pair.run(1400);
-    assert_eq!(pair.send(0, b"data"), [1], "knet_pong_count damps a redundant link");
+    assert_eq!(pair.send(0, b"data"), [1], "a redundant link must wait for knet_pong_count pongs");
     pair.run(900);
     assert_eq!(pair.send(0, b"data"), [0]);
 }
@@ -160,11 +162,11 @@ fn status() -> Vec<u8> {
 #[test]
 fn a_status_frame_arrives_once_over_any_link_in_any_state() {
     for policy in [Policy::Passive, Policy::Active, Policy::RoundRobin] {
-        for (outage_ms, carries) in [(0, [1500; 2]), (0, [0, 1500]), (2000, [0, 1500]), (20_000, [1500, 0])] {
+        for (outage_ms, path_mtu) in [(0, [1500; 2]), (0, [0, 1500]), (2000, [0, 1500]), (20_000, [1500, 0])] {
             let mut pair = Pair::new(policy);
-            pair.carries = [0; 2];
+            pair.path_mtu = [0; 2];
             pair.run(outage_ms);
-            pair.carries = carries;
+            pair.path_mtu = path_mtu;
             assert_eq!((pair.send(2, &status()), &pair.delivered), (vec![0, 1], &vec![status()]));
         }
         let mut pair = Pair::new(policy);
@@ -188,13 +190,13 @@ fn a_link_that_loses_too_much_for_data_carries_no_status_either() {
 #[test]
 fn a_status_frame_makes_data_fail_over_and_resume() {
     let mut pair = Pair::new(Policy::Passive);
-    pair.carries[0] = 0;
+    pair.path_mtu[0] = 0;
     pair.send(2, &status());
     pair.run(60);
     assert_eq!(pair.send(0, b"data"), [0, 1]);
-    pair.carries = [0; 2];
+    pair.path_mtu = [0; 2];
     pair.run(20_000);
-    pair.carries[1] = 1500;
+    pair.path_mtu[1] = 1500;
     pair.send(2, &status());
     pair.run(45);
     pair.delivered.clear();
@@ -217,12 +219,12 @@ fn a_status_frame_does_not_hide_a_retransmitted_token() {
 }
 
 #[test]
-fn a_silent_peer_is_sent_to_for_a_while() {
+fn data_is_sent_to_a_silent_peer_during_the_grace_period() {
     let mut pair = Pair::new(Policy::Active);
-    pair.carries = [0; 2];
+    pair.path_mtu = [0; 2];
     pair.run(2000);
     assert!(!pair.engines[0].is_reachable(NodeId(2)));
-    pair.carries = [20 + 28; 2];
+    pair.path_mtu = [20 + 28; 2];
     pair.send(0, b"data");
     assert_eq!(pair.delivered, [b"data"]);
     pair.run(12_000);
@@ -232,7 +234,7 @@ fn a_silent_peer_is_sent_to_for_a_while() {
 #[test]
 fn a_new_black_hole_is_found_while_large_frames_are_sent() {
     let mut pair = Pair::new(Policy::Passive);
-    pair.carries[0] = 1234;
+    pair.path_mtu[0] = 1234;
     pair.send(0, &[1; 5000]);
     pair.run(1000);
     pair.send(0, &[2; 5000]);
@@ -240,17 +242,17 @@ fn a_new_black_hole_is_found_while_large_frames_are_sent() {
     pair.run(3000);
     assert!(pair.events().contains(&Event::BlackHole { path: path(0), route: 1500, found: 1234 }));
     assert_eq!(pair.engines[0].data_mtu(), 1234 - 54);
-    for (carries, connected) in [(300, false), (1500, true)] {
-        pair.carries[0] = carries;
+    for (path_mtu, connected) in [(300, false), (1500, true)] {
+        pair.path_mtu[0] = path_mtu;
         pair.run(32_000);
         assert_eq!((pair.connected(), pair.engines[0].data_mtu()), (vec![connected, true], 1446));
     }
 }
 
 #[test]
-fn a_link_that_carries_only_pings_is_backed_up_before_it_is_given_up() {
+fn a_link_that_carries_only_pings_gets_a_backup_before_it_is_marked_unusable() {
     let mut pair = Pair::new(Policy::Passive);
-    pair.carries[0] = 300;
+    pair.path_mtu[0] = 300;
     pair.send(0, &[1; 1000]);
     pair.run(1200);
     assert_eq!((pair.send(0, &[2; 1000]), pair.connected()), (vec![0, 1], vec![true; 2]));
@@ -260,8 +262,8 @@ fn a_link_that_carries_only_pings_is_backed_up_before_it_is_given_up() {
 #[test]
 fn a_path_that_shrinks_during_a_search_is_noticed() {
     let mut pair = Pair::new(Policy::Passive);
-    for (carries, ms, fits) in [(1000, 4000, 946), (1400, 100, 946), (800, 500, 522)] {
-        pair.carries[0] = carries;
+    for (path_mtu, ms, fits) in [(1000, 4000, 946), (1400, 100, 946), (800, 500, 522)] {
+        pair.path_mtu[0] = path_mtu;
         pair.engines[0].recheck(pair.now);
         pair.run(ms);
         assert_eq!(pair.engines[0].data_mtu(), fits);
@@ -284,9 +286,9 @@ fn replayed_pongs_keep_no_link_up() {
     let mut pair = Pair::new(Policy::Passive);
     let captured = pair.captured.clone();
     for _ in 0..20 {
-        pair.carries = [1500; 2];
+        pair.path_mtu = [1500; 2];
         captured.iter().for_each(|control| pair.carry(1, control.path.link, &control.packet));
-        pair.carries = [0; 2];
+        pair.path_mtu = [0; 2];
         pair.run(100);
     }
     assert_eq!(pair.connected(), [false; 2]);

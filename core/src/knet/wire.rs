@@ -1,4 +1,4 @@
-//! The packet format. Integers are big-endian.
+//! Encodes and decodes knet packets, in the format of libknet 1.x. Integers are big-endian.
 //!
 //! | packet | fields after version (1), type, sender u16 and two reserved bytes |
 //! |---|---|
@@ -18,7 +18,7 @@ pub const DATA_HEADER: usize = 14;
 pub const HEADER_MAX: usize = 26;
 /// Bytes of a probe without its padding.
 pub const PROBE_HEADER: usize = 9;
-/// Most fragments of a frame.
+/// The maximum number of fragments of a frame.
 pub const FRAGMENTS_MAX: u8 = 254;
 
 const VERSION: u8 = 1;
@@ -67,17 +67,18 @@ pub struct Data {
     pub compression: u8,
     /// Whether the frame is for all peers.
     pub broadcast: bool,
-    /// Fragments of the frame.
+    /// The number of fragments of the frame.
     pub count: u8,
-    /// 1 to `count`; 0 if there is only one.
+    /// The number of this fragment, from 1 to `count`; 0 if the frame is not fragmented.
     pub number: u8,
     /// 0 for Totem, 1 for nozzle.
     pub channel: u8,
 }
 
 impl Data {
-    /// The header of a frame that is sealed in advance and sent repeatedly, by the sentinel. No other frame has sequence
-    /// number 0, which exempts it from the duplicate filter.
+    /// The header for the frames of the sentinel, a separate process that reports to the peers when the daemon dies.
+    /// Its frames are encrypted in advance and sent repeatedly. No other frame has sequence number 0, and the duplicate
+    /// filter ignores that number.
     pub const DETACHED: Data = Data { seq: 0, compression: 0, broadcast: true, count: 1, number: 0, channel: 0 };
 
     /// The encoded header.
@@ -94,11 +95,11 @@ impl Data {
 pub struct Ping {
     /// The link under test.
     pub link: LinkId,
-    /// Meaningful only to the sender of the ping.
+    /// A timestamp that the pong echoes. Only the sender of the ping interprets it.
     pub time: [u8; 16],
-    /// Its last data sequence number; 0 after a start.
+    /// The sender's last data sequence number; 0 after a start.
     pub seq: u16,
-    /// Sent by the timer, not because of the sequence number.
+    /// True for a heartbeat ping, false for an extra ping that only reports the sequence number.
     pub timed: bool,
 }
 
@@ -118,11 +119,11 @@ pub enum Body<'a> {
     Data(Data, &'a [u8]),
     /// A heartbeat.
     Ping(Ping),
-    /// Its answer.
+    /// The reply to a ping.
     Pong(Ping),
     /// A probe with this many bytes of padding.
     Probe(Probe, usize),
-    /// Its answer.
+    /// The reply to a probe.
     ProbeReply(Probe),
 }
 

@@ -1,4 +1,8 @@
-//! Slow and lossy links.
+//! Tests of how the knet engine detects slow and lossy links and moves data away from them.
+//!
+//! Such a link is *impaired*, and becomes good again after a *probation* of good pongs. When all links to a peer have
+//! timed out, data is still exchanged for a *grace period*. A *classic* join is a join message of corosync's membership
+//! protocol, without evensong's leases.
 
 use super::*;
 use crate::stats::knet::{Condition, LinkQuality};
@@ -12,12 +16,12 @@ impl Pair {
         self.engines[0].stats().links[link].2.quality
     }
 
-    /// Times that each link became impaired.
+    /// How often each link became impaired.
     fn impairments(&self) -> Vec<u32> {
         self.engines[0].stats().links.iter().map(|link| link.2.impaired_count).collect()
     }
 
-    /// The links that two frames of node 1 take.
+    /// Sends two frames from node 1, and returns the links that they took.
     fn used(&mut self) -> Vec<u8> {
         let mut links = [self.send(0, b"a"), self.send(0, b"b")].concat();
         links.sort_unstable();
@@ -25,7 +29,7 @@ impl Pair {
         links
     }
 
-    /// Milliseconds until a condition holds.
+    /// Runs until `done` holds, and returns the milliseconds that this took.
     #[track_caller]
     fn wait(&mut self, limit: usize, done: impl Fn(&mut Pair) -> bool) -> usize {
         for ms in (0..limit).step_by(10) {
@@ -63,7 +67,7 @@ fn data_leaves_a_queue_that_fills_gradually_or_at_once_in_either_direction() {
 }
 
 #[test]
-fn a_link_that_is_congested_from_the_start_is_left() {
+fn data_leaves_a_link_that_is_congested_from_the_start() {
     let mut pair = Pair::new(Policy::Passive);
     pair.delay[0][0] = 400 * MS;
     pair.engines[0] = engine(0, Policy::Passive, pair.now);
@@ -86,7 +90,7 @@ fn data_leaves_a_lossy_link_and_stays_away() {
 }
 
 #[test]
-fn active_mode_names_a_slow_link_and_keeps_using_it() {
+fn active_mode_reports_a_slow_link_and_keeps_using_it() {
     let mut pair = Pair::new(Policy::Active);
     pair.delay[0][0] = 300 * MS;
     pair.run(5000);
@@ -113,7 +117,7 @@ fn an_impaired_link_takes_over_from_one_that_fails() {
     let mut pair = Pair::new(Policy::Passive);
     pair.delay[0][0] = 300 * MS;
     pair.leaves_link_0(5000);
-    pair.carries[1] = 0;
+    pair.path_mtu[1] = 0;
     pair.run(850);
     assert_eq!(pair.used(), [0, 1]);
     pair.run(1500);
@@ -162,9 +166,9 @@ fn occasional_loss_under_load_impairs_no_link_but_heavy_loss_does() {
 fn outages_and_pauses_of_the_peer_impair_no_link() {
     let mut pair = Pair::new(Policy::Passive);
     for ms in [1000, 3000, 20_000] {
-        pair.carries = [0; 2];
+        pair.path_mtu = [0; 2];
         pair.run(ms);
-        pair.carries = [1500; 2];
+        pair.path_mtu = [1500; 2];
         pair.run(4000);
         // A paused peer answers all pings when it resumes.
         for left in (0..ms as u64 / 10).rev() {
@@ -177,9 +181,9 @@ fn outages_and_pauses_of_the_peer_impair_no_link() {
 }
 
 #[test]
-fn data_returns_after_a_proof_that_doubles_with_each_relapse() {
+fn data_returns_after_a_probation_that_doubles_with_each_relapse() {
     let mut pair = Pair::new(Policy::Passive);
-    for (calm_ms, proof_ms) in [(0, 6400), (0, 12_800), (0, 25_600), (600_000, 6400)] {
+    for (calm_ms, probation_ms) in [(0, 6400), (0, 12_800), (0, 25_600), (600_000, 6400)] {
         pair.run(calm_ms);
         pair.delay[0][0] = 150 * MS;
         pair.leaves_link_0(5000);
@@ -188,7 +192,7 @@ fn data_returns_after_a_proof_that_doubles_with_each_relapse() {
         pair.run(1000);
         assert_eq!(pair.quality(0).condition, Condition::Recovering);
         let waited = 1000 + pair.wait(30_000, |pair| pair.used() == [0]);
-        assert!(waited.abs_diff(proof_ms) < 300, "{waited} ms");
+        assert!(waited.abs_diff(probation_ms) < 300, "{waited} ms");
         assert_eq!(pair.events(), [Event::Recovered(path(0)), Event::BestLink { path: path(0), priority: 1 }]);
     }
     let pings = |pair: &Pair| pair.engines[0].stats().links[0].2.ping.tx_packets;
@@ -197,10 +201,10 @@ fn data_returns_after_a_proof_that_doubles_with_each_relapse() {
     assert_eq!(pings(&pair) - before, 10, "pings return to their interval");
 }
 
-/// Only link 0 works.
+/// A pair in which link 1 is dead, and link 0 has this `loss` in percent for each direction.
 fn lossy_pair(loss: [u32; 2], seed: u32) -> Pair {
     let mut pair = Pair::new(Policy::Passive);
-    (pair.carries[1], pair.loss[0], pair.dice) = (0, loss, seed);
+    (pair.path_mtu[1], pair.loss[0], pair.random) = (0, loss, seed);
     pair
 }
 
@@ -302,7 +306,8 @@ fn data_renews_the_grace_but_joins_do_not() {
     }
 }
 
-/// Pings per second to `peers` that have stopped answering, or else while a token is retransmitted every 10 ms.
+/// The pings per second that a node sends to this many `peers`. If `silent`, the peers have stopped answering.
+/// Otherwise the node retransmits a token every 10 ms.
 fn pings_per_second(peers: u8, silent: bool) -> usize {
     let host = |number: u8| IpAddr::from([10, 0, 0, number]);
     let engine = |node: u8, others: std::ops::RangeInclusive<u8>| {
@@ -342,7 +347,7 @@ fn extra_pings_do_not_add_to_an_overload_of_many_peers() {
 }
 
 #[test]
-fn pings_of_many_peers_get_one_in_return_until_that_is_answered() {
+fn with_many_peers_incoming_pings_trigger_only_one_early_ping_until_it_is_answered() {
     let host = |number: u8| IpAddr::from([10, 0, 0, number]);
     let engine = |node: u8, others: std::ops::RangeInclusive<u8>| {
         let peer = |other| PeerSettings { node: NodeId(u32::from(other)), addresses: [Some(host(other)); LINKS_MAX] };
@@ -362,7 +367,7 @@ fn pings_of_many_peers_get_one_in_return_until_that_is_answered() {
 }
 
 #[test]
-fn path_mtu_discovery_is_not_taken_for_loss() {
+fn path_mtu_discovery_does_not_count_as_loss() {
     let mut pair = Pair::new(Policy::Passive);
     for _ in 0..700 {
         assert_eq!(pair.quality(0).loss_percent, 0, "at {:?}", pair.now);
