@@ -1,6 +1,6 @@
-//! What a node of ours tells the others after every new ring: service 20, function 1. Nodes of
-//! the original know no service 20 and pass over it, so a ring in which every member has sent
-//! this message consists of our nodes only, and may use what they all can do.
+//! The capability announcement, which an evensong node multicasts on every new ring: service 20, function 1. corosync
+//! has no service 20 and ignores the message. If every member has sent it, the ring consists only of evensong nodes,
+//! and may use the extensions that all of them support.
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -8,15 +8,14 @@
 //! | 16 | 4 | version of the sender's message, 1 |
 //! | 20 | 4 | lowest version whose readers understand it, 1 |
 //! | 24 | 8 | flags, see [`Capability::flags`] |
-//! | 32 | 12 | ring it was sent for, packed; padding |
-//! | 48 | 4 | window the sender could work with, frames in a rotation |
-//! | 52 | 4 | frames the sender could send in one visit of the token |
+//! | 32 | 12 | id of the ring that it was sent for, followed by 4 bytes of padding |
+//! | 48 | 4 | the window that the sender supports, in frames per token rotation |
+//! | 52 | 4 | the frames that the sender could send each time it holds the token |
 //!
-//! 56 bytes. How it may change: a later version appends fields, keeps these, and raises the
-//! version; readers pass over what they do not know, flags included. Only a version in which a
-//! field here means something else raises the lowest version: older readers then take the
-//! sender for a node of the original. The ring is in it because a message may wait in a queue
-//! until the ring after the one that it was made for.
+//! The message has 56 bytes. It names its ring because it may wait in a queue until the next ring has formed.
+//!
+//! A later version may append fields and raise the version; readers ignore unknown fields and flags. The lowest version
+//! is raised only if an existing field changes its meaning. Older readers then treat the sender as a corosync node.
 
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
 use evensong_proto::ids::RingId;
@@ -24,15 +23,16 @@ use evensong_proto::ids::RingId;
 use crate::wire::frame::{read_ring, write_ring, RING_ID};
 use crate::wire::service::{begin, SERVICE_HEADER};
 
-/// Number of the service, shared with evs.
+/// The service id, which is shared with evs.
 pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
-/// Number of the function.
+/// The function id.
 pub const ANNOUNCE: u32 = 1;
 /// Flag: the node has congestion control. Its `window` is an upper bound, and its `max_messages` is 0, which keeps
 /// nodes of release 0.1.0 at corosync's window instead of a fixed large one.
 ///
-/// Release 0.2.0 announces it as flag 2, and on a ring that shares that flag it postpones its token timeout while old
-/// frames arrive, and so keeps quorum when it is cut off. Without the flag it uses corosync's window and timeout.
+/// Release 0.2.0 announces congestion control as flag 2, which must not be sent. If all members set that flag, a 0.2.0
+/// node postpones its token timeout while old frames arrive, and so keeps quorum when it is cut off. Without the flag
+/// it uses corosync's window and timeout.
 pub const CONGESTION_CONTROL: u64 = 1 << 8;
 /// The node decodes [compact](super::cpg::compact) cpg messages.
 pub const COMPACT_CPG: u64 = 1 << 3;
@@ -46,28 +46,28 @@ pub const VERSION: u32 = 1;
 pub const BACKPRESSURE: u64 = 1;
 /// Flag: the node takes part in version 1 of the SA Forum services.
 pub const SAF: u64 = 1 << 4;
-/// Flag: its replica of them has been used, so the participants must compare theirs.
+/// Flag: the node's replica of the SA Forum state has been used, so the participants must compare their replicas.
 pub const SAF_USED: u64 = 1 << 5;
-/// A field of the flags: the share of the SA Forum memory limits that the node can hold, in 256ths. 0: the node always
-/// applies the full limits.
+/// A field within the flags: the fraction of the SA Forum memory limits that the node has memory for, in 256ths. 0
+/// means that the node always applies the full limits.
 pub const SAF_SHARE: u64 = 0x1ff << SAF_SHARE_SHIFT;
 /// The lowest bit of [`SAF_SHARE`].
 pub const SAF_SHARE_SHIFT: u32 = 48;
 const SIZE: usize = SERVICE_HEADER + 2 * 4 + 8 + RING_ID + 4 + 2 * 4;
 const _: () = assert!(SIZE == 56);
 
-/// What a node can do beyond the original.
+/// The extensions to corosync's protocol that a node supports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Capability {
     /// Version of the message; [`VERSION`] from this build.
     pub version: u32,
-    /// Bits for single abilities, such as [`BACKPRESSURE`]. Unknown ones are kept as they came.
+    /// One bit per extension, such as [`BACKPRESSURE`]. Unknown bits are preserved.
     pub flags: u64,
-    /// The ring that it is said for.
+    /// The ring for which the announcement is valid.
     pub ring: RingId,
-    /// Window the node could work with, frames in a rotation.
+    /// The window that the node supports, in frames per token rotation.
     pub window: u32,
-    /// Frames it could send in one visit of the token.
+    /// The frames that the node could send each time it holds the token.
     pub max_messages: u32,
 }
 
@@ -85,8 +85,8 @@ impl Capability {
         writer.u32(self.max_messages);
     }
 
-    /// Reads a message from its service header on; `None` for other functions, and for versions
-    /// that this build does not understand.
+    /// Decodes a message that starts at its service header; `None` for other functions, and for versions that this
+    /// build does not understand.
     pub fn decode(function: u32, bytes: &[u8], order: Order) -> Result<Option<Capability>, DecodeError> {
         if function != ANNOUNCE {
             return Ok(None);

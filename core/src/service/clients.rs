@@ -1,5 +1,5 @@
-//! The local clients of a service, sorted by number. Few and looked up often, so numbers and
-//! states lie in two flat lists.
+//! A map from the local clients of a service to their state. There are few clients and many lookups, so ids and states
+//! are kept in two parallel vectors, sorted by id.
 
 use std::cell::Cell;
 
@@ -10,7 +10,7 @@ use evensong_proto::ids::ClientId;
 pub struct Clients<T> {
     ids: Vec<ClientId>,
     states: Vec<T>,
-    /// The position that was found last. Requests come in batches of one client.
+    /// The position of the last lookup. It usually hits, because a client's requests are handled in batches.
     recent: Cell<usize>,
 }
 
@@ -21,7 +21,7 @@ impl<T> Default for Clients<T> {
 }
 
 impl<T> Clients<T> {
-    /// Adds a client; one that is there already stays as it is.
+    /// Adds a client. Returns false, and changes nothing, if it is already present.
     pub fn insert(&mut self, client: ClientId, state: T) -> bool {
         let Err(at) = self.ids.binary_search(&client) else { return false };
         self.ids.insert(at, client);
@@ -29,7 +29,7 @@ impl<T> Clients<T> {
         true
     }
 
-    /// Takes a client out.
+    /// Removes a client and returns its state.
     pub fn remove(&mut self, client: ClientId) -> Option<T> {
         let at = self.ids.binary_search(&client).ok()?;
         self.ids.remove(at);

@@ -1,8 +1,8 @@
-//! The interface between the node and a service that is not on the multicast path.
+//! The interface between the node and its control services, which are all services except cpg and evs.
 //!
-//! A service is called for requests, ring messages, membership changes, cmap changes and timers. It reads
-//! from a [`Context`] and leaves its effects there. Services never call each other: they share only cmap,
-//! quorum verdicts and the order of the ring.
+//! A service is called for requests, ring messages, membership changes, cmap changes and timers. It reads from a
+//! [`Context`] and leaves its effects there. Services never call each other: they share only cmap, the quorum state
+//! ([`Verdict`]) and the ring's message order.
 
 use std::any::Any;
 use std::collections::VecDeque;
@@ -51,14 +51,14 @@ impl Outgoing {
 /// The two maps that cmap clients see.
 #[derive(Debug, Default)]
 pub struct Maps {
-    /// The configuration, and what services tell.
+    /// The configuration, and the runtime state that services publish.
     pub config: Map,
     /// Statistics.
     pub stats: Map,
 }
 
 impl Maps {
-    /// Carries out changes of the caller. What the rules do not allow is left out.
+    /// Applies edits from the daemon. An edit that the map rejects is skipped.
     pub fn edit(&mut self, edits: &[MapEdit]) {
         for edit in edits {
             let _refused = match edit {
@@ -71,43 +71,43 @@ impl Maps {
     }
 }
 
-/// What the quorum provider has decided about this partition.
+/// The quorum provider's decision on whether this partition is quorate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verdict {
-    /// Whether it may act.
+    /// Whether the partition is quorate.
     pub quorate: bool,
-    /// Its ring.
+    /// The partition's ring id.
     pub ring: RingId,
-    /// Its members.
+    /// The partition's members.
     pub members: Vec<NodeId>,
 }
 
-/// What a service works with while it handles something.
+/// The inputs and output queues of one call to a service.
 pub struct Context<'a> {
-    /// When it happens.
+    /// The current time.
     pub now: Instant,
     /// The node's configuration.
     pub config: &'a NodeConfig,
     /// Members of the ring as of the last regular configuration.
     pub members: &'a [NodeId],
-    /// Whether all of them are nodes of ours.
+    /// Whether all members are evensong nodes.
     pub all_evensong: bool,
-    /// What is known of the network.
+    /// The addresses and states of the network links.
     pub links: &'a [Link],
-    /// The maps; whoever tracks a key is told of changes.
+    /// The cmap maps. Clients that track a key are notified of changes to it.
     pub maps: &'a mut Maps,
-    /// What the caller of the node is to do.
+    /// Outputs for the daemon.
     pub outputs: &'a mut VecDeque<Output>,
     /// Messages for all members, this node included.
     pub sends: &'a mut Vec<Outgoing>,
-    /// Verdicts of the quorum provider; the quorum service tells programs.
+    /// Decisions of the quorum provider, which the quorum service reports to its clients.
     pub verdicts: &'a mut Vec<Verdict>,
-    /// The configuration, if it is another one from now on.
+    /// A service stores a new configuration here to replace the node's.
     pub adjusted: &'a mut Option<Box<NodeConfig>>,
 }
 
 impl Context<'_> {
-    /// Tells a client something.
+    /// Sends an event to a client.
     pub fn tell(&mut self, to: ClientId, event: impl Into<ControlEvent>) {
         self.outputs.push_back(Output::ControlEvent { to, event: Box::new(event.into()) });
     }
@@ -122,20 +122,20 @@ impl Context<'_> {
         self.outputs.push_back(observation.into());
     }
 
-    /// A line for the log.
+    /// Writes a line to the log.
     pub fn log(&mut self, level: LogLevel, subsystem: &'static str, text: String) {
         self.outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem, text })));
     }
 }
 
-/// How a request ends.
+/// The result of a request.
 #[derive(Debug)]
 pub enum Outcome<A> {
-    /// With this answer, if any.
+    /// It succeeded, with this answer, if any.
     Done(Option<A>),
-    /// With an error.
+    /// It failed with this error.
     Refused(Status),
-    /// The service answers later by an [`Output::Reply`] of its own.
+    /// The service will reply later, with [`Context::answer`].
     Later,
 }
 
@@ -164,9 +164,9 @@ impl<A> Outcome<A> {
 pub struct Demand {
     /// [`ControlService::poll_message`] has a message.
     pub has_output: bool,
-    /// [`ControlService::defers`] holds for some requests.
+    /// [`ControlService::defers`] currently returns true for some requests.
     pub congested: bool,
-    /// It has divided the work for a message over ticks, and the next deliveries should wait for that.
+    /// The service is spreading the work for one message over several ticks, and further deliveries should wait.
     pub busy: bool,
 }
 
@@ -186,15 +186,15 @@ pub trait ControlService: Any + Debug + Send {
     /// The node starts: the configuration is in the map, there is no ring yet.
     fn start(&mut self, _context: &mut Context<'_>) {}
 
-    /// The node is about to leave the ring for good.
+    /// The node is about to leave the ring and shut down.
     fn leave(&mut self, _context: &mut Context<'_>) {}
 
-    /// Whether all have heard what it said on leaving.
+    /// Whether the messages that the service sent in [`ControlService::leave`] have been delivered.
     fn has_taken_leave(&self) -> bool {
         true
     }
 
-    /// The node's configuration is another one now.
+    /// The node's configuration has changed.
     fn on_reconfigure(&mut self, _context: &mut Context<'_>) {}
 
     /// A client connected for this service.
@@ -206,15 +206,15 @@ pub trait ControlService: Any + Debug + Send {
     /// The ring's configuration changed: transitional, then regular.
     fn on_config(&mut self, _change: &Arc<TotemConfchg>, _context: &mut Context<'_>) {}
 
-    /// The synchronization has come to this service: say what others have to know.
+    /// It is this service's turn in service synchronization, so it sends its state. This is corosync's `sync_process`.
     fn process(&mut self, _context: &mut Context<'_>) {}
 
-    /// Whether it has said all; the change of membership waits for it.
+    /// Whether the service has sent all of its state. Synchronization waits until it has.
     fn is_through(&self) -> bool {
         true
     }
 
-    /// All members have said it: take effect.
+    /// All members have sent their state, so the service applies it. This is corosync's `sync_activate`.
     fn activate(&mut self, _context: &mut Context<'_>) {}
 
     /// Its flags for the node's capability announcement.
@@ -225,28 +225,29 @@ pub trait ControlService: Any + Debug + Send {
     /// Service synchronization has ended. Lists the members that announced capabilities, with their flags.
     fn on_synchronized(&mut self, _members: &[(NodeId, u64)], _context: &mut Context<'_>) {}
 
-    /// What it needs from the node now.
+    /// What the service currently needs from the node.
     fn demand(&self) -> Demand {
         Demand::default()
     }
 
-    /// The ring has room for a message of about `size` bytes. Never called during synchronization.
+    /// Takes the next message of about `size` bytes, when the ring can send one. Never called during synchronization.
     fn poll_message(&mut self, _size: usize, _now: Instant) -> Option<Outgoing> {
         None
     }
 
-    /// Whether a request must stay with its client for now. Asked only while a service is [`Demand::congested`].
+    /// Whether a request must wait in its client's queue for now (backpressure). Called only while a service is
+    /// [`Demand::congested`].
     fn defers(&self, _request: &ControlRequest) -> bool {
         false
     }
 
-    /// The fast path of requests without a reply. True if the request was appended to pending work, which must have no
-    /// other effect; otherwise it goes to [`ControlService::on_request`].
+    /// The fast path for requests without a reply. Returns true if the service appended the request to work that is
+    /// already pending, which must have no other effect. Otherwise the request goes to [`ControlService::on_request`].
     fn batch(&mut self, _client: ClientId, _request: &ControlRequest) -> bool {
         false
     }
 
-    /// True once after the service has asked for a new ring.
+    /// Whether the service has asked for a new ring since the last call.
     fn take_new_ring_request(&mut self) -> bool {
         false
     }
@@ -271,7 +272,7 @@ pub trait ControlService: Any + Debug + Send {
         Ok(())
     }
 
-    /// The quorum provider reached a verdict.
+    /// The quorum provider has decided whether the partition is quorate.
     fn on_verdict(&mut self, _verdict: &Verdict, _context: &mut Context<'_>) {}
 
     /// The addresses or states of links changed.
@@ -286,14 +287,14 @@ pub trait ControlService: Any + Debug + Send {
     /// The transport has reached a phase of a key rotation.
     fn on_crypto(&mut self, _phase: CryptoPhase, _context: &mut Context<'_>) {}
 
-    /// A key of the configuration map has changed, whoever changed it.
+    /// A key of the configuration map was changed by a client, a service or the daemon.
     fn on_change(&mut self, _change: &Change, _context: &mut Context<'_>) {}
 
-    /// When `tick` is due.
+    /// When [`ControlService::tick`] must be called next.
     fn deadline(&self) -> Option<Instant> {
         None
     }
 
-    /// Time has passed; may come early.
+    /// Runs expired timers. It may also be called before the deadline.
     fn tick(&mut self, _context: &mut Context<'_>) {}
 }

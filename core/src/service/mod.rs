@@ -1,6 +1,6 @@
-//! Services: replicated state machines that the messages of the ring drive, and the requests
-//! of local clients. A service never sends to the network; it returns the message to send,
-//! and acts when the ring delivers it.
+//! The services (cpg, evs, cmap, cfg, quorum and others). Each is a replicated state machine that is driven by the
+//! ring's messages and the requests of local clients. A service never sends to the network itself: it returns the
+//! message to send, and acts when the ring delivers it.
 
 pub mod capability;
 pub mod cfg;
@@ -28,22 +28,22 @@ use evensong_proto::{Part, Payload};
 
 use crate::wire::service::GROUP_HEADER;
 
-/// Place of a group in the table of the cpg service; valid while the group is in use.
+/// The index of a group in the cpg service's table. It is valid while the group is in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GroupIndex(pub u32);
 
-/// Joining or leaving of a process.
+/// A process that joins or leaves a cpg group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
     /// The group.
     pub group: GroupName,
     /// The process.
     pub pid: u32,
-    /// Why: 1 join, 2 leave, 5 procdown.
+    /// `CPG_REASON_JOIN`, `CPG_REASON_LEAVE` or `CPG_REASON_PROCDOWN`.
     pub reason: u32,
 }
 
-/// A message of a service on its way around the ring.
+/// A service message that is to be multicast on the ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
     /// A cpg message.
@@ -55,17 +55,17 @@ pub enum Message {
         /// The message.
         payload: Payload,
     },
-    /// A piece of a large cpg message.
+    /// A fragment of a large cpg message.
     CpgPartial {
         /// Group of sender and receivers.
         group: GroupIndex,
         /// Sending process.
         pid: u32,
-        /// Which piece.
+        /// Whether it is the first, a middle or the last fragment.
         part: Part,
         /// Length of the whole message.
         total: u32,
-        /// The piece.
+        /// The fragment.
         payload: Payload,
     },
     /// A process joins.
@@ -76,7 +76,7 @@ pub enum Message {
     Control(Box<context::Outgoing>),
     /// An evs message.
     EvsMcast {
-        /// Who in any of these groups gets it.
+        /// The message is delivered to every client that has joined one of these groups.
         groups: Arc<[EvsGroup]>,
         /// The message.
         payload: Payload,
@@ -84,7 +84,7 @@ pub enum Message {
 }
 
 impl Message {
-    /// Its data, if it has any.
+    /// The client's payload, if the message has one.
     pub fn payload(&self) -> Option<Payload> {
         match self {
             Message::CpgMcast { payload, .. }
@@ -94,7 +94,7 @@ impl Message {
         }
     }
 
-    /// How many bytes it takes on the wire.
+    /// The encoded size in bytes, including all service headers.
     #[inline]
     pub fn wire_len(&self) -> u64 {
         let own = match self {

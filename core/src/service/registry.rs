@@ -20,7 +20,7 @@ use crate::output::LogLevel;
 use crate::time::Instant;
 use crate::wire::service::Incoming;
 
-/// Most rounds of cmap changes that trigger further changes, per call.
+/// A cmap change can trigger further changes. This limits the rounds of such changes in one [`Registry::settle`].
 const ROUNDS_MAX: u32 = 16;
 
 type Constructor = fn(&NodeConfig) -> Box<dyn ControlService>;
@@ -36,7 +36,7 @@ pub struct Entry {
     pub wire_id: u32,
     /// The function ids of its ring messages.
     pub functions: Range<u32>,
-    /// How many of them have counters under `runtime.services`: those of corosync 3.1.
+    /// How many of the functions have counters under `runtime.services`. Only those that corosync 3.1 has are listed.
     pub listed: u32,
     /// Whether clients may use it in this configuration.
     pub enabled: fn(&NodeConfig) -> bool,
@@ -73,7 +73,7 @@ pub const ENTRIES: &[Entry] = &[
     // One instance does the work of corosync's mon and wd.
     Entry { create: Some(|_| Box::<resources::Resources>::default()), ..Entry::without_instance("mon", 6, 0..0) },
     Entry::without_instance("wd", 7, 0..0),
-    // Function 1 is the capability announcement; function 4 belongs to flow control, and 6 and 7 carry salts.
+    // Function 1 is the capability announcement. Flow control uses function 4, and session key salts use 6 and 7.
     Entry { name: None, ..Entry::without_instance("evs", Service::Evs as u16, 0..2) },
     Entry { name: None, ..Entry::new("saf", Service::Saf, 0..1, |config| Box::new(Saf::new(config))) },
     Entry {
@@ -164,7 +164,7 @@ impl Registry {
         self.instance_mut()
     }
 
-    /// The combined demand of all services.
+    /// The combined [`Demand`] of all services.
     #[inline]
     pub fn demand(&self) -> Demand {
         self.demand
@@ -223,7 +223,7 @@ impl Registry {
         service.map_or(Ok(()), |service| service.deliver(origin, message, context))
     }
 
-    /// The synchronization steps that this node asks for.
+    /// The ids of the services whose synchronization step this node asks for.
     pub fn in_sync(&self) -> impl Iterator<Item = u32> + '_ {
         self.iter().filter(|service| service.needs_sync()).filter_map(ControlService::in_sync)
     }
@@ -243,7 +243,7 @@ impl Registry {
         self.iter_mut().filter(|service| service.in_sync() == Some(id)).for_each(|service| service.activate(context));
     }
 
-    /// When [`Registry::tick`] is due.
+    /// When [`Registry::tick`] must be called next.
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
@@ -257,7 +257,8 @@ impl Registry {
         }
     }
 
-    /// Passes verdicts and map changes to services and tracking clients. Must follow every call into a service.
+    /// Passes quorum decisions and cmap changes on to the services and to tracking clients, and updates the cached
+    /// deadline and demand. Must follow every call into a service.
     pub fn settle(&mut self, context: &mut Context<'_>) {
         for verdict in std::mem::take(context.verdicts) {
             self.iter_mut().for_each(|service| service.on_verdict(&verdict, context));

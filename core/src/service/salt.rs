@@ -1,4 +1,5 @@
-//! A member's salt for the session keys of one ring: service 20, function 7. Earlier releases ignore it.
+//! The message in which a member contributes random bytes (its salt) to the [session keys](crate::knet::session) of a
+//! ring: service 20, function 7. corosync and earlier evensong releases ignore it.
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -6,8 +7,9 @@
 //! | 16 | 12 | ring id |
 //! | 28 | 32 | salt |
 //!
-//! A ring uses session keys if every member sends this. Another derivation or packet format needs another function.
-//! Release 0.3.0 sends function 6, which is ignored, so a ring with it keeps knet's format.
+//! A ring uses session keys only if every member sends this message. A change to the key derivation or the packet
+//! format therefore needs a new function id. Release 0.3.0 sends function 6, which is ignored, so a ring with such a
+//! node keeps libknet's encryption format.
 
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
 use evensong_proto::ids::RingId;
@@ -28,7 +30,7 @@ pub fn encode(ring: RingId, salt: &Salt, out: &mut Vec<u8>) {
     writer.bytes(salt);
 }
 
-/// Reads a message from its service header on.
+/// Decodes a message that starts at its service header.
 pub fn decode(bytes: &[u8], order: Order) -> Result<(RingId, Salt), DecodeError> {
     let (mut reader, mut salt) = (Reader::new(bytes, order), Salt::default());
     reader.skip(SERVICE_HEADER, "service header")?;

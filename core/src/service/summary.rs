@@ -1,4 +1,4 @@
-//! Carries each member's health summary to the others: service 20, function 5.
+//! Multicasts each member's health summary, so that every node can report on the whole cluster: service 20, function 5.
 //!
 //! After the service header comes the summary, which only the daemon interprets. It is sent only to a ring in which
 //! another member has announced [`SUMMARY`]; corosync and earlier releases ignore the message.
@@ -11,9 +11,9 @@ use super::context::{Context, ControlService, Outgoing, Verdict};
 use crate::observation::Observation;
 use crate::wire::service::{begin, Incoming, SERVICE_HEADER};
 
-/// The function within the service.
+/// The function id.
 pub const FUNCTION: u32 = 5;
-/// Most bytes of a summary.
+/// The maximum size of a summary, in bytes.
 pub const SUMMARY_MAX: usize = 16 * 1024;
 
 /// The service. At most one summary is queued at a time, so a stalled ring does not accumulate them.
@@ -47,7 +47,7 @@ impl ControlService for Summaries {
         SUMMARY
     }
 
-    /// The daemon publishes a summary for each ring.
+    /// Starts afresh on each ring. The daemon responds to the observation by publishing a new summary.
     fn on_synchronized(&mut self, members: &[(NodeId, u64)], context: &mut Context<'_>) {
         let has_audience = members.iter().any(|(node, flags)| *node != context.config.node && flags & SUMMARY != 0);
         *self = Summaries { has_audience, ..Summaries::default() };

@@ -1,5 +1,5 @@
-//! Messages of the services and of the sync engine on the wire: round trips in both byte orders,
-//! prefixes, limits, captures of the original, hostile bytes.
+//! Tests the wire format of the service and synchronization messages: round trips in both byte orders, truncation,
+//! limits, bytes captured from corosync, and random input.
 
 use evensong_proto::cursor::{Fault, Order};
 use evensong_proto::ids::{EvsGroup, GroupName, NodeId, RingId, NODES_MAX};
@@ -16,7 +16,7 @@ use super::{cfg, cmap, cpg, evs, votequorum, Membership};
 use crate::wire::sync::SyncMessage;
 use crate::wire::{service as wire, sync};
 
-/// The byte order that this machine does not have.
+/// The byte order opposite to the host's.
 const OTHER: Order = match Order::NATIVE {
     Order::Little => Order::Big,
     Order::Big => Order::Little,
@@ -30,7 +30,7 @@ fn ring() -> RingId {
     RingId { rep: NodeId(1), seq: 0x0102_0304_0506 }
 }
 
-/// Whatever a message can be.
+/// A decoded message of any service.
 #[derive(Clone, Debug, PartialEq)]
 enum Any {
     Cpg(Exec),
@@ -42,7 +42,7 @@ enum Any {
     Sync(SyncMessage),
 }
 
-/// `None`: refused, or passed over.
+/// Decodes a message of any service; `None` if it is rejected or ignored.
 fn decode_all(bytes: &[u8], order: Order) -> Option<Any> {
     if let Some(message) = SyncMessage::decode(bytes, order).ok()? {
         return Some(Any::Sync(message));
@@ -65,7 +65,7 @@ fn decode_all(bytes: &[u8], order: Order) -> Option<Any> {
 struct Sample {
     bytes: Vec<u8>,
     value: Any,
-    /// Where numbers stand, from the service header on, and how wide they are.
+    /// The offset from the service header and the width of each integer field, for byte swapping.
     numbers: Vec<(usize, usize)>,
 }
 
@@ -105,7 +105,7 @@ fn client_samples() -> Vec<Sample> {
     ]
 }
 
-/// All messages of the synchronization.
+/// All messages that are sent during service synchronization.
 fn sync_samples() -> Vec<Sample> {
     let processes = vec![(77, name()), (0x1234_5678, GroupName::new(b"").expect("short enough"))];
     let downlist = Downlist { old_members: 3, left: vec![NodeId(2), NodeId(0x0a63_0001)] };
@@ -169,7 +169,7 @@ fn samples() -> Vec<Sample> {
     client_samples().into_iter().chain(sync_samples()).chain(cfg_samples()).chain(vote_samples()).collect()
 }
 
-/// What a machine of the other byte order would have sent.
+/// The sample as a host of the other byte order would send it.
 fn swapped(sample: &Sample) -> Vec<u8> {
     let mut bytes = sample.bytes.clone();
     bytes[0..2].reverse();
@@ -194,9 +194,9 @@ fn round_trips_in_both_orders_and_prefixes() {
     }
 }
 
-/// Padding of the original may hold anything.
+/// corosync may leave any bytes in padding.
 #[test]
-fn padding_means_nothing() {
+fn padding_is_ignored() {
     for Sample { mut bytes, value, .. } in samples() {
         let header = bytes.len().min(if bytes[2].max(bytes[3]) == 1 { 5 } else { 8 });
         for at in [4, 5, 6, 7, 12, 13, 14, 15] {
@@ -207,7 +207,7 @@ fn padding_means_nothing() {
 }
 
 #[test]
-fn others_are_passed_over() {
+fn unknown_groups_services_and_functions_are_ignored() {
     let mut bytes = client_samples().swap_remove(0).bytes;
     bytes[4] = b'b';
     assert_eq!(wire::decode(&bytes, Order::NATIVE), Ok(None), "another totempg group");
@@ -217,7 +217,7 @@ fn others_are_passed_over() {
         let mut bytes = Vec::new();
         wire::begin(&mut bytes, service, 3, 1 << 30);
         bytes.extend(b"abc");
-        let incoming = wire::decode(&bytes, Order::NATIVE).expect("nothing is demanded of it").expect("group a");
+        let incoming = wire::decode(&bytes, Order::NATIVE).expect("an unknown service is not validated").expect("group a");
         assert_eq!((incoming.service, incoming.function, incoming.bytes.len()), (service, 3, 19));
     }
 }
@@ -234,7 +234,7 @@ fn several_names_in_the_group_header() {
     assert_eq!(decode_all(&bytes, Order::NATIVE).as_ref(), Some(&message.value));
 }
 
-/// The old downlist is checked and then ignored, as in the original.
+/// As in corosync, the obsolete downlist format (function 4) is validated and then ignored.
 #[test]
 fn old_downlists() {
     let mut message = vec![0; 1560];
@@ -244,7 +244,7 @@ fn old_downlists() {
     assert!(cpg::wire::decode(4, &message[..1559], Order::NATIVE).is_err());
 }
 
-/// Overwrites a number in the message behind a group header of 5 or 8 bytes.
+/// Overwrites the integer at offset `at`, which includes the group header of 5 or 8 bytes.
 fn with_u32(mut bytes: Vec<u8>, at: usize, value: usize) -> Vec<u8> {
     bytes[at..at + 4].copy_from_slice(&u32::try_from(value).expect("small").to_ne_bytes());
     bytes
@@ -269,11 +269,11 @@ fn counts_at_their_limits() {
     assert_eq!(decode_all(&bytes, Order::NATIVE), Some(Any::Sync(build)));
     let fault = |bytes: &[u8]| SyncMessage::decode(bytes, Order::NATIVE).map_err(|error| error.fault);
     assert_eq!(fault(&with_u32(bytes.clone(), 8 + 32, 65)), Err(Fault::TooMany));
-    assert_eq!(fault(&with_u32(bytes, 8 + 40, 64)), Err(Fault::Value), "the original would read beyond its table");
+    assert_eq!(fault(&with_u32(bytes, 8 + 40, 64)), Err(Fault::Value), "corosync would read beyond its table");
 }
 
-/// A later version of our own message: longer, with flags we do not know; and one that says we
-/// cannot understand it.
+/// A later version of the announcement may be longer and have unknown flags. It is ignored only if its lowest
+/// compatible version is above this build's.
 #[test]
 fn capabilities_of_later_versions() {
     let mut bytes = Vec::new();
@@ -282,14 +282,14 @@ fn capabilities_of_later_versions() {
     bytes.extend([0x77; 100]);
     let bytes = with_u32(with_u32(bytes, 5 + 8, 156), 5 + 16, 9);
     assert_eq!(decode_all(&bytes, Order::NATIVE), Some(Any::Capability(capability)));
-    let unlike = with_u32(bytes.clone(), 5 + 20, 2);
-    assert_eq!(Capability::decode(1, &unlike[5..], Order::NATIVE), Ok(None));
+    let incompatible = with_u32(bytes.clone(), 5 + 20, 2);
+    assert_eq!(Capability::decode(1, &incompatible[5..], Order::NATIVE), Ok(None));
     assert_eq!(Capability::decode(2, &bytes[5..], Order::NATIVE), Ok(None));
 }
 
-/// Items beside the version of the configuration are passed over; their bounds are not trusted.
+/// Items other than `totem.config_version` are ignored, but their lengths are still validated.
 #[test]
-fn items_of_cmap() {
+fn unknown_cmap_items_are_ignored() {
     let version = ConfigVersion { reason: Reason::Sync, version: Some(5) };
     let mut bytes = Vec::new();
     version.encode(&mut bytes);
@@ -308,9 +308,9 @@ fn items_of_cmap() {
     assert_eq!(ConfigVersion::decode(0, &message, Order::NATIVE), Ok(Some(nothing)));
 }
 
-/// Names of devices end with a NUL; functions and operations that nobody knows are passed over.
+/// A quorum device's name must end with a NUL. Unknown functions and operations are ignored.
 #[test]
-fn devices_without_end() {
+fn unterminated_device_names_are_rejected() {
     let mut bytes = Vec::new();
     Message::Device { registered: false, name: b"QDEV".to_vec() }.encode(&mut bytes);
     let message = &mut bytes[5..];
@@ -325,10 +325,10 @@ fn devices_without_end() {
     assert_eq!(Message::decode(2, message, Order::NATIVE), Ok(None));
 }
 
-/// Header of a message as the original sends it: group "a", cpg mcast, 384 bytes.
+/// The headers of a message as corosync sends it: group "a", cpg mcast, 384 bytes.
 #[test]
 #[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
-fn headers_of_the_original() {
+fn headers_match_corosync() {
     let mut bytes = Vec::new();
     wire::begin(&mut bytes, cpg::wire::SERVICE, 3, 384);
     assert_eq!(bytes, [1, 0, 1, 0, b'a', 3, 0, 2, 0, 0, 0, 0, 0, 0x80, 1, 0, 0, 0, 0, 0, 0]);
@@ -348,7 +348,7 @@ proptest! {
     }
 
     #[test]
-    fn near_misses(pick in 0usize..22, at in any::<prop::sample::Index>(), value in any::<u8>()) {
+    fn samples_with_one_corrupted_byte(pick in 0usize..22, at in any::<prop::sample::Index>(), value in any::<u8>()) {
         let mut bytes = samples().swap_remove(pick).bytes;
         let at = at.index(bytes.len());
         bytes[at] = value;

@@ -1,8 +1,9 @@
-//! The cfg service: what nodes and links are like, stopping this node or another one, reading the
-//! configuration again on all of them.
+//! The cfg service: node and link status, shutting down this node, killing another one, and reloading the configuration
+//! on all nodes.
 //!
-//! Stopping and reading again go over the ring, so that all nodes know of them at the same point. What
-//! only the daemon can do is an output that it answers; programs wait that long.
+//! Shutdown, kill and reload are multicast, so that all nodes see them at the same point in the message order. Work
+//! that needs I/O, such as reading the file, is passed to the daemon as an [`Output`], and the client's reply waits
+//! until the daemon reports the result. A *ticket* is the number that matches that result to the client.
 
 mod status;
 mod vote;
@@ -29,17 +30,17 @@ use crate::time::{Instant, Span};
 use crate::wire::service::Incoming;
 
 const LOG: &str = "CFG";
-/// What a daemon ends with when another node's operator killed it, as the original does.
+/// The daemon's exit status when an operator has killed the node, as in corosync.
 const KILLED: u8 = 255;
-/// While keys change.
-const CHANGING: &str = "config.reload_in_progress";
+/// This key is 1 while a reload changes the keys in cmap.
+const RELOAD_IN_PROGRESS: &str = "config.reload_in_progress";
 
 /// One client.
 #[derive(Debug, Default)]
 struct Client {
-    /// Whether it wants to be asked before the node stops.
+    /// Whether the client is consulted before the node shuts down.
     tracks: bool,
-    /// Number of what it waits for the end of.
+    /// The ticket of the request whose reply the client waits for.
     waits_for: Option<u64>,
 }
 
@@ -49,16 +50,16 @@ pub struct Cfg {
     clients: Clients<Client>,
     vote: Option<Vote>,
     last_ticket: u64,
-    /// The reading under way, with the numbers of those here who wait for it.
-    reading: Option<Vec<u64>>,
-    /// The one after it: the file may have changed since that began.
+    /// The reload in progress, with the tickets of the local clients that wait for it.
+    current_reload: Option<Vec<u64>>,
+    /// A reload that was requested during the current one. It runs afterwards, because the file may have changed since.
     next: Option<Vec<u64>>,
     /// The members that have announced each phase of the current key rotation.
     crypto_phases: [BTreeSet<NodeId>; 2],
 }
 
 impl Cfg {
-    /// A request of a client.
+    /// Handles a client's request.
     fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
         if self.clients.get(client).is_none() {
             return Outcome::Refused(Status::BadHandle);
@@ -105,7 +106,8 @@ impl Cfg {
         }
     }
 
-    /// A number for what a client waits for: the client's own may be another's by then.
+    /// Issues a ticket for a client's request. The client id would not do, because a new client may have reused it by
+    /// the time that the result arrives.
     fn ticket(&mut self, client: ClientId) -> u64 {
         self.last_ticket += 1;
         if let Some(client) = self.clients.get_mut(client) {
@@ -114,8 +116,8 @@ impl Cfg {
         self.last_ticket
     }
 
-    /// Answers the client that waits for this, if it is still there.
-    fn redeem(&mut self, ticket: u64, status: Status, context: &mut Context<'_>) {
+    /// Replies to the client that holds `ticket`, if it is still connected.
+    fn reply_to_ticket(&mut self, ticket: u64, status: Status, context: &mut Context<'_>) {
         let waiting = self.clients.iter_mut().find(|(_, client)| client.waits_for == Some(ticket));
         if let Some((id, client)) = waiting {
             client.waits_for = None;
@@ -133,8 +135,8 @@ impl Cfg {
             return Outcome::Done(None);
         }
         let set = context.maps.config.get("cfg.shutdown_timeout").and_then(Value::as_u64);
-        let patience = set.map_or(vote::PATIENCE, |ms| Span::from_millis(ms.min(u32::MAX.into())));
-        self.vote = Some(Vote::new(client, flags, context.now.after(patience), voters()));
+        let timeout = set.map_or(vote::DEFAULT_TIMEOUT, |ms| Span::from_millis(ms.min(u32::MAX.into())));
+        self.vote = Some(Vote::new(client, flags, context.now.after(timeout), voters()));
         voters().for_each(|voter| context.tell(voter, Event::ShutdownAsked { flags }));
         Outcome::Later
     }
@@ -158,25 +160,26 @@ impl Cfg {
         }
     }
 
-    /// Ends the vote if it is decided.
+    /// Ends the shutdown vote if it is decided.
     fn count(&mut self, context: &mut Context<'_>) {
         let Some((vote, verdict)) = self.vote.as_ref().and_then(|vote| Some((vote, vote.verdict(context.now)?))) else {
             return;
         };
-        let (asker, flags, (yes, no)) = (vote.asker, vote.flags, vote.count());
+        let (requester, flags, (yes, no)) = (vote.requester, vote.flags, vote.count());
         let result = if matches!(verdict, Verdict::Stop) { "accepted" } else { "vetoed" };
         self.vote = None;
         context.log(LogLevel::Debug, LOG, format!("Shutdown {result}: {yes} clients for, {no} against, flags {flags}"));
         match verdict {
             Verdict::Stop => {
-                answer(asker, Status::Ok, context);
+                answer(requester, Status::Ok, context);
                 send(&CfgExec::Shutdown, context);
             }
-            Verdict::GoOn => answer(asker, Status::Busy, context),
+            Verdict::Veto => answer(requester, Status::Busy, context),
         }
     }
 
-    /// Tells the transport once all members have announced a phase, and of each further member that has the key.
+    /// Records a member's announcement of a key rotation phase. Notifies the transport when all members have announced
+    /// the phase, and until then each time that another member has loaded the key.
     fn count_crypto_phase(&mut self, from: NodeId, number: u32, context: &mut Context<'_>) {
         let [loaded, activated] = &mut self.crypto_phases;
         let (phase, nodes, other) = match number {
@@ -196,16 +199,16 @@ impl Cfg {
         }
     }
 
-    /// All nodes read their configuration again; for this one `ticket` waits.
+    /// Handles a cluster-wide reload message. `ticket` is set if a client of this node requested it.
     fn reload(&mut self, from: NodeId, ticket: Option<u64>, context: &mut Context<'_>) {
         context.log(LogLevel::Notice, LOG, format!("Config reload requested by node {}", from.0));
         context.observe(Observation::Reload(from));
         self.crypto_phases = Default::default();
-        if self.reading.is_some() {
+        if self.current_reload.is_some() {
             self.next.get_or_insert_default().extend(ticket);
             return;
         }
-        self.reading = Some(ticket.into_iter().collect());
+        self.current_reload = Some(ticket.into_iter().collect());
         set(context, RELOADING, Value::U8(1));
         context.outputs.push_back(Output::Reload);
     }
@@ -217,14 +220,14 @@ fn send(message: &CfgExec, context: &mut Context<'_>) {
     context.sends.push(Outgoing { safe, ..Outgoing::new(|out| message.encode(out)) });
 }
 
-/// Answers a request that was not answered at once.
+/// Sends the reply to a request that returned [`Outcome::Later`].
 fn answer(client: ClientId, status: Status, context: &mut Context<'_>) {
     let reply = Box::new(Reply { error: status as u32, body: ReplyBody::None });
     context.outputs.push_back(Output::Reply { client, reply });
 }
 
 fn set(context: &mut Context<'_>, key: &str, value: Value) {
-    // Fails only when the map is full, and then the keys that matter are there already.
+    // This fails only if the map is full, and then the important keys exist already.
     let _full = context.maps.config.set(key, value);
 }
 
@@ -242,17 +245,17 @@ impl ControlService for Cfg {
     fn reloaded(&mut self, reload: Option<&Reload>, context: &mut Context<'_>) {
         let status = if reload.is_some() { Status::Ok } else { Status::InvalidParam };
         if let Some(reload) = reload {
-            set(context, CHANGING, Value::U8(1));
+            set(context, RELOAD_IN_PROGRESS, Value::U8(1));
             context.maps.edit(&reload.edits);
         }
         set(context, RELOAD_STATUS, Value::I32(status as i32));
         set(context, RELOADING, Value::U8(0));
-        set(context, CHANGING, Value::U8(0));
-        for ticket in self.reading.take().unwrap_or_default() {
-            self.redeem(ticket, status, context);
+        set(context, RELOAD_IN_PROGRESS, Value::U8(0));
+        for ticket in self.current_reload.take().unwrap_or_default() {
+            self.reply_to_ticket(ticket, status, context);
         }
         if let Some(next) = self.next.take() {
-            self.reading = Some(next);
+            self.current_reload = Some(next);
             set(context, RELOADING, Value::U8(1));
             context.outputs.push_back(Output::Reload);
         }
@@ -263,7 +266,7 @@ impl ControlService for Cfg {
     }
 
     fn logs_reopened(&mut self, ticket: u64, done: bool, context: &mut Context<'_>) {
-        self.redeem(ticket, if done { Status::Ok } else { Status::Library }, context);
+        self.reply_to_ticket(ticket, if done { Status::Ok } else { Status::Library }, context);
     }
 
     fn connect(&mut self, client: ClientId, _: &mut Context<'_>) {
@@ -274,7 +277,7 @@ impl ControlService for Cfg {
         if self.clients.remove(client).is_none() {
             return;
         }
-        if self.vote.as_ref().is_some_and(|vote| vote.asker == client) {
+        if self.vote.as_ref().is_some_and(|vote| vote.requester == client) {
             self.vote = None;
         }
         self.untrack(client, context);

@@ -1,4 +1,4 @@
-//! What programs are told about nodes and links.
+//! Builds the cfg service's replies about the addresses and states of nodes and links, which `corosync-cfgtool` shows.
 
 use evensong_proto::cfg::{Answer, LinkStatus, LinkText};
 use evensong_proto::ids::NodeId;
@@ -12,7 +12,7 @@ use crate::service::context::Context;
 /// On-wire versions. udp and udpu have none, and corosync reports none with libknet 1.x.
 const NO_VERSIONS: [u8; 3] = [0; 3];
 
-/// Addresses of a node, one for each link that it has one on.
+/// The addresses of a node, one for each link on which it has one.
 pub fn addresses(node: NodeId, context: &Context<'_>) -> Result<Answer, Status> {
     let addresses: Vec<_> = links::of(context.links, node).filter_map(|link| link.address).collect();
     if addresses.is_empty() {
@@ -21,8 +21,8 @@ pub fn addresses(node: NodeId, context: &Context<'_>) -> Result<Answer, Status> 
     Ok(Answer::Addresses { addresses })
 }
 
-/// A node and its links. A transport that does not watch links says of nodes that nobody knows just
-/// that they are not reachable, as the original's.
+/// The status of a node and its links. As in corosync, an unknown node is an error with knet, but is only reported as
+/// unreachable by a transport that does not monitor links.
 pub fn node(node: NodeId, context: &Context<'_>) -> Result<Answer, Status> {
     let unknown = links::of(context.links, node).next().is_none();
     if unknown && context.links.iter().any(|link| link.connected.is_some()) {
@@ -53,9 +53,9 @@ fn link_status(link: &Link, reachable: bool, config: &NodeConfig) -> LinkStatus 
     }
 }
 
-/// This node's links: `OK` where the transport does not watch them, else a digit for each node in
-/// the order of their numbers, with a bit for each of enabled, connected and dynamic; `n` for this
-/// node.
+/// The status text of each link of this node. It is `OK` if the transport does not monitor links. Otherwise it has one
+/// character per node, in order of node id: `n` for this node, or else a digit whose bits mean enabled (1), connected
+/// (2) and dynamic (4).
 pub fn ring(context: &Context<'_>) -> Answer {
     let text = |own: &Link| {
         let address = own.address.map(|address| address.to_string()).unwrap_or_default();

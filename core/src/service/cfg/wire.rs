@@ -1,22 +1,22 @@
-//! Messages of the cfg service (service 1), offsets from the service header on.
+//! The ring messages of the cfg service (service 1). Offsets count from the start of the service header.
 //!
-//! | function | size | what | fields |
+//! | function | size | message | fields |
 //! |---|---|---|---|
 //! | 1 | 288 | kill a node | node u32 at 16; reason at 24: length u16, padding, 256 bytes |
 //! | 2 | 16 | the sender shuts down | |
-//! | 3 | 32 | read the configuration again | sender u32 at 16, its own number for it u64 at 24 |
-//! | 4 | 24 | keys change | phase u32 at 16: 1 use the new ones, 2 forget the old ones |
+//! | 3 | 32 | reload the configuration | sender u32 at 16; the sender's id for the request u64 at 24 |
+//! | 4 | 24 | key rotation | phase u32 at 16: 1 activate the new key, 2 drop the old key |
 //!
-//! The length of a reason counts its final NUL. Function 0 is not sent by any node any more.
+//! The length of a reason includes its final NUL. Function 0 is obsolete, and no node sends it.
 
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
 use evensong_proto::ids::NodeId;
 
 use crate::wire::service::{begin, SERVICE_HEADER};
 
-/// Number of the service.
+/// The service id.
 pub const SERVICE: u32 = evensong_proto::Service::Cfg as u32;
-/// Most bytes of a reason, without its NUL.
+/// The maximum length of a kill reason, without its NUL.
 pub const REASON_MAX: usize = 255;
 const REASON: usize = REASON_MAX + 1;
 const KILL_SIZE: usize = SERVICE_HEADER + 8 + 8 + REASON;
@@ -24,28 +24,29 @@ const RELOAD_SIZE: usize = SERVICE_HEADER + 8 + 8;
 const KEYS_SIZE: usize = SERVICE_HEADER + 8;
 const _: () = assert!(KILL_SIZE == 288 && RELOAD_SIZE == 32 && KEYS_SIZE == 24);
 
-/// One message.
+/// A cfg message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CfgExec {
-    /// A node must end.
+    /// Orders a node's daemon to exit.
     Kill {
-        /// Which.
+        /// The node to kill.
         node: NodeId,
-        /// For its log.
+        /// The reason, which that node logs.
         reason: Vec<u8>,
     },
-    /// The sender stops by itself.
+    /// The sender is shutting down.
     Shutdown,
-    /// All nodes read their configuration again.
+    /// All nodes reload their configuration.
     Reload {
-        /// The node that was asked.
+        /// The node whose client requested the reload.
         node: NodeId,
-        /// Its number for who asked.
+        /// That node's id for the request, by which it finds the waiting client.
         ticket: u64,
     },
-    /// The sender goes on with a change of its keys.
+    /// The sender has reached the next phase of a key rotation (corosync's `crypto_reconfig`).
     Keys {
-        /// 1: it uses the new ones, 2: it forgets the old ones.
+        /// 1: the sender has loaded the new key, which may be activated. 2: it has activated the new key, and the old
+        /// one may be dropped.
         phase: u32,
     },
 }
@@ -84,7 +85,7 @@ impl CfgExec {
         }
     }
 
-    /// Reads a message from its service header on; `None` for functions without a meaning.
+    /// Decodes a message that starts at its service header; `None` for unknown functions.
     pub fn decode(function: u32, bytes: &[u8], order: Order) -> Result<Option<CfgExec>, DecodeError> {
         let mut reader = Reader::new(bytes, order);
         reader.skip(SERVICE_HEADER, "service header")?;
@@ -92,7 +93,7 @@ impl CfgExec {
             1 => {
                 let node = NodeId(reader.u32("nodeid")?);
                 reader.skip(4 + 8, "length of the reason")?;
-                // The NUL tells where it ends, as it does for the original.
+                // Like corosync, ignore the length field and read up to the NUL.
                 let value = reader.take(REASON, "reason")?;
                 let reason = value.split(|byte| *byte == 0).next().unwrap_or_default().to_vec();
                 CfgExec::Kill { node, reason }

@@ -1,4 +1,4 @@
-//! What a cmap client has under way, and its requests.
+//! The state of one cmap client (its selected map and open iterations), and the handling of its requests.
 
 use std::collections::BTreeMap;
 
@@ -6,27 +6,27 @@ use evensong_proto::cmap::{Answer, Entry, Request};
 use evensong_proto::ids::ClientId;
 use evensong_proto::{Status, Value, REPLY_SIZE, VALUE_MAX};
 
-use super::guarded::is_guarded;
+use super::guarded::is_read_only;
 use super::trackers::{Tracker, Trackers, ADD, DELETE, MODIFY, PREFIX};
 use crate::config::InlineKey;
 use crate::map::{Map, Refused, SECRET_KEY};
 use crate::service::context::Maps;
 use crate::stats::{cleared_by, CLEAR};
 
-/// Number of the configuration map.
+/// The id of the configuration map.
 pub const CONFIG: u32 = 0;
-/// Number of the statistics map.
+/// The id of the statistics map.
 pub const STATS: u32 = 1;
 
-/// Most open iterations of one client.
+/// The maximum number of open iterations of one client.
 const ITERATIONS_MAX: usize = 4096;
 
-/// A bulk answer ends with the entry that reaches this size, and so fits into a reply whatever that entry is.
+/// A bulk reply ends with the entry that reaches this size, which leaves room for the largest possible entry.
 const BULK_BYTES: usize = REPLY_SIZE as usize / 2;
 const ENTRY_OVERHEAD: usize = 16;
 const _: () = assert!(BULK_BYTES + VALUE_MAX + 1024 < REPLY_SIZE as usize);
 
-/// An iteration: where it is.
+/// The position of an iteration.
 #[derive(Debug)]
 struct Iteration {
     prefix: String,
@@ -36,7 +36,7 @@ struct Iteration {
 /// One client.
 #[derive(Debug, Default)]
 pub struct Client {
-    /// Number of the map that it is for.
+    /// The selected map: [`CONFIG`] or [`STATS`].
     pub map: u32,
     iterations: BTreeMap<u64, Iteration>,
     /// Whether it may read [`SECRET_KEY`].
@@ -52,18 +52,18 @@ fn status(refused: Refused) -> Status {
     }
 }
 
-/// The value that a client gets for a key that it can see.
+/// The value that a client reads for a key. For [`SECRET_KEY`], the real key replaces the value stored in the map.
 fn shown(key: &str, stored: &Value, secret: Option<&InlineKey>) -> Value {
     secret.filter(|_| key == SECRET_KEY).map_or_else(|| stored.clone(), InlineKey::reveal)
 }
 
 impl Client {
-    /// Whether a key exists for this client.
+    /// Whether the key is visible to this client.
     pub fn can_see(&self, key: &str) -> bool {
         self.privileged || key != SECRET_KEY
     }
 
-    /// Carries a request out.
+    /// Executes a request.
     pub fn request(
         &mut self,
         client: ClientId,
@@ -79,7 +79,7 @@ impl Client {
             Request::Set { key, .. } | Request::Delete { key } | Request::Adjust { key, .. } if self.map == STATS => {
                 Err(if key.starts_with(CLEAR) { Status::NotSupported } else { Status::Access })
             }
-            Request::Set { key, .. } | Request::Delete { key } | Request::Adjust { key, .. } if is_guarded(&key) => {
+            Request::Set { key, .. } | Request::Delete { key } | Request::Adjust { key, .. } if is_read_only(&key) => {
                 Err(Status::Access)
             }
             Request::Set { key, value } => done(map.set(&key, value)),

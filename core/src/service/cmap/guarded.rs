@@ -1,7 +1,7 @@
-//! Keys that clients may not write: what the original refuses, and whatever the statistics hold.
+//! The keys of the configuration map that are read-only for cmap clients, as in corosync.
 
-/// Beginnings of such keys.
-const BEGINNINGS: [&str; 7] = [
+/// All keys with these prefixes are read-only.
+const PREFIXES: [&str; 7] = [
     "internal_configuration.",
     "runtime.services.",
     "runtime.config.",
@@ -11,7 +11,7 @@ const BEGINNINGS: [&str; 7] = [
     "nodelist.",
 ];
 
-/// Such keys.
+/// Further read-only keys.
 const KEYS: [&str; 24] = [
     "totem.crypto_cipher",
     "totem.crypto_hash",
@@ -39,7 +39,7 @@ const KEYS: [&str; 24] = [
     "quorum.auto_tie_breaker_node",
 ];
 
-/// Whether clients may not write a key of the configuration map.
-pub fn is_guarded(key: &str) -> bool {
-    KEYS.contains(&key) || BEGINNINGS.iter().any(|beginning| key.starts_with(beginning))
+/// Whether clients are forbidden to write a key of the configuration map.
+pub fn is_read_only(key: &str) -> bool {
+    KEYS.contains(&key) || PREFIXES.iter().any(|prefix| key.starts_with(prefix))
 }

@@ -1,4 +1,4 @@
-//! `runtime.members.NODE`: who is and was on the ring, as this node sees it.
+//! Maintains the cmap keys `runtime.members.NODE.*`, which describe the current and former members of this node's ring.
 
 use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
@@ -6,22 +6,22 @@ use evensong_proto::Value;
 use crate::links;
 use crate::service::context::Context;
 
-fn key(node: NodeId, what: &str) -> String {
-    format!("runtime.members.{}.{what}", node.0)
+fn key(node: NodeId, field: &str) -> String {
+    format!("runtime.members.{}.{field}", node.0)
 }
 
-fn set(context: &mut Context<'_>, node: NodeId, what: &str, value: Value) {
+fn set(context: &mut Context<'_>, node: NodeId, field: &str, value: Value) {
     // Fails only when the map is full.
-    let _full = context.maps.config.set(&key(node, what), value);
+    let _full = context.maps.config.set(&key(node, field), value);
 }
 
-/// The addresses of a node on all links, as the original writes them.
+/// The addresses of a node on all links, in corosync's format.
 fn addresses(context: &Context<'_>, node: NodeId) -> Value {
     let known = links::of(context.links, node).filter_map(|link| Some((link.number.0, link.address?)));
     Value::text(known.map(|(number, address)| format!("r({number}) ip({address}) ")).collect::<String>())
 }
 
-/// A node has come, for the first time or again.
+/// A node has joined, for the first time or again.
 pub fn joined(node: NodeId, context: &mut Context<'_>) {
     let before = context.maps.config.get(&key(node, "join_count")).and_then(Value::as_u64).unwrap_or(0);
     let addresses = addresses(context, node);
@@ -35,8 +35,8 @@ pub fn left(node: NodeId, context: &mut Context<'_>) {
     set(context, node, "status", Value::text("left"));
 }
 
-/// What is known of the network has changed. A member that was taken off the list keeps its addresses: whoever
-/// hears that it leaves wants to know them.
+/// Updates the members' addresses after the links have changed. A member that was removed from the nodelist keeps its
+/// addresses, because clients look them up when they are notified that it has left.
 pub fn on_links(context: &mut Context<'_>) {
     for node in context.members {
         let addresses = addresses(context, *node);
@@ -46,7 +46,7 @@ pub fn on_links(context: &mut Context<'_>) {
     }
 }
 
-/// A node has told the version of its configuration; 0: it has none.
+/// Records the config version that a node has announced, or 0 if it has none.
 pub fn version(node: NodeId, version: Option<u64>, context: &mut Context<'_>) {
     set(context, node, "config_version", Value::U64(version.unwrap_or(0)));
 }

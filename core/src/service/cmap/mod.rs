@@ -1,8 +1,10 @@
-//! The configuration map as clients and other nodes see it.
+//! The cmap service, which gives clients access to the configuration map and the statistics map.
 //!
-//! Clients read, write, go through and track keys of the map that their connection is for. On
-//! the ring (service 0) nodes tell each other the version of their configuration file: whoever
-//! comes to a cluster with another version than it has must not stay.
+//! Clients read, write, iterate over and track the keys of the map that their connection has selected. In identifiers,
+//! a "figure" is an entry of the statistics map.
+//!
+//! On the ring (service 0), nodes exchange their `totem.config_version`. A node that joins a cluster with a higher
+//! version than its own has an outdated file, and exits.
 
 mod clients;
 mod guarded;
@@ -33,47 +35,48 @@ use crate::output::{Follower, LogLevel, Output};
 use crate::time::{Instant, Span};
 use crate::wire::service::Incoming;
 
-/// The key of the version.
+/// The key that holds the version of the configuration file.
 const VERSION: &str = "totem.config_version";
-/// How often figures are read that programs track, as in the original.
-const READ_EVERY: Span = Span::from_millis(1500);
-/// Most tracked statistics that are read in one loop iteration.
+/// How often tracked statistics are polled. corosync uses the same interval.
+const POLL_INTERVAL: Span = Span::from_millis(1500);
+/// The maximum number of tracked statistics that are read in one loop iteration.
 const READS_MAX: usize = 16;
-/// Keys that are written to have something done.
-const TRIGGERS: [&str; 3] = [DUMP, TELL, FORM_ANEW];
+/// Keys that trigger an action when they are written.
+const TRIGGERS: [&str; 3] = [DUMP, DUMP_STATE, FORCE_GATHER];
 /// Writes the flight recorder to its file.
 const DUMP: &str = "runtime.blackbox.dump_flight_data";
-/// Writes into the log how things are.
-const TELL: &str = "runtime.blackbox.dump_state";
-/// Has the ring formed anew.
-const FORM_ANEW: &str = "runtime.force_gather";
+/// Writes the daemon's state to the log.
+const DUMP_STATE: &str = "runtime.blackbox.dump_state";
+/// Forces a new membership round.
+const FORCE_GATHER: &str = "runtime.force_gather";
 
 /// The service.
 #[derive(Debug, Default)]
 pub struct Cmap {
     clients: Clients<Client>,
     trackers: Trackers,
-    /// Number of the iteration started last.
+    /// The id of the most recently started iteration.
     last_iteration: u64,
-    /// Clients that wait for the flight recorder to be written, by number, and the last number.
+    /// The clients that wait for a flight recorder dump, each with the dump's ticket number.
     dumps: Vec<(u64, ClientId)>,
     last_dump: u64,
-    /// Whether this node came to the present ring together with others, or from a ring of its own.
+    /// Whether the last transitional configuration had members. That is false only for the node's first ring.
     came_from_ring: bool,
-    /// Highest version told for the present ring, this node's own included.
+    /// The highest config version announced on the current ring, including this node's.
     highest_version: u64,
-    /// Whether versions were compared once.
+    /// Whether the config versions have been compared. That happens only once.
     compared: bool,
-    /// The daemon is stopping because of that version.
+    /// The daemon is exiting because its config version differs from the cluster's.
     refused: bool,
-    /// Whether there is a ring to tell a new version to.
+    /// Whether the node has a ring on which to announce a new config version.
     on_ring: bool,
-    /// What settings follow from has changed: the ring's, the log's, the network's, those of quorum.
+    /// Which settings must be updated from changed keys: those of the ring, logging, the network and quorum.
     changed: [bool; 4],
-    /// An operator wants the ring formed anew.
-    form_anew: bool,
-    /// When figures that programs track are read again, and those that are due.
-    read_at: Option<Instant>,
+    /// An operator has asked for a new membership round.
+    force_gather: bool,
+    /// When the tracked statistics are polled next.
+    next_poll: Option<Instant>,
+    /// Tracked keys and prefixes that remain to be read in the current poll.
     due: VecDeque<String>,
     notifications: Notifications,
 }
@@ -107,7 +110,7 @@ impl Cmap {
         self.trackers.matching(CONFIG, key, ADD | MODIFY | DELETE).next().is_some()
     }
 
-    /// A request of a client.
+    /// Handles a client's request.
     fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
         if let Request::Set { key, .. } | Request::Delete { key } | Request::Adjust { key, .. } = &request {
             if !self.notifications.is_empty() && self.is_tracked(key) {
@@ -122,25 +125,25 @@ impl Cmap {
         let tracks = matches!(request, Request::TrackAdd { .. } | Request::TrackFigures { .. });
         let values = (&mut *context.maps, context.config.inline_key.as_ref());
         let answer = state.request(client, request, &mut self.last_iteration, &mut self.trackers, values);
-        if tracks && self.read_at.is_none() && self.trackers.any_in(STATS) {
-            self.read_at = Some(context.now.after(READ_EVERY));
+        if tracks && self.next_poll.is_none() && self.trackers.any_in(STATS) {
+            self.next_poll = Some(context.now.after(POLL_INTERVAL));
         }
         match set.as_str() {
             DUMP if answer.is_ok() => {
-                // Whoever asks for a dump looks for the file next.
+                // The reply waits until the file is written, because the client will read it next.
                 self.last_dump += 1;
                 self.dumps.push((self.last_dump, client));
                 context.outputs.push_back(Output::Dump { ticket: self.last_dump });
                 return Outcome::Later;
             }
-            TELL if answer.is_ok() => context.outputs.push_back(Output::TellState),
+            DUMP_STATE if answer.is_ok() => context.outputs.push_back(Output::TellState),
             _ => {}
         }
         answer.into()
     }
 
-    /// The flight recorder was written to this file, or could not be. The answer says where: no program
-    /// of the original looks at it, ours does.
+    /// The daemon has finished a flight recorder dump, successfully or not. Replies to the waiting client with `path`,
+    /// which evensong's tool uses and corosync's tools ignore.
     pub fn dumped(&mut self, ticket: u64, path: String, context: &mut Context<'_>) {
         if let Some(at) = self.dumps.iter().position(|(number, _)| *number == ticket) {
             let (_, client) = self.dumps.remove(at);
@@ -157,24 +160,24 @@ impl Cmap {
         }
     }
 
-    /// Whether a client reads the statistics.
+    /// Whether a client has selected the statistics map.
     pub fn reads_figures(&self, client: ClientId) -> bool {
         self.clients.get(client).is_some_and(|state| state.map == STATS)
     }
 
-    /// Whether a client wants to hear of new statistics.
+    /// Whether any client tracks statistics.
     pub fn tracks_figures(&self) -> bool {
         self.trackers.any_in(STATS)
     }
 
-    /// Figures that programs track and that are due to be read.
+    /// Takes the next tracked statistics keys that the daemon must read. Returns none while notifications are pending.
     pub fn take_due(&mut self) -> Vec<String> {
         let count = if self.notifications.is_empty() { self.due.len().min(READS_MAX) } else { 0 };
         self.due.drain(..count).collect()
     }
 
-    /// Tells those who track it that a figure has come, gone, or is another. Both values are what it
-    /// is or was last, as in the original.
+    /// Notifies trackers that a statistic was added, deleted or changed. As in corosync, the old and the new value in
+    /// the notification are both its latest value.
     pub fn notify_figure(&mut self, change: Change, context: &mut Context<'_>) {
         let event = event_of(&change);
         let value = change.new.or(change.old);
@@ -182,7 +185,7 @@ impl Cmap {
         self.notify_trackers(STATS, event, change, context);
     }
 
-    /// Tells those who track it that a key of the configuration has changed.
+    /// Notifies trackers that a configuration key has changed.
     pub fn notify(&mut self, change: &Change, context: &mut Context<'_>) {
         self.notify_trackers(CONFIG, event_of(change), change.clone(), context);
     }
@@ -196,14 +199,14 @@ impl Cmap {
         self.notifications.add(due, context);
     }
 
-    /// Has what follows from the map take effect, after all changes that came together.
+    /// Applies the settings that depend on changed keys. It is called once after each batch of changes.
     pub fn follow(&mut self, context: &mut Context<'_>) {
         let [ring, log, network, quorum] = std::mem::take(&mut self.changed);
         if ring {
-            settings::follow(context);
+            settings::apply_totem(context);
         }
         if quorum {
-            settings::follow_quorum(context);
+            settings::apply_quorum(context);
         }
         for (changed, follower) in [(log, Follower::Log), (network, Follower::Network)] {
             if changed {
@@ -242,7 +245,7 @@ impl ControlService for Cmap {
             let _full = context.maps.config.set(key, Value::text("no"));
         }
         let _full = context.maps.stats.set(BULK_KEY, Value::U8(1));
-        settings::tell(&context.config.totem, context);
+        settings::publish_runtime_keys(&context.config.totem, context);
     }
 
     fn on_change(&mut self, change: &Change, context: &mut Context<'_>) {
@@ -251,11 +254,11 @@ impl ControlService for Cmap {
         self.changed[1] |= key.starts_with("logging.");
         self.changed[2] |= key.starts_with("totem.") || key == DROP_FROM_KEY;
         self.changed[3] |= key.starts_with("quorum.");
-        if key == FORM_ANEW && change.new.as_ref().and_then(Value::as_text) != Some("no") {
+        if key == FORCE_GATHER && change.new.as_ref().and_then(Value::as_text) != Some("no") {
             // Fails only when the map is full.
-            let _full = context.maps.config.set(FORM_ANEW, Value::text("no"));
-            context.log(LogLevel::Warning, "MAIN", format!("Forming a new ring because {FORM_ANEW} was set"));
-            self.form_anew = true;
+            let _full = context.maps.config.set(FORCE_GATHER, Value::text("no"));
+            context.log(LogLevel::Warning, "MAIN", format!("Forming a new ring because {FORCE_GATHER} was set"));
+            self.force_gather = true;
         }
         if key == VERSION && self.on_ring {
             let version = change.new.as_ref().and_then(Value::as_u64);
@@ -264,25 +267,25 @@ impl ControlService for Cmap {
     }
 
     fn take_new_ring_request(&mut self) -> bool {
-        std::mem::take(&mut self.form_anew)
+        std::mem::take(&mut self.force_gather)
     }
 
     fn deadline(&self) -> Option<Instant> {
         let idle = self.notifications.is_empty() && self.due.is_empty();
         if idle {
-            self.read_at
+            self.next_poll
         } else {
             Some(Instant(0))
         }
     }
 
     fn tick(&mut self, context: &mut Context<'_>) {
-        self.notifications.send_portion(context);
-        if !self.due.is_empty() || self.read_at.is_none_or(|at| at > context.now) {
+        self.notifications.send_batch(context);
+        if !self.due.is_empty() || self.next_poll.is_none_or(|at| at > context.now) {
             return;
         }
         self.due = self.trackers.polled(STATS).map(str::to_owned).collect();
-        self.read_at = (!self.due.is_empty()).then(|| context.now.after(READ_EVERY));
+        self.next_poll = (!self.due.is_empty()).then(|| context.now.after(POLL_INTERVAL));
     }
 
     fn connect(&mut self, client: ClientId, _: &mut Context<'_>) {
@@ -312,12 +315,12 @@ impl ControlService for Cmap {
         send(ConfigVersion { reason: Reason::Sync, version }, context);
     }
 
-    /// A node with another version than a cluster that it comes to must not stay: it has an
-    /// old file. Only once in its life, as in the original, and never without a version.
+    /// A node whose config version is below the cluster's has an outdated file, and exits. As in corosync, this is
+    /// checked only once after the start, and not if the node's file has no version.
     fn activate(&mut self, context: &mut Context<'_>) {
         let own = context.config.config_version;
         if let [alone] = context.members {
-            // There was nobody to tell it to, so it did not come around the ring.
+            // A single node does not send its version over the ring, so it records it here.
             members::version(*alone, Some(own), context);
         }
         if !self.came_from_ring || std::mem::replace(&mut self.compared, true) {
@@ -334,9 +337,9 @@ impl ControlService for Cmap {
         message: &Incoming<'_>,
         context: &mut Context<'_>,
     ) -> Result<(), DecodeError> {
-        let Some(told) = ConfigVersion::decode(message.function, message.bytes, message.order)? else { return Ok(()) };
-        members::version(origin, told.version, context);
-        self.highest_version = self.highest_version.max(told.version.unwrap_or(0));
+        let Some(announced) = ConfigVersion::decode(message.function, message.bytes, message.order)? else { return Ok(()) };
+        members::version(origin, announced.version, context);
+        self.highest_version = self.highest_version.max(announced.version.unwrap_or(0));
         Ok(())
     }
 }

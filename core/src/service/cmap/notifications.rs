@@ -1,4 +1,4 @@
-//! Sends the notifications of trackers in bounded portions. One change can be due to thousands of trackers, and each
+//! Sends cmap change notifications in batches of limited size. One change can match thousands of trackers, and each
 //! notification copies two values of up to 16 KiB.
 
 use std::collections::VecDeque;
@@ -10,14 +10,14 @@ use evensong_proto::ids::ClientId;
 use crate::map::Change;
 use crate::service::context::Context;
 
-/// Bytes sent in one portion.
-const PORTION: usize = 1 << 20;
-/// Beyond this many, notifications go at once to the clients' backlogs, whose memory is limited.
+/// The bytes that are sent in one batch.
+const BATCH_BYTES: usize = 1 << 20;
+/// Notifications beyond this many are sent at once. They then wait in the clients' backlogs, which have memory limits.
 const PENDING_MAX: usize = 1 << 17;
-/// What a notification costs besides its values.
+/// The bytes that a notification counts for in addition to its values.
 const OVERHEAD: usize = 512;
 
-/// A change that one tracker has yet to be told.
+/// A change that has yet to be reported to one tracker.
 #[derive(Debug)]
 pub struct Notification {
     pub client: ClientId,
@@ -31,21 +31,21 @@ pub struct Notification {
 pub struct Notifications(VecDeque<Notification>);
 
 impl Notifications {
-    /// Queues notifications, and sends a portion unless earlier ones are still pending.
+    /// Queues notifications, and sends one batch unless earlier notifications are still pending.
     pub fn add(&mut self, new: impl Iterator<Item = Notification>, context: &mut Context<'_>) {
         let was_empty = self.is_empty();
         self.0.extend(new);
         if was_empty {
-            self.send_portion(context);
+            self.send_batch(context);
         }
         while self.0.len() > PENDING_MAX {
-            self.send_portion(context);
+            self.send_batch(context);
         }
     }
 
-    pub fn send_portion(&mut self, context: &mut Context<'_>) {
+    pub fn send_batch(&mut self, context: &mut Context<'_>) {
         let mut sent = 0;
-        while sent < PORTION {
+        while sent < BATCH_BYTES {
             let Some(Notification { client, mark, event, change }) = self.0.pop_front() else {
                 return self.0.shrink_to(64);
             };

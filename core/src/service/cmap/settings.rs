@@ -1,8 +1,8 @@
-//! What follows from the keys of the map, whoever set them. From `totem`: timers and limits of the ring,
-//! and the `runtime.config` keys that tell them, as the original does; from `quorum`: what may change while
-//! a node runs.
+//! Applies changed cmap keys to the running node, whether a reload or a client changed them.
 //!
-//! Values that no ring can run on are not taken on, and the log says why.
+//! The `totem` keys set the ring's timers and limits. As in corosync, the effective values are published under
+//! `runtime.config`. Of the `quorum` keys, only those that may change at run time are applied. Invalid totem settings
+//! are logged and ignored.
 
 use evensong_proto::Value;
 
@@ -13,12 +13,13 @@ use crate::output::LogLevel;
 use crate::service::context::Context;
 use crate::time::Span;
 
-/// Most links between nodes.
+/// The maximum number of links.
 const LINKS_MAX: u32 = 8;
-/// Pings in a row that must be answered before a link is trusted.
+/// The default of `knet_pong_count`.
 const PONG_COUNT: u32 = 2;
 
-/// Keys that are told as they are set, with their defaults, and whether 0 is a value of its own.
+/// Keys that are copied unchanged to `runtime.config.totem`: the name, the default, and whether 0 is a valid value
+/// rather than a request for the default.
 const PLAIN: [(&str, u32, bool); 17] = [
     ("downcheck", 1000, false),
     ("fail_recv_const", 2500, false),
@@ -39,13 +40,13 @@ const PLAIN: [(&str, u32, bool); 17] = [
     ("cancel_token_hold_on_retransmit", 0, true),
 ];
 
-/// Whether settings follow from a key. Timeouts grow with the list of nodes, too.
+/// Whether a key affects the totem settings. The nodelist does, because timeouts grow with the number of nodes.
 pub fn concerns(key: &str) -> bool {
     ["totem.", "evensong.", "nodelist."].iter().any(|section| key.starts_with(section))
 }
 
-/// Takes on what the map says now.
-pub fn follow(context: &mut Context<'_>) {
+/// Applies the current totem keys, unless they are invalid.
+pub fn apply_totem(context: &mut Context<'_>) {
     let map = &context.maps.config;
     let options = TotemOptions::read(|key| number(map, key));
     let nodes = context.config.nodes.len();
@@ -57,15 +58,15 @@ pub fn follow(context: &mut Context<'_>) {
         return;
     }
     let totem = TotemConfig::derive(&options, nodes);
-    tell(&totem, context);
+    publish_runtime_keys(&totem, context);
     let config_version = context.maps.config.get("totem.config_version").and_then(Value::as_u64).unwrap_or(0);
     if totem != context.config.totem || config_version != context.config.config_version {
         adjust(context, |config| (config.totem, config.config_version) = (totem, config_version));
     }
 }
 
-/// Takes on what the map says of quorum now.
-pub fn follow_quorum(context: &mut Context<'_>) {
+/// Applies the current quorum keys.
+pub fn apply_quorum(context: &mut Context<'_>) {
     let get = |key: &str| context.maps.config.get(&format!("quorum.{key}"));
     let number = |key: &str| match get(key) {
         Some(Value::U32(number)) => Some(*number),
@@ -88,13 +89,13 @@ pub fn follow_quorum(context: &mut Context<'_>) {
     }
 }
 
-/// Has the node take on another configuration, besides what is to change already.
+/// Changes the node's configuration, on top of any change that is already pending.
 fn adjust(context: &mut Context<'_>, change: impl FnOnce(&mut NodeConfig)) {
     change(context.adjusted.get_or_insert_with(|| Box::new(context.config.clone())));
 }
 
 /// Writes the `runtime.config` keys.
-pub fn tell(totem: &TotemConfig, context: &mut Context<'_>) {
+pub fn publish_runtime_keys(totem: &TotemConfig, context: &mut Context<'_>) {
     for (key, value) in runtime(&context.maps.config, totem) {
         // Fails only when the map is full.
         let _full = context.maps.config.set(&format!("runtime.config.totem.{key}"), value);

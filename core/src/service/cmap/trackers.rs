@@ -1,4 +1,4 @@
-//! The trackers of all clients, indexed by key, so that a change costs nothing for trackers of other keys.
+//! The cmap trackers of all clients. They are indexed by key, so that a change visits only the trackers that match it.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub const ADD: u32 = 4;
 /// `CMAP_TRACK_PREFIX`.
 pub const PREFIX: u32 = 8;
 
-/// Most trackers of one client, and of all together.
+/// The maximum number of trackers of one client. [`PER_NODE_MAX`] limits those of all clients together.
 const PER_CLIENT_MAX: usize = 4096;
 const PER_NODE_MAX: usize = 1 << 17;
 
@@ -22,7 +22,7 @@ const PER_NODE_MAX: usize = 1 << 17;
 #[derive(Clone, Copy, Debug)]
 pub struct Tracker {
     pub client: ClientId,
-    /// The library's id for it.
+    /// The id by which the client library identifies the tracker.
     pub mark: u64,
     pub map: u32,
     pub events: u32,

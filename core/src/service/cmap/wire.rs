@@ -1,4 +1,5 @@
-//! The message of the cmap service (service 0), offsets from the service header on.
+//! The ring message of the cmap service (service 0), which announces a node's `totem.config_version`. Offsets count
+//! from the start of the service header.
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -17,14 +18,14 @@
 //! | 272 | 8 | length of the value |
 //! | 280 | | value |
 //!
-//! The original only ever sends one item, `totem.config_version`: 336 bytes in all, 328 where
-//! the file names no version. Other items are passed over.
+//! corosync sends only one item, `totem.config_version`. The message then has 336 bytes, or 328 if the file sets no
+//! version. The decoder ignores other items.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
 use crate::wire::service::{begin, SERVICE_HEADER};
 
-/// Number of the service.
+/// The service id.
 pub const SERVICE: u32 = evensong_proto::Service::Cmap as u32;
 const MCAST: u32 = 0;
 const KEY: &[u8] = b"totem.config_version";
@@ -36,11 +37,11 @@ const SIZE_WITHOUT: usize = FIXED + ITEM;
 const SIZE: usize = SIZE_WITHOUT + 8;
 const _: () = assert!(SIZE_WITHOUT == 328 && SIZE == 336);
 
-/// Why a node tells its version.
+/// Why a node announces its config version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Reason {
-    /// A new membership.
+    /// Service synchronization after a membership change.
     Sync = 0,
     /// The version changed.
     NewVersion = 1,
@@ -51,7 +52,7 @@ pub enum Reason {
 pub struct ConfigVersion {
     /// Why it is sent.
     pub reason: Reason,
-    /// `None` where the file names no version.
+    /// `None` if the file sets no version.
     pub version: Option<u64>,
 }
 
@@ -77,8 +78,7 @@ impl ConfigVersion {
         }
     }
 
-    /// Reads a message from its service header on; `None` for functions and reasons this build
-    /// does not know.
+    /// Decodes a message that starts at its service header; `None` for an unknown function or reason.
     pub fn decode(function: u32, bytes: &[u8], order: Order) -> Result<Option<ConfigVersion>, DecodeError> {
         if function != MCAST {
             return Ok(None);
@@ -101,7 +101,7 @@ impl ConfigVersion {
     }
 }
 
-/// One byte in a slot of 8.
+/// Writes one byte, padded to 8 bytes.
 fn byte_slot(writer: &mut Writer<'_>, value: u8) {
     writer.u8(value);
     writer.zeros(7);
@@ -113,7 +113,7 @@ fn read_byte_slot(reader: &mut Reader<'_>, field: &'static str) -> Result<u8, De
     Ok(value)
 }
 
-/// The version, if that is what the item is.
+/// Reads one item. Returns its value if it is the config version.
 fn read_item(reader: &mut Reader<'_>) -> Result<Option<u64>, DecodeError> {
     let at_length = reader.clone();
     let length = usize::from(reader.u16("length of the key")?);

@@ -1,9 +1,13 @@
-//! Groups across a change of the ring: who was lost, who came, told once per group.
+//! Updates the cpg groups after a change of the ring's membership.
 //!
-//! While the change is worked off every node tells the processes of its own (joinlist). When
-//! all have, everyone draws the same conclusions: processes of nodes that were away are gone
-//! (nodedown), what the others told and was not known is new (nodeup), what was known of
-//! another node and not told again is gone (procdown). Then the ring's change is told.
+//! During service synchronization, every node multicasts a *joinlist* of its own processes and their groups. Once all
+//! joinlists are delivered, every node applies the same steps and notifies the affected groups:
+//!
+//! 1. The processes of nodes that left the ring, even briefly, leave with `CPG_REASON_NODEDOWN`.
+//! 2. Listed processes that are not yet members join with `CPG_REASON_NODEUP`.
+//! 3. Members on other nodes that are missing from the joinlists leave with `CPG_REASON_PROCDOWN`.
+//!
+//! Finally, the clients get the new totem configuration.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -17,39 +21,39 @@ use super::{listed, Cpg, REASON_NODEDOWN, REASON_NODEUP, REASON_PROCDOWN};
 use crate::output::Output;
 use crate::service::{GroupIndex, Membership};
 
-/// A change of the ring that is being worked off.
+/// A membership change that is being synchronized.
 #[derive(Debug)]
 pub(super) struct Change {
-    /// Nodes that stayed together through all changes since the last one that was worked off;
-    /// `None`: there was no change since.
-    together: Option<Vec<NodeId>>,
-    /// The configuration that was reached.
+    /// The nodes that were in every transitional configuration since the last completed synchronization; `None` if
+    /// there has been none.
+    survivors: Option<Vec<NodeId>>,
+    /// The latest regular configuration.
     config: Arc<TotemConfchg>,
-    /// Processes that nodes told of.
-    pub(super) told: Vec<(NodeId, u32, GroupName)>,
-    /// Processes that left meanwhile. Nodes of the original say so at once, and then have told of them before, or
-    /// tell of them still.
+    /// The processes in the joinlists received so far.
+    pub(super) reported: Vec<(NodeId, u32, GroupName)>,
+    /// Processes that left during synchronization. A corosync node sends such a leave at once, but may list the process
+    /// in a joinlist before or after it.
     gone: BTreeSet<(NodeId, u32, GroupName)>,
 }
 
 impl Change {
     pub fn new(config: Arc<TotemConfchg>) -> Change {
-        Change { together: None, config, told: Vec::new(), gone: BTreeSet::new() }
+        Change { survivors: None, config, reported: Vec::new(), gone: BTreeSet::new() }
     }
 }
 
-/// Most entries of one joinlist message: it must stay below the largest message.
+/// The maximum number of entries in one joinlist message, which keeps it below the message size limit.
 const JOINLIST_MAX: usize = 4096;
 
 impl Cpg {
-    /// The ring changed. It takes effect when all members are ready for it.
+    /// Records a configuration change. It takes effect in [`Cpg::activate`].
     pub fn on_config(&mut self, change: &Arc<TotemConfchg>) {
-        self.change.told.clear();
+        self.change.reported.clear();
         self.change.gone.clear();
         if change.transitional {
             let stays = |node: &NodeId| change.members.contains(node);
-            self.change.together = Some(match self.change.together.take() {
-                Some(together) => together.into_iter().filter(stays).collect(),
+            self.change.survivors = Some(match self.change.survivors.take() {
+                Some(survivors) => survivors.into_iter().filter(stays).collect(),
                 None => change.members.clone(),
             });
         } else {
@@ -57,13 +61,13 @@ impl Cpg {
         }
     }
 
-    /// Members before the change that were away.
+    /// The members of the previous configuration that have left since, including those that have come back.
     fn lost(&self) -> Vec<NodeId> {
-        let Some(together) = &self.change.together else { return Vec::new() };
-        self.config.members.iter().copied().filter(|node| !together.contains(node)).collect()
+        let Some(survivors) = &self.change.survivors else { return Vec::new() };
+        self.config.members.iter().copied().filter(|node| !survivors.contains(node)).collect()
     }
 
-    /// What this node tells the others.
+    /// Encodes the downlist message, which names the nodes that left.
     pub fn downlist(&self) -> Vec<u8> {
         let old_members = u32::try_from(self.config.members.len()).unwrap_or(u32::MAX);
         let mut downlist = Vec::new();
@@ -88,33 +92,33 @@ impl Cpg {
         joinlists.collect()
     }
 
-    /// Processes of a node, told while the change is worked off.
+    /// Records a joinlist of node `origin`.
     pub fn on_joinlist(&mut self, origin: NodeId, list: Vec<(u32, GroupName)>) {
         if origin != self.me {
-            let told = self.change.told.iter().filter(|(node, ..)| *node == origin).count();
-            let list = list.into_iter().take(PROCESSES_MAX.saturating_sub(told));
-            self.change.told.extend(list.map(|(pid, group)| (origin, pid, group)));
+            let reported = self.change.reported.iter().filter(|(node, ..)| *node == origin).count();
+            let list = list.into_iter().take(PROCESSES_MAX.saturating_sub(reported));
+            self.change.reported.extend(list.map(|(pid, group)| (origin, pid, group)));
         }
     }
 
-    /// A process left, perhaps while the change is worked off.
+    /// Records a leave if it arrives during synchronization.
     pub(super) fn note_leave(&mut self, origin: NodeId, leave: &Membership) {
-        if self.change.together.is_some() && self.change.gone.len() < PROCESSES_MAX {
+        if self.change.survivors.is_some() && self.change.gone.len() < PROCESSES_MAX {
             self.change.gone.insert((origin, leave.pid, leave.group));
         }
     }
 
-    /// All members have told: the change takes effect.
+    /// All joinlists have been delivered, so the membership change takes effect.
     pub fn activate(&mut self, outputs: &mut VecDeque<Output>) {
         let lost = self.lost();
-        self.change.together = None;
+        self.change.survivors = None;
         self.config = Arc::clone(&self.change.config);
         let gone = std::mem::take(&mut self.change.gone);
-        let mut told = std::mem::take(&mut self.change.told);
-        told.retain(|process| !gone.contains(process));
+        let mut reported = std::mem::take(&mut self.change.reported);
+        reported.retain(|process| !gone.contains(process));
         self.remove_nodes(&lost, outputs);
-        self.insert_told(&told, outputs);
-        self.remove_untold(&told, outputs);
+        self.insert_reported(&reported, outputs);
+        self.remove_unreported(&reported, outputs);
         for (client, state) in self.clients.iter() {
             if !state.finalized {
                 outputs.push_back(Output::CpgTotemConfchg { to: client, change: Arc::clone(&self.config) });
@@ -133,11 +137,11 @@ impl Cpg {
             left.push(listed((process.node, process.pid), REASON_NODEDOWN));
         }
         for (index, left) in lost.into_values() {
-            self.lose(index, &left, outputs);
+            self.remove_members(index, &left, outputs);
         }
     }
 
-    fn lose(&mut self, index: GroupIndex, left: &[CpgMember], outputs: &mut VecDeque<Output>) {
+    fn remove_members(&mut self, index: GroupIndex, left: &[CpgMember], outputs: &mut VecDeque<Output>) {
         for member in left {
             self.groups.remove(index, member.node, member.pid);
         }
@@ -145,9 +149,9 @@ impl Cpg {
         self.groups.close_if_unused(index);
     }
 
-    fn insert_told(&mut self, told: &[(NodeId, u32, GroupName)], outputs: &mut VecDeque<Output>) {
+    fn insert_reported(&mut self, reported: &[(NodeId, u32, GroupName)], outputs: &mut VecDeque<Output>) {
         let mut fresh: BTreeMap<GroupName, (GroupIndex, Vec<CpgMember>)> = BTreeMap::new();
-        for (node, pid, group) in told {
+        for (node, pid, group) in reported {
             let index = self.groups.open(group);
             if self.groups.insert(index, *node, *pid) {
                 let joined = &mut fresh.entry(*group).or_insert((index, Vec::new())).1;
@@ -159,18 +163,18 @@ impl Cpg {
         }
     }
 
-    fn remove_untold(&mut self, told: &[(NodeId, u32, GroupName)], outputs: &mut VecDeque<Output>) {
-        // Clusters with many thousand processes would stand still if each was looked for in a list.
-        let told: BTreeSet<_> = told.iter().copied().collect();
+    fn remove_unreported(&mut self, reported: &[(NodeId, u32, GroupName)], outputs: &mut VecDeque<Output>) {
+        // With many thousands of processes, a linear search for each one would stall the node.
+        let reported: BTreeSet<_> = reported.iter().copied().collect();
         let mut gone = Vec::new();
         for process in self.groups.processes().iter().filter(|process| process.node != self.me) {
             let group = self.groups.get(process.group).name;
-            if !told.contains(&(process.node, process.pid, group)) {
+            if !reported.contains(&(process.node, process.pid, group)) {
                 gone.push((process.group, listed((process.node, process.pid), REASON_PROCDOWN)));
             }
         }
         for (index, member) in gone {
-            self.lose(index, &[member], outputs);
+            self.remove_members(index, &[member], outputs);
         }
     }
 }

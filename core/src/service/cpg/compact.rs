@@ -1,10 +1,10 @@
-//! The compact form of a cpg message, for rings whose members have all announced it.
+//! A shorter wire format for cpg messages. It is used only if all members of the ring have announced support for it.
 //!
 //! corosync's headers take 189 bytes, three times a typical small message. This form takes 8 and the group's name:
 //!
 //! | offset | size | field |
 //! |---|---|---|
-//! | 0 | 2 | zero: as a count of totempg groups, it addresses no other decoder |
+//! | 0 | 2 | zero; other decoders read this as the number of totempg groups, and so ignore the message |
 //! | 2 | 1 | version 1 |
 //! | 3 | 1 | length of the name |
 //! | 4 | 4 | pid, little-endian |
@@ -53,7 +53,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn both_forms_say_the_same(name in vec(any::<u8>(), 0..=128), pid: u32, data: Vec<u8>) {
+        fn both_forms_decode_to_the_same_message(name in vec(any::<u8>(), 0..=128), pid: u32, data: Vec<u8>) {
             let mut message = Vec::new();
             encode(&GroupName::new(&name).expect("a valid length"), pid, &mut message);
             let head = message.len();

@@ -1,5 +1,5 @@
-//! What the ring delivers to the cpg service: joins, leaves, messages. All
-//! nodes get the same in the same order and so agree on every group.
+//! Handles the cpg joins, leaves and messages that the ring delivers. All nodes receive them in the same order, and
+//! therefore agree on the members of every group.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,19 +12,19 @@ use super::{listed, Cpg, State, REASON_JOIN, REASON_UNDEFINED};
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::service::{GroupIndex, Membership};
 
-/// A piece of a large message.
+/// A fragment of a large message.
 #[derive(Clone, Copy, Debug)]
 pub struct Piece {
-    /// Which piece.
+    /// Whether it is the first, a middle or the last fragment.
     pub part: Part,
     /// Length of the whole message.
     pub total: u32,
-    /// The piece.
+    /// The fragment's data.
     pub payload: Payload,
 }
 
 impl Cpg {
-    /// A process joined; whatever the message says, the reason is join.
+    /// Handles a join message. Clients always see `CPG_REASON_JOIN`, regardless of the reason in the message.
     pub fn on_join(&mut self, origin: NodeId, join: &Membership, outputs: &mut VecDeque<Output>) {
         if origin != self.me && !self.groups.has_room(origin) {
             return;
@@ -36,7 +36,7 @@ impl Cpg {
         }
     }
 
-    /// Local clients that waited for this join listen from now on.
+    /// Completes the join of the local client that sent it. The client receives the group's messages from now on.
     fn complete_join(&mut self, index: GroupIndex, origin: NodeId, pid: u32) {
         if origin != self.me {
             return;
@@ -51,7 +51,7 @@ impl Cpg {
         }
     }
 
-    /// A process left. The change is told even if it was no member, as in the original.
+    /// Handles a leave message. As in corosync, the group is notified even if the process was not a member.
     pub fn on_leave(&mut self, origin: NodeId, leave: &Membership, outputs: &mut VecDeque<Output>) {
         self.note_leave(origin, leave);
         if origin == self.me {
@@ -66,7 +66,7 @@ impl Cpg {
         self.groups.close_if_unused(index);
     }
 
-    /// The local client that waited for this leave hears no more of the group and may join again.
+    /// Completes the leave of the local client that sent it. The client gets no more messages and may join again.
     fn complete_leave(&mut self, index: GroupIndex, pid: u32) {
         let left = |joined: &super::Joined| joined.pid == pid && joined.state == State::LeaveStarted;
         let clients = &mut self.clients;
@@ -80,13 +80,13 @@ impl Cpg {
         });
     }
 
-    /// Place of the group of a message out of a frame.
+    /// Looks up a group by the name in a received message.
     #[inline]
     pub fn find(&self, group: &[u8]) -> Option<GroupIndex> {
         self.groups.find(group)
     }
 
-    /// A message: to all listeners of its group, unless its sender's node has no process there.
+    /// Delivers a message to the local clients in its group, unless the sending node has no process in that group.
     #[inline(always)]
     pub fn on_mcast(
         &mut self,
@@ -101,7 +101,7 @@ impl Cpg {
         }
     }
 
-    /// A piece of a large message.
+    /// Like [`Cpg::on_mcast`], for a fragment of a large message.
     pub fn on_partial(
         &mut self,
         origin: NodeId,
@@ -126,8 +126,8 @@ impl Cpg {
         &[]
     }
 
-    /// Tells all listeners of a group about a change. Members are those that remain; lists are
-    /// cut at what a library can show.
+    /// Sends a membership event to the local clients in a group. The member list omits the processes in `left`. Each
+    /// list is truncated to [`CPG_MEMBERS_MAX`] entries, the limit of the client library.
     pub(super) fn notify(
         &mut self,
         index: GroupIndex,
@@ -135,7 +135,7 @@ impl Cpg {
         left: &[CpgMember],
         outputs: &mut VecDeque<Output>,
     ) {
-        self.warn_of_cut_lists(index, outputs);
+        self.warn_of_truncation(index, outputs);
         let group = self.groups.get(index);
         if !group.listeners.is_empty() {
             let remains = |(node, pid): &(NodeId, u32)| !left.iter().any(|gone| gone.node == *node && gone.pid == *pid);
@@ -156,14 +156,14 @@ impl Cpg {
         self.deliver_initial(outputs);
     }
 
-    /// Says, once for each group, that its local members do not see all others.
-    fn warn_of_cut_lists(&mut self, index: GroupIndex, outputs: &mut VecDeque<Output>) {
+    /// Logs a warning, once per group, if its member list is too long for the local clients to see in full.
+    fn warn_of_truncation(&mut self, index: GroupIndex, outputs: &mut VecDeque<Output>) {
         let group = self.groups.get_mut(index);
         let count = group.members.len();
-        if count <= CPG_MEMBERS_MAX || group.outgrown || group.listeners.is_empty() {
+        if count <= CPG_MEMBERS_MAX || group.warned_of_truncation || group.listeners.is_empty() {
             return;
         }
-        group.outgrown = true;
+        group.warned_of_truncation = true;
         let name = group.name.bytes().escape_ascii();
         let text = format!(
             "Group {name} has {count} members; member lists are truncated to {CPG_MEMBERS_MAX} entries, \
@@ -172,9 +172,9 @@ impl Cpg {
         outputs.push_back(Output::Log(Box::new(LogEvent { level: LogLevel::Warning, subsystem: "CPG", text })));
     }
 
-    /// Clients that asked for the configuration of the ring get it behind the first change of
-    /// any group since they are members. (The original does not wait for their own join, so that
-    /// there it may come before or behind it.)
+    /// Sends the initial totem configuration to the clients that asked for it and whose join has completed. It follows
+    /// the first membership event of any group after that. corosync does not wait for the client's own join, so there
+    /// it may arrive before or after the join event.
     fn deliver_initial(&mut self, outputs: &mut VecDeque<Output>) {
         if self.initial_due == 0 {
             return;

@@ -1,9 +1,7 @@
-//! Groups and the processes in them, as every node knows them alike, and which local clients
-//! listen.
+//! The table of cpg groups: their member processes, which are the same on all nodes, and their local clients.
 //!
-//! A group has a fixed place in a table while anyone uses it, so that a message needs no
-//! search by name. All processes also stand in one list, sorted by node and pid: iterations go
-//! through it in that order.
+//! A group keeps its index in the table while it is in use, so that sending a message needs no lookup by name. All
+//! processes are also kept in one list, sorted by node and pid, which determines the order of iterations.
 
 use std::collections::BTreeMap;
 
@@ -18,12 +16,12 @@ pub struct Group {
     pub name: GroupName,
     /// Its processes (node, pid), sorted.
     pub members: Vec<(NodeId, u32)>,
-    /// Local clients that belong to it in whatever state.
+    /// The local clients that have joined it, or are joining or leaving.
     pub attached: Vec<ClientId>,
-    /// Those of them that get its messages.
+    /// The attached clients whose join has completed. They receive the group's messages.
     pub listeners: Vec<ClientId>,
-    /// It was said that the group has more processes than lists show.
-    pub outgrown: bool,
+    /// A warning has been logged that the group has more members than a member list can hold.
+    pub warned_of_truncation: bool,
 }
 
 impl Group {
@@ -57,27 +55,27 @@ pub struct Groups {
     by_name: BTreeMap<GroupName, GroupIndex>,
     table: Vec<Group>,
     unused: Vec<GroupIndex>,
-    /// Sorted by node and pid; of several groups of one process in the order of joining.
+    /// Sorted by node and pid. The entries of a process that is in several groups are in the order of joining.
     processes: Vec<Process>,
 }
 
-/// Most memberships of one other node that are kept, more than any host has processes: what a node says about itself must
-/// not fill the memory of all others.
+/// The maximum number of group memberships that are recorded for one remote node. It is far above real use, and keeps a
+/// faulty node from exhausting the memory of all others.
 pub const PROCESSES_MAX: usize = 1 << 16;
 
 impl Groups {
-    /// The group at a place.
+    /// The group with this index.
     #[inline]
     pub fn get(&self, index: GroupIndex) -> &Group {
         &self.table[index.0 as usize]
     }
 
-    /// The group at a place.
+    /// The group with this index.
     pub fn get_mut(&mut self, index: GroupIndex) -> &mut Group {
         &mut self.table[index.0 as usize]
     }
 
-    /// The place of a group in use.
+    /// The index of the group with this name, if it is in use.
     #[inline]
     pub fn find(&self, name: &[u8]) -> Option<GroupIndex> {
         self.by_name.get(name).copied()
@@ -93,21 +91,20 @@ impl Groups {
         &self.processes
     }
 
-    /// Whether one more process of a node finds a place.
+    /// Whether a node has fewer than [`PROCESSES_MAX`] memberships.
     pub fn has_room(&self, node: NodeId) -> bool {
         let first = self.processes.partition_point(|process| process.node < node);
         let end = self.processes.partition_point(|process| process.node <= node);
         end - first < PROCESSES_MAX
     }
 
-    /// The place of a group, made if there is none. Whoever opens it must attach a client or
-    /// insert a process.
+    /// The index of a group, which is created if necessary. The caller must then attach a client or insert a process.
     pub fn open(&mut self, name: &GroupName) -> GroupIndex {
         if let Some(index) = self.find(name.bytes()) {
             return index;
         }
         let group =
-            Group { name: *name, members: Vec::new(), attached: Vec::new(), listeners: Vec::new(), outgrown: false };
+            Group { name: *name, members: Vec::new(), attached: Vec::new(), listeners: Vec::new(), warned_of_truncation: false };
         let index = if let Some(index) = self.unused.pop() {
             self.table[index.0 as usize] = group;
             index
@@ -119,7 +116,7 @@ impl Groups {
         index
     }
 
-    /// Frees the place of a group that nobody uses any more.
+    /// Frees a group's index if it has neither members nor local clients.
     pub fn close_if_unused(&mut self, index: GroupIndex) {
         let group = self.get(index);
         if group.members.is_empty() && group.attached.is_empty() {

@@ -1,15 +1,15 @@
-//! Iterations over groups: a copy of what was there at the start, stepped through later.
+//! cpg iterations. An iteration takes a snapshot of the groups and their members, which the client then steps through.
 //!
-//! Order and stepping are the original's: a group seen for the first time goes to the front;
-//! within a group the first process stays first and each later one goes right behind it.
-//! The step after the last answers `NO_SECTIONS`, and the one after that begins anew.
+//! The order is corosync's. Processes are visited by node and pid. The first process of a group goes to the front of
+//! the list, and each further process is inserted directly after its group's first. The step after the last item
+//! returns `CS_ERR_NO_SECTIONS`, and the step after that starts over.
 
 use evensong_proto::ids::{GroupName, NodeId};
 use evensong_proto::IterationKind;
 
 use super::groups::Groups;
 
-/// One thing an iteration shows.
+/// One result of an iteration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Item {
     /// Group.
@@ -24,12 +24,12 @@ pub struct Item {
 #[derive(Debug)]
 pub struct Iteration {
     items: Vec<Item>,
-    /// Items shown in this round; one more than there are: the end was shown.
-    shown: usize,
+    /// The index of the next item.
+    position: usize,
 }
 
 impl Iteration {
-    /// Copies what `kind` asks for.
+    /// Takes a snapshot of the items that `kind` selects.
     pub fn start(groups: &Groups, kind: IterationKind, group: &GroupName) -> Iteration {
         let only = groups.find(group.bytes());
         let mut items: Vec<Item> = Vec::new();
@@ -46,13 +46,13 @@ impl Iteration {
             };
             items.insert(first.map_or(0, |at| at + 1), item);
         }
-        Iteration { items, shown: 0 }
+        Iteration { items, position: 0 }
     }
 
     /// The next item; `None` at the end.
     pub fn step(&mut self) -> Option<Item> {
-        let item = self.items.get(self.shown).copied();
-        self.shown = if item.is_some() { self.shown + 1 } else { 0 };
+        let item = self.items.get(self.position).copied();
+        self.position = if item.is_some() { self.position + 1 } else { 0 };
         item
     }
 }

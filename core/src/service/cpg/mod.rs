@@ -1,10 +1,9 @@
-//! Closed process groups, as corosync 3.1 serves them.
+//! The cpg service (closed process groups), compatible with corosync 3.1.
 //!
-//! This file: the local clients and their requests. A client is unjoined, then a join is
-//! started and completed when the ring delivers it, then a leave is started; when the ring
-//! delivers that, the client is told and is unjoined again. (The original means to, but never
-//! gets there: a client that left goes on hearing its group and can join no more.)
-//! What the ring delivers is handled in `deliver`.
+//! This file handles the local clients and their requests, and `deliver` handles the messages from the ring. A join or
+//! leave starts with the client's request and completes when the ring delivers its message. After a completed leave,
+//! the client gets a last membership event and may join again. In corosync, a client that has left keeps receiving the
+//! group's messages and cannot join again.
 
 mod change;
 pub mod compact;
@@ -28,10 +27,10 @@ use self::iteration::{Item, Iteration};
 use super::clients::Clients;
 use super::{GroupIndex, Membership, Message};
 
-/// Most iterations that one client may have under way; each holds a copy of what it shows.
+/// The maximum number of open iterations of one client. Each holds a snapshot of the groups.
 pub const ITERATIONS_MAX: usize = 32;
 
-/// Model flag: deliver the initial totem configuration.
+/// The model flag `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`.
 const FLAG_INITIAL_TOTEM: u32 = 1;
 
 const REASON_UNDEFINED: u32 = 0;
@@ -41,7 +40,7 @@ const REASON_NODEDOWN: u32 = 3;
 const REASON_NODEUP: u32 = 4;
 const REASON_PROCDOWN: u32 = 5;
 
-/// How far a client is with its group.
+/// The progress of a client's join or leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     JoinStarted,
@@ -49,7 +48,7 @@ enum State {
     LeaveStarted,
 }
 
-/// A client's group.
+/// A client's membership in a group.
 #[derive(Clone, Copy, Debug)]
 struct Joined {
     group: GroupIndex,
@@ -59,19 +58,19 @@ struct Joined {
 
 #[derive(Debug, Default)]
 struct Client {
-    /// `None`: unjoined.
+    /// `None` if the client is in no group.
     joined: Option<Joined>,
-    /// The client finalized: it hears and asks no more.
+    /// The client has called `cpg_finalize`. It gets no more events, and its requests fail.
     finalized: bool,
     /// It has joined with [`JOIN_EXPENDABLE`].
     is_expendable: bool,
-    /// What is to be said when its connection closes, since it finalized.
-    farewell: Option<Message>,
-    /// The initial totem configuration was asked for and not delivered yet.
+    /// For a finalized client, the leave message to send when its connection closes.
+    leave_on_close: Option<Message>,
+    /// The client has asked for the initial totem configuration and has not received it yet.
     initial_due: bool,
-    /// Group changes this client was told of.
+    /// The number of group membership changes that were delivered to this client.
     transitions: u64,
-    /// Their number when the first piece of its large message came.
+    /// The value of `transitions` when the client sent the first fragment of its current large message.
     transitions_at_first: u64,
     iterations: BTreeMap<u64, Iteration>,
 }
@@ -82,15 +81,15 @@ pub struct Cpg {
     me: NodeId,
     clients: Clients<Client>,
     groups: Groups,
-    /// Number of the iteration started last.
+    /// The id of the most recently started iteration.
     last_iteration: u64,
-    /// Clients whose initial totem configuration is due.
+    /// The number of clients that wait for the initial totem configuration.
     initial_due: usize,
-    /// Local processes that are to leave a group before their join came around.
+    /// Local processes that disconnected before their join was delivered, and whose leave is not delivered yet.
     leaving: Vec<(GroupName, u32)>,
-    /// Last regular configuration whose change was worked off.
+    /// The last regular configuration for which service synchronization has completed.
     config: Arc<TotemConfchg>,
-    /// The change that is being worked off.
+    /// The membership change that is being synchronized.
     change: change::Change,
     /// Messages dropped because no process of their sender's node is in the group.
     pub unknown_node: u64,
@@ -131,24 +130,24 @@ impl Cpg {
         attached.iter().copied().find(|other| self.clients.get(*other).is_some_and(is_same))
     }
 
-    /// Whether a client prefers to be disconnected to blocking its group.
+    /// Whether a slow client has asked to be disconnected, rather than hold up its group through flow control.
     pub fn is_expendable(&self, client: ClientId) -> bool {
         self.clients.get(client).is_some_and(|state| state.is_expendable)
     }
 
-    /// A client is gone: what it leaves behind. Where the original leaves a process in its
-    /// group for ever (the name is empty), it leaves here.
+    /// Removes a client, and returns the leave message for its process. Unlike corosync, this also works for a group
+    /// with an empty name, where corosync keeps the process as a member forever.
     pub fn disconnect(&mut self, client: ClientId) -> Option<Message> {
         let state = self.clients.remove(client)?;
         self.initial_due -= usize::from(state.initial_due);
         match state.joined {
             Some(joined) => self.detach(client, joined),
-            None => state.farewell,
+            None => state.leave_on_close,
         }
     }
 
-    /// A client hears no more of its group, the place of which may be another group's from now on. What the others
-    /// are to be told.
+    /// Stops delivery of a group's messages to a client. The group's index may be reused afterwards. Returns the leave
+    /// message to send, unless one was sent already.
     fn detach(&mut self, client: ClientId, joined: Joined) -> Option<Message> {
         let group = self.groups.get(joined.group).name;
         self.groups.detach(joined.group, client);
@@ -159,7 +158,7 @@ impl Cpg {
         (joined.state != State::LeaveStarted).then(|| Message::CpgLeave(Box::new(membership)))
     }
 
-    /// The state of a client that may ask.
+    /// The state of a client; `CS_ERR_BAD_HANDLE` if it is unknown or has finalized.
     fn client(&mut self, client: ClientId) -> Result<&mut Client, Status> {
         self.clients.get_mut(client).filter(|state| !state.finalized).ok_or(Status::BadHandle)
     }
@@ -173,7 +172,7 @@ impl Cpg {
         if self.groups.find(group.bytes()).is_some_and(|index| self.groups.get(index).has(self.me, pid)) {
             return Err(Status::TryAgain);
         }
-        // Else that join would be taken for this one, and the leave behind it, too.
+        // An earlier join and leave of this process are still in flight, and would be mistaken for this client's.
         if self.leaving.contains(&(*group, pid)) {
             return Err(Status::TryAgain);
         }
@@ -193,8 +192,8 @@ impl Cpg {
         Ok(Message::CpgJoin(Box::new(Membership { group: *group, pid, reason: REASON_JOIN })))
     }
 
-    /// cpg_leave. Another group than the client's own is one that it is not in. (The original
-    /// takes it: it tells the members of that group, while the client's own goes on showing it.)
+    /// cpg_leave. Naming a group that the client has not joined gives `CS_ERR_NOT_EXIST`. corosync accepts that, and
+    /// reports the leave to the named group while the client remains a member of its own.
     pub fn leave(&mut self, client: ClientId, group: &GroupName) -> Result<Message, Status> {
         let named = self.groups.find(group.bytes());
         let Some(joined) = &mut self.client(client)?.joined else { return Err(Status::NotExist) };
@@ -218,14 +217,14 @@ impl Cpg {
         let was_due = std::mem::take(&mut state.initial_due);
         let joined = state.joined.take();
         self.initial_due -= usize::from(was_due);
-        let farewell = joined.and_then(|joined| self.detach(client, joined));
+        let leave_on_close = joined.and_then(|joined| self.detach(client, joined));
         if let Some(state) = self.clients.get_mut(client) {
-            state.farewell = farewell;
+            state.leave_on_close = leave_on_close;
         }
         Ok(())
     }
 
-    /// Group and process in whose name a client sends now.
+    /// The group and pid under which a client currently sends.
     #[inline]
     pub fn sender(&self, client: ClientId) -> Result<(GroupIndex, u32), Status> {
         let state = self.clients.get(client).filter(|state| !state.finalized).ok_or(Status::BadHandle)?;
@@ -235,12 +234,13 @@ impl Cpg {
         }
     }
 
-    /// Whether a client is in a group, or on its way in or out.
+    /// Whether a client is in a group, or is joining or leaving one.
     pub fn is_in_group(&self, client: ClientId) -> bool {
         self.clients.get(client).is_some_and(|state| state.joined.is_some())
     }
 
-    /// As [`Cpg::sender`], for a piece of a large message: all pieces must see one membership.
+    /// Like [`Cpg::sender`], for a fragment of a large message. Returns `CS_ERR_INTERRUPT` if the group's membership
+    /// has changed since the first fragment.
     pub fn partial_sender(&mut self, client: ClientId, part: Part) -> Result<(GroupIndex, u32), Status> {
         let sender = self.sender(client);
         let state = self.client(client)?;
@@ -260,7 +260,7 @@ impl Cpg {
         &self.groups.get(group).listeners
     }
 
-    /// Whether a group's listeners accept messages from this node.
+    /// Whether a process of this node is in the group. Otherwise messages from this node to it are dropped.
     pub fn has_local_member(&self, group: GroupIndex) -> bool {
         self.groups.get(group).has_node(self.me)
     }

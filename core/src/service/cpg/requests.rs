@@ -11,7 +11,7 @@ pub fn sends(request: &Request) -> bool {
     matches!(request, Request::CpgJoin { .. } | Request::CpgLeave { .. } | Request::CpgPartialMcast { .. })
 }
 
-/// The message that a request of a cpg client sends, and whether it is safe.
+/// The ring message for a cpg client's request, and whether it needs safe delivery.
 pub fn message(cpg: &mut Cpg, client: ClientId, request: Request) -> Result<(Message, bool), Status> {
     match request {
         Request::CpgJoin { pid, group, flags } => Ok((cpg.join(client, pid, &group, flags)?, false)),

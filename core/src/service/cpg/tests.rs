@@ -5,9 +5,9 @@ use std::collections::VecDeque;
 use super::groups::PROCESSES_MAX;
 use super::*;
 
-/// The memory of all others is not for one node to fill.
+/// One node must not be able to exhaust the memory of all others.
 #[test]
-fn what_a_node_says_of_its_processes_has_a_limit() {
+fn the_processes_of_a_remote_node_are_limited() {
     let (mut cpg, mut outputs) = (Cpg::new(NodeId(1)), VecDeque::new());
     let group = GroupName::new(b"A").expect("a short name");
     let join = |pid| Membership { group, pid, reason: 0 };
@@ -18,5 +18,5 @@ fn what_a_node_says_of_its_processes_has_a_limit() {
     assert_eq!(cpg.groups.processes().len(), PROCESSES_MAX + 2);
     let list: Vec<_> = (0..many).map(|pid| (pid, group)).collect();
     list.chunks(4096).for_each(|part| cpg.on_joinlist(NodeId(2), part.to_vec()));
-    assert_eq!(cpg.change.told.len(), PROCESSES_MAX);
+    assert_eq!(cpg.change.reported.len(), PROCESSES_MAX);
 }

@@ -1,15 +1,16 @@
-//! Messages of the cpg service on the ring (service 2), offsets from the service header on.
+//! The ring messages of the cpg service (service 2). Offsets (`@`) count from the start of the service header.
 //!
 //! | function | size | layout |
 //! |---|---|---|
 //! | 0 procjoin, 1 procleave | 168 | name @16, pid u32 @152, reason u32 @160 |
 //! | 2 joinlist | 24 + 144 n | error u32 @16, then entries: pid u32, padding, name |
 //! | 3 mcast | 184 + n | name @16, n u32 @152, pid u32 @160, source @168, data @184 |
-//! | 4 old downlist | 1560 | count u32 @16, nodes u32 × 384 @24; nobody acts on it |
+//! | 4 old downlist | 1560 | count u32 @16, nodes u32 × 384 @24; obsolete, and ignored |
 //! | 5 downlist | 1568 | members before u32 @16, nodes left u32 @24, nodes u32 × 384 @32 |
-//! | 6 partial mcast | 200 + n | name @16, total u32 @152, n u32 @160, pid u32 @168, part u32 @176, source @184, data @200 |
+//! | 6 partial mcast | 200 + n | name @16; u32 each: total @152, n @160, pid @168, part @176; source @184, data @200 |
 //!
-//! Source: node u32, padding, connection u64. Receivers go by the frame's originator instead.
+//! The source field holds a node id (u32), padding and a connection (u64). Receivers ignore it, and take the sender
+//! from the frame.
 
 use std::ops::Range;
 
@@ -21,7 +22,7 @@ use crate::service::Membership;
 use crate::wire::frame::{read_nodes, write_nodes};
 use crate::wire::service::{begin, message_for, read_name, write_name, GROUP_HEADER, NAME, SERVICE_HEADER};
 
-/// Number of the service.
+/// The service id.
 pub const SERVICE: u32 = evensong_proto::Service::Cpg as u32;
 const PROCJOIN: u32 = 0;
 const PROCLEAVE: u32 = 1;
@@ -36,7 +37,7 @@ const PARTIAL: u32 = 6;
 pub const MEMBERSHIP_SIZE: usize = 168;
 /// Size of a mcast without its data.
 pub const MCAST_SIZE: usize = 184;
-/// What of a mcast [`decode_mcast_head`] has to see.
+/// The number of leading bytes of a mcast that [`decode_mcast_head`] needs.
 pub const MCAST_HEAD: usize = GROUP_HEADER.len() + MCAST_SIZE;
 /// Size of a partial mcast without its data.
 pub const PARTIAL_SIZE: usize = 200;
@@ -64,31 +65,30 @@ pub enum Exec {
         group: GroupName,
         /// Sending process.
         pid: u32,
-        /// Where the data are.
+        /// The position of the payload.
         data: Range<usize>,
     },
-    /// A piece of a large message.
+    /// A fragment of a large message.
     Partial {
         /// Its group.
         group: GroupName,
         /// Sending process.
         pid: u32,
-        /// Which piece.
+        /// Whether it is the first, a middle or the last fragment.
         part: Part,
         /// Length of the whole message.
         total: u32,
-        /// Where the data are.
+        /// The position of the payload.
         data: Range<usize>,
     },
     /// All processes of the sender's node that are in a group: pid and group. A node may send
     /// several such lists in one synchronization.
     Joinlist(Vec<(u32, GroupName)>),
-    /// What the sender saw of the change of membership.
+    /// The sender's view of the membership change.
     Downlist(Downlist),
 }
 
-/// What a node saw of a change of membership; informational, receivers go by what they saw
-/// themselves.
+/// One node's view of a membership change. It is only informational, because each receiver uses its own view.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Downlist {
     /// Members before the change.
@@ -97,7 +97,7 @@ pub struct Downlist {
     pub left: Vec<NodeId>,
 }
 
-/// A 32-bit number in a slot of 8 bytes.
+/// Writes a 32-bit integer, padded to 8 bytes.
 fn slot(writer: &mut Writer<'_>, value: u32) {
     writer.u32(value);
     writer.u32(0);
@@ -123,7 +123,7 @@ pub fn encode_membership(membership: &Membership, leaves: bool, out: &mut Vec<u8
     slot(&mut writer, membership.reason);
 }
 
-/// Appends everything of a mcast but its `len` bytes of data.
+/// Appends the headers of a mcast. The caller appends the `len` bytes of payload.
 pub fn encode_mcast(node: NodeId, group: &GroupName, pid: u32, len: u32, out: &mut Vec<u8>) {
     begin(out, SERVICE, MCAST, MCAST_SIZE + len as usize);
     let mut writer = Writer::new(out, Order::NATIVE);
@@ -133,20 +133,20 @@ pub fn encode_mcast(node: NodeId, group: &GroupName, pid: u32, len: u32, out: &m
     source(&mut writer, node);
 }
 
-/// Which piece of which message a partial mcast is.
+/// The header fields of a partial mcast, which carries one fragment of a large message.
 #[derive(Clone, Copy, Debug)]
 pub struct Piece {
     /// Sending process.
     pub pid: u32,
-    /// Which piece.
+    /// Whether it is the first, a middle or the last fragment.
     pub part: Part,
     /// Length of the whole message.
     pub total: u32,
-    /// Length of the piece.
+    /// Length of this fragment.
     pub len: u32,
 }
 
-/// Appends everything of a partial mcast but its data.
+/// Appends the headers of a partial mcast. The caller appends the payload.
 pub fn encode_partial(node: NodeId, group: &GroupName, piece: Piece, out: &mut Vec<u8>) {
     begin(out, SERVICE, PARTIAL, PARTIAL_SIZE + piece.len as usize);
     let mut writer = Writer::new(out, Order::NATIVE);
@@ -171,7 +171,7 @@ pub fn encode_joinlist(processes: &[(u32, GroupName)], out: &mut Vec<u8>) {
 
 /// Appends a downlist.
 pub fn encode_downlist(downlist: &Downlist, out: &mut Vec<u8>) {
-    assert!(downlist.left.len() <= NODES_MAX, "rings are bounded");
+    assert!(downlist.left.len() <= NODES_MAX, "a ring has at most NODES_MAX members");
     begin(out, SERVICE, DOWNLIST, DOWNLIST_SIZE);
     let mut writer = Writer::new(out, Order::NATIVE);
     slot(&mut writer, downlist.old_members);
@@ -181,7 +181,7 @@ pub fn encode_downlist(downlist: &Downlist, out: &mut Vec<u8>) {
     writer.zeros(4 * (NODES_MAX - downlist.left.len()));
 }
 
-/// Reads a message from its service header on; `None` for functions this build does not know.
+/// Decodes a message that starts at its service header; `None` for an unknown or obsolete function.
 pub fn decode(function: u32, bytes: &[u8], order: Order) -> Result<Option<Exec>, DecodeError> {
     let mut reader = Reader::new(bytes, order);
     reader.skip(SERVICE_HEADER, "service header")?;
@@ -229,9 +229,9 @@ pub fn decode(function: u32, bytes: &[u8], order: Order) -> Result<Option<Exec>,
     Ok(Some(exec))
 }
 
-/// Reads a mcast of which only the beginning is at hand, group header included, with `total` bytes
-/// in all: its group, sending process, and where the data are. `None` for whatever else it is: then
-/// all of it is to be decoded.
+/// Decodes a mcast of `total` bytes from its first bytes, which include the group header. Returns the group, the
+/// sending process and the position of the payload. For any other or invalid message it returns `None`, and the caller
+/// must decode the complete message.
 #[inline]
 pub fn decode_mcast_head(head: &[u8], total: usize, order: Order) -> Option<(&[u8], u32, Range<usize>)> {
     let mut reader = message_for(b"a", head, order).ok()??;
@@ -263,7 +263,7 @@ fn joinlist(reader: &mut Reader<'_>) -> Result<Vec<(u32, GroupName)>, DecodeErro
     Ok(processes)
 }
 
-/// The nodes of a downlist; all its slots must be there.
+/// Reads the nodes of a downlist. The array always has [`NODES_MAX`] entries, used or not.
 fn nodes(reader: &mut Reader<'_>) -> Result<Vec<NodeId>, DecodeError> {
     let at_count = reader.clone();
     let count = read_slot(reader, "number of nodes")? as usize;

@@ -1,15 +1,15 @@
-//! Which clients are in which groups: so that a message, or a list of thousands of groups,
-//! costs a look for each of its groups, whatever the clients have joined.
+//! An index from evs group to local clients. With it, a message costs one lookup for each group that it names, however
+//! many groups the clients have joined.
 
 use std::collections::BTreeMap;
 
 use evensong_proto::ids::{ClientId, EvsGroup};
 
-/// Receivers are put in order whenever so many more have come together, so that many groups with
-/// many clients take no more memory than that.
-const SETTLE_EVERY: usize = 4096;
+/// The list of recipients is deduplicated each time that it has grown by this many entries. That bounds its memory if
+/// many groups have the same clients.
+const DEDUP_EVERY: usize = 4096;
 
-/// A client in a group, and how often it joined it.
+/// A client in a group, and how many times it has joined that group.
 #[derive(Debug)]
 struct Member {
     client: ClientId,
@@ -21,7 +21,7 @@ struct Member {
 pub struct Index(BTreeMap<EvsGroup, Vec<Member>>);
 
 impl Index {
-    /// A client joins a group, perhaps once more.
+    /// Records a join. A client may join the same group repeatedly.
     pub fn add(&mut self, group: EvsGroup, client: ClientId) {
         let members = self.0.entry(group).or_default();
         match members.binary_search_by_key(&client, |member| member.client) {
@@ -30,7 +30,7 @@ impl Index {
         }
     }
 
-    /// A client leaves a group, as often as it joined it; false when it was not in it.
+    /// Undoes one join. Returns false if the client is not in the group.
     pub fn remove(&mut self, group: &EvsGroup, client: ClientId) -> bool {
         let Some(members) = self.0.get_mut(group) else { return false };
         let Ok(at) = members.binary_search_by_key(&client, |member| member.client) else { return false };
@@ -47,22 +47,22 @@ impl Index {
     /// Adds the clients that are in any of the groups, each once, sorted.
     pub fn members(&self, groups: &[EvsGroup], into: &mut Vec<ClientId>) {
         let start = into.len();
-        let mut settled = start;
+        let mut deduplicated = start;
         for group in groups {
             into.extend(self.0.get(group).into_iter().flatten().map(|member| member.client));
-            if into.len() - settled > SETTLE_EVERY {
-                settle(into, start);
-                settled = into.len();
+            if into.len() - deduplicated > DEDUP_EVERY {
+                sort_and_dedup(into, start);
+                deduplicated = into.len();
             }
         }
         if groups.len() > 1 {
-            settle(into, start);
+            sort_and_dedup(into, start);
         }
     }
 }
 
-/// Sorts what stands behind `start` and drops what is there twice.
-fn settle(clients: &mut Vec<ClientId>, start: usize) {
+/// Sorts `clients[start..]` and removes the duplicates in it.
+fn sort_and_dedup(clients: &mut Vec<ClientId>, start: usize) {
     clients[start..].sort_unstable();
     let mut last = None;
     let mut at = 0;
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn joined_twice_is_left_twice() {
+    fn a_group_joined_twice_must_be_left_twice() {
         let mut index = Index::default();
         index.add(group(1), ClientId(3));
         index.add(group(1), ClientId(3));

@@ -1,9 +1,8 @@
-//! Extended virtual synchrony, as corosync up to 1.4 served it.
+//! The evs service (extended virtual synchrony), as corosync provided it up to version 1.4.
 //!
-//! Groups are local: a node does not tell others which ones its clients are in. A message
-//! names its groups, and every node gives it once to each client that is in any of them.
-//! Every client hears every configuration, transitional and regular, the last one at once
-//! when it connects.
+//! Group membership is local: a node does not announce which groups its clients have joined. A message names its
+//! groups, and every node delivers it once to each client that is in any of them. Every client receives every
+//! transitional and regular configuration, starting with the current one when it connects.
 
 mod index;
 pub mod wire;
@@ -20,8 +19,8 @@ use super::clients::Clients;
 use crate::links::{self, Link};
 use crate::output::Output;
 
-/// Most groups that one client may be in, counted as often as it joined them. The original
-/// has no limit, but its messages carry all of them and have to fit.
+/// The maximum number of groups of one client, where a group that is joined twice counts twice. corosync has no
+/// explicit limit, but a message to the joined groups lists all of them and must fit the size limit.
 pub const CLIENT_GROUPS_MAX: usize = EVS_MCAST_GROUPS_MAX;
 
 /// The service.
@@ -30,10 +29,11 @@ pub struct Evs {
     me: NodeId,
     /// Groups of each client, in the order of joining.
     clients: Clients<Arc<[EvsGroup]>>,
-    /// The same, by group.
+    /// The reverse mapping, from group to clients.
     index: Index,
     config: Arc<TotemConfchg>,
-    /// Groups of the last message and who got it: most messages go where the last one went.
+    /// Caches the groups of the last message, and `last_receivers` its recipients. Most messages go to the same groups
+    /// as the previous one.
     last_groups: Option<Arc<[EvsGroup]>>,
     last_receivers: Vec<ClientId>,
 }
@@ -66,7 +66,7 @@ impl Evs {
         }
     }
 
-    /// A client is gone.
+    /// A client disconnected.
     pub fn disconnect(&mut self, client: ClientId) {
         for group in self.clients.remove(client).iter().flat_map(|joined| joined.iter()) {
             self.index.remove(group, client);
@@ -114,7 +114,8 @@ impl Evs {
         Ok(())
     }
 
-    /// evs_leave. A group that the client is not in ends it; those before it are left.
+    /// evs_leave. At the first group that the client is not in, it stops with `CS_ERR_NOT_EXIST`. The client has then
+    /// left the groups before that one.
     pub fn leave(&mut self, client: ClientId, groups: &[EvsGroup]) -> Result<(), Status> {
         let joined = self.clients.get_mut(client).ok_or(Status::BadHandle)?;
         let mut result = Ok(());
@@ -159,7 +160,7 @@ impl Evs {
         }
     }
 
-    /// A message.
+    /// Delivers a message to the local clients in `groups`.
     pub fn on_mcast(
         &mut self,
         origin: NodeId,
@@ -181,7 +182,7 @@ impl Evs {
         }
     }
 
-    /// The ring changed.
+    /// Delivers a configuration change to all clients.
     pub fn on_config(&mut self, change: &Arc<TotemConfchg>, outputs: &mut VecDeque<Output>) {
         self.config = Arc::clone(change);
         for (to, _) in self.clients.iter() {
@@ -190,7 +191,7 @@ impl Evs {
     }
 }
 
-/// Whether two lists are the same; looked at only when they are not one list in memory.
+/// Whether two lists are equal. The contents are compared only if the pointers differ.
 fn is_same(one: &[EvsGroup], other: &[EvsGroup]) -> bool {
     std::ptr::eq(one, other) || one == other
 }

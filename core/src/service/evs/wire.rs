@@ -1,5 +1,4 @@
-//! The message of the evs service on the ring. Nodes of the original know no service 20 and
-//! pass over it.
+//! The ring message of the evs service. corosync has no service 20 and ignores it.
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -18,7 +17,7 @@ use evensong_proto::ids::EvsGroup;
 
 use crate::wire::service::{begin, SERVICE_HEADER};
 
-/// Number of the service.
+/// The service id.
 pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
 /// Function id of a multicast.
 pub const MCAST: u32 = 0;
@@ -26,12 +25,12 @@ const VERSION: u32 = 1;
 const FIXED: usize = SERVICE_HEADER + 16;
 const GROUP: usize = 32;
 
-/// Size of a message with so many groups, without its data.
+/// The size of a message with this many groups, without its payload.
 pub fn size(groups: usize) -> usize {
     FIXED + GROUP * groups
 }
 
-/// Appends everything of a message but its `len` bytes of data.
+/// Appends the headers and groups of a message. The caller appends the `len` bytes of payload.
 pub fn encode(groups: &[EvsGroup], len: u32, out: &mut Vec<u8>) {
     begin(out, SERVICE, MCAST, size(groups.len()) + len as usize);
     let mut writer = Writer::new(out, Order::NATIVE);
@@ -44,8 +43,8 @@ pub fn encode(groups: &[EvsGroup], len: u32, out: &mut Vec<u8>) {
     }
 }
 
-/// Reads a message from its service header on: groups, and where the data are. `None` for
-/// functions and versions this build does not know.
+/// Decodes a message that starts at its service header. Returns the groups and the position of the payload, or `None`
+/// for an unknown function or version.
 #[allow(clippy::type_complexity)]
 pub fn decode(function: u32, bytes: &[u8], order: Order) -> Result<Option<(Vec<EvsGroup>, Range<usize>)>, DecodeError> {
     let mut reader = Reader::new(bytes, order);

@@ -1,8 +1,8 @@
-//! The load test: every node of the cluster sends a number of messages, and says in its log how long it took until
-//! that many had come.
+//! The pload service, a load test: every node multicasts a given number of messages, and logs how long it took to
+//! receive that many.
 //!
-//! Only rings of our nodes are tested: a node of the original would pass over these messages, and its own test
-//! ends with the end of its daemon.
+//! The test runs only on rings of evensong nodes. It has its own messages, which corosync would ignore, because
+//! corosync's pload messages make its daemon exit at the end of the test.
 
 pub mod wire;
 
@@ -20,12 +20,12 @@ use crate::output::LogLevel;
 use crate::time::Instant;
 use crate::wire::service::Incoming;
 
-/// Largest message, as in the original.
+/// The maximum message size, as in corosync.
 const SIZE_MAX: u32 = 1_000_000;
-/// Most bytes, and most messages, of a node that are under way at a time.
-const BYTES_UNDER_WAY: u32 = 256 * 1024;
-/// As above.
-const UNDER_WAY: u32 = 64;
+/// The maximum number of bytes that a node has in flight.
+const IN_FLIGHT_BYTES_MAX: u32 = 256 * 1024;
+/// The maximum number of messages that a node has in flight.
+const IN_FLIGHT_MAX: u32 = 64;
 const LOG: &str = "PLOAD";
 
 /// The service.
@@ -34,24 +34,26 @@ pub struct Pload {
     load: Option<LoadTest>,
 }
 
-/// A test that runs.
+/// A running test.
 #[derive(Debug)]
 struct LoadTest {
-    /// What was asked for.
+    /// The number of messages that each node sends.
     count: u32,
     size: u32,
-    /// Messages that this node has not sent yet, and those that it has sent and not got.
+    /// Messages that this node has not sent yet.
     left: u32,
-    under_way: u32,
-    /// Messages that came, of all nodes, and when the first did.
-    came: u32,
+    /// Messages that this node has sent and the ring has not delivered yet.
+    in_flight: u32,
+    /// Messages received from all nodes.
+    received: u32,
+    /// When the first of them arrived.
     since: Instant,
-    /// When more can be sent.
+    /// When to send more messages.
     due: Option<Instant>,
 }
 
 impl Pload {
-    /// A request of a client. It is answered when the test begins, not when it ends.
+    /// Handles a client's request. The reply is sent when the test begins, not when it ends.
     fn request(&mut self, request: Request, context: &mut Context<'_>) -> Outcome<ControlAnswer> {
         let Request::Start { count, size } = request;
         if count == 0 || size > SIZE_MAX {
@@ -66,13 +68,13 @@ impl Pload {
 }
 
 impl LoadTest {
-    fn room(&self) -> u32 {
-        let at_once = (BYTES_UNDER_WAY / self.size.max(1)).clamp(1, UNDER_WAY);
-        at_once.saturating_sub(self.under_way).min(self.left)
+    fn sendable(&self) -> u32 {
+        let at_once = (IN_FLIGHT_BYTES_MAX / self.size.max(1)).clamp(1, IN_FLIGHT_MAX);
+        at_once.saturating_sub(self.in_flight).min(self.left)
     }
 
     fn result(&self, now: Instant) -> String {
-        // A short test may take no time at all on a clock like this.
+        // A short test may end within one clock reading, so avoid a division by zero.
         let seconds = (now.since(self.since).0.max(1)) as f64 / 1e9;
         let (count, size) = (f64::from(self.count), f64::from(self.size));
         format!(
@@ -98,8 +100,8 @@ impl ControlService for Pload {
 
     fn on_config(&mut self, change: &Arc<TotemConfchg>, context: &mut Context<'_>) {
         if let Some(load) = self.load.as_mut().filter(|_| !change.transitional) {
-            // What was under way may have been lost with the old ring.
-            load.under_way = 0;
+            // Messages in flight may have been lost with the old ring.
+            load.in_flight = 0;
             load.due = Some(context.now);
         }
     }
@@ -117,21 +119,21 @@ impl ControlService for Pload {
                 let text = format!("Node {} started a load test: {count} messages of {size} bytes", origin.0);
                 context.log(LogLevel::Notice, LOG, text);
                 let due = Some(now);
-                self.load = Some(LoadTest { count, size, left: count, under_way: 0, came: 0, since: now, due });
+                self.load = Some(LoadTest { count, size, left: count, in_flight: 0, received: 0, since: now, due });
             }
             (Some(LoadExec::Load(_)), Some(load)) => {
-                if load.came == 0 {
+                if load.received == 0 {
                     load.since = now;
                 }
-                load.came = load.came.saturating_add(1);
-                if load.came == load.count {
+                load.received = load.received.saturating_add(1);
+                if load.received == load.count {
                     context.log(LogLevel::Notice, LOG, load.result(now));
                 }
                 if origin == context.config.node {
-                    load.under_way = load.under_way.saturating_sub(1);
+                    load.in_flight = load.in_flight.saturating_sub(1);
                     load.due = (load.left > 0).then_some(now);
                 }
-                if load.came >= load.count && load.left == 0 && load.under_way == 0 {
+                if load.received >= load.count && load.left == 0 && load.in_flight == 0 {
                     self.load = None;
                 }
             }
@@ -147,10 +149,10 @@ impl ControlService for Pload {
     fn tick(&mut self, context: &mut Context<'_>) {
         let Some(load) = &mut self.load else { return };
         load.due = None;
-        for _ in 0..load.room() {
+        for _ in 0..load.sendable() {
             context.sends.push(Outgoing::new(|out| LoadExec::Load(load.size).encode(out)));
             load.left -= 1;
-            load.under_way += 1;
+            load.in_flight += 1;
         }
     }
 }

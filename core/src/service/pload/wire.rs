@@ -1,32 +1,32 @@
-//! Messages of the load test: functions 2 and 3 of service 20, which nodes of the original pass over. Their own
-//! service for this ends their daemon, so it is never spoken to.
+//! The ring messages of the load test: functions 2 and 3 of service 20, which corosync ignores. corosync's own pload
+//! messages are never sent, because they make its daemon exit.
 //!
-//! | function | size | what | fields |
+//! | function | size | message | fields |
 //! |---|---|---|---|
-//! | 2 | 24 | all nodes begin | messages for each u32 at 16, their size u32 at 20 |
-//! | 3 | 16 and more | load | as many zeros as its size says |
+//! | 2 | 24 | start the test | messages per node u32 at 16, message size u32 at 20 |
+//! | 3 | 16 + n | load | n zero bytes |
 
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
 
 use crate::wire::service::{begin, SERVICE_HEADER};
 
-/// Number of the service, shared with evs.
+/// The service id, which is shared with evs.
 pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
-/// The first of its functions.
+/// The function id of [`LoadExec::Start`].
 pub const START: u32 = 2;
 const LOAD: u32 = 3;
 
-/// One message.
+/// A message of the load test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LoadExec {
     /// All nodes begin to send.
     Start {
-        /// So many messages each.
+        /// The number of messages that each node sends.
         count: u32,
-        /// Of so many bytes.
+        /// The payload size of each message, in bytes.
         size: u32,
     },
-    /// One of them, of so many bytes.
+    /// A load message with this payload size.
     Load(u32),
 }
 
@@ -47,7 +47,7 @@ impl LoadExec {
         }
     }
 
-    /// Reads a message from its service header on; `None` for functions of others.
+    /// Decodes a message that starts at its service header; `None` for other functions of service 20.
     pub fn decode(function: u32, bytes: &[u8], order: Order) -> Result<Option<LoadExec>, DecodeError> {
         let mut reader = Reader::new(bytes, order);
         reader.skip(SERVICE_HEADER, "service header")?;

@@ -1,8 +1,8 @@
-//! The quorum service: tells programs who is on the ring, and whether this partition may act.
+//! The quorum service: reports to clients the members of the ring, and whether this partition is quorate.
 //!
-//! That is decided by a provider, votequorum; without one every partition may act. The provider
-//! leaves its verdicts in the [`Context`], this service passes them on. In the synchronization
-//! (service 3) it says nothing to others; its turn is when programs learn of the new members.
+//! The quorum provider, votequorum, makes that decision and leaves it in the [`Context`] as a [`Verdict`], which this
+//! service passes on. Without a provider, every partition is quorate. The service (number 3) sends no ring messages. It
+//! takes part in service synchronization only to notify clients of the new members at that point.
 
 use std::sync::Arc;
 
@@ -17,11 +17,11 @@ use super::track;
 use crate::config::NodeConfig;
 use crate::output::LogLevel;
 
-/// Number of the service.
+/// The service id.
 pub const SERVICE: u32 = evensong_proto::Service::Quorum as u32;
-/// The model whose programs are told of members.
+/// `QUORUM_MODEL_V1`, whose clients also receive node list events.
 const MODEL_1: u32 = 1;
-/// Most nodes in a line of the log.
+/// The maximum number of node ids in one log line.
 const LINE_MAX: usize = 20;
 
 /// One client.
@@ -31,15 +31,15 @@ struct Client {
     tracks: bool,
 }
 
-/// The ring as programs know it, and as it will be when the change is worked off.
+/// The membership that was last reported to clients, and the one that will be reported after synchronization.
 #[derive(Debug, Default)]
 struct Members {
     ring: RingId,
-    told: Vec<NodeId>,
+    reported: Vec<NodeId>,
     next: Vec<NodeId>,
-    /// Those who stayed together with this node through all changes since the programs were told
-    /// last; `None`: there was no change.
-    together: Option<Vec<NodeId>>,
+    /// The nodes that were in every transitional configuration since clients were last notified; `None` if there has
+    /// been none.
+    survivors: Option<Vec<NodeId>>,
 }
 
 /// The service.
@@ -52,14 +52,14 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Before the first ring.
+    /// The state before the first ring.
     pub fn new(config: &NodeConfig) -> Quorum {
         let provider = config.quorum.votequorum;
         let verdict = Verdict { quorate: !provider, ..Verdict::default() };
         Quorum { clients: Clients::default(), members: Members::default(), provider, verdict }
     }
 
-    /// A request of a client.
+    /// Handles a client's request.
     fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
         let Some(state) = self.clients.get_mut(client) else { return Outcome::Refused(Status::BadHandle) };
         match request {
@@ -71,10 +71,10 @@ impl Quorum {
             Request::Model { .. } => Outcome::Refused(Status::InvalidParam),
             Request::TrackStart { flags } => {
                 let (model, tracked) = (state.model, state.tracks);
-                state.tracks |= track::goes_on(flags);
-                if track::starts_with_now(flags) {
+                state.tracks |= track::wants_changes(flags);
+                if track::wants_current(flags) {
                     let Members { ring, next, .. } = &self.members;
-                    self.tell_members(client, model, (*ring, next, &[], &[]), context);
+                    self.notify_members(client, model, (*ring, next, &[], &[]), context);
                     context.tell(client, event_of(&self.verdict));
                 }
                 if tracked {
@@ -89,7 +89,7 @@ impl Quorum {
         }
     }
 
-    /// The provider has decided.
+    /// Logs the provider's decision and sends it to the tracking clients.
     fn announce(&mut self, verdict: Verdict, context: &mut Context<'_>) {
         let line = match (self.verdict.quorate, verdict.quorate) {
             (false, true) => Some("This node is within the primary component and will provide service."),
@@ -106,7 +106,7 @@ impl Quorum {
         }
     }
 
-    fn tell_members(
+    fn notify_members(
         &self,
         client: ClientId,
         model: u32,
@@ -124,30 +124,30 @@ fn event_of(verdict: &Verdict) -> Event {
     Event::Quorum { quorate: verdict.quorate, ring: verdict.ring, members: verdict.members.clone() }
 }
 
-/// As the original writes it; a long list goes on in further lines.
-fn log_nodes(what: &str, nodes: &[NodeId], context: &mut Context<'_>) {
+/// Logs a list of nodes in corosync's format. A long list continues on further lines.
+fn log_nodes(label: &str, nodes: &[NodeId], context: &mut Context<'_>) {
     let count = nodes.len();
     let mut lines = nodes.chunks(LINE_MAX).peekable();
     if nodes.is_empty() {
-        context.log(LogLevel::Notice, "QUORUM", format!("{what}[0]:"));
+        context.log(LogLevel::Notice, "QUORUM", format!("{label}[0]:"));
     }
     while let Some(line) = lines.next() {
         let ids: String = line.iter().map(|node| format!(" {}", node.0)).collect();
         let more = if lines.peek().is_some() { "\\" } else { "" };
-        context.log(LogLevel::Notice, "QUORUM", format!("{what}[{count}]:{ids}{more}"));
+        context.log(LogLevel::Notice, "QUORUM", format!("{label}[{count}]:{ids}{more}"));
     }
 }
 
 impl Members {
-    /// Who has left and who has joined since the programs were told last. A node that was away in
-    /// between has done both.
+    /// The nodes that have left and that have joined since clients were last notified. A node that left and came back
+    /// is in both lists.
     fn changes(&self) -> (Vec<NodeId>, Vec<NodeId>) {
         let stayed = |node: &NodeId| {
-            let together = self.together.as_ref().is_none_or(|together| together.contains(node));
-            together && self.next.contains(node)
+            let survivors = self.survivors.as_ref().is_none_or(|survivors| survivors.contains(node));
+            survivors && self.next.contains(node)
         };
-        let left: Vec<NodeId> = self.told.iter().copied().filter(|node| !stayed(node)).collect();
-        let joins = |node: &NodeId| !self.told.contains(node) || left.contains(node);
+        let left: Vec<NodeId> = self.reported.iter().copied().filter(|node| !stayed(node)).collect();
+        let joins = |node: &NodeId| !self.reported.contains(node) || left.contains(node);
         let joined = self.next.iter().copied().filter(joins).collect();
         (left, joined)
     }
@@ -184,8 +184,8 @@ impl ControlService for Quorum {
         let members = &mut self.members;
         if change.transitional {
             let stays = |node: &NodeId| change.members.contains(node);
-            members.together = Some(match members.together.take() {
-                Some(together) => together.into_iter().filter(stays).collect(),
+            members.survivors = Some(match members.survivors.take() {
+                Some(survivors) => survivors.into_iter().filter(stays).collect(),
                 None => change.members.clone(),
             });
             return;
@@ -194,20 +194,20 @@ impl ControlService for Quorum {
         members.next.clone_from(&change.members);
         let (left, joined) = members.changes();
         log_nodes("Sync members", &change.members, context);
-        for (what, nodes) in [("Sync joined", &joined), ("Sync left", &left)] {
+        for (label, nodes) in [("Sync joined", &joined), ("Sync left", &left)] {
             if !nodes.is_empty() {
-                log_nodes(what, nodes, context);
+                log_nodes(label, nodes, context);
             }
         }
     }
 
     fn activate(&mut self, context: &mut Context<'_>) {
         let (left, joined) = self.members.changes();
-        self.members.together = None;
-        self.members.told.clone_from(&self.members.next);
-        let Members { ring, told, .. } = &self.members;
+        self.members.survivors = None;
+        self.members.reported.clone_from(&self.members.next);
+        let Members { ring, reported, .. } = &self.members;
         for (client, state) in self.clients.iter().filter(|(_, state)| state.tracks) {
-            self.tell_members(client, state.model, (*ring, told, &joined, &left), context);
+            self.notify_members(client, state.model, (*ring, reported, &joined, &left), context);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What clients of the quorum service are told, and in which order.
+//! Tests which events the clients of the quorum service receive, and in which order.
 
 use std::collections::VecDeque;
 
@@ -10,11 +10,11 @@ use crate::output::Output;
 use crate::service::context::Maps;
 use crate::time::Instant;
 
-/// A client of each model, both of whom track.
+/// Two tracking clients: `OLD` uses model 0, and `NEW` model 1.
 const OLD: ClientId = ClientId(0);
 const NEW: ClientId = ClientId(1);
 
-struct One {
+struct Fixture {
     service: Quorum,
     config: NodeConfig,
     outputs: VecDeque<Output>,
@@ -25,18 +25,18 @@ fn nodes(ids: &[u32]) -> Vec<NodeId> {
     ids.iter().copied().map(NodeId).collect()
 }
 
-impl One {
-    fn new(provider: bool) -> One {
+impl Fixture {
+    fn new(provider: bool) -> Fixture {
         let quorum = QuorumOptions { votequorum: provider, ..QuorumOptions::default() };
         let config = NodeConfig { quorum, ..NodeConfig::default() };
-        let mut one = One { service: Quorum::new(&config), config, outputs: VecDeque::new(), seq: 0 };
-        one.with(|service, context| [OLD, NEW].map(|client| service.connect(client, context)));
+        let mut fixture = Fixture { service: Quorum::new(&config), config, outputs: VecDeque::new(), seq: 0 };
+        fixture.with(|service, context| [OLD, NEW].map(|client| service.connect(client, context)));
         for (client, model) in [(OLD, 0), (NEW, 1)] {
-            let answer = one.ask(client, Request::Model { model });
+            let answer = fixture.ask(client, Request::Model { model });
             assert_eq!(answer, Ok(Some(Answer::Provider { there: provider })));
-            assert_eq!(one.ask(client, Request::TrackStart { flags: 4 }), Ok(None));
+            assert_eq!(fixture.ask(client, Request::TrackStart { flags: 4 }), Ok(None));
         }
-        one
+        fixture
     }
 
     fn with<T>(&mut self, work: impl FnOnce(&mut Quorum, &mut Context<'_>) -> T) -> T {
@@ -59,11 +59,12 @@ impl One {
         match self.with(|service, context| service.request(client, request, context)) {
             Outcome::Done(answer) => Ok(answer),
             Outcome::Refused(status) => Err(status),
-            Outcome::Later => panic!("nothing here comes later"),
+            Outcome::Later => panic!("the quorum service never defers a reply"),
         }
     }
 
-    /// A change of the ring up to the synchronization: who stayed, and who is there now.
+    /// Delivers a transitional configuration of the nodes that `stayed`, and then a regular one of `members`.
+    /// Synchronization is not completed.
     fn change(&mut self, stayed: &[u32], members: &[u32]) -> RingId {
         self.seq += 4;
         let ring = RingId { rep: NodeId(1), seq: self.seq };
@@ -88,29 +89,29 @@ impl One {
 }
 
 #[test]
-fn without_a_provider_everybody_may_act() {
-    assert_eq!(One::new(false).ask(OLD, Request::Quorate), Ok(Some(Answer::Quorate { quorate: true })));
-    let mut one = One::new(true);
-    assert_eq!(one.ask(OLD, Request::Quorate), Ok(Some(Answer::Quorate { quorate: false })));
+fn a_node_without_a_provider_is_always_quorate() {
+    assert_eq!(Fixture::new(false).ask(OLD, Request::Quorate), Ok(Some(Answer::Quorate { quorate: true })));
+    let mut fixture = Fixture::new(true);
+    assert_eq!(fixture.ask(OLD, Request::Quorate), Ok(Some(Answer::Quorate { quorate: false })));
     let verdict = Verdict { quorate: true, ring: RingId { rep: NodeId(1), seq: 4 }, members: nodes(&[1, 2]) };
-    one.with(|service, context| service.announce(verdict, context));
-    assert_eq!(one.ask(OLD, Request::Quorate), Ok(Some(Answer::Quorate { quorate: true })));
+    fixture.with(|service, context| service.announce(verdict, context));
+    assert_eq!(fixture.ask(OLD, Request::Quorate), Ok(Some(Answer::Quorate { quorate: true })));
     let event = Event::Quorum { quorate: true, ring: RingId { rep: NodeId(1), seq: 4 }, members: nodes(&[1, 2]) };
-    assert_eq!((one.events(OLD), one.events(NEW)), (vec![event.clone()], vec![event]));
+    assert_eq!((fixture.events(OLD), fixture.events(NEW)), (vec![event.clone()], vec![event]));
 }
 
-/// Case B53: one event for each change; a node that was restarted has left and joined, also when
-/// the ring changed more often than the services could follow.
+/// Case B53 of docs/CASES.md: each completed synchronization gives one event. A restarted node has both left and
+/// joined, even if the ring changed several times before synchronization completed.
 #[test]
-fn b53_who_came_and_went() {
-    let mut one = One::new(true);
+fn b53_joined_and_left_lists() {
+    let mut fixture = Fixture::new(true);
     let mut change = |steps: &[(&[u32], &[u32])], joined: &[u32], left: &[u32]| {
-        let ring = steps.iter().map(|(stayed, members)| one.change(stayed, members)).last().expect("one step at least");
+        let ring = steps.iter().map(|(stayed, members)| fixture.change(stayed, members)).last().expect("one step at least");
         let members = nodes(steps.last().expect("one step at least").1);
-        one.outputs.clear();
-        one.with(|service, context| service.activate(context));
-        assert_eq!(one.events(OLD), [], "programs of the old model are not told of members");
-        assert_eq!(one.events(NEW), [Event::Nodes { ring, members, joined: nodes(joined), left: nodes(left) }]);
+        fixture.outputs.clear();
+        fixture.with(|service, context| service.activate(context));
+        assert_eq!(fixture.events(OLD), [], "clients of model 0 get no node list events");
+        assert_eq!(fixture.events(NEW), [Event::Nodes { ring, members, joined: nodes(joined), left: nodes(left) }]);
     };
     change(&[(&[], &[1])], &[1], &[]);
     change(&[(&[1], &[1, 2, 3])], &[2, 3], &[]);
@@ -122,19 +123,19 @@ fn b53_who_came_and_went() {
 }
 
 #[test]
-fn tracking_starts_with_how_things_are() {
-    let mut one = One::new(true);
-    let ring = one.change(&[], &[1]);
+fn tracking_starts_with_the_current_state() {
+    let mut fixture = Fixture::new(true);
+    let ring = fixture.change(&[], &[1]);
     for (flags, starts) in [(1, true), (2, true), (4, false), (0, false)] {
-        one.outputs.clear();
-        assert_eq!(one.ask(NEW, Request::TrackStop), Ok(None));
-        assert_eq!(one.ask(NEW, Request::TrackStart { flags }), Ok(None));
+        fixture.outputs.clear();
+        assert_eq!(fixture.ask(NEW, Request::TrackStop), Ok(None));
+        assert_eq!(fixture.ask(NEW, Request::TrackStart { flags }), Ok(None));
         let members = nodes(&[1]);
         let first = Event::Nodes { ring, members, joined: vec![], left: vec![] };
         let second = Event::Quorum { quorate: false, ring: RingId::default(), members: vec![] };
-        assert_eq!(one.events(NEW), if starts { vec![first, second] } else { vec![] }, "flags {flags}");
-        let again = one.ask(NEW, Request::TrackStart { flags: 4 });
+        assert_eq!(fixture.events(NEW), if starts { vec![first, second] } else { vec![] }, "flags {flags}");
+        let again = fixture.ask(NEW, Request::TrackStart { flags: 4 });
         assert_eq!(again, if flags > 1 { Err(Status::Exist) } else { Ok(None) });
     }
-    assert_eq!(one.ask(NEW, Request::Model { model: 2 }), Err(Status::InvalidParam));
+    assert_eq!(fixture.ask(NEW, Request::Model { model: 2 }), Err(Status::InvalidParam));
 }

@@ -1,11 +1,11 @@
-//! Resources that are watched, corosync's services `mon` and `wd`: keys below `resources` in the
-//! configuration map.
+//! Resource monitoring: corosync's `mon` and `wd` services, which work on the cmap keys below `resources`.
 //!
-//! `monitor` compares memory and load of the machine with limits from the configuration; programs do
-//! the same for themselves through libsam. Whoever watches a resource writes its `state`, and how often
-//! it looks. `watch` sees to it that they keep doing so: a resource that fails, or that nobody has looked at
-//! for too long, has consequences, and they are what its `recovery` says. The watchdog's device itself is
-//! the caller's matter, as are readings: it writes them into the map when an output asks for them.
+//! `monitor` compares the machine's memory use and load with configured limits, and applications monitor themselves
+//! through libsam. The monitor of a resource writes its `state`, `poll_period` and `last_updated` keys. `watch` checks
+//! these keys, and runs the resource's `recovery` action if it has failed or has not been updated in time.
+//!
+//! The daemon does the I/O. It drives the watchdog device, and writes measurements to the map when an [`Output`] asks
+//! for them.
 
 mod monitor;
 mod watch;
@@ -21,12 +21,12 @@ use monitor::Monitor;
 use watch::Watch;
 
 const PREFIX: &str = "resources.";
-/// How soon the watchdog bites when nobody feeds it, in seconds.
+/// The key with the seconds after which the watchdog resets the machine unless it gets a keepalive.
 const TIMEOUT: &str = "resources.watchdog_timeout";
 const TIMEOUT_DEFAULT: u32 = 6;
 const TIMEOUT_MIN: u32 = 2;
 const TIMEOUT_MAX: u32 = 120;
-/// How often resources are looked at, in milliseconds.
+/// The valid range of `poll_period`, in milliseconds.
 const PERIOD_MIN: u64 = 500;
 const PERIOD_MAX: u64 = 120_000;
 
@@ -39,7 +39,7 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// Takes the watchdog's timeout from the map. One that cannot be is replaced by the last good one.
+    /// Reads the watchdog timeout from the map. A missing or invalid value is overwritten with the last valid one.
     fn read_timeout(&mut self, context: &mut Context<'_>) {
         let set = context.maps.config.get(TIMEOUT).and_then(Value::as_u64);
         let good = set.and_then(|set| u32::try_from(set).ok()).filter(|set| (TIMEOUT_MIN..=TIMEOUT_MAX).contains(set));
@@ -95,10 +95,10 @@ fn put(context: &mut Context<'_>, key: &str, value: Value) {
     let _full = context.maps.config.set(key, value);
 }
 
-/// How often a resource is looked at, as its `poll_period` says; nothing where that cannot be.
+/// The `poll_period` of a resource; `None` if it is missing or invalid.
 fn period(context: &Context<'_>, prefix: &str) -> Option<Span> {
     let set = context.maps.config.get(&format!("{prefix}poll_period"))?;
-    // The file's numbers are numbers, those that operators set may be texts.
+    // A value from the configuration file is an integer, but an operator may have set it as a string.
     let ms = set.as_u64().or_else(|| set.as_text()?.parse().ok())?;
     (PERIOD_MIN..=PERIOD_MAX).contains(&ms).then(|| Span::from_millis(ms))
 }

@@ -1,4 +1,5 @@
-//! Memory and load of the machine, and what they may be at most (`mon`).
+//! corosync's `mon` service: polls the machine's memory use and load, and marks a resource as failed when its value
+//! exceeds the configured `max`.
 
 use evensong_proto::Value;
 
@@ -8,7 +9,7 @@ use crate::output::{LogLevel, Output, Reading};
 use crate::service::context::Context;
 use crate::time::{Instant, Span};
 
-/// How often it is looked when nothing is set.
+/// The default `poll_period`.
 const PERIOD_MS: u64 = 3000;
 
 /// Values of `state`.
@@ -16,27 +17,27 @@ pub const STOPPED: &str = "stopped";
 pub const RUNNING: &str = "running";
 pub const FAILED: &str = "failed";
 
-/// What is measured.
+/// The state of each system resource that can be measured.
 #[derive(Debug, Default)]
 pub struct Monitor([Resource; Reading::ALL.len()]);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Resource {
-    /// The most that it may be; none: it is not measured.
-    most: Option<f64>,
+    /// The configured `max`; `None` if the resource is not monitored.
+    max: Option<f64>,
     period: Span,
-    /// When it is to be measured.
+    /// When to take the next measurement.
     due: Option<Instant>,
     failed: bool,
 }
 
 impl Monitor {
-    /// The keys are there from the start, also for what is not measured.
+    /// Creates the keys of all resources, even of those that are not monitored.
     pub fn start(&mut self, context: &mut Context<'_>) {
         for (resource, reading) in self.0.iter_mut().zip(Reading::ALL) {
             let prefix = reading.prefix();
-            let nothing = if reading == Reading::MemoryUsed { Value::I32(0) } else { Value::Double(0) };
-            put(context, &format!("{prefix}current"), nothing);
+            let zero = if reading == Reading::MemoryUsed { Value::I32(0) } else { Value::Double(0) };
+            put(context, &format!("{prefix}current"), zero);
             put(context, &format!("{prefix}last_updated"), Value::U64(0));
             put(context, &format!("{prefix}state"), Value::text(STOPPED));
             if period(context, prefix).is_none() {
@@ -51,19 +52,19 @@ impl Monitor {
         for (resource, reading) in self.0.iter_mut().zip(Reading::ALL) {
             match change.key.strip_prefix(reading.prefix()) {
                 Some("max" | "poll_period") => resource.configure(reading, context),
-                // Written behind the value.
-                Some("last_updated") => resource.judge(reading, context),
+                // The daemon writes this key after the measured value.
+                Some("last_updated") => resource.check_limit(reading, context),
                 _ => {}
             }
         }
     }
 
-    /// When something is to be measured.
+    /// When the next measurement is due.
     pub fn deadline(&self) -> Option<Instant> {
         self.0.iter().filter_map(|resource| resource.due).min()
     }
 
-    /// Has measured what is due.
+    /// Asks the daemon for the measurements that are due.
     pub fn tick(&mut self, context: &mut Context<'_>) {
         for (resource, reading) in self.0.iter_mut().zip(Reading::ALL) {
             if resource.due.is_some_and(|due| due <= context.now) {
@@ -75,33 +76,33 @@ impl Monitor {
 }
 
 impl Resource {
-    /// Begins anew with what the map says.
+    /// Restarts monitoring with the current settings in the map.
     fn configure(&mut self, reading: Reading, context: &mut Context<'_>) {
         let prefix = reading.prefix();
         self.period = period(context, prefix).unwrap_or(Span::from_millis(PERIOD_MS));
-        let most = context.maps.config.get(&format!("{prefix}max"));
-        self.most = most.and_then(|most| Reading::limit(most.as_text()?));
-        self.due = self.most.map(|_| context.now);
+        let max = context.maps.config.get(&format!("{prefix}max"));
+        self.max = max.and_then(|max| Reading::limit(max.as_text()?));
+        self.due = self.max.map(|_| context.now);
         self.failed = false;
-        self.tell(reading, if self.most.is_some() { RUNNING } else { STOPPED }, context);
+        self.set_state(reading, if self.max.is_some() { RUNNING } else { STOPPED }, context);
     }
 
-    /// Compares what was measured with the limit. What has failed stays so until somebody changes the
-    /// limit.
-    fn judge(&mut self, reading: Reading, context: &mut Context<'_>) {
+    /// Compares the latest measurement with the limit. A failed resource stays failed until `max` or `poll_period`
+    /// changes.
+    fn check_limit(&mut self, reading: Reading, context: &mut Context<'_>) {
         let current = match context.maps.config.get(&format!("{}current", reading.prefix())) {
             Some(Value::Double(bits)) => f64::from_bits(*bits),
             Some(value) => value.as_u64().unwrap_or_default() as f64,
             None => return,
         };
-        let Some(most) = self.most.filter(|most| current > *most && !self.failed) else { return };
+        let Some(max) = self.max.filter(|max| current > *max && !self.failed) else { return };
         self.failed = true;
         let name = reading.prefix().trim_end_matches('.');
-        context.log(LogLevel::Warning, "MON", format!("{name} is {current}, above its limit of {most}"));
-        self.tell(reading, FAILED, context);
+        context.log(LogLevel::Warning, "MON", format!("{name} is {current}, above its limit of {max}"));
+        self.set_state(reading, FAILED, context);
     }
 
-    fn tell(&self, reading: Reading, state: &str, context: &mut Context<'_>) {
+    fn set_state(&self, reading: Reading, state: &str, context: &mut Context<'_>) {
         let key = format!("{}state", reading.prefix());
         if context.maps.config.get(&key).and_then(Value::as_text) != Some(state) {
             put(context, &key, Value::text(state));

@@ -1,4 +1,5 @@
-//! Whether resources are still looked at, and what happens when one fails (`wd`).
+//! corosync's `wd` service: checks that each resource is healthy and that its monitor still updates it. Otherwise it
+//! triggers the resource's `recovery` action.
 
 use std::collections::BTreeMap;
 
@@ -11,40 +12,39 @@ use crate::output::{LogLevel, Output, Recovery};
 use crate::service::context::Context;
 use crate::time::{Instant, Span};
 
-/// How often resources are looked at that do not say it.
+/// The check interval for a resource without a valid `poll_period`.
 const PERIOD: Span = Span::from_millis(6000);
-/// Resources that are watched at most; a program has one.
+/// The maximum number of watched resources. Each application that uses libsam has one.
 const RESOURCES_MAX: usize = 1024;
 
-/// Resources by what their keys begin with.
+/// The watched resources, by key prefix.
 #[derive(Debug, Default)]
 pub struct Watch(BTreeMap<String, Resource>);
 
 #[derive(Clone, Copy, Debug)]
 struct Resource {
     period: Span,
-    /// When it is to be looked at; not after it has failed.
+    /// When to check it next; `None` after it has failed.
     due: Option<Instant>,
-    /// When whoever watches it wrote last.
+    /// When its monitor last wrote `last_updated`.
     updated: Instant,
 }
 
-/// What the keys of the resource begin with that a key belongs to, and which of them it is:
-/// `resources.process.4711.` and `state`.
+/// Splits a key into the prefix of its resource and the field, such as `resources.process.4711.` and `state`.
 fn parts(key: &str) -> Option<(&str, &str)> {
     let mut dots = key.match_indices('.').map(|(at, _)| at);
     let (_, kind, name) = (dots.next()?, dots.next()?, dots.next()?);
-    let is_one = matches!(&key[PREFIX.len()..kind], "system" | "process") && dots.next().is_none();
-    is_one.then(|| key.split_at(name + 1))
+    let is_resource = matches!(&key[PREFIX.len()..kind], "system" | "process") && dots.next().is_none();
+    is_resource.then(|| key.split_at(name + 1))
 }
 
 impl Watch {
-    /// Looks at what is in the map.
+    /// Starts to watch the resources that are already in the map.
     pub fn start(&mut self, context: &mut Context<'_>) {
         let prefixes = context.maps.config.iter(PREFIX).filter_map(|(key, _)| parts(key));
         let prefixes: Vec<String> =
-            prefixes.filter(|(_, what)| *what == "state").map(|(prefix, _)| prefix.to_owned()).collect();
-        prefixes.iter().for_each(|prefix| self.consider(prefix, context));
+            prefixes.filter(|(_, field)| *field == "state").map(|(prefix, _)| prefix.to_owned()).collect();
+        prefixes.iter().for_each(|prefix| self.reconfigure(prefix, context));
     }
 
     /// A key below `resources` has changed.
@@ -56,13 +56,13 @@ impl Watch {
                 }
             }
             Some((_, "current")) | None => {}
-            Some((prefix, _)) => self.consider(prefix, context),
+            Some((prefix, _)) => self.reconfigure(prefix, context),
         }
     }
 
-    /// Begins to watch a resource, goes on with other settings, or leaves it alone.
-    fn consider(&mut self, prefix: &str, context: &mut Context<'_>) {
-        let text = |what: &str| context.maps.config.get(&format!("{prefix}{what}")).and_then(Value::as_text);
+    /// Starts, updates or stops the watching of a resource, according to its keys.
+    fn reconfigure(&mut self, prefix: &str, context: &mut Context<'_>) {
+        let text = |field: &str| context.maps.config.get(&format!("{prefix}{field}")).and_then(Value::as_text);
         let is_watched = text("recovery").is_some() && text("state").is_some_and(|state| state != STOPPED);
         let before = self.0.get(prefix).copied();
         if !is_watched || before.is_none() && self.0.len() >= RESOURCES_MAX {
@@ -70,18 +70,18 @@ impl Watch {
             return;
         }
         let period = period(context, prefix).unwrap_or(PERIOD);
-        // Whoever looks at it needs time to begin, or to get used to another pace.
+        // Delay the first check, so that the monitor has time to start or to adopt the new period.
         let first = before.map_or(PERIOD.max(Span(period.0 * 2)), |before| before.period.max(period));
         let updated = before.map_or(context.now, |before| before.updated);
         self.0.insert(prefix.to_owned(), Resource { period, due: Some(context.now.after(first)), updated });
     }
 
-    /// When a resource is to be looked at.
+    /// When the next check is due.
     pub fn deadline(&self) -> Option<Instant> {
         self.0.values().filter_map(|resource| resource.due).min()
     }
 
-    /// Looks at those that are due.
+    /// Checks the resources that are due.
     pub fn tick(&mut self, context: &mut Context<'_>) {
         for (prefix, resource) in &mut self.0 {
             if resource.due.is_none_or(|due| due > context.now) {
@@ -97,14 +97,14 @@ impl Watch {
 }
 
 impl Resource {
-    /// What is wrong with it.
+    /// The reason why the resource counts as failed, if it does.
     fn fault(&self, prefix: &str, context: &Context<'_>) -> Option<&'static str> {
-        let get = |what: &str| context.maps.config.get(&format!("{prefix}{what}"));
+        let get = |field: &str| context.maps.config.get(&format!("{prefix}{field}"));
         let silent = context.now.since(self.updated) > Span(self.period.0 * 3 / 2);
         match (get("state").and_then(Value::as_text), get("last_updated").and_then(Value::as_u64)) {
             (Some(FAILED), _) => Some("has failed"),
             (None | Some("disabled"), _) | (_, None) => Some("is no longer monitored"),
-            // Nobody has looked at it yet.
+            // The monitor has not reported yet.
             (_, Some(0)) => None,
             _ => silent.then_some("was not updated within its poll_period"),
         }

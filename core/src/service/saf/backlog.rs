@@ -1,11 +1,12 @@
-//! The events that a session has yet to take: bounded, by priority, and stored as they go to the client.
+//! The queue of SA Forum events that one client session has not read yet. It is bounded and ordered by priority, and
+//! stores the events already encoded for the reply.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use evensong_proto::saf::evt::{self, Delivery, EventRef};
 use evensong_proto::saf::PART_MAX;
 
-/// A segment fits into one reply.
+/// Events are stored in segments of at most this size, so that a segment fits into one reply.
 const SEGMENT: usize = PART_MAX - 64;
 
 #[derive(Debug, Default)]
@@ -23,10 +24,10 @@ impl Segment {
 /// What becomes of an unread event when the subscriptions change.
 #[derive(Clone, Copy, Debug)]
 pub enum Fate {
-    /// It stays, for this subscription.
+    /// It stays queued, for the subscription with this id.
     Keep(u32),
     Drop,
-    /// It is dropped, and the subscriber is told.
+    /// It is dropped, and the subscriber is notified of the loss.
     Lose,
 }
 
@@ -47,7 +48,7 @@ impl Backlog {
         self.bytes == 0 && self.lost.is_empty()
     }
 
-    /// Beyond `limit` bytes it drops the newest events of lower priorities, or else this one.
+    /// Queues an event. To stay within `limit` bytes, it drops the newest events of lower priorities, or else this one.
     pub fn push(&mut self, priority: u8, delivery: Delivery<'_>, limit: usize) {
         let priority = usize::from(priority);
         while self.bytes + delivery.size() > limit {
@@ -65,7 +66,7 @@ impl Backlog {
             let capacity = if queue.is_empty() { delivery.size() } else { SEGMENT };
             queue.push_back(Segment { records: Vec::with_capacity(capacity), taken: 0 });
         }
-        delivery.encode(&mut queue.back_mut().expect("it has room").records);
+        delivery.encode(&mut queue.back_mut().expect("a segment with free space exists").records);
         self.bytes += delivery.size();
     }
 
@@ -73,7 +74,7 @@ impl Backlog {
         self.lost.insert(handle, subscription);
     }
 
-    /// The records of up to `count` events. The report of a loss comes first.
+    /// Takes up to `count` encoded events. A pending loss notification is returned first.
     pub fn take(&mut self, count: usize) -> Vec<u8> {
         if let Some((handle, subscription)) = self.lost.pop_first() {
             let (mut patterns, mut event, mut record) = (Vec::new(), Vec::new(), Vec::new());
@@ -98,7 +99,8 @@ impl Backlog {
         records
     }
 
-    /// Decides again on each event of a handle. A loss is reported to the subscription `fallback`.
+    /// Lets `fate` decide on each queued event of a handle, after its subscriptions have changed. Any loss is reported
+    /// to the subscription `fallback`.
     pub fn reassign(&mut self, handle: u64, fallback: Option<u32>, fate: &mut dyn FnMut(&Delivery<'_>) -> Fate) {
         let mut lost = self.lost.remove(&handle).is_some();
         self.bytes = 0;

@@ -1,6 +1,6 @@
-//! The calls of local clients that have no result yet, and their timeouts.
+//! The SA Forum calls of local clients that have no result yet, and their timeouts.
 //!
-//! A timeout goes through the ring like the grant or message that it races with, so all nodes agree on the winner.
+//! A timeout is multicast like the lock grant or message that it races with, so all nodes agree on which came first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,18 +11,20 @@ use super::id::{Call, Id};
 use super::wire::Record;
 use crate::time::{Instant, Span};
 
-/// Where a result goes.
+/// How the result of a call reaches the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recipient {
     Reply(ClientId),
-    /// An event with this tag.
+    /// As an event with this tag, for an asynchronous call.
     Event(u64),
-    /// An asynchronous call that is expected to fail: an error is its reply, and only success gives the event.
+    /// An asynchronous call that is expected to fail, so the client waits for it. An error is returned as the reply,
+    /// and only success also produces the event.
     Checked {
         client: ClientId,
         tag: Option<u64>,
     },
-    /// A status call that confirms in ring order that a checkpoint has no active replica.
+    /// The call is a status query that confirms, in ring order, that a checkpoint has no active replica (see
+    /// `collocated`).
     Inactive {
         client: ClientId,
         handle: u64,
@@ -34,7 +36,7 @@ pub enum Recipient {
 pub struct Pending {
     pub call: Call,
     pub recipient: Recipient,
-    /// If it can block: until when, and on which handle.
+    /// For a call that can block: its deadline, and the handle on which it waits.
     wait: Option<(Instant, Option<u64>)>,
 }
 
@@ -47,7 +49,8 @@ pub struct Calls {
 }
 
 impl Calls {
-    /// The first ring fixes the incarnation. The seed tells it from one whose stored ring number was lost.
+    /// Derives the incarnation in this daemon's call ids from its first ring. The random `seed` keeps it unique even if
+    /// the stored ring sequence number was lost.
     pub fn on_ring(&mut self, node: NodeId, ring: RingId, seed: u64) {
         if !self.is_started() {
             self.last = Id { node, incarnation: ring.seq << 32 | seed >> 32, number: 1 };

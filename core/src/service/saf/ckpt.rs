@@ -1,4 +1,5 @@
-//! The checkpoint service. Reads are ordered like writes, but only the caller's node evaluates them.
+//! The SA Forum checkpoint service (CKPT): applies each call to the replica. Reads go through the ring like writes, but
+//! only the caller's node evaluates them.
 
 use std::collections::BTreeMap;
 
@@ -157,7 +158,7 @@ impl Checkpoint<'_> {
         Ok(())
     }
 
-    /// Checks the whole vector before it changes anything.
+    /// `saCkptCheckpointWrite`. It validates all elements before it changes anything.
     fn write(&mut self, elements: &[Write], time: i64) -> Progress {
         let (mut grown, mut room) = (BTreeMap::new(), self.room);
         let mut check = |element: &Write| {

@@ -1,4 +1,4 @@
-//! The cluster membership service. It reports the ring's members, so it needs no messages.
+//! The SA Forum cluster membership service (CLM). It only reports the ring's members, so it sends no messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +39,8 @@ impl Membership {
         View { number: self.number, local: context.config.node, nodes: self.members.iter().map(member).collect() }
     }
 
-    /// Follows a regular configuration. A node that has restarted since the last one joins again.
+    /// Applies a regular configuration and notifies the trackers. A node that has restarted since the last one is
+    /// reported as joined again.
     pub fn on_ring(&mut self, change: &TotemConfchg, context: &mut Context<'_>) {
         let before = (!self.trackers.is_empty()).then(|| self.view(context));
         self.number = change.ring.seq;

@@ -1,8 +1,10 @@
-//! Collocated checkpoints, which cannot be used before `saCkptActiveReplicaSet`.
+//! Enforces that a collocated checkpoint cannot be used before `saCkptActiveReplicaSet`.
 //!
-//! The replicas of version 1 do not record an active replica. Each node therefore notes the calls that it applies,
-//! and forgets its notes at a membership change. In place of a call that its notes would refuse, it orders a status call
-//! and then answers: the notes may lag behind an activation that has already returned on another node.
+//! Version 1 of the replication protocol does not record the active replica in the replicated state. Each node
+//! therefore keeps a local set of the checkpoints that have none, and clears it at a membership change.
+//!
+//! The set can lag behind an activation that has already returned on another node. So before a node rejects a call, it
+//! sends a status query through the ring, and checks the set again when that is delivered.
 
 use std::collections::BTreeSet;
 
@@ -18,9 +20,10 @@ use super::store::Store;
 #[derive(Debug, Default)]
 pub struct Inactive(BTreeSet<Id>);
 
-/// Applies a checkpoint call, and notes its effect on active replicas.
+/// Applies a checkpoint call, and updates the set of checkpoints without an active replica.
 pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applied {
-    // Those of `.so.1` have another flag, and are exempt: that library reads and writes while it opens them.
+    // Checkpoints of `libSaCkpt.so.1` carry an additional flag and are exempt, because that library reads and writes
+    // them while it opens them.
     let is_collocated = matches!(&op, Op::Open { create: Some(attributes), .. }
         if matches!(attributes.flags ^ COLLOCATED, ACTIVE_REPLICA | ACTIVE_REPLICA_WEAK));
     let activated = if let Op::SetActiveReplica { handle } = op { Some(call.handle(handle)) } else { None };
@@ -37,7 +40,7 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
     Ok(progress)
 }
 
-/// The handle of a local client's call, if the call needs an active replica and none is known.
+/// The handle of a local client's call, if the call needs an active replica and its checkpoint is known to have none.
 pub fn inactive_handle(store: &Store, session: u64, op: &saf::Op, local: &Local) -> Option<u64> {
     let saf::Op::Ckpt { op } = op else { return None };
     let number = match *op {

@@ -1,10 +1,11 @@
-//! The bytes of an entry. Taking a snapshot copies nothing, and a write copies at most the pages that it touches.
+//! A copy-on-write byte string for the data of a checkpoint section, event or message. A reply or a state transfer
+//! takes a snapshot of it without copying, and a later write copies at most the pages that it touches.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Small, because each of the 65,536 elements of a write may have to fill one.
+/// The page size. It is small, because each of the 65,536 elements of one write may allocate a page.
 pub const PAGE: usize = 1 << 10;
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 
@@ -30,11 +31,11 @@ impl From<Buffer> for Piece {
     }
 }
 
-/// A byte string. Whatever neither `base` nor a page covers is zero.
+/// A byte string: `base`, overlaid with pages. Bytes that neither covers read as zero.
 #[derive(Clone, Debug, Default)]
 pub struct Data {
     base: Buffer,
-    /// By index. A page hides its part of `base`.
+    /// Modified pages, by index. A page replaces the corresponding part of `base`.
     pages: BTreeMap<usize, Buffer>,
     len: usize,
 }
@@ -50,7 +51,7 @@ impl Data {
         self.len
     }
 
-    /// All bytes of data that is never written to, such as an event.
+    /// The complete contents, for data that is never modified, such as an event.
     pub fn unwritten(&self) -> &[u8] {
         &self.base
     }
@@ -84,7 +85,7 @@ impl Data {
         }
     }
 
-    /// The memory of a range that lies within one page.
+    /// Returns a range for writing, after copying it if it is shared. The range must lie within one page.
     fn writable(&mut self, range: Range<usize>) -> &mut [u8] {
         let Data { base, pages, .. } = self;
         let index = range.start / PAGE;

@@ -1,9 +1,12 @@
-//! Replication: orders the records of the participants, and reconciles their replicas on each new ring.
+//! Replicates the SA Forum state: multicasts each node's records, applies them in ring order, and reconciles the
+//! replicas on each new ring.
 //!
-//! The participants are the members that announced the capability. Reconciliation follows service synchronization
-//! and uses ordinary messages, so cpg and quorum wait only for its last step, the merge.
-//! A stream is valid on one ring only. A node always
-//! delivers what it has sent in full, so it sends exactly the undelivered records again on the next ring.
+//! The *participants* are the members that announced the SA Forum capability. After service synchronization they
+//! compare the versions of their replicas, transfer the replicas that differ, and merge them (see [`Phase`]). This uses
+//! ordinary messages, so cpg and quorum wait only for the merge.
+//!
+//! Each node's records form a byte stream that is valid on one ring only. A node always delivers a record of its own
+//! that it has sent completely. So on the next ring it sends exactly those records again that it has not delivered.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,10 +32,11 @@ use crate::service::context::Outgoing;
 use crate::time::Instant;
 use crate::wire::service::Incoming;
 
-/// Timers in one record.
+/// The maximum number of expired timers in one record.
 const EXPIRED_MAX: usize = 1024;
-/// Publishers wait while this many bytes are undelivered, or this many events, which every node has to match.
+/// Event publishers wait while this node has this many undelivered bytes.
 const PUBLISH_WINDOW: usize = 2 << 20;
+/// They also wait at this many undelivered events, because every node has to match each event.
 const PUBLISH_EVENTS: usize = 4096;
 
 #[derive(Debug, Default)]
@@ -41,27 +45,27 @@ enum Phase {
     Synchronizing,
     Comparing(BTreeMap<NodeId, Version>),
     Transferring(Box<Transfer>),
-    /// The ring's deliveries wait meanwhile. If one comes nevertheless, the merge is completed at once.
+    /// The ring's deliveries are held back during the merge. If one arrives anyway, the merge is completed at once.
     Merging(Merge),
     Serving,
 }
 
-/// The state that ends with a ring.
+/// The state that is discarded when the ring ends.
 #[derive(Debug, Default)]
 struct Epoch {
     ring: RingId,
     phase: Phase,
     participants: BTreeMap<NodeId, RecordAssembler>,
-    /// The shares of the participants that have announced one.
+    /// The memory share of each participant that has announced one.
     shares: BTreeMap<NodeId, Share>,
     unsent: Records,
-    /// Whether its transitional configuration was delivered.
+    /// Whether the transitional configuration that ends this ring has been delivered.
     ending: bool,
-    /// What this node has reported last.
+    /// The quorum state, pause and memory share that this node last reported to the participants.
     reported_quorum: Option<Option<bool>>,
     reported_pause: bool,
     reported_share: Option<Share>,
-    /// Whether an expiry record of this node is under way.
+    /// Whether a [`Record::Expire`] of this node is in flight.
     expiring: bool,
     /// The other nodes that have paused the publishers.
     pausing: BTreeSet<NodeId>,
@@ -77,7 +81,7 @@ pub struct Engine {
     pub notice: Option<String>,
     pub guard: Guard,
     /// Whether this node has run out of memory for the replica, which is then incomplete.
-    pub is_overwhelmed: bool,
+    pub is_out_of_memory: bool,
     epoch: Epoch,
     undelivered: Undelivered,
 }
@@ -112,7 +116,7 @@ impl Engine {
         }
     }
 
-    /// Service synchronization has ended. `used`: some participant has state.
+    /// Starts to reconcile the replicas after service synchronization. `used` is true if any participant has state.
     pub fn begin(&mut self, participants: &[(NodeId, Option<Share>)], used: bool) {
         self.epoch.participants.extend(participants.iter().map(|(node, _)| (*node, RecordAssembler::default())));
         self.epoch.shares.extend(participants.iter().filter_map(|(node, share)| Some((*node, (*share)?))));
@@ -124,12 +128,13 @@ impl Engine {
         self.send(Record::Hello { version: self.replica.version });
     }
 
-    /// The lowest share that is known on this ring.
+    /// The lowest memory share of this node and all participants that have announced one.
     pub fn lowest_share(&self) -> Share {
         self.epoch.shares.values().copied().fold(self.guard.share(), Share::min)
     }
 
-    /// Whether every participant applies the lowest share. Otherwise all apply the full limits.
+    /// Whether every participant has announced a memory share. Only then do all apply the lowest share; otherwise all
+    /// apply the full limits.
     fn agrees_on_shares(&self) -> bool {
         self.epoch.shares.len() == self.epoch.participants.len()
     }
@@ -139,7 +144,7 @@ impl Engine {
         self.replica.store.share = lowest.unwrap_or_default();
     }
 
-    /// The memory of the replica, of those being received, and of incomplete records.
+    /// The bytes used by the replica, by replicas that are being received, and by incomplete records.
     fn held(&self) -> u64 {
         let received = if let Phase::Transferring(transfer) = &self.epoch.phase { transfer.bytes() } else { 0 };
         self.replica.store.bytes()
@@ -147,7 +152,7 @@ impl Engine {
             + self.epoch.participants.values().map(RecordAssembler::bytes).sum::<u64>()
     }
 
-    /// The only participant needs no ring to order its records.
+    /// Whether this node is the only participant. It then applies its records at once, without the ring.
     fn is_alone(&self) -> bool {
         self.epoch.participants.len() == 1
     }
@@ -178,7 +183,7 @@ impl Engine {
         }
     }
 
-    /// Tells the participants of changes in this node's memory, quorum and backpressure.
+    /// Reports changes in this node's memory, quorum and backpressure to the participants.
     pub fn report(&mut self) {
         let share = self.guard.share();
         if self.is_serving() && self.agrees_on_shares() && self.epoch.reported_share.replace(share) != Some(share) {
@@ -193,7 +198,7 @@ impl Engine {
         }
     }
 
-    /// Sends a record that concerns only this ring.
+    /// Sends a record that is valid only on this ring.
     fn send(&mut self, record: Record) {
         if self.is_alone() {
             self.receive(self.local.node, record, &[]);
@@ -202,7 +207,7 @@ impl Engine {
         }
     }
 
-    /// Sends a durable record.
+    /// Sends a client's record, which is repeated on the next ring if this one does not deliver it.
     pub fn submit(&mut self, record: Record, tail: &[u8]) {
         if self.is_serving() {
             self.report_quorum();
@@ -234,7 +239,7 @@ impl Engine {
 
     /// The next message, with about `size` bytes at most.
     pub fn poll_message(&mut self, size: usize) -> Option<Outgoing> {
-        /// Lets a record's header pass with `size` bytes of data.
+        /// Extra space, so that a record with `size` bytes of data fits into one message with its header.
         const SLACK: usize = 256;
         if !self.has_output() {
             return None;
@@ -246,7 +251,7 @@ impl Engine {
         unsent.cut(*ring, size + SLACK)
     }
 
-    /// Takes a message from the ring. A malformed record is skipped.
+    /// Handles a message from the ring. A malformed record is skipped.
     pub fn deliver(&mut self, origin: NodeId, message: &Incoming<'_>) -> Result<(), DecodeError> {
         let Some((_, mut input)) = wire::decode(message)?.filter(|(ring, _)| *ring == self.epoch.ring) else {
             return Ok(());
@@ -263,12 +268,12 @@ impl Engine {
         result
     }
 
-    /// Notes if what `origin` has sent leaves this node without enough memory.
+    /// Sets `is_out_of_memory` if the data from `origin` has left this node without enough memory.
     fn check_growth(&mut self, origin: NodeId, before: u64) {
         // Decoding copies a record once more.
         let (held, copy) = (self.held(), self.epoch.participants.get(&origin).map_or(0, RecordAssembler::bytes));
         let is_excessive = !self.guard.admits(held + copy);
-        self.is_overwhelmed |= held > before && (is_excessive || !self.guard.can_allocate(held, copy));
+        self.is_out_of_memory |= held > before && (is_excessive || !self.guard.can_allocate(held, copy));
     }
 
     fn receive(&mut self, origin: NodeId, record: Record, tail: &[u8]) {
@@ -278,8 +283,8 @@ impl Engine {
                 if origin == self.local.node && record.is_durable() {
                     self.undelivered.pop();
                 }
-                self.is_overwhelmed |= !self.guard.can_fill(written_bytes(&record));
-                if !self.is_overwhelmed {
+                self.is_out_of_memory |= !self.guard.can_fill(written_bytes(&record));
+                if !self.is_out_of_memory {
                     self.apply(origin, record, tail);
                 }
                 return;
@@ -310,7 +315,7 @@ impl Engine {
         }
         let (replica, rest) = merge::merge(sides, self.epoch.ring.seq, &mut self.local);
         (self.replica, self.epoch.phase) = (replica, Phase::Merging(rest));
-        self.continue_merge(splice::PORTION);
+        self.continue_merge(splice::COST_PER_ITERATION);
     }
 
     fn continue_merge(&mut self, budget: u64) {
@@ -328,7 +333,7 @@ impl Engine {
         let Engine { replica, local, epoch, .. } = self;
         if !matches!(record, Record::Events { .. } | Record::Pause { .. }) {
             let incarnation = if let Record::Call { call, .. } = &record { call.id.incarnation } else { 0 };
-            // The limits decide the result, so they are part of the history.
+            // The memory limits affect the result of a call, so they are included in the history hash.
             let kind = replica.store.share.shortfall() << 32 | u64::from(record.kind()) << 1 | u64::from(epoch.ending);
             replica.advance(&[epoch.ring.seq, origin.0.into(), incarnation, kind], local);
         }
@@ -350,7 +355,7 @@ impl Engine {
         }
     }
 
-    /// When this node must announce that timers have ended.
+    /// When this node must announce that timers have expired. Only the lowest participant does so.
     pub fn deadline(&self) -> Option<Instant> {
         let at = self.replica.store.deadline()?;
         let is_lowest = self.epoch.participants.keys().next() == Some(&self.local.node);
@@ -358,7 +363,7 @@ impl Engine {
     }
 
     pub fn tick(&mut self) {
-        self.continue_merge(splice::PORTION);
+        self.continue_merge(splice::COST_PER_ITERATION);
         let now = self.local.now;
         if self.deadline().is_some_and(|at| at <= now) {
             self.epoch.expiring = true;
@@ -373,7 +378,8 @@ fn encode(record: &Record, tail: &[u8]) -> Bytes {
     out.into()
 }
 
-/// The most memory that a checkpoint write allocates. Each element may fill the start of its page.
+/// An upper bound on the memory that a checkpoint write allocates. An element may also allocate the part of its page
+/// before its offset.
 fn written_bytes(record: &Record) -> u64 {
     let Record::Call { op: Op::Ckpt { op: ckpt::Op::Write { elements, .. } }, .. } = record else { return 0 };
     let bytes = elements.iter().map(|element| element.offset.min(PAGE as u64) + element.data.len() as u64);

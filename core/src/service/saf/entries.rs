@@ -1,5 +1,6 @@
-//! The contents of an object: a checkpoint's sections, a channel's retained events, a queue's messages, or a
-//! group's members. One container gives them the same accounting, expiry and state transfer.
+//! The contents of an SA Forum object: a checkpoint's sections, a channel's retained events, a queue's messages, or a
+//! queue group's members. All use one container, and so share the code for memory accounting, expiry and state
+//! transfer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,11 +13,11 @@ use super::data::{Buffer, Data};
 use super::id::Id;
 use super::local::Timer;
 
-/// What an entry counts against the memory limit, besides its bytes.
+/// The bytes that an entry counts against the memory limit in addition to its data.
 const OVERHEAD: u64 = 512;
-/// A position has the priority above this bit, and a counter below it.
+/// Entries are sorted by their *position*: the priority in the bits from this one up, and a counter below it.
 const PRIORITY_SHIFT: u32 = 62;
-/// The positions in a block of the listing.
+/// [`Entries::listing`] is cached in blocks of this many positions.
 const BLOCK: u64 = 256;
 
 coded! {
@@ -61,7 +62,7 @@ pub struct Entries {
     keys: BTreeMap<Blob, u64>,
     /// Deadline and position.
     timers: BTreeSet<(u64, u64)>,
-    /// Encoded descriptions by block, for the blocks that have not changed since they were listed.
+    /// The cache of [`Entries::listing`], by block. A block is removed when one of its entries changes.
     listing: BTreeMap<u64, Buffer>,
     cost: u64,
     bytes: [u64; PRIORITIES],
@@ -94,7 +95,7 @@ impl Entries {
         self.all.get(&position).map(Box::as_ref)
     }
 
-    /// The entries from a position on.
+    /// The entries at or after a position.
     pub fn from(&self, position: u64) -> impl Iterator<Item = (u64, &Entry)> {
         self.all.range(position..).map(|(position, entry)| (*position, &**entry))
     }
@@ -132,7 +133,7 @@ impl Entries {
         self.insert(last.map_or(first, |(position, _)| position + 1), entry);
     }
 
-    /// Replaces any entry with the same position or key.
+    /// Inserts an entry, replacing any with the same position or key.
     pub fn insert(&mut self, position: u64, entry: Entry) {
         self.remove(position);
         if let Some(key) = &entry.label.key {

@@ -1,4 +1,5 @@
-//! The event service. Channels and retained events are replicated; subscriptions stay on their node.
+//! The SA Forum event service (EVT): applies each call to the replica. Channels and retained events are replicated,
+//! whereas subscriptions exist only on the subscriber's node.
 
 use evensong_proto::saf::evt::{self, EventRef, Op};
 use evensong_proto::saf::{Blob, Kind, FOREVER};
@@ -50,7 +51,7 @@ fn key(event: u64) -> Blob {
     Blob(event.to_le_bytes().into())
 }
 
-/// Offers a batch of events without retention to the channel's local subscribers.
+/// Passes a batch of events without retention to the channel's local subscribers.
 pub fn deliver_batch(store: &Store, publisher: Handle, events: &[u8], local: &mut Local) {
     let Ok(channel) = store.opened(publisher, Kind::Channel, WRITE) else { return };
     let audience = local.inboxes.audience_of(channel, local.node);

@@ -1,9 +1,10 @@
-//! The entries of deleted objects. Freeing half a million at once would keep the token waiting.
+//! Frees the entries of deleted SA Forum objects gradually. Freeing half a million at once would block the event loop
+//! and delay the token.
 
 use super::entries::Entries;
 
-/// What one loop iteration frees, by [`Entry::cost`](super::entries::Entry::cost).
-const PORTION: u64 = 4 << 20;
+/// The total [`Entry::cost`](super::entries::Entry::cost) that is freed in one event loop iteration.
+const COST_PER_ITERATION: u64 = 4 << 20;
 
 #[derive(Debug, Default)]
 pub struct Garbage(Vec<Entries>);
@@ -19,10 +20,10 @@ impl Garbage {
         self.0.is_empty()
     }
 
-    /// Frees a portion, and at least one entry.
+    /// Frees entries up to [`COST_PER_ITERATION`], and at least one.
     pub fn collect(&mut self) {
         let mut freed = 0;
-        while let Some(entries) = self.0.last_mut().filter(|_| freed < PORTION) {
+        while let Some(entries) = self.0.last_mut().filter(|_| freed < COST_PER_ITERATION) {
             match entries.pop() {
                 Some((_, entry)) => freed += entry.cost(),
                 None => drop(self.0.pop()),

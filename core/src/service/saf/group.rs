@@ -1,4 +1,5 @@
-//! Queue groups: their members, the choice among those, and the local sessions that track them.
+//! Queue groups of the SA Forum message service: their member queues, the choice of the queue that receives a message,
+//! and the local sessions that track a group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +41,7 @@ pub fn remove(store: &mut Store, group: &Blob, queue: &Blob, local: &mut Local) 
     Ok(())
 }
 
-/// Removes the members whose queue did not survive a merge.
+/// Removes the members whose queue no longer exists after partitions have merged.
 pub fn prune(store: &mut Store, local: &mut Local) {
     for id in store.ids(Kind::Group) {
         let all = store.get(id).into_iter().flat_map(members);
@@ -61,7 +62,7 @@ pub fn view(store: &Store, name: &Blob) -> Result<GroupView, Status> {
     Ok(GroupView { policy, members })
 }
 
-/// Where a group's round robin continues if the message is accepted.
+/// The next round-robin position of a group. It is committed only if the message is accepted.
 pub struct Turn {
     group: Id,
     next: u32,
@@ -92,7 +93,7 @@ pub fn route(
     let mut candidates = Vec::new();
     for (index, queue) in (0..).zip(members(group).filter_map(|name| store.named(Kind::Queue, name).ok())) {
         let Some(room) = room_after(queue, message) else { continue };
-        // Open on the sender's node, open elsewhere, closed.
+        // Prefer a queue that is open on the sender's node (0), then one open elsewhere (1), then a closed one (2).
         let distance = queue.handles.keys().next().map_or(2, |reader| u8::from(reader.node != from));
         let rank = match policy {
             msg::LOCAL_ROUND_ROBIN => (distance, 0),
@@ -106,7 +107,7 @@ pub fn route(
     Ok((queues, Turn { group: group.header.id, next: index + 1 }))
 }
 
-/// For each tracked group, what its sessions know of it.
+/// For each tracked group, the members that were last reported and the sessions that track it.
 #[derive(Debug, Default)]
 pub struct Trackers(BTreeMap<Blob, (GroupView, BTreeSet<u64>)>);
 
@@ -125,7 +126,7 @@ impl Trackers {
         }
     }
 
-    /// Reports the groups that have changed. Tracking ends with the group.
+    /// Notifies the trackers of each group that has changed. Tracking ends when the group is deleted.
     pub fn update(&mut self, store: &Store, effects: &mut Vec<Effect>) {
         self.0.retain(|name, (known, sessions)| {
             let group = match view(store, name) {

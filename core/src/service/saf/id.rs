@@ -1,9 +1,10 @@
-//! Cluster-wide identities, and the version vector that says which calls a replica has applied.
+//! Cluster-wide ids of SA Forum calls and handles, and the version vector that records which calls a replica has
+//! applied.
 
 use evensong_proto::coded_struct;
 use evensong_proto::ids::NodeId;
 
-/// Incarnations of a node that a version vector remembers.
+/// How many incarnations (daemon starts) of one node a version vector remembers.
 const INCARNATIONS_MAX: usize = 64;
 
 coded_struct! {
@@ -37,7 +38,8 @@ impl Call {
 }
 
 coded_struct! {
-    /// The last call of each daemon, sorted. It tells what a side has deleted from what it has never seen.
+    /// A version vector: the last applied call of each daemon incarnation, sorted. When partitions merge, it shows
+    /// whether an object that one of them lacks was deleted there or never seen.
     pub struct Seen { pub last: Vec<Id> }
 }
 

@@ -1,9 +1,11 @@
-//! The subscriptions of local sessions, and the backpressure of a subscriber that is catching up.
+//! The event subscriptions of local SA Forum clients: matches events against them, queues the matches, and applies
+//! backpressure for slow subscribers.
 //!
-//! A backlog above [`HIGH`] pauses all publishers until it is below [`LOW`]. If that takes longer than [`PATIENCE`],
-//! the subscriber is too slow to wait for: it pauses nobody until it has caught up, and may lose events.
+//! Each session has a *backlog* of unread events. A backlog above [`HIGH`] pauses all publishers in the cluster until
+//! it is below [`LOW`]. If that takes longer than [`PAUSE_MAX`], the publishers resume. That subscriber then cannot
+//! pause them again until it has caught up, and may lose events.
 //!
-//! Matching stops when it has spent [`BUDGET`], and continues in the event loop's next iteration.
+//! Matching runs in the event loop. It stops when it has done [`BUDGET`] of work, and continues in the next iteration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,40 +24,43 @@ use super::object::Object;
 use super::offers::{Audience, Offer, Offers};
 use crate::time::{Instant, Span};
 
-/// Most bytes of a backlog: usually, with retained events, and while all backlogs exceed [`TOTAL_MAX`].
+/// The normal limit of one backlog, in bytes.
 const BACKLOG_MAX: usize = 16 << 20;
+/// The limit while a subscriber is catching up with retained events.
 const REPLAY_MAX: usize = 80 << 20;
+/// The limit while all backlogs together exceed [`TOTAL_MAX`].
 const SCARCE_MAX: usize = 256 << 10;
 const TOTAL_MAX: usize = 256 << 20;
-/// Matching runs in the event loop. These bound the number of subscriptions and their [`Subscription::cost`], and with
-/// that the time for each event.
+/// These three limit the number of subscriptions and their total [`Subscription::cost`], and thereby the time that
+/// matching one event takes.
 const PER_HANDLE_MAX: usize = 256;
 const PER_NODE_MAX: usize = 4096;
 const COST_MAX: usize = 1 << 20;
-/// Most stored events times the cost of the subscriptions that one call compares them with.
+/// Limits the work of one subscribe or unsubscribe: the number of stored events times the cost of the subscriptions
+/// that they are compared with.
 const COMPARED_MAX: usize = 1 << 29;
 /// The work of one iteration, in bytes compared or copied: a few milliseconds.
 const BUDGET: usize = 16 << 20;
-/// The work of visiting a handle or a stored event.
+/// The work that is charged for visiting one handle or stored event.
 const VISIT: usize = 256;
-/// Publishers wait while this many bytes of events are unmatched. Beyond [`REPLAY_MAX`], further ones are lost.
+/// Publishers wait while this many bytes of events await matching. Beyond [`REPLAY_MAX`], further events are lost.
 const UNMATCHED_HIGH: usize = 256 << 10;
 const HIGH: usize = 2 << 20;
 const LOW: usize = 1 << 20;
-const PATIENCE: Span = Span::from_millis(200);
+const PAUSE_MAX: Span = Span::from_millis(200);
 
 #[derive(Debug, Default)]
 struct Inbox {
     /// By handle.
     subscriptions: BTreeMap<u64, Vec<Subscription>>,
     backlog: Backlog,
-    /// Whether the client was told of pending events and has not asked for them yet.
+    /// Whether the client has been notified of pending events and has not fetched them yet.
     notified: bool,
-    /// Whether the backlog has passed [`HIGH`] and not yet [`LOW`].
+    /// Whether the backlog has risen above [`HIGH`] and not yet fallen below [`LOW`].
     behind: bool,
-    /// Whether it has not been below [`LOW`] since it got retained events.
+    /// Whether the backlog has received retained events, and has not been below [`LOW`] since.
     replaying: bool,
-    /// Its part of [`Inboxes::total`].
+    /// The bytes of this backlog that are included in [`Inboxes::total`].
     counted: usize,
 }
 
@@ -85,13 +90,13 @@ pub struct Inboxes {
     changed: Vec<u64>,
     /// The sessions that pause publishers, and until when.
     pausing: BTreeMap<u64, Instant>,
-    /// By channel, until a subscription is added or a merge moves handles.
+    /// Caches the subscribed handles of each channel, until a subscription is added or a merge moves handles.
     audiences: BTreeMap<Id, Audience>,
     unmatched: Offers,
     next_offer: u64,
     /// The work done since the last [`Inboxes::tick`].
     spent: usize,
-    /// What this node's memory allows.
+    /// The fraction of the limits that this node has memory for.
     pub share: Share,
 }
 
@@ -139,7 +144,8 @@ impl Inboxes {
         Ok(())
     }
 
-    /// Unread events of the subscription pass to the next one that matches. Beyond [`COMPARED_MAX`] they are lost.
+    /// Removes a subscription. Each of its unread events passes to the first remaining subscription that matches.
+    /// Events that cannot be compared within [`COMPARED_MAX`] are reported as lost.
     pub fn unsubscribe(&mut self, handle: Handle, id: u32) -> Result<(), Status> {
         let inbox = self.sessions.get_mut(&handle.session).ok_or(Status::NotExist)?;
         let subscriptions = inbox.subscriptions.get_mut(&handle.number).ok_or(Status::NotExist)?;
@@ -184,7 +190,7 @@ impl Inboxes {
         self.pausing.remove(&session);
     }
 
-    /// Those of the handles that have subscriptions.
+    /// Filters `handles` down to those that have subscriptions.
     pub fn subscribers(&self, handles: impl Iterator<Item = Handle>) -> Audience {
         let inbox = |handle: &Handle| self.sessions.get(&handle.session);
         handles
@@ -192,12 +198,12 @@ impl Inboxes {
             .collect()
     }
 
-    /// The subscribers of a channel on this node. It may include handles that have been closed.
+    /// The handles on this node that subscribe to a channel. The list may include handles that have been closed.
     pub fn audience_of(&mut self, channel: &Object, node: NodeId) -> Audience {
         if let Some(audience) = self.audiences.get(&channel.header.id) {
             return Arc::clone(audience);
         }
-        // Deleted channels leave their entries behind.
+        // The cache still holds entries for deleted channels, so limit its size.
         if self.audiences.len() >= PER_NODE_MAX {
             self.forget_audiences();
         }
@@ -232,7 +238,7 @@ impl Inboxes {
         }
     }
 
-    /// Matches events while the budget lasts; true if the offer is finished.
+    /// Matches events until the budget is used up. Returns true if all of them have been matched.
     fn advance<'a>(&mut self, offer: &mut Offer, events: impl Iterator<Item = &'a [u8]>) -> bool {
         let parsed = Candidates::parse(events);
         while let Some(&handle) = offer.audience.get(offer.handle) {
@@ -265,7 +271,7 @@ impl Inboxes {
         events.peek().is_none()
     }
 
-    /// Whether this iteration's budget is spent, so that [`Inboxes::tick`] is due.
+    /// Whether this iteration's budget is used up, so that [`Inboxes::tick`] must be called.
     pub fn is_spent(&self) -> bool {
         self.spent >= BUDGET
     }
@@ -274,7 +280,7 @@ impl Inboxes {
         self.is_spent() || !self.unmatched.is_empty()
     }
 
-    /// Whether publishers must wait, for a subscriber or for the matching.
+    /// Whether publishers must wait, because a subscriber or the matching has fallen behind.
     pub fn pauses_publishers(&self) -> bool {
         !self.pausing.is_empty() || self.unmatched.bytes() > UNMATCHED_HIGH
     }
@@ -286,14 +292,14 @@ impl Inboxes {
         inbox.backlog.take(count.max(1) as usize)
     }
 
-    /// Updates the backpressure, and returns the next session that must be told of pending events.
+    /// Updates the backpressure, and returns the next session that must be notified of pending events.
     pub fn poll(&mut self, now: Instant) -> Option<u64> {
         while let Some(session) = self.changed.pop() {
             let Some(inbox) = self.sessions.get_mut(&session) else { continue };
             inbox.recount(&mut self.total);
             inbox.replaying &= inbox.backlog.bytes() >= LOW;
             if inbox.backlog.bytes() > HIGH && !std::mem::replace(&mut inbox.behind, true) {
-                self.pausing.insert(session, now.after(PATIENCE));
+                self.pausing.insert(session, now.after(PAUSE_MAX));
             } else if inbox.backlog.bytes() < LOW && std::mem::take(&mut inbox.behind) {
                 self.pausing.remove(&session);
             }
@@ -304,7 +310,7 @@ impl Inboxes {
         None
     }
 
-    /// When the next subscriber has paused the publishers for too long; `None` if none pauses them.
+    /// When the next subscriber reaches [`PAUSE_MAX`]; `None` if no subscriber pauses the publishers.
     pub fn deadline(&self) -> Option<Instant> {
         self.pausing.values().copied().min()
     }
@@ -314,7 +320,7 @@ impl Inboxes {
         self.spent = 0;
     }
 
-    /// Continues with the unmatched events. They have a budget of their own, so that subscribing cannot starve them.
+    /// Continues to match the queued events. They get a fresh budget, so that subscribe calls cannot starve them.
     pub fn resume(&mut self) {
         if self.unmatched.is_empty() {
             return;

@@ -1,4 +1,5 @@
-//! The lock service. Requests are granted in their order, so shared locks do not starve an exclusive one.
+//! The SA Forum lock service (LCK): applies each call to the replica. Requests are granted in ring order, so shared
+//! locks cannot starve an exclusive one. An *orphan* is a lock that stays held after its handle has closed.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +13,12 @@ use super::local::{require, Applied, Local, Progress};
 use super::object::{Body, Object};
 use super::store::Store;
 
-/// Most locks on one resource.
+/// The maximum number of locks on one resource.
 const PER_RESOURCE_MAX: usize = 4096;
-/// Most waiter notifications for locks that are granted together. Each of them gets at least one.
+/// The maximum number of waiter notifications when several locks are granted at once. Each holder gets at least one.
 const NOTIFICATIONS_MAX: usize = 4 * PER_RESOURCE_MAX;
-/// Most requests of a node and resource that are withdrawn together. Each withdrawal makes room for another.
+/// A request that conflicts with an orphan is cancelled with [`Local::withdraw`]. This limits how many of one node's
+/// requests for a resource are cancelled at a time; the next follow as those complete.
 const WITHDRAWALS_MAX: usize = 16;
 
 coded_struct! {
@@ -25,7 +27,7 @@ coded_struct! {
         pub id: Id,
         /// `None` for an orphan.
         pub owner: Option<Handle>,
-        /// The owner's name for it.
+        /// The owner's id for the lock.
         pub number: u64,
         pub signal: u64,
         pub exclusive: bool,
@@ -36,7 +38,7 @@ coded_struct! {
 }
 
 impl Lock {
-    /// Its handle closes. True: it stays as an orphan.
+    /// Detaches the lock from its handle, which is closing. Returns true if the lock stays as an orphan.
     pub fn abandon(&mut self, local: &mut Local) -> bool {
         if !self.granted {
             local.complete(self.id, Err(Status::BadHandle));
@@ -68,7 +70,7 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
         Op::Lock { handle, .. } | Op::Unlock { handle, .. } | Op::Purge { handle } => call.handle(handle),
     };
     let id = store.opened(handle, Kind::Resource, 0)?.header.id;
-    // A lock request can wait until its node's quorum is known.
+    // If the node has not reported its quorum state yet, a lock request is queued, whereas a purge fails.
     let quorate = store.quorate.get(&handle.node).copied().unwrap_or(matches!(op, Op::Lock { .. }));
     require(quorate || matches!(op, Op::Unlock { .. }), Status::TryAgain)?;
     let (owner, total) = (Some(handle), store.usage(Kind::Resource).locks);
@@ -105,7 +107,7 @@ fn request(locks: &mut Vec<Lock>, new: Lock, local: &mut Local) -> Applied {
     Ok(Progress::Blocked)
 }
 
-/// Appends a lock. If it must wait, the holders in its way are told.
+/// Appends a lock. If it must wait, the holders that block it are notified.
 pub fn enqueue(locks: &mut Vec<Lock>, new: Lock, local: &mut Local) {
     if !new.granted && !new.no_queue {
         locks.iter().filter(|holder| holder.blocks(&new)).for_each(|holder| holder.notify(&new, local));
@@ -113,9 +115,10 @@ pub fn enqueue(locks: &mut Vec<Lock>, new: Lock, local: &mut Local) {
     locks.push(new);
 }
 
-/// Decides the requests that can be decided. Those of a node whose quorum is not known yet keep waiting.
+/// Grants or rejects the waiting requests where possible. A request keeps waiting while its node's quorum state is
+/// unknown.
 pub fn grant(locks: &mut Vec<Lock>, quorate: &BTreeMap<NodeId, bool>, local: &mut Local) {
-    // The strongest mode among the orphans, and among the holders and earlier requests.
+    // The strongest mode (true for exclusive) among the orphans, and among the holders and earlier requests.
     let orphans = locks.iter().filter(|lock| lock.owner.is_none()).map(|lock| lock.exclusive).max();
     let mut ahead = locks.iter().filter(|lock| lock.granted).map(|lock| lock.exclusive).max();
     let (mut granted, mut withdrawals) = (Vec::new(), 0);

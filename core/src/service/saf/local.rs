@@ -1,4 +1,5 @@
-//! What applying an operation means for this node's clients. Nothing here influences the replicated state.
+//! The state of the SA Forum services that is local to this node, and the replies and events for its clients that
+//! result from applying a call. Nothing here influences the replicated state.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +20,14 @@ use crate::time::Instant;
 /// The result of a call.
 pub type Reply = Result<Option<Answer>, Status>;
 
-/// How far applying a valid call got.
+/// The outcome of applying a valid call.
 #[derive(Debug)]
 pub enum Progress {
     Done,
     Answer(Answer),
     /// An answer that may be large.
     Parts(Parts),
-    /// It ends with a [`Local::complete`].
+    /// The call waits, and will be finished by [`Local::complete`].
     Blocked,
 }
 
@@ -38,17 +39,18 @@ pub fn require(condition: bool, error: Status) -> Result<(), Status> {
 }
 
 coded_struct! {
-    /// A retention or expiry timer. Each node runs it on its own clock, and the lowest node announces its end.
+    /// A retention or expiry timer. Each node runs it on its own clock, and the lowest node announces its expiry.
     #[derive(Copy)]
     pub struct Timer {
-        /// On the local clock.
+        /// The expiry time on the local clock.
         pub at: u64,
-        /// Equal on all nodes. It voids an announcement that a restart of the timer has overtaken.
+        /// Identifies this start of the timer, equally on all nodes. An announcement with another stamp is ignored,
+        /// because the timer was restarted meanwhile.
         pub stamp: u64,
     }
 }
 
-/// Something to tell a client.
+/// A reply or event for a local client.
 #[derive(Debug)]
 pub enum Effect {
     Complete {
@@ -69,19 +71,19 @@ pub enum Effect {
     },
 }
 
-/// The default value belongs to no node, so it discards all effects.
+/// The local state. The default value belongs to no node, so it discards all effects.
 #[derive(Debug, Default)]
 pub struct Local {
     pub node: NodeId,
     pub now: Instant,
-    /// For new timers.
+    /// The stamp for new timers: the replica's current history hash.
     pub stamp: u64,
     pub effects: Vec<Effect>,
     pub inboxes: Inboxes,
     pub trackers: Trackers,
     pub inactive: Inactive,
     pub garbage: Garbage,
-    /// By queue handle, the messages that it has not been told of since it was opened.
+    /// For each queue handle, how many of the messages that were queued at its opening still need a notification.
     pub unannounced: BTreeMap<Handle, usize>,
     pub rule_off: Option<Rule>,
     /// The results of the calls that are being withdrawn, by call number.
@@ -105,8 +107,8 @@ impl Local {
 
     /// Ends a blocked call with `answer`, unless it completes first.
     ///
-    /// The replicas of version 1 keep such a call blocked. Its node therefore removes it with an early timeout, and
-    /// reports `answer` in place of that.
+    /// Version 1 of the replication protocol keeps such a call blocked in the replicas. The caller's node therefore
+    /// removes it by multicasting an early timeout, and returns `answer` instead of `SA_AIS_ERR_TIMEOUT`.
     pub fn withdraw(&mut self, call: Id, answer: Answer) {
         if call.node == self.node && self.withdrawn.insert(call.number, answer).is_none() {
             self.effects.push(Effect::Withdraw { call: call.number });
@@ -119,7 +121,7 @@ impl Local {
         }
     }
 
-    /// Starts a timer, unless the duration is endless.
+    /// Starts a timer, unless the duration is infinite.
     pub fn timer(&self, duration: u64) -> Option<Timer> {
         (duration < FOREVER).then(|| Timer { at: self.now.0.saturating_add(duration), stamp: self.stamp })
     }

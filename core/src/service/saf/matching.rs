@@ -1,19 +1,20 @@
-//! Matches events with subscriptions.
+//! Matches SA Forum events against the filters of subscriptions.
 //!
-//! Matching runs in the event loop. Filters and patterns are cut at their first NUL once, so that comparing an event
-//! with a subscription takes time in proportion to [`Subscription::cost`] at most, whatever the event's size.
+//! Matching runs in the event loop, so its time must be bounded. Filters and patterns are truncated at their first NUL
+//! in advance. Comparing an event with a subscription then takes time proportional to [`Subscription::cost`] at most,
+//! regardless of the event's size.
 
 use std::ops::Range;
 
 use evensong_proto::saf::evt::{self, EventRef, Filter};
 
-/// What a subscription and each of its filters cost besides their bytes.
+/// The cost of a subscription, and of each of its filters, in addition to the filters' bytes.
 const OVERHEAD: usize = 64;
 
 #[derive(Debug)]
 pub struct Subscription {
     pub id: u32,
-    /// The number of the first offer that it may get.
+    /// The number of the first [`Offer`](super::offers::Offer) whose events it receives. Earlier ones predate it.
     pub since: u64,
     filters: Vec<Filter>,
 }
@@ -54,7 +55,7 @@ pub struct Candidate<'a> {
 /// Events that are parsed once for all subscribers.
 #[derive(Debug, Default)]
 pub struct Candidates<'a> {
-    /// Each with its priority, and its range of `patterns`.
+    /// Each encoded event with its priority and its range in `patterns`.
     events: Vec<(&'a [u8], u8, Range<usize>)>,
     patterns: Vec<&'a [u8]>,
 }

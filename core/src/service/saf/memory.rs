@@ -1,13 +1,15 @@
-//! How the limits follow the memory of the members, and when a node cannot hold the replica.
+//! Scales the limits of the SA Forum services to the memory of the members, and detects when this node cannot hold its
+//! replica.
 
 use evensong_proto::saf::REQUEST_MAX;
 
 use crate::service::capability::{SAF_SHARE, SAF_SHARE_SHIFT};
 
-/// The memory for which the full limits are meant: the replica, another one during a merge, and the buffers.
+/// The memory that the full limits need, for the replica, a second replica during a merge, and the buffers.
 const FULL_MEMORY: u64 = 2 << 30;
 const STEPS: u32 = 256;
-/// The allocator must have this much to spare. It is asked again whenever the services grow by a quarter of it.
+/// The memory that must remain allocatable. A trial allocation checks it each time that the services have grown by a
+/// quarter of this.
 const RESERVE: u64 = 32 << 20;
 
 /// The fraction of the full limits that applies, in 256ths.
@@ -29,7 +31,7 @@ impl Share {
         Share::new((bytes.min(FULL_MEMORY) / (FULL_MEMORY / u64::from(STEPS))) as u32)
     }
 
-    /// What a node has announced; `None` if it knows only the full limits.
+    /// The share in a node's capability flags; `None` if that node does not support shares.
     pub fn of_flags(flags: u64) -> Option<Share> {
         (flags & SAF_SHARE != 0).then(|| Share::new(((flags & SAF_SHARE) >> SAF_SHARE_SHIFT) as u32))
     }
@@ -42,7 +44,7 @@ impl Share {
         self.0
     }
 
-    /// The steps that are missing from the full limits.
+    /// How many 256ths below the full limits this share is.
     pub fn shortfall(self) -> u64 {
         (STEPS - self.0).into()
     }
@@ -59,15 +61,15 @@ impl Share {
     }
 }
 
-/// Watches growth that no limit prevents: a state transfer, the calls of daemons that know only the full limits, and
-/// any growth after an address space limit was lowered at run time.
+/// Detects when memory runs short although the limits are obeyed. That can happen through a state transfer, the calls
+/// of daemons that do not support shares, or an address space limit that was lowered at run time.
 #[derive(Debug, Default)]
 pub struct Guard {
     /// The bytes that the daemon may use; `None` if unknown.
     pub memory: Option<u64>,
-    /// The need for which the allocator was last asked.
+    /// The memory use at the last trial allocation.
     probed: u64,
-    /// What writes may have allocated since then.
+    /// The bytes that checkpoint writes may have allocated since their last trial allocation.
     filled: u64,
 }
 
@@ -76,7 +78,7 @@ impl Guard {
         self.memory.map_or_else(Share::default, Share::of_memory)
     }
 
-    /// Whether `held` bytes leave the rest of the daemon a quarter of its memory.
+    /// Whether using `held` bytes leaves a quarter of the memory for the rest of the daemon.
     pub fn admits(&self, held: u64) -> bool {
         self.memory.is_none_or(|memory| held <= memory / 4 * 3)
     }
@@ -91,7 +93,8 @@ impl Guard {
         has_spare(more)
     }
 
-    /// Whether a write can allocate `bytes` in a sparse section, whose size the replica already counts.
+    /// Whether a write can allocate `bytes`. Filling a gap in a sparse section needs memory although the accounted size
+    /// of the replica stays the same.
     pub fn can_fill(&mut self, bytes: u64) -> bool {
         self.filled += bytes;
         self.filled < RESERVE / 4 || has_spare(std::mem::take(&mut self.filled))

@@ -1,7 +1,8 @@
-//! Builds the replica of a new ring from those of its sides. `docs/SAF.md` states the rule.
+//! Merges the SA Forum replicas of the partitions that have joined in a new ring. `docs/SAF.md` states the rule.
 //!
-//! A side is a set of members with equal replicas. Each node's own side decides which handles and locks it has, so
-//! those of nodes that left or restarted are released here too.
+//! A *side* is a set of members with equal replicas. Sides are ranked, and the higher side wins a conflict. The handles
+//! and locks of a node are taken only from that node's own side, so the merge also releases those of nodes that have
+//! left or restarted.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -25,18 +26,18 @@ pub struct Side {
     pub replica: Replica,
 }
 
-/// What a side knew before the merge.
-struct Knowledge {
+/// The calls that a side had applied and the locks that it had before the merge.
+struct SideState {
     nodes: Vec<NodeId>,
     seen: Seen,
     locks: BTreeSet<Id>,
 }
 
-impl Knowledge {
-    fn of(Side { nodes, replica }: &Side) -> Knowledge {
+impl SideState {
+    fn of(Side { nodes, replica }: &Side) -> SideState {
         let mut locks = BTreeSet::new();
         locks.extend(replica.store.iter().flat_map(Object::locks).map(|lock| lock.id));
-        Knowledge { nodes: nodes.clone(), seen: replica.seen.clone(), locks }
+        SideState { nodes: nodes.clone(), seen: replica.seen.clone(), locks }
     }
 
     fn has_released(&self, lock: &Lock) -> bool {
@@ -48,7 +49,8 @@ impl Knowledge {
     }
 }
 
-/// The entries that a merged replica still lacks. Nothing may be applied to it before [`Merge::advance`] returns true.
+/// The remaining work of a merge: the events and messages that the merged replica still lacks. No record may be applied
+/// to the replica before [`Merge::advance`] returns true.
 #[derive(Debug, Default)]
 pub struct Merge(VecDeque<Splice>);
 
@@ -69,9 +71,9 @@ impl Merge {
     }
 }
 
-/// Merges the objects of the sides, which come in the order of their rank.
+/// Merges the objects of the sides, which must be sorted by rank, highest first.
 pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> (Replica, Merge) {
-    let known: Vec<Knowledge> = sides.iter().map(Knowledge::of).collect();
+    let known: Vec<SideState> = sides.iter().map(SideState::of).collect();
     let (mut merged, mut rest) = (Replica::default(), Merge::default());
     for (rank, Side { nodes, replica }) in sides.into_iter().enumerate() {
         let Replica { version, seen, unlinked, senders, store } = replica;
@@ -86,7 +88,8 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> (Replica, Merge)
         for mut object in store.into_objects() {
             object.detach_if(&|handle| !nodes.contains(&handle.node), &mut Local::default());
             if let Body::Resource { locks } = &mut object.header.body {
-                // The owner of an orphan is back, and knows whether it still holds the lock.
+                // A lock of a node outside this side is an orphan. If that node is back, its own side knows whether it
+                // still holds the lock, so this copy is dropped.
                 let is_back = |lock: &Lock| known.iter().any(|side| side.has_requested(lock));
                 locks.retain(|lock| nodes.contains(&lock.id.node) || !is_back(lock));
                 let held = merged.store.counterpart(&object).map_or(&[][..], Object::locks);
@@ -99,8 +102,8 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> (Replica, Merge)
     (merged, rest)
 }
 
-/// Removes the locks that a higher side has released or contradicts, and closes their handles.
-fn revoke(resource: &mut Object, held: &[Lock], higher: &[Knowledge], local: &mut Local) {
+/// Removes the locks that a higher side has released, or that conflict with one of its locks, and closes their handles.
+fn revoke(resource: &mut Object, held: &[Lock], higher: &[SideState], local: &mut Local) {
     let Body::Resource { locks } = &mut resource.header.body else { return };
     let mut losers = Vec::new();
     locks.retain(|lock| {
@@ -114,7 +117,8 @@ fn revoke(resource: &mut Object, held: &[Lock], higher: &[Knowledge], local: &mu
     losers.into_iter().for_each(|handle| resource.detach(handle, local));
 }
 
-/// Adds an object of a side. `saw` has the calls that the higher sides have applied, and those of this one.
+/// Adds one side's object to `merged`. `saw[0]` has the calls that the higher sides have applied, and `saw[1]` those of
+/// this side.
 fn add(merged: &mut Replica, mut object: Object, saw: &[Arc<Seen>; 2], rest: &mut Merge, local: &mut Local) {
     let id = object.header.id;
     let is_copy = merged.store.counterpart(&object).is_some_and(|winner| winner.is_copy_of(&object));
@@ -160,7 +164,7 @@ fn plan_events(winner: &Object, loser: &Object, local: &Local) -> (Content, [Aud
     (Content::Events { once: local.obeys(Rule::EventsOnce) }, readers)
 }
 
-/// Keeps the messages that neither side has consumed. The queue has one reader afterwards.
+/// Plans to keep the messages that neither side has consumed. If both sides have a reader, the lower side's is closed.
 fn plan_messages(
     winner: &Object,
     winner_saw: &Seen,

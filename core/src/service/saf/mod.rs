@@ -1,8 +1,12 @@
 //! The SA Forum services: checkpoints, cluster membership, events, locks and messages. See `docs/SAF.md`.
 //!
-//! This file turns requests into records, and their effects into replies and events. `engine` replicates the records,
-//! with `transfer` and `merge` after a membership change. `replica` applies them through `ckpt`, `evt`, `lck` and
-//! `msg`, which keep their objects in one `store`.
+//! Every *participant*, a member that runs these services, holds a *replica* of all their state. A client's call is
+//! multicast as a *record*, and every participant applies the records in ring order. A *session* is one initialized
+//! library handle of a client.
+//!
+//! This file turns client requests into records, and their effects into replies and events. `engine` replicates the
+//! records, and uses `transfer` and `merge` after a membership change. `replica` applies the records through `ckpt`,
+//! `evt`, `lck` and `msg`, which keep their objects in one `store`.
 
 mod backlog;
 mod calls;
@@ -57,28 +61,30 @@ use crate::output::{LogLevel, Output};
 use crate::time::Instant;
 use crate::wire::service::Incoming;
 
-/// Most calls of a node without a result, and most bytes of those that the ring has not delivered.
+/// The maximum number of unfinished calls of a node.
 const CALLS_MAX: usize = 2 * saf::lck::LOCKS_MAX;
+/// The maximum size of the node's records that the ring has not delivered yet.
 const UNDELIVERED_MAX: usize = 64 << 20;
 /// A batch of events is sent at this size, or else in the event loop's next iteration.
 const BATCH_BYTES: usize = 32 * 1024;
-/// Most event ids in one lease. Leases start small, so that short-lived publishers waste few of a node's ids.
+/// Clients get event ids in blocks ("leases") of at most this size. A client's first blocks are small, so that
+/// short-lived publishers waste few of the node's ids.
 const LEASE_MAX: u32 = 1 << 18;
 
-/// A rule that the simulator's self-test can switch off.
+/// A rule of the protocol that the simulator's self-test can switch off, to check that the simulator notices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
     /// State transfer carries entries in full.
     Transfer,
     /// Only nodes with quorum are granted locks.
     Quorum,
-    /// A merge revokes the conflicting locks of the lower side.
+    /// When partitions merge, conflicting locks of the lower-ranked partition are revoked.
     Revocation,
     /// Undelivered calls keep their order on the next ring.
     ResendOrder,
-    /// A merge delivers no retained event again.
+    /// A merge does not deliver a retained event a second time.
     EventsOnce,
-    /// A merge restores no consumed message.
+    /// A merge does not restore a message that was already consumed.
     MessagesOnce,
 }
 
@@ -90,20 +96,20 @@ struct Batch {
     events: Vec<u8>,
 }
 
-/// A call that is expensive to start or to apply. Such calls take turns, one in each iteration of the event loop.
+/// A call that is expensive to start or to apply. Such calls are queued, and one starts per event loop iteration.
 #[derive(Debug)]
 enum Expensive {
-    /// The request that the connection has sent in parts.
+    /// A large request that the connection has sent in parts.
     Upload,
     /// A change of subscriptions.
     Subscription(Op),
 }
 
-/// Whether this node takes part.
+/// Whether this node runs the SA Forum services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Standing {
+enum Participation {
     Active,
-    /// It has just run out of memory, and the ring must form again to tell the others.
+    /// The node has just run out of memory for the replica, and must form a new ring to inform the others.
     Withdrawing,
     Withdrawn,
     Disabled,
@@ -119,9 +125,9 @@ pub struct Saf {
     batch: Batch,
     next_event_id: u32,
     waiting: VecDeque<(ClientId, Expensive)>,
-    /// The last change of subscriptions that was submitted.
+    /// The number of the subscribe or unsubscribe call that is in progress.
     subscribing: Option<u64>,
-    standing: Standing,
+    participation: Participation,
     wants_new_ring: bool,
 }
 
@@ -137,11 +143,11 @@ impl Saf {
             calls: Calls::default(),
             membership: clm::Membership::default(),
             batch: Batch::default(),
-            // Retained events of an earlier daemon may still exist.
+            // Start at a random id, because retained events from before a restart may still exist.
             next_event_id: config.seed as u32,
             waiting: VecDeque::new(),
             subscribing: None,
-            standing: if config.saf.enabled { Standing::Active } else { Standing::Disabled },
+            participation: if config.saf.enabled { Participation::Active } else { Participation::Disabled },
             wants_new_ring: false,
         };
         saf.configure(config.saf);
@@ -154,7 +160,7 @@ impl Saf {
         self.engine.local.inboxes.share = self.engine.guard.share();
     }
 
-    /// Drops the replica and the clients. To the other participants it is as if this node had left.
+    /// Drops the replica and disconnects the clients. The other participants will treat this node as if it had left.
     fn withdraw(&mut self, context: &mut Context<'_>) {
         let text = "Not enough memory for the SA Forum replica; these services are now off on this node. Raise the \
                     daemon's memory limit and restart it, or set evensong.sa_forum to no";
@@ -163,7 +169,7 @@ impl Saf {
             let reason = "this node has no memory for the SA Forum services".to_owned();
             context.outputs.push_back(Output::Disconnect { client, reason });
         }
-        *self = Saf { standing: Standing::Withdrawing, ..Saf::new(context.config) };
+        *self = Saf { participation: Participation::Withdrawing, ..Saf::new(context.config) };
     }
 
     /// Switches a rule off.
@@ -178,7 +184,8 @@ impl Saf {
         self.engine.is_serving().then(|| (self.engine.replica.version.history, self.engine.replica.digest()))
     }
 
-    /// The fast path of [`Request::Publish`]: true if the event fits into the open batch, which has no other effect.
+    /// The fast path of [`Request::Publish`]. Appends the event to the open batch if it has the same publisher and
+    /// fits, and returns whether it did. This has no other effect.
     #[inline]
     fn extend_batch(&mut self, client: ClientId, handle: u64, event: &[u8]) -> bool {
         let Batch { publisher, events } = &mut self.batch;
@@ -248,14 +255,14 @@ impl Saf {
     }
 
     fn collect(&mut self, client: ClientId, offset: u32, part: &[u8]) -> Result<(), Status> {
-        // An overloaded node refuses a request before it is transferred.
+        // An overloaded node rejects a large request at its first part.
         let load = if offset == 0 { self.check_load() } else { Ok(()) };
         let result = load.and_then(|()| self.sessions.collect(client, offset, part, self.engine.request_max()));
         result.inspect_err(|_| drop(self.sessions.end_transfer(client)))
     }
 
     /// Whether an expensive call may start.
-    fn has_turn(&self) -> bool {
+    fn may_start_expensive(&self) -> bool {
         self.subscribing.is_none() && !self.engine.local.inboxes.is_spent()
     }
 
@@ -266,7 +273,7 @@ impl Saf {
     }
 
     fn start_expensive(&mut self, context: &mut Context<'_>) {
-        let Some((client, call)) = self.has_turn().then(|| self.waiting.pop_front()).flatten() else { return };
+        let Some((client, call)) = self.may_start_expensive().then(|| self.waiting.pop_front()).flatten() else { return };
         let Ok(connection) = self.sessions.connection(client) else { return };
         connection.waits = false;
         let outcome = match call {
@@ -281,10 +288,10 @@ impl Saf {
     }
 
     fn decode_upload(&mut self, client: ClientId) -> Result<Request, Status> {
-        let whole = self.sessions.end_transfer(client);
+        let request_bytes = self.sessions.end_transfer(client);
         self.check_load()?;
         require(!self.sessions.is_full(), Status::TryAgain)?;
-        match saf::decode(&whole, Order::NATIVE) {
+        match saf::decode(&request_bytes, Order::NATIVE) {
             Ok(request @ (Request::Call { .. } | Request::Submit { .. })) => Ok(request),
             _ => Err(Status::InvalidParam),
         }
@@ -296,12 +303,12 @@ impl Saf {
         request: Request,
         context: &mut Context<'_>,
     ) -> Result<Outcome<Answer>, Status> {
-        match self.standing {
-            Standing::Active => {}
-            // It has no reply.
+        match self.participation {
+            Participation::Active => {}
+            // A publish request has no reply, so no error can be returned.
             _ if matches!(request, Request::Publish { .. }) => return Ok(Outcome::Later),
-            Standing::Disabled => return Err(Status::NotSupported),
-            Standing::Withdrawing | Standing::Withdrawn => return Err(Status::NoMemory),
+            Participation::Disabled => return Err(Status::NotSupported),
+            Participation::Withdrawing | Participation::Withdrawn => return Err(Status::NoMemory),
         }
         if let Request::Publish { handle, event } = &request {
             self.publish(client, *handle, event);
@@ -309,7 +316,7 @@ impl Saf {
         }
         let connection = self.sessions.connection(client)?;
         if connection.call.is_some() || connection.waits {
-            // Replies are matched with requests by their order.
+            // Replies are matched with requests by their order, so a connection may have only one call at a time.
             let reason = "it made an SA Forum call before the previous one had returned".to_owned();
             context.outputs.push_back(Output::Disconnect { client, reason });
             return Ok(Outcome::Later);
@@ -327,7 +334,7 @@ impl Saf {
             Request::Session => answer = Some(Answer::Session { session }),
             Request::Attach { session } => self.sessions.attach(client, session)?,
             Request::Call { op: Op::Finalize } if !self.sessions.session(session)?.used => {}
-            Request::Call { op } if is_subscription(&op) && !(self.waiting.is_empty() && self.has_turn()) => {
+            Request::Call { op } if is_subscription(&op) && !(self.waiting.is_empty() && self.may_start_expensive()) => {
                 return self.wait(client, Expensive::Subscription(op));
             }
             Request::Call { op } => return self.call(client, op),
@@ -361,20 +368,20 @@ impl Saf {
             Request::View => answer = Some(Answer::View { view: self.membership.view(context) }),
             Request::SendView { tag } => {
                 let view = self.membership.view(context);
-                self.tell(session, Event::View { tag: Some(tag), view }, context);
+                self.notify_session(session, Event::View { tag: Some(tag), view }, context);
             }
             Request::TrackView { on } => self.membership.track(self.sessions.session(session)?.client, on),
         }
         Ok(Outcome::Done(answer))
     }
 
-    fn tell(&self, session: u64, event: Event, context: &mut Context<'_>) {
+    fn notify_session(&self, session: u64, event: Event, context: &mut Context<'_>) {
         if let Some(client) = self.sessions.client(session) {
             context.tell(client, event);
         }
     }
 
-    /// Ends a call with its reply or, if there are `parts`, with those.
+    /// Sends the result of a call to its recipient. If `parts` is set, it replaces `reply`.
     fn complete(&mut self, call: u64, reply: Reply, parts: Option<Parts>, context: &mut Context<'_>) {
         self.subscribing.take_if(|subscribing| *subscribing == call);
         let Some(pending) = self.calls.end(call) else { return };
@@ -395,7 +402,7 @@ impl Saf {
                     Ok(Some(Answer::BadElement { status, .. })) => (status, None),
                     other => (other.err().unwrap_or(Status::Ok).code(), None),
                 };
-                self.tell(pending.call.session, Event::Done { tag, status, lock }, context);
+                self.notify_session(pending.call.session, Event::Done { tag, status, lock }, context);
             }
             Recipient::Inactive { client, handle } => {
                 let Ok(connection) = self.sessions.connection(client) else { return };
@@ -408,7 +415,7 @@ impl Saf {
                 connection.call = None;
                 if let (Some(tag), Ok(_)) = (tag, &reply) {
                     let done = Event::Done { tag, status: Status::Ok.code(), lock: None };
-                    self.tell(pending.call.session, done, context);
+                    self.notify_session(pending.call.session, done, context);
                 }
                 context.answer(client, reply.map(|_| None));
             }
@@ -416,11 +423,11 @@ impl Saf {
         }
     }
 
-    /// Does some work at the context's time, and passes its effects on.
+    /// Runs `work` at the context's time, and then sends the replies and events that it has caused.
     fn run<T>(&mut self, context: &mut Context<'_>, work: impl FnOnce(&mut Saf, &mut Context<'_>) -> T) -> T {
         self.engine.local.now = context.now;
         let result = work(self, context);
-        if self.engine.is_overwhelmed {
+        if self.engine.is_out_of_memory {
             self.withdraw(context);
         }
         self.flush(context);
@@ -429,14 +436,14 @@ impl Saf {
 
     fn flush(&mut self, context: &mut Context<'_>) {
         while let Some(session) = self.engine.local.inboxes.poll(context.now) {
-            self.tell(session, Event::EventsPending, context);
+            self.notify_session(session, Event::EventsPending, context);
         }
         self.engine.report();
         for effect in std::mem::take(&mut self.engine.local.effects) {
             match effect {
                 Effect::Complete { call, reply } => self.complete(call, reply, None, context),
                 Effect::CompleteInParts { call, parts } => self.complete(call, Ok(None), Some(parts), context),
-                Effect::Event { session, event } => self.tell(session, event, context),
+                Effect::Event { session, event } => self.notify_session(session, event, context),
                 Effect::Withdraw { call } => self.calls.expire(call, context.now),
             }
         }
@@ -452,7 +459,7 @@ fn is_subscription(op: &Op) -> bool {
 
 impl ControlService for Saf {
     fn capabilities(&self) -> u64 {
-        if self.standing != Standing::Active {
+        if self.participation != Participation::Active {
             return 0;
         }
         let used = if self.engine.replica.is_used() { capability::SAF_USED } else { 0 };
@@ -493,7 +500,7 @@ impl ControlService for Saf {
     }
 
     fn on_synchronized(&mut self, members: &[(NodeId, u64)], context: &mut Context<'_>) {
-        if self.standing != Standing::Active {
+        if self.participation != Participation::Active {
             return;
         }
         let capable = members.iter().filter(|(_, flags)| flags & capability::SAF != 0);
@@ -556,8 +563,8 @@ impl ControlService for Saf {
             || self.engine.is_merging()
             || !local.unannounced.is_empty()
             || !local.garbage.is_empty()
-            || (!self.waiting.is_empty() && self.has_turn())
-            || self.standing == Standing::Withdrawing;
+            || (!self.waiting.is_empty() && self.may_start_expensive())
+            || self.participation == Participation::Withdrawing;
         [has_work.then_some(local.now), self.calls.deadline(), self.engine.deadline(), local.inboxes.deadline()]
             .into_iter()
             .flatten()
@@ -566,8 +573,8 @@ impl ControlService for Saf {
 
     fn tick(&mut self, context: &mut Context<'_>) {
         self.run(context, |saf, context| {
-            if saf.standing == Standing::Withdrawing {
-                (saf.standing, saf.wants_new_ring) = (Standing::Withdrawn, true);
+            if saf.participation == Participation::Withdrawing {
+                (saf.participation, saf.wants_new_ring) = (Participation::Withdrawn, true);
             }
             saf.engine.local.inboxes.tick(context.now);
             saf.engine.local.garbage.collect();

@@ -1,4 +1,5 @@
-//! The message service: queues, and senders that wait for a reply.
+//! The SA Forum message service (MSG): applies each call to the replica. It covers queues, and senders that wait for a
+//! reply in `saMsgMessageSendReceive`.
 
 use std::collections::BTreeMap;
 
@@ -16,10 +17,11 @@ use super::object::{access, Body, Object};
 use super::parts::Parts;
 use super::store::Store;
 
-/// Most blocked receivers of a queue, and most senders in the cluster that wait for a reply.
+/// The maximum number of blocked receivers of one queue.
 const RECEIVERS_MAX: usize = 256;
+/// The maximum number of senders in the cluster that wait for a reply.
 const SENDERS_MAX: usize = 16_384;
-/// Most messages of a newly opened queue that one loop iteration announces.
+/// A client that opens a queue is notified of each message in it. This limits the notifications per loop iteration.
 const ANNOUNCED_MAX: usize = 8192;
 
 coded_struct! {
@@ -184,7 +186,7 @@ fn status(Object { header, entries, .. }: &Object, local: &Local) -> Applied {
     Ok(Progress::Answer(Answer::Queue { status }))
 }
 
-/// Tells the queue's reader of `count` new messages.
+/// Notifies the queue's reader of `count` new messages.
 fn announce(queue: &Object, count: usize, local: &mut Local) {
     queue.readers(local.node).for_each(|handle| announce_to(handle, count, local));
 }
@@ -215,7 +217,7 @@ fn check(message: &Message) -> Result<(), Status> {
     require(message.data.len() <= DATA_MAX, Status::TooBig)
 }
 
-/// The queues for a message and, if they are those of a group, its next turn.
+/// The queues that receive a message. For a queue group, also its next round-robin position.
 fn route(
     store: &Store,
     to: &Blob,

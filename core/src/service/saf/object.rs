@@ -1,4 +1,5 @@
-//! A named object of any service, with its open handles and its retention.
+//! An SA Forum object (a checkpoint, event channel, lock resource, queue or queue group), with its open handles and its
+//! retention timer.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use super::msg::Queue;
 pub const READ: u8 = 1;
 /// Access to write a checkpoint or publish on a channel.
 pub const WRITE: u8 = 2;
-/// What an object and a handle count against the memory limit.
+/// The bytes that an object and a handle count against the memory limit.
 const OBJECT_COST: u64 = 4096;
 pub const HANDLE_COST: u64 = 256;
 
@@ -46,12 +47,13 @@ coded_struct! {
     /// An object without its handles and entries.
     pub struct Header {
         pub id: Id,
-        /// The objects of the same name that merges have folded into it, newest first.
+        /// The ids of objects with the same name that were merged into this one after a partition, newest first.
         pub aliases: Vec<Id>,
         /// `None` after an unlink.
         pub name: Option<Blob>,
         pub retention: u64,
-        /// Since when it has no handle, on the local clock. It may precede that clock's start, and then wraps.
+        /// When its last handle was closed, on the local clock. After a state transfer this may lie before the clock's
+        /// start, and then wraps around.
         pub closed_at: Option<u64>,
         pub timer: Option<Timer>,
         pub body: Body,
@@ -61,7 +63,7 @@ coded_struct! {
 #[derive(Debug, Default)]
 pub struct Object {
     pub header: Header,
-    /// With their access.
+    /// The open handles, each with its [`READ`] and [`WRITE`] bits.
     pub handles: BTreeMap<Handle, u8>,
     pub entries: Entries,
 }
@@ -92,7 +94,7 @@ impl Object {
         }
     }
 
-    /// When its first timer ends.
+    /// When its next timer expires.
     pub fn deadline(&self) -> Option<u64> {
         let entry = self.entries.timers().next().map(|(at, _)| at);
         entry.into_iter().chain(self.header.timer.map(|timer| timer.at)).min()
@@ -108,12 +110,12 @@ impl Object {
         self.header.aliases.iter().chain([&self.header.id])
     }
 
-    /// Whether both descend from one object.
+    /// Whether both are copies of one object, directly or through an alias.
     pub fn is_copy_of(&self, other: &Object) -> bool {
-        self.ids().any(|ours| other.ids().any(|theirs| ours == theirs))
+        self.ids().any(|own| other.ids().any(|other_id| own == other_id))
     }
 
-    /// Notes that a merge has folded `other` into it.
+    /// Records that `other` was merged into this object.
     pub fn add_aliases(&mut self, other: &Object) {
         for id in other.ids() {
             if self.ids().all(|known| known != id) {
@@ -126,9 +128,9 @@ impl Object {
     /// Whether both were created with the same attributes.
     pub fn is_like(&self, other: &Object) -> bool {
         match (&self.header.body, &other.header.body) {
-            (Body::Checkpoint { attributes: ours }, Body::Checkpoint { attributes }) => ours == attributes,
-            (Body::Queue { queue: ours }, Body::Queue { queue }) => {
-                (ours.persistent, &ours.sizes) == (queue.persistent, &queue.sizes)
+            (Body::Checkpoint { attributes: own }, Body::Checkpoint { attributes }) => own == attributes,
+            (Body::Queue { queue: own }, Body::Queue { queue }) => {
+                (own.persistent, &own.sizes) == (queue.persistent, &queue.sizes)
             }
             _ => self.kind() == other.kind(),
         }
@@ -154,7 +156,7 @@ impl Object {
         }
     }
 
-    /// Starts or stops the retention timer. False: the object has ceased to exist.
+    /// Starts or stops the retention timer. Returns false if the object must be deleted.
     pub fn retain(&mut self, local: &Local) -> bool {
         let used = !self.handles.is_empty() || !self.locks().is_empty();
         let header = &mut self.header;

@@ -1,4 +1,5 @@
-//! Events that are delivered but not yet matched with the subscriptions, because an iteration's budget was spent.
+//! The queue of SA Forum events that the ring has delivered, but that still have to be matched against the local
+//! subscriptions. Events wait here when an event loop iteration has used up its budget for matching.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -7,16 +8,16 @@ use evensong_proto::saf::evt;
 
 use super::id::Handle;
 
-/// What an offer counts besides its events.
+/// The bytes that an offer counts for in addition to its events.
 const OVERHEAD: usize = 128;
 
 /// The local handles of a channel that have subscriptions.
 pub type Audience = Arc<[Handle]>;
 
-/// How far some events have been offered to an audience.
+/// An *offer* is a batch of events that is matched against each handle of an audience. This records its progress.
 #[derive(Debug)]
 pub struct Offer {
-    /// Subscriptions that were made after it do not get its events.
+    /// Counts the offers. A subscription that is made later does not receive this offer's events.
     pub number: u64,
     pub audience: Audience,
     /// The indexes of the next handle, and of its next event.
@@ -24,7 +25,7 @@ pub struct Offer {
     pub event: usize,
 }
 
-/// Offers in delivery order, each with its events as [`evt::items`].
+/// Offers in delivery order, each with its events (encoded as [`evt::items`]) and its size in `bytes`.
 #[derive(Debug, Default)]
 pub struct Offers {
     queue: VecDeque<(Offer, Vec<u8>, usize)>,

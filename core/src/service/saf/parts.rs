@@ -1,4 +1,5 @@
-//! An encoded answer that shares its bulk with the replica, and is copied only as the client fetches its parts.
+//! The encoded answer to an SA Forum call, which may be too large for one IPC reply. It shares its data with the
+//! replica, and is copied only as the client fetches it part by part.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -17,7 +18,7 @@ const SHARED_MIN: usize = 128;
 #[derive(Debug, Default)]
 pub struct Parts {
     pieces: VecDeque<Piece>,
-    /// What follows the pieces.
+    /// Copied bytes that follow the pieces.
     tail: Vec<u8>,
     len: usize,
     /// Whether the call changed nothing, so that the client can repeat it.
@@ -33,7 +34,7 @@ impl Parts {
         parts
     }
 
-    /// An [`Answer::Message`]. The data of `message` is empty.
+    /// Encodes an [`Answer::Message`] whose payload is `data`. `message.data` must be empty.
     pub fn message(message: Message, data: &Data, sender: u64) -> Parts {
         let (mut parts, encoded) = (Parts::default(), saf::encode(&Answer::Message { message, sender }));
         let (before, after) = encoded.split_at(encoded.len() - size_of_val(&sender));
@@ -74,7 +75,7 @@ impl Parts {
         }
     }
 
-    /// The distinct buffers that it keeps alive.
+    /// The distinct buffers that this answer keeps alive.
     pub fn buffers(&mut self) -> Vec<Buffer> {
         self.seal();
         let mut buffers: Vec<&Buffer> = self.pieces.iter().filter_map(|piece| piece.buffer.as_ref()).collect();
@@ -84,12 +85,12 @@ impl Parts {
         buffers.into_iter().cloned().collect()
     }
 
-    /// The next bytes, up to `most`.
-    pub fn take(&mut self, most: usize) -> Vec<u8> {
+    /// Takes the next bytes, at most `max`.
+    pub fn take(&mut self, max: usize) -> Vec<u8> {
         self.seal();
-        let mut out = Vec::with_capacity(most.min(self.len));
-        while let Some(piece) = self.pieces.front_mut().filter(|_| out.len() < most) {
-            let len = piece.range.len().min(most - out.len());
+        let mut out = Vec::with_capacity(max.min(self.len));
+        while let Some(piece) = self.pieces.front_mut().filter(|_| out.len() < max) {
+            let len = piece.range.len().min(max - out.len());
             out.extend_from_slice(&piece.bytes()[..len]);
             piece.range.start += len;
             if piece.range.is_empty() {

@@ -1,4 +1,5 @@
-//! The replicated state of all services, and the dispatch of calls to them.
+//! The replica: the state of the SA Forum services that is equal on all participating nodes. This file dispatches each
+//! call to its service.
 
 use std::collections::VecDeque;
 
@@ -13,14 +14,14 @@ use super::object::{Body, WRITE};
 use super::store::Store;
 use super::{collocated, evt, lck, msg};
 
-/// Unlinks that are remembered for a merge.
+/// How many unlinked objects are remembered, so that a merge of partitions does not restore their names.
 const UNLINKED_MAX: usize = 4096;
 
 coded_struct! {
-    /// What the members compare after a membership change.
+    /// Describes a replica. The members compare their versions after a membership change.
     #[derive(Copy)]
     pub struct Version {
-        /// A hash of everything applied: replicas with the same history are equal. 0 before the first use.
+        /// A hash of all applied records, so replicas with the same history are equal. It is 0 before the first use.
         pub history: u64,
         /// The last ring on which a quorum provider reported quorum.
         pub quorate_ring: u64,
@@ -44,7 +45,7 @@ impl Replica {
         self.version.history != 0
     }
 
-    /// Must precede each change, with values that identify it.
+    /// Extends the history hash. It must be called before each change, with values that identify the change.
     pub fn advance(&mut self, values: &[u64], local: &mut Local) {
         self.version.history = chain(self.version.history, values);
         local.stamp = self.version.history;
@@ -128,7 +129,7 @@ impl Replica {
         });
     }
 
-    /// Fails a call if it is still blocked, on a handle or else for a reply.
+    /// Times out a call if it is still blocked. It waits on `handle`, or for a message reply if that is `None`.
     pub fn time_out(&mut self, call: Call, handle: Option<u64>, local: &mut Local) {
         match handle.map(|handle| self.store.of_handle(call.handle(handle))) {
             None => drop(self.senders.remove(&msg::sender_id(call.id))),
@@ -139,12 +140,12 @@ impl Replica {
             }),
             Some(Err(_)) => {}
         }
-        // Only the first result of a call counts.
+        // If the call has already completed, this second result is ignored.
         local.complete(call.id, Err(Status::Timeout));
     }
 
-    /// The ring ends. Messages may now be missing and quorum may be lost, so no lock is granted until the next one.
-    /// Another side may set an active replica from now on.
+    /// The ring is ending. Messages may be missing and quorum may be lost, so no lock is granted until the next ring.
+    /// Another partition may also activate a collocated checkpoint from now on, so their state is forgotten.
     pub fn suspend_grants(&mut self, local: &mut Local) {
         local.inactive = Inactive::default();
         if !std::mem::take(&mut self.store.quorate).is_empty() {
@@ -152,7 +153,7 @@ impl Replica {
         }
     }
 
-    /// Takes a node's report; `None` if it has no quorum provider.
+    /// Records a node's quorum state, which is `None` if it has no quorum provider.
     pub fn set_quorum(&mut self, node: NodeId, quorate: Option<bool>, ring: u64, local: &mut Local) {
         if quorate == Some(true) {
             self.version.quorate_ring = ring;
@@ -160,7 +161,7 @@ impl Replica {
         self.store.set_quorate(node, quorate != Some(false), local);
     }
 
-    /// A hash of the contents, without what depends on the local clock.
+    /// A hash of the contents, excluding the values that depend on the local clock.
     #[cfg(any(test, feature = "simulated"))]
     pub fn digest(&self) -> u64 {
         use std::hash::{DefaultHasher, Hasher};

@@ -1,4 +1,8 @@
-//! The local connections: their sessions, and the requests and answers that they transfer in parts.
+//! The local SA Forum clients: their connections and sessions, and the large requests and answers that they transfer in
+//! parts.
+//!
+//! A session is one initialized library handle. Each connection starts with a session of its own, and may attach to
+//! another connection's session instead.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -15,7 +19,7 @@ use super::parts::Parts;
 use super::stream::append;
 use crate::service::clients::Clients;
 
-/// Most bytes of incomplete requests and answers on a node, with the full [`Share`].
+/// The maximum size of all incomplete requests and answers on a node, before scaling by its [`Share`].
 const BUFFERED_MAX: usize = 256 << 20;
 
 /// What a connection is transferring in parts.
@@ -24,7 +28,7 @@ enum Transfer {
     #[default]
     None,
     Request(Vec<u8>),
-    /// With the buffers that it keeps alive.
+    /// An answer, and the buffers that it keeps alive.
     Answer(Parts, Vec<Buffer>),
 }
 
@@ -38,9 +42,9 @@ pub struct Connection {
     pub session: u64,
     /// The call whose reply it waits for.
     pub call: Option<u64>,
-    /// Whether it has a call that waits for its turn.
+    /// Whether it has an expensive call that is queued and has not started yet.
     pub waits: bool,
-    /// The size of its last lease of event ids.
+    /// The size of the last block of event ids that it was given.
     pub lease: u32,
     transfer: Transfer,
 }
@@ -49,7 +53,7 @@ pub struct Connection {
 pub struct Session {
     /// The connection that gets its events.
     pub client: ClientId,
-    /// Whether the replicas may hold anything of it.
+    /// Whether it has made a call, so that the replicas may hold state for it.
     pub used: bool,
 }
 
@@ -64,7 +68,7 @@ pub struct Sessions {
     users: BTreeMap<usize, usize>,
     /// The connections with an incomplete request, oldest first.
     uploading: VecDeque<ClientId>,
-    /// What this node's memory allows.
+    /// The fraction of the limits that this node has memory for.
     pub share: Share,
 }
 
@@ -115,7 +119,7 @@ impl Sessions {
         Ok(())
     }
 
-    /// Ends a connection's transfer, and returns what it has of a request.
+    /// Ends a connection's transfer, and returns the request bytes received so far.
     pub fn end_transfer(&mut self, client: ClientId) -> Vec<u8> {
         match self.connections.get_mut(client).map(|connection| std::mem::take(&mut connection.transfer)) {
             Some(Transfer::Request(request)) => {
@@ -138,8 +142,8 @@ impl Sessions {
         }
     }
 
-    /// Takes a part of a request that may have `most` bytes. After an error the caller must end the transfer.
-    pub fn collect(&mut self, client: ClientId, offset: u32, part: &[u8], most: usize) -> Result<(), Status> {
+    /// Appends a part to a request of at most `max` bytes. After an error the caller must end the transfer.
+    pub fn collect(&mut self, client: ClientId, offset: u32, part: &[u8], max: usize) -> Result<(), Status> {
         if offset == 0 {
             self.end_transfer(client);
             require(!self.is_full(), Status::TryAgain)?;
@@ -148,11 +152,11 @@ impl Sessions {
         }
         // The oldest request always continues. Otherwise many large ones could displace each other forever.
         let has_room = self.buffered + part.len() <= self.buffered_max() || self.uploading.front() == Some(&client);
-        let Transfer::Request(whole) = &mut self.connection(client)?.transfer else { return Err(Status::InvalidParam) };
-        require(whole.len() == offset as usize, Status::InvalidParam)?;
-        require(whole.len() + part.len() <= most, Status::NoResources)?;
+        let Transfer::Request(request) = &mut self.connection(client)?.transfer else { return Err(Status::InvalidParam) };
+        require(request.len() == offset as usize, Status::InvalidParam)?;
+        require(request.len() + part.len() <= max, Status::NoResources)?;
         require(has_room, Status::TryAgain)?;
-        append(whole, part);
+        append(request, part);
         self.buffered += part.len();
         Ok(())
     }
@@ -167,7 +171,7 @@ impl Sessions {
         let buffers = parts.buffers();
         let new: usize =
             buffers.iter().filter(|one| !self.users.contains_key(&address(one))).map(|one| one.len()).sum();
-        // A read can be repeated, but a message has already left its queue.
+        // A checkpoint read can be rejected and repeated. A message cannot, because it has already left its queue.
         let has_room = self.buffered == 0 || self.buffered + new <= self.buffered_max();
         require(has_room || !parts.is_repeatable, Status::TryAgain)?;
         self.buffered += new;

@@ -1,4 +1,7 @@
-//! Merges the entries of two sides' channel or queue in portions, since each side may have half a million.
+//! Merges the entries of one event channel or message queue that exists in two partitions ("sides").
+//!
+//! The *winner* is the object of the higher-ranked side, and receives the entries of the *loser*. The work is spread
+//! over event loop iterations, because each side may have half a million entries.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,23 +13,24 @@ use super::id::{Handle, Id, Seen};
 use super::local::Local;
 use super::offers::Audience;
 
-/// What one loop iteration merges, by [`Entry::cost`].
-pub const PORTION: u64 = 4 << 20;
+/// The total [`Entry::cost`] that is merged in one event loop iteration.
+pub const COST_PER_ITERATION: u64 = 4 << 20;
 
-/// One side of an object.
+/// One side's view of the object.
 #[derive(Debug)]
 pub struct Branch {
     /// The calls that the side has applied.
     pub saw: Arc<Seen>,
-    /// Its handles on this node that learn of the entries that only the other side has seen.
+    /// The side's handles on this node. They are notified of the entries that only the other side has seen.
     pub readers: Audience,
 }
 
 #[derive(Debug)]
 pub enum Content {
-    /// `once` is false only in the simulator's self-test.
+    /// Retained events. `once` delivers each event only once, and is false only in the simulator's self-test.
     Events { once: bool },
-    /// With `unread`, the winner loses the messages that the loser has seen but no longer has.
+    /// Queued messages. If `unread` is set, it collects the messages that the loser still has, and those that the loser
+    /// has consumed are removed from the winner.
     Messages { unread: Option<BTreeSet<Id>> },
 }
 
@@ -49,7 +53,7 @@ impl Splice {
         Splice { id, winner, loser, content, entries, cursors: [Some(0); 2] }
     }
 
-    /// Works on the winner's `entries` until `budget` is spent. Returns whether it is finished.
+    /// Merges into the winner's `entries` until `budget` is used up. Returns whether the merge is finished.
     pub fn advance(&mut self, entries: &mut Entries, budget: &mut u64, local: &mut Local) -> bool {
         while *budget > 0 {
             let cost = self.note_unread().or_else(|| self.review(entries, local));
@@ -59,7 +63,8 @@ impl Splice {
         false
     }
 
-    /// Notes the loser's next message. Like the other steps, it returns the entry's cost.
+    /// Adds the loser's next message to `unread`. Like the other steps, it returns the entry's cost, or `None` at the
+    /// end.
     fn note_unread(&mut self) -> Option<u64> {
         let Content::Messages { unread: Some(unread) } = &mut self.content else { return None };
         let (_, message) = next(&self.entries, &mut self.cursors[0])?;
@@ -67,7 +72,8 @@ impl Splice {
         Some(message.cost())
     }
 
-    /// Shows the winner's next entry to the loser's readers, or removes it if they have consumed it.
+    /// Announces the winner's next entry to the loser's readers if it is new to them, or removes it if they have
+    /// consumed it.
     fn review(&mut self, entries: &mut Entries, local: &mut Local) -> Option<u64> {
         let (position, entry) = next(entries, &mut self.cursors[1])?;
         let (cost, id) = (entry.cost(), entry.label.id);
@@ -81,7 +87,7 @@ impl Splice {
         Some(cost)
     }
 
-    /// Moves the loser's next entry, unless the winner has seen it.
+    /// Moves the loser's next entry to the winner, unless the winner has already seen it.
     fn move_one(&mut self, entries: &mut Entries, local: &mut Local) -> Option<u64> {
         let (priority, entry) = self.entries.pop()?;
         let cost = entry.cost();

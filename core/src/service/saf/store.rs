@@ -1,7 +1,7 @@
-//! The objects of all services: names, handles, retention and memory limits.
+//! Holds the objects of all SA Forum services, and manages their names, handles, retention and memory limits.
 //!
-//! Every change goes through [`Store::change`], which keeps the indexes and totals right. Costs are constants and the
-//! members agree on the limits, so that all nodes reach the same verdict.
+//! Every change goes through [`Store::change`], which keeps the indexes and totals consistent. Memory is accounted with
+//! fixed costs, and the members agree on the limits, so a call succeeds or fails equally on all nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ use super::{lck, Rule};
 
 const KINDS: usize = 5;
 
-/// Most bytes, with the full [`Share`], and most objects.
+/// The limits for one kind of object: bytes, before scaling by the [`Share`], and the number of objects.
 const fn limits(kind: Kind) -> (usize, usize) {
     match kind {
         Kind::Checkpoint => (256 << 20, 16_384),
@@ -28,11 +28,11 @@ const fn limits(kind: Kind) -> (usize, usize) {
     }
 }
 
-/// Most open handles of one kind.
+/// The maximum number of open handles for one kind of object.
 const HANDLES_MAX: usize = 65_536;
 
 coded_struct! {
-    /// A timer that has ended: that of an entry, or else the object's retention.
+    /// An expired timer: that of the entry at `position`, or else the object's retention timer.
     pub struct Expired { pub object: Id, pub position: Option<u64>, pub stamp: u64 }
 }
 
@@ -52,11 +52,11 @@ pub struct Store {
     handles: BTreeMap<Handle, Id>,
     deadlines: BTreeSet<(u64, Id)>,
     usage: [Usage; KINDS],
-    /// What each node has reported on this ring. Only nodes with quorum are granted locks.
+    /// The quorum state that each node has reported on this ring. Only quorate nodes are granted locks.
     pub quorate: BTreeMap<NodeId, bool>,
-    /// The part of the memory limits that applies on this ring.
+    /// The fraction of the memory limits that applies on this ring.
     pub share: Share,
-    /// Whether a queue group may have changed since its trackers were told.
+    /// Whether a queue group may have changed since its trackers were notified.
     pub groups_changed: bool,
 }
 
@@ -65,7 +65,7 @@ impl Store {
         self.objects.get(&id).map(Box::as_ref)
     }
 
-    /// The objects from an id on.
+    /// The objects with this id or a higher one.
     pub fn from(&self, id: Id) -> impl Iterator<Item = &Object> {
         self.objects.range(id..).map(|(_, object)| &**object)
     }
@@ -88,7 +88,7 @@ impl Store {
         self.names[kind as usize].get(name).and_then(|id| self.get(*id)).ok_or(Status::NotExist)
     }
 
-    /// The object that has the id of `other`, or else its name.
+    /// The stored object that has the id of `other`, or failing that, its name.
     pub fn counterpart(&self, other: &Object) -> Option<&Object> {
         self.get(other.header.id).or_else(|| self.named(other.kind(), other.header.name.as_ref()?).ok())
     }
@@ -127,7 +127,7 @@ impl Store {
     }
 
     fn uncount(&mut self, id: Id) -> &mut Object {
-        let object = self.objects.get_mut(&id).expect("the caller has looked it up");
+        let object = self.objects.get_mut(&id).expect("the caller has checked that the object exists");
         let usage = &mut self.usage[object.kind() as usize];
         usage.bytes -= object.cost();
         usage.objects -= 1;
@@ -149,7 +149,7 @@ impl Store {
         self.deadlines.extend(object.deadline().map(|at| (at, id)));
     }
 
-    /// Draws the consequences of a change: wakes blocked calls, and retains or deletes the object.
+    /// Completes a change: wakes blocked calls, and starts the object's retention timer or deletes it.
     fn settle(&mut self, id: Id, local: &mut Local) {
         let object = self.objects.get_mut(&id).expect("it was just changed");
         match &mut object.header.body {
@@ -180,7 +180,7 @@ impl Store {
         }
     }
 
-    /// Adds an object as it is, regardless of limits, unless it has a counterpart.
+    /// Adds an object regardless of the limits, unless one with its id or name exists.
     pub fn insert(&mut self, object: Object) {
         let id = object.header.id;
         if self.counterpart(&object).is_none() {
@@ -219,7 +219,7 @@ impl Store {
         Ok(id)
     }
 
-    /// Opens an object. `new` is created if the name is free, and must otherwise be like the existing one.
+    /// Opens an object. `new` is created if the name is free, and must otherwise have the existing object's attributes.
     pub fn open(
         &mut self,
         (handle, access): (Handle, u8),
@@ -229,7 +229,7 @@ impl Store {
     ) -> Result<Id, Status> {
         require(!self.handles.contains_key(&handle), Status::InvalidParam)?;
         require(self.usage(kind).handles < HANDLES_MAX, Status::NoResources)?;
-        // A full service can still be opened, or nobody could delete anything.
+        // An existing object can be opened even at the memory limit. Otherwise no client could delete anything.
         let id = match (self.named(kind, &name), new) {
             (Ok(old), Some(new)) if !old.is_like(&new) => return Err(Status::Exist),
             (Ok(old), _) if kind == Kind::Queue && !old.handles.is_empty() => return Err(Status::Busy),
@@ -249,7 +249,8 @@ impl Store {
         Ok(())
     }
 
-    /// Closes all handles of the caller's session. None of them is granted a lock that another one releases.
+    /// Closes all handles of the caller's session. An object's handles close together, so that none of them is granted
+    /// a lock that another one releases.
     pub fn close_all(&mut self, call: Call, local: &mut Local) {
         let all = call.handle(0)..=call.handle(u64::MAX);
         while let Some((&first, &id)) = self.handles.range(all.clone()).next() {
@@ -283,7 +284,7 @@ impl Store {
         })
     }
 
-    /// Records whether a node has quorum, which decides its waiting lock requests.
+    /// Records whether a node has quorum, and grants or rejects its waiting lock requests accordingly.
     pub fn set_quorate(&mut self, node: NodeId, quorate: bool, local: &mut Local) {
         self.quorate.insert(node, quorate || !local.obeys(Rule::Quorum));
         let waits = |object: &&Object| object.locks().iter().any(|lock| !lock.granted);
@@ -296,11 +297,11 @@ impl Store {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
-    /// Up to about `most` timers that have ended.
-    pub fn expired(&self, now: u64, most: usize) -> Vec<Expired> {
+    /// The timers that have expired, up to about `max` of them.
+    pub fn expired(&self, now: u64, max: usize) -> Vec<Expired> {
         let mut found = Vec::new();
         for &(at, object) in &self.deadlines {
-            if at > now || found.len() >= most {
+            if at > now || found.len() >= max {
                 break;
             }
             let Object { header, entries, .. } = &*self.objects[&object];
@@ -308,7 +309,7 @@ impl Store {
             if let Some(timer) = header.timer.filter(|timer| timer.at <= now) {
                 add(None, timer.stamp);
             }
-            for (_, position) in entries.timers().take(most).take_while(|(at, _)| *at <= now) {
+            for (_, position) in entries.timers().take(max).take_while(|(at, _)| *at <= now) {
                 if let Some(timer) = entries.get(position).and_then(|entry| entry.label.timer) {
                     add(Some(position), timer.stamp);
                 }

@@ -1,4 +1,5 @@
-//! Both ends of a stream of records: cutting it into ring messages, and reassembly.
+//! Each node sends its SA Forum records as a byte stream. This file splits that stream into ring messages, and
+//! reassembles the records on the receiving side.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -35,12 +36,12 @@ impl Records {
         self.queue.push_back(records);
     }
 
-    /// Takes up to `most` bytes as a message.
-    pub fn cut(&mut self, ring: RingId, most: usize) -> Option<Outgoing> {
-        let mut left = self.queue.front()?.len().min(most);
-        // Whole records save the receivers a copy.
+    /// Takes up to `max` bytes as one message.
+    pub fn cut(&mut self, ring: RingId, max: usize) -> Option<Outgoing> {
+        let mut left = self.queue.front()?.len().min(max);
+        // Add further records only if they fit completely, which saves the receivers a copy.
         for next in self.queue.iter().skip(1) {
-            if left + next.len() > most {
+            if left + next.len() > max {
                 break;
             }
             left += next.len();
@@ -62,7 +63,7 @@ impl Records {
     }
 }
 
-/// The durable records that a node has not delivered yet, each with the number of its batched events.
+/// The records of local clients that the ring has not delivered yet, each with the number of events in it.
 #[derive(Debug, Default)]
 pub struct Undelivered {
     queue: VecDeque<(Bytes, usize)>,

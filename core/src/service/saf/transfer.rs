@@ -1,7 +1,8 @@
-//! The state transfer after a membership change.
+//! Transfers the SA Forum replicas after a membership change.
 //!
-//! The sides send their replicas in the order of their rank, each through its lowest node, encoding only as much as
-//! the ring takes. No replica changes before the end, so another membership change simply discards the transfer.
+//! A *side* is a set of members with equal replicas, usually a former partition. The sides send their replicas in order
+//! of rank (see `docs/SAF.md`), each through its lowest node, which encodes data only as fast as the ring accepts it.
+//! No replica changes before the transfer is complete, so another membership change simply discards it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -26,19 +27,19 @@ use super::Rule;
 enum Cursor {
     /// The object after this one, or the first.
     Object(Option<Id>),
-    /// The first entry from this position on, from this byte on.
+    /// An object's first entry at or after this position, starting at this byte offset.
     Entry(Id, u64, usize),
     Done,
 }
 
 #[derive(Debug)]
 pub struct Transfer {
-    /// By rank. The replica of this node's side stays with the caller.
+    /// Sorted by rank. The replica of this node's own side stays with the caller until [`Transfer::finish`].
     sides: Vec<Side>,
-    /// The side that is sending.
+    /// The index of the side that is sending.
     turn: usize,
     cursor: Cursor,
-    /// What is being received.
+    /// The object and the entry that are being received.
     object: Option<Object>,
     entry: Option<(u64, Label, Vec<u8>)>,
 }
@@ -67,7 +68,7 @@ impl Transfer {
         self.turn == self.sides.len()
     }
 
-    /// The memory of what has been received.
+    /// The bytes used by the data received so far.
     pub fn bytes(&self) -> u64 {
         let sides: u64 = self.sides.iter().map(|side| side.replica.store.bytes()).sum();
         let entry = self.entry.as_ref().map_or(0, |(.., data)| data.len() as u64);
@@ -129,7 +130,7 @@ impl Transfer {
             return State::End { seen: own.seen.clone(), unlinked, senders };
         };
         let id = object.header.id;
-        // The merge would discard these sections.
+        // The highest side has this checkpoint too, so the merge would discard these sections.
         let is_superseded = object.kind() == Kind::Checkpoint && self.sides[0].replica.store.get(id).is_some();
         self.cursor = if is_superseded { Cursor::Object(Some(id)) } else { Cursor::Entry(id, 0, 0) };
         let references = object.handles.iter().map(|(&handle, &access)| Reference { handle, access }).collect();

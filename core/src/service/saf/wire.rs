@@ -1,4 +1,5 @@
-//! The messages of service 21. Each node sends one stream of records per ring, cut into messages at any byte.
+//! The ring messages of the SA Forum services (service 21). Each node sends one stream of records per ring, which may
+//! be split into messages at any byte.
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -7,8 +8,9 @@
 //! | 20 | 12 | the ring of the stream |
 //! | 32 | | the next bytes of the stream |
 //!
-//! A record is its length (4 bytes, not counted), a [`Record`], and a tail, all in the sender's byte order. Messages
-//! of other versions are ignored, so a new version needs a capability flag that all participants have announced.
+//! A record consists of a 4-byte length that excludes itself, a [`Record`], and a *tail* of bulk data, all in the
+//! sender's byte order. Messages of other versions are ignored, so a new version may be sent only if all participating
+//! nodes have announced a capability flag for it.
 
 use evensong_proto::coded::Field;
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
@@ -26,7 +28,7 @@ use crate::wire::service::{self, Incoming, GROUP_HEADER, SERVICE_HEADER};
 
 const VERSION: u32 = 1;
 const HEADER: usize = SERVICE_HEADER + 16;
-/// The bytes of a record's length.
+/// The size of a record's length field.
 pub const LENGTH: usize = 4;
 pub const RECORD_MAX: usize = REQUEST_MAX + 1024;
 
@@ -39,7 +41,7 @@ coded! {
     /// A part of a state transfer. `now` is the sender's clock, to which the timers refer.
     pub enum State {
         1 => Object { now: u64, header: Header, references: Vec<Reference> },
-        /// Belongs to the last object. The tail starts its data.
+        /// An entry of the last object. The record's tail holds the start of its data.
         2 => Entry { now: u64, position: u64, label: Label, size: u32 },
         /// The tail continues the data of the last entry.
         3 => Data,
@@ -48,11 +50,11 @@ coded! {
 }
 
 coded! {
-    /// What a node tells the other participants.
+    /// An operation or report that a node sends to all participating nodes.
     pub enum Record {
         1 => Hello { version: Version },
         2 => State { state: State },
-        /// Precedes a node's first call on a ring. `None`: it has no quorum provider.
+        /// The sender's quorum state, or `None` without a quorum provider. It precedes the node's first call on a ring.
         3 => Quorum { quorate: Option<bool> },
         4 => Call { call: Call, op: Op },
         5 => Timeout { call: Call, handle: Option<u64> },
@@ -61,7 +63,8 @@ coded! {
         7 => Expire { timers: Vec<Expired> },
         /// Whether publishers must wait for a subscriber of this node.
         8 => Pause { on: bool },
-        /// The sender's memory has changed. Sent only if all participants have announced a share.
+        /// The fraction of the memory limits that the sender can hold has changed. It is sent only if all participating
+        /// nodes have announced such a fraction.
         9 => Share { steps: u32 },
     }
 }
@@ -87,7 +90,7 @@ impl Record {
         Ok((Record::read(&mut reader, "record")?, &bytes[reader.position()..]))
     }
 
-    /// Whether it comes from a client, and is sent again on the next ring unless it was delivered.
+    /// Whether the record comes from a client. Such a record is sent again on the next ring unless it was delivered.
     pub fn is_durable(&self) -> bool {
         matches!(self, Record::Call { .. } | Record::Timeout { .. } | Record::Events { .. })
     }

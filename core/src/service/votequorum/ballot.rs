@@ -1,7 +1,14 @@
-//! The verdict of a ring whose members all send a [`Report`].
+//! Decides whether a ring is quorate (its *verdict*) if all members are evensong nodes that send a [`Report`].
 //!
 //! A ballot is a replicated state machine. Its only inputs are the ring's messages in agreed order and the end of
-//! synchronization, so all members reach the same verdicts. They must never depend on the local state.
+//! synchronization, so all members reach the same verdicts. A verdict must never depend on a node's local state.
+//!
+//! Terms used here (see also [`history`](super::history)):
+//!
+//! - A *primary* is a ring that was quorate.
+//! - The *basis* is the number of votes of which a majority is needed, normally the expected votes.
+//! - The *holder* is the node whose half wins a tie under `auto_tie_breaker`.
+//! - A threshold is *lowered* if `last_man_standing` has reduced the expected votes.
 
 use evensong_proto::ids::NodeId;
 
@@ -13,12 +20,12 @@ use super::wire::Message;
 use super::{log_wait, Policy};
 use crate::service::context::Context;
 
-/// A member.
+/// The state of one member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Entry {
     node: NodeId,
     expected: u32,
-    /// Its report, as amended by the ring's decisions.
+    /// Its report, updated by each decision of the ring.
     report: Report,
     votes: u32,
     device_flags: u32,
@@ -42,13 +49,14 @@ pub struct Decision {
     basis: u32,
 }
 
-/// A change that applies to all members, so it waits for the end of synchronization.
+/// A change that applies to all members. If it arrives during synchronization, it is deferred until the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Command {
     Expect(u32),
     Votes(NodeId, u32),
     CancelWait,
     Leave(NodeId),
+    /// `last_man_standing_window` has expired, so the expected votes fall to those present.
     Lower,
 }
 
@@ -62,7 +70,7 @@ impl Command {
     }
 }
 
-/// The shared state of one ring.
+/// The votequorum state of one ring, equal on all its members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Ballot {
     members: Vec<NodeId>,
@@ -72,12 +80,12 @@ pub struct Ballot {
 }
 
 impl Ballot {
-    /// For a new ring.
+    /// An empty ballot for a new ring.
     pub fn new(members: &[NodeId]) -> Ballot {
         Ballot { members: members.to_vec(), ..Ballot::default() }
     }
 
-    /// `None` during synchronization, and if a member runs corosync or release 0.1.0.
+    /// The latest decision. It is `None` during synchronization, and if a member runs corosync or evensong 0.1.0.
     pub fn decision(&self) -> Option<Decision> {
         self.decision
     }
@@ -131,7 +139,8 @@ impl Ballot {
             Err(at) => self.entries.insert(at, new),
             Ok(at) if self.decision.is_none() => self.entries[at] = new,
             Ok(at) => {
-                // The ring may have decided more since the message was sent, so only its settings count.
+                // The ring may have made further decisions since the message was sent. So take only the sender's votes
+                // and options from it, and keep the fields that decisions update.
                 let old = self.entries[at];
                 let Report { epoch, objections, primary_votes, basis, .. } = old.report;
                 let report = Report { epoch, objections, primary_votes, basis, ..new.report };
@@ -201,7 +210,7 @@ impl Ballot {
         self.entries.iter().filter(|entry| selected(entry)).map(|entry| (entry.report.basis, entry.expected)).max()
     }
 
-    /// Reaches a verdict and makes it the state of all members.
+    /// Reaches a verdict and updates the entries of all members with it.
     fn decide(&mut self) {
         let known = self.votes_of(|_| true).saturating_add(self.device_votes());
         for entry in &mut self.entries {
@@ -227,9 +236,9 @@ impl Ballot {
         self.decision = Some(decision);
     }
 
-    /// Makes the decision the local node's state; true if the verdict has changed.
+    /// Copies the decision into the local node's state. Returns true if the verdict has changed.
     fn adopt(&self, state: &mut LocalState, context: &mut Context<'_>) -> bool {
-        let decision = self.decision.expect("a ballot is in charge only once it has decided");
+        let decision = self.decision.expect("a ballot is used only after its first decision");
         for entry in &self.entries {
             if let Some(voter) = state.nodes.get_mut(entry.node) {
                 voter.expected = entry.expected;
@@ -262,7 +271,8 @@ impl Policy for Ballot {
         if updated {
             state.raise_expected(context);
         }
-        // Other messages must not undo a local change of the expected votes that is still in flight.
+        // Adopt an unchanged decision only for these commands. Otherwise it would undo a local change of the expected
+        // votes whose message is still in flight.
         let overrides = matches!(message, Message::Expect { .. } | Message::CancelWait { .. });
         if (overrides || self.decision != before) && self.adopt(state, context) {
             state.announce(context);
@@ -275,7 +285,7 @@ impl Policy for Ballot {
     }
 
     fn expire_window(&mut self, state: &mut LocalState, context: &mut Context<'_>) {
-        // As with corosync, it takes effect on this node even if the token is already lost.
+        // As in corosync, the threshold falls on this node at once, even if the token is already lost.
         state.update_threshold(Recount::DropAbsent, context);
         state.send_nodeinfo(claim::WINDOW_EXPIRED, context);
     }
@@ -284,14 +294,18 @@ impl Policy for Ballot {
 /// One evaluation of a ballot.
 struct Count<'a> {
     ballot: &'a Ballot,
-    /// The latest primary of any member.
+    /// The newest primary that any member remembers.
     latest: Epoch,
-    /// The arbiter votes for a ring, so a vote cast on one member counts for all.
+    /// The quorum device's votes, if cast. Its arbiter chooses a ring, so a vote cast on one member counts for all.
     cast: u32,
     total: u32,
+    /// The latest primary had a lowered threshold.
     lowered: bool,
+    /// The ring contains the tie-breaker node of the latest primary.
     has_holder: bool,
+    /// The ring lacks a majority of the latest primary.
     minority: bool,
+    /// The nodes outside the ring are a majority of the latest primary.
     rival: bool,
 }
 
@@ -299,12 +313,12 @@ impl<'a> Count<'a> {
     fn new(ballot: &'a Ballot) -> Count<'a> {
         let latest = ballot.reports().map(|report| report.epoch).max().unwrap_or(Epoch::START);
         let current = || ballot.reports().filter(|report| report.epoch == latest);
-        // A majority of the latest primary with its tie-breaker node would know of any successor, so the doubts
-        // of others are moot.
+        // If the ring has a majority of the latest primary, including its tie-breaker node, one of those members would
+        // know of any newer primary. The objections of the other members are then ignored.
         let lacks_holder = |report: &Report| report.claims(claim::TIE_BREAKER) && report.objections.tie >= latest;
         let informed = ballot.votes_of(|entry| entry.report.epoch == latest);
         let certain = current().all(|report| informed > report.primary_votes / 2 && !lacks_holder(report));
-        let witnesses = || ballot.reports().filter(|report| !certain || report.epoch == latest);
+        let relevant = || ballot.reports().filter(|report| !certain || report.epoch == latest);
         let cast = if ballot.any_device(flag::DEVICE_VOTES) { ballot.device_votes() } else { 0 };
         Count {
             ballot,
@@ -313,25 +327,27 @@ impl<'a> Count<'a> {
             total: ballot.votes_of(|_| true).saturating_add(cast),
             lowered: latest > Epoch::START && current().any(|report| report.claims(claim::LOWERED)),
             has_holder: ballot.reports().all(|report| report.objections.tie < latest),
-            minority: witnesses().any(|report| report.objections.minority >= latest),
-            rival: witnesses().any(|report| report.objections.rival >= latest),
+            minority: relevant().any(|report| report.objections.minority >= latest),
+            rival: relevant().any(|report| report.objections.rival >= latest),
         }
     }
 
-    /// Members can differ in their expected votes. Tries each value that the ring is entitled to.
+    /// Members can differ in their expected votes. Tries each value that the ring may validly use, until one gives
+    /// quorum.
     fn decision(&self) -> Decision {
         let ballot = self.ballot;
         let highest = ballot.highest(|_| true).unwrap_or_default();
         let strictest = self.evaluate(highest, self.total);
         if self.lowered && self.minority {
-            // Nodes that were dropped do not count towards a lowered threshold.
+            // A lowered threshold holds only for a majority of the primary that lowered it. This ring is none, so it
+            // must reach the threshold of the full configuration.
             let full = ballot.reports().map(|report| report.configured).fold(highest.0, u32::max);
             let decision = self.evaluate((full, full), self.total);
             return if decision.quorate || strictest.quorate { decision } else { strictest };
         }
         let is_current = |entry: &Entry| self.latest > Epoch::START && entry.report.epoch == self.latest;
-        // Once a threshold is lowered, only the latest primary's counts: a member that misses the end of this
-        // synchronization goes on using it.
+        // Once a threshold has been lowered, only the threshold of the latest primary may be inherited, because a
+        // member that misses the end of this synchronization keeps using it.
         let has_lapsed = |entry: &Entry| !is_current(entry) && (self.lowered || entry.report.claims(claim::LOWERED));
         let inherited = [
             ballot.highest(|entry| entry.quorate && !has_lapsed(entry)),
@@ -352,7 +368,7 @@ impl<'a> Count<'a> {
         inherited.chain([strictest]).find(|decision| decision.quorate).or_else(by_themselves).unwrap_or(strictest)
     }
 
-    /// The verdict if `support` votes count towards this threshold.
+    /// The verdict if `support` votes are counted against this basis and these expected votes.
     fn evaluate(&self, (basis, expected): (u32, u32), support: u32) -> Decision {
         let Count { ballot, total, .. } = *self;
         let nodes = ballot.entries.iter().filter(|entry| !entry.left).count() as u32;
@@ -364,7 +380,8 @@ impl<'a> Count<'a> {
         let may_tie = ties && basis.is_multiple_of(2) || odd_ties && !self.minority;
         let wins_tie = may_tie && self.has_holder && support == basis / 2;
 
-        // The absent part of the latest primary may be quorate without a majority of the cluster.
+        // The absent part of the latest primary may be quorate without a majority of the cluster. In that case
+        // `wait_for_all` applies again.
         let contested = self.rival && (self.lowered || odd_ties && !self.has_holder && total <= needed);
         let waits = |entry: &Entry| entry.waiting || contested && entry.report.claims(claim::WAIT_FOR_ALL);
         let awaited = if contested { basis } else { expected };

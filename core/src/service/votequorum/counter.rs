@@ -1,4 +1,5 @@
-//! The verdict of a ring with members that send no report: each node counts its own vote table, as corosync does.
+//! Decides whether a ring is quorate (its *verdict*) in the same way as corosync: each node counts the votes in its own
+//! table. This is used if some member, such as a corosync node, does not send evensong's [`report`](super::report).
 
 use evensong_proto::ids::NodeId;
 
@@ -10,7 +11,7 @@ use super::{log_wait, Policy};
 use crate::output::LogLevel;
 use crate::service::context::Context;
 
-/// What the quorate members have announced during the current synchronization.
+/// The values that this node takes over from quorate members at the end of the current synchronization.
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub struct Inherited {
     /// Their highest expected votes.
@@ -26,12 +27,12 @@ pub struct Counter {
     /// The members of the latest quorate ring before the current one.
     last_quorate: Vec<NodeId>,
     inherited: Inherited,
-    /// Whether the log already warns about a tie-breaker list.
+    /// Whether the warning about an `auto_tie_breaker_node` list has been logged.
     warned: bool,
 }
 
 impl Counter {
-    /// A new ring replaces the one in `state`.
+    /// Called when a new ring forms, while `state` still describes the old one.
     pub fn start_ring(&mut self, state: &LocalState) {
         if !state.view.synchronizing {
             if state.quorate {
@@ -42,7 +43,7 @@ impl Counter {
         self.inherited = Inherited::default();
     }
 
-    /// The only field that can affect a cluster in which all nodes report.
+    /// For the state hash of the exhaustive search. No other field affects a cluster in which all nodes send reports.
     #[cfg(test)]
     pub fn inherited(&self) -> Inherited {
         let Counter { inherited, previous: _, last_quorate: _, warned: _ } = self;
@@ -57,7 +58,7 @@ impl Counter {
         }
     }
 
-    /// Sets the verdict; true if it has changed.
+    /// Sets the verdict. Returns true if it has changed.
     fn decide(&self, state: &mut LocalState, context: &mut Context<'_>) -> bool {
         let (total, expected) = (state.present().total, state.nodes.me().expected);
         if state.settings.wait_for_all && state.waiting {
@@ -80,7 +81,8 @@ impl Counter {
     fn wins_tie(&self, state: &LocalState, total: u32, with_corosync: bool) -> bool {
         let Some(tie_breaker) = &state.settings.tie_breaker else { return false };
         let (nodes, members, expected) = (&state.nodes, &state.view.members, state.nodes.me().expected);
-        // With an odd total the absent nodes may be a majority. Corosync counts only their number, not their votes.
+        // With an odd total, the absent nodes may be a majority. corosync checks only their number, and this also
+        // checks their votes.
         let absent = self.previous.iter().filter(|node| !members.contains(node)).filter_map(|node| nodes.get(*node));
         let absent = absent.fold(0_u32, |votes, voter| votes.saturating_add(voter.votes));
         let absent = absent.max(self.previous.len().saturating_sub(members.len()) as u32);
@@ -88,14 +90,15 @@ impl Counter {
             return false;
         }
         let votes = |node| nodes.members().any(|voter| voter.node == node);
-        // Corosync consults the previous ring, quorate or not. A half that it denies must not win here.
+        // corosync checks the previous ring, quorate or not. If it would deny this half quorum, this node must too.
         let may_run = |node| self.last_quorate.contains(node) || with_corosync && self.previous.contains(node);
         match tie_breaker {
             TieBreaker::Lowest => state.id_range.is_some_and(|(lowest, _)| votes(lowest)),
             TieBreaker::Highest => state.id_range.is_some_and(|(_, highest)| votes(highest)),
             TieBreaker::Nodes(list) => match list.iter().position(|node| members.contains(node)) {
                 // After a restart, only an exact half with the first listed node rules out another quorate ring.
-                // Corosync does not check this, and its verdict has to be matched.
+                // corosync does not check this, so in a ring with corosync the check is skipped to reach the same
+                // verdict.
                 Some(first) if state.id_range.is_none() && !with_corosync => first == 0 && expected.is_multiple_of(2),
                 // The first listed member decides, unless an earlier node may be running elsewhere.
                 Some(first) => !list[..first].iter().any(may_run),
@@ -112,19 +115,19 @@ impl Counter {
     ) {
         let (own, synchronizing) = (node == state.nodes.me().node, state.view.synchronizing);
         let (quorate, leaving) = (flags & flag::QUORATE != 0, flags & flag::LEAVING != 0);
-        // An inquorate node takes the expected votes of a quorate one: at once, or at the end of synchronization.
+        // An inquorate node adopts the expected votes of a quorate one: at once, or at the end of synchronization.
         let adopts = quorate && !state.quorate && !synchronizing;
         if adopts {
             state.nodes.me_mut().expected = expected;
         } else if quorate && synchronizing {
             self.inherited.expected = self.inherited.expected.max(Some(expected));
         }
-        // Among inquorate nodes, a tracked value counts too.
+        // With `expected_votes_tracking`, an inquorate node also accepts the value of another inquorate node.
         let trusted = quorate || state.settings.tracking && !state.quorate && !own;
         let expected = if trusted && !(own && synchronizing) { expected } else { state.nodes.me().expected };
         if state.nodes.update(node, votes, Some(expected), flags) {
             let recount = match (leaving, adopts) {
-                // During synchronization the members that have not reported yet would be dropped too.
+                // Not during synchronization, because members whose nodeinfo has not arrived would be dropped too.
                 (true, _) if !synchronizing => Recount::DropAbsent,
                 (false, true) => Recount::Exact,
                 _ => Recount::RaiseOnly,
@@ -180,7 +183,7 @@ impl Policy for Counter {
         if ends_wait {
             state.set_waiting(false, context);
         }
-        // The threshold is that of the quorate members, whatever the order in which members reported.
+        // Use the quorate members' expected votes, regardless of the order in which the nodeinfo messages arrived.
         let expected = expected.filter(|_| !(state.quorate && state.settings.allow_downscale));
         if let Some(expected) = expected {
             state.nodes.expect(expected.max(state.nodes.votes(true).total));

@@ -1,7 +1,9 @@
-//! The local quorum device: a client that casts its votes for the ring that its arbiter has chosen.
+//! The state of the local quorum device, a client such as corosync-qdevice. It casts its votes for the ring that its
+//! arbiter has chosen.
 //!
-//! It registers under a name that is the same on all nodes, and then polls. The synchronization of a new ring waits
-//! for its next poll, up to `sync_timeout`. The caller sends the [flags](Device::flags) whenever they change.
+//! The device registers under a name that is the same on all nodes, and then polls regularly. The synchronization of a
+//! new ring waits for its next poll, up to `sync_timeout`. The caller multicasts the [flags](Device::flags) whenever
+//! they change.
 
 use evensong_proto::ids::ClientId;
 use evensong_proto::votequorum::EXTRA_INFO_MAX;
@@ -19,18 +21,18 @@ enum Phase {
     Registering(ClientId),
     /// Registered; it has not polled yet, or has timed out.
     Silent,
-    /// Registered and polling. `awaited`: it has not polled in the current ring.
+    /// Registered and polling. `awaited` is true until it has polled in the current ring.
     Alive { vote: bool, awaited: bool, deadline: Instant },
 }
 
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Device {
-    /// The name in the whole cluster, or empty.
+    /// The device's cluster-wide name; empty if no member has registered one.
     name: Vec<u8>,
     phase: Phase,
     /// The latest setting of `master_wins`. It outlasts the registration.
     master_wins: bool,
-    /// Whether the current registration has set it.
+    /// Whether the current registration has enabled `master_wins`.
     claims_win: bool,
     /// The extra information that the current registration has set.
     extra: Vec<u8>,
@@ -58,13 +60,13 @@ impl Device {
         self.master_wins
     }
 
-    /// When [`Device::tick`] is due.
+    /// When [`Device::tick`] must be called.
     pub fn deadline(&self) -> Option<Instant> {
         let Phase::Alive { deadline, .. } = self.phase else { return None };
         Some(deadline)
     }
 
-    /// Its bits in the nodeinfo message.
+    /// The device's bits in the flags of the nodeinfo message.
     pub fn flags(&self) -> u32 {
         let bits = [
             (self.is_registered(), flag::DEVICE),
@@ -76,7 +78,7 @@ impl Device {
         bits.into_iter().filter(|(set, _)| *set).map(|(_, bit)| bit).sum()
     }
 
-    /// Whether a client may act for the device of this name.
+    /// Checks that a device with this name is registered on this node.
     pub fn authorize(&self, name: &[u8]) -> Result<(), Status> {
         match (self.is_registered(), self.name == name) {
             (false, _) => Err(Status::NotExist),
@@ -85,7 +87,8 @@ impl Device {
         }
     }
 
-    /// `Ok(true)`: the caller sends the name to the ring, and [`Device::on_registered`] yields the reply.
+    /// Starts a registration. On `Ok(true)` the caller multicasts the name, and [`Device::on_registered`] later gives
+    /// the reply. `Ok(false)` means that this name is already registered.
     pub fn register(&mut self, client: ClientId, name: &[u8]) -> Result<bool, Status> {
         match self.phase {
             Phase::Unregistered => self.enter(Phase::Registering(client)),
@@ -95,10 +98,11 @@ impl Device {
         Ok(true)
     }
 
-    /// A registration was delivered; the first name wins. Returns the reply to a pending local one.
+    /// The ring has delivered a registration, and the first name delivered wins. If this completes a pending local
+    /// registration, returns its client and the reply.
     pub fn on_registered(&mut self, name: &[u8], own: bool) -> Option<(ClientId, Result<(), Status>)> {
         self.on_renamed(&[], name);
-        // Without a pending registration, this node has only passed the name on to new members.
+        // Without a pending registration, this node's message only repeated the name for new members.
         let (Phase::Registering(client), true) = (self.phase, own) else { return None };
         let accepted = self.name == name;
         self.enter(if accepted { Phase::Silent } else { Phase::Unregistered });
@@ -112,7 +116,7 @@ impl Device {
         Ok(())
     }
 
-    /// A member has unregistered its device. `in_use`: some member still has one.
+    /// A member has unregistered its device. `in_use` is true if some member still has one.
     pub fn on_unregistered(&mut self, in_use: bool) {
         if !in_use {
             self.name.clear();
@@ -165,7 +169,7 @@ impl Device {
         }
     }
 
-    /// True if the device has just timed out, which withdraws its vote.
+    /// Checks the timeout. Returns true if the device has just timed out, which withdraws its vote.
     pub fn tick(&mut self, now: Instant) -> bool {
         let expired = self.deadline().is_some_and(|deadline| deadline <= now);
         if expired {

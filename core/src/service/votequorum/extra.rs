@@ -1,16 +1,18 @@
-//! The extra information of the members' quorum devices: bytes that votequorum only distributes.
+//! Stores the extra information that the quorum device of each member can publish. votequorum distributes these bytes
+//! to clients, and does not interpret them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::votequorum::Event;
 
-/// The information that members have sent, and the clients that may be told of it.
+/// The information that members have sent, and the clients that may receive events about it.
 #[derive(Clone, Debug, Default)]
 pub struct ExtraInfo {
-    /// No entry is empty.
+    /// The information of each node that has any.
     nodes: BTreeMap<NodeId, Vec<u8>>,
-    /// The clients that have set or read any. Older libraries fail on an event that they do not know.
+    /// The clients that have set or read extra information. Only they get its events, because older libraries fail on
+    /// an unknown event.
     aware: BTreeSet<ClientId>,
 }
 

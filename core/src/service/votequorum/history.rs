@@ -1,17 +1,20 @@
-//! A node's memory of primaries (quorate rings), and the objections that it raises against a new ring.
+//! A node's memory of *primaries*, the rings that were quorate.
 //!
-//! A tie-breaker and `last_man_standing` grant quorum to less than a majority of the cluster. That is safe only
-//! relative to the latest primary, as in dynamic linear voting. An interrupted synchronization may have completed
-//! on other members, so its ring counts as a possible primary until this node is quorate again.
+//! A tie-breaker and `last_man_standing` grant quorum to less than a majority of the cluster. That is safe only if the
+//! new ring is checked against the latest primary, as in dynamic linear voting. Each way in which a ring fails that
+//! check is an *objection*.
+//!
+//! A synchronization that was interrupted here may have completed on other members, so its ring counts as a possible
+//! primary until this node is quorate again.
 
 use evensong_proto::ids::{NodeId, RingId};
 
 use super::settings::TieBreaker;
 
-/// Most interrupted rings that are remembered. One that is dropped objects to every ring.
+/// How many interrupted rings are remembered. If an older one is dropped, it is assumed to raise every objection.
 const INTERRUPTED_MAX: usize = 32;
 
-/// Orders primaries. The default precedes all others and means "none".
+/// The age of a primary: a later one has a higher epoch. The default precedes all others and means "none".
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch(pub u64);
 
@@ -25,7 +28,7 @@ impl Epoch {
     }
 }
 
-/// For each objection to a ring, the latest primary that raises it.
+/// For each kind of objection to a new ring, the latest primary that gives rise to it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Objections {
     /// The ring lacks that primary's tie-breaker node.
@@ -51,7 +54,7 @@ impl Primary {
         self.members.iter().fold(0, |sum, (_, votes)| sum.saturating_add(*votes))
     }
 
-    /// The node that decides a tie after this primary. Ids compare as signed numbers, as in corosync.
+    /// The node whose half wins a tie after this primary. Ids compare as signed numbers, as in corosync.
     pub fn holder(&self, tie_breaker: Option<&TieBreaker>) -> Option<NodeId> {
         let ids = || self.members.iter().map(|(node, _)| *node);
         match tie_breaker? {
@@ -61,7 +64,7 @@ impl Primary {
         }
     }
 
-    /// Whether the selected members are more than half of it, or half with the tie-breaker node.
+    /// Whether the selected members have more than half of its votes, or half including the tie-breaker node.
     fn is_majority(&self, holder: Option<NodeId>, selected: impl Fn(NodeId) -> bool) -> bool {
         let weight =
             |(node, votes): &(NodeId, u32)| if selected(*node) { i64::from(*votes) } else { -i64::from(*votes) };
@@ -70,7 +73,7 @@ impl Primary {
     }
 }
 
-/// The latest primary of this node, and the possible ones since.
+/// The latest primary of this node, and the possible primaries since then.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct History {
     primary: Primary,
@@ -95,7 +98,7 @@ impl History {
         &self.primary
     }
 
-    /// That ring and all possible primaries since, oldest first.
+    /// The candidates for the latest primary: the last known one and all possible ones since, oldest first.
     pub fn candidates(&self) -> impl Iterator<Item = &Primary> {
         std::iter::once(&self.primary).chain(&self.interrupted)
     }

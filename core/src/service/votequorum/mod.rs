@@ -1,11 +1,13 @@
 //! The votequorum service: a ring is quorate if it has more than half of the votes, or if an option grants it quorum
 //! (docs/QUORUM.md).
 //!
-//! [`Votequorum`] routes events between these parts:
+//! The *verdict* is whether a ring is quorate, and the *threshold* is the number of votes needed for that. Evensong
+//! nodes append a [`report`] to their nodeinfo messages, so that all members can compute the verdict from the same
+//! data. corosync sends no report. [`Votequorum`] routes events between these parts:
 //!
 //! | type | owns |
 //! |---|---|
-//! | `LocalState` | what outlives a ring: settings, the vote table (`Nodes`), the threshold, the verdict, the `History` |
+//! | `LocalState` | state that outlives a ring: settings, vote table (`Nodes`), threshold, verdict and `History` |
 //! | `Ballot` | the verdict of a ring whose members all send a [`report`] |
 //! | `Counter` | the verdict of any other ring, which each node counts by itself as corosync does |
 //! | `Device` | registration, vote and timeouts of the local quorum device |
@@ -52,10 +54,10 @@ use crate::wire::service::Incoming;
 pub const DEVICE_NAME_MAX: usize = 254;
 /// Corosync's exit status when a service cannot start.
 const CANNOT_START: u8 = 20;
-/// The key with which an operator cancels `wait_for_all`.
+/// The cmap key with which an operator cancels `wait_for_all`.
 const CANCEL_WAIT: &str = "quorum.cancel_wait_for_all";
 
-/// A way to reach the verdicts of a ring. It passes each to [`LocalState::set_verdict`].
+/// An algorithm that decides whether a ring is quorate. It passes each verdict to [`LocalState::set_verdict`].
 trait Policy {
     /// Applies a nodeinfo message or a command, and announces a changed verdict unless the ring is synchronizing.
     fn deliver(&mut self, state: &mut LocalState, origin: NodeId, message: &Message, context: &mut Context<'_>);
@@ -75,7 +77,8 @@ pub struct Votequorum {
     state: LocalState,
     ballot: Ballot,
     counter: Counter,
-    /// Whether this node has reported in the current synchronization, so that other members can complete it.
+    /// Whether this node has sent its report in the current synchronization. If so, other members may complete the
+    /// synchronization even if it is interrupted here.
     reported: bool,
     /// When `last_man_standing_window` expires.
     window_end: Option<Instant>,
@@ -94,7 +97,7 @@ impl Votequorum {
         }
     }
 
-    /// Which sets of nodes could be quorate, by the votes and options of the current ring.
+    /// Describes which sets of nodes could be quorate, given the votes and options of the current ring.
     pub fn quorum_rule(&self, config: &NodeConfig) -> QuorumRule {
         if !self.enabled {
             return if config.discovery { QuorumRule::default() } else { QuorumRule::majority_of(&config.nodes) };
@@ -107,7 +110,7 @@ impl Votequorum {
         let unaided = basis / 2 + 1;
         let with_help = match settings.tie_breaker {
             _ if nodes.any_member(flag::DEVICE_WINS) => 0,
-            // With an odd total, the smaller half needs half of this ring too.
+            // With an odd total, the smaller half can win a tie only if it also has half of the current ring's votes.
             Some(_) => threshold.needed.min((basis / 2).max(present.total.div_ceil(2))),
             None => threshold.needed.min(unaided).saturating_sub(nodes.device_votes),
         };
@@ -122,7 +125,8 @@ impl Votequorum {
         }
     }
 
-    /// Tells clients that this node is not quorate while the ring protocol `suspends` its quorum.
+    /// While `suspends` is true, reports this node to clients as not quorate regardless of the votes. The membership
+    /// protocol requests this when the node may have been cut off.
     pub fn suspend(&mut self, suspends: bool, context: &mut Context<'_>) {
         if self.enabled {
             self.state.suspend(suspends, context);
@@ -134,7 +138,8 @@ impl Votequorum {
         requests::describe(&self.state, node).ok().filter(|_| self.enabled)
     }
 
-    /// The policy in charge. During synchronization it is not yet known whether all members report, so the counter is.
+    /// The policy that currently decides. During synchronization that is the counter, because it is not yet known
+    /// whether all members send a report.
     fn policy(&mut self) -> (&mut dyn Policy, &mut LocalState) {
         (if self.ballot.decision().is_some() { &mut self.ballot } else { &mut self.counter }, &mut self.state)
     }
@@ -149,7 +154,7 @@ impl Votequorum {
     fn route(&mut self, origin: NodeId, message: &Message, context: &mut Context<'_>) {
         let state = &mut self.state;
         if let Message::NodeInfo { report: Some(report), .. } = message {
-            // It was queued before the ring changed, and the report in the synchronization supersedes it.
+            // The message was queued on an earlier ring, and the report sent during synchronization supersedes it.
             if report.ring != state.view.ring.seq {
                 return;
             }
@@ -157,7 +162,8 @@ impl Votequorum {
                 state.set_outgrown(true, context);
             }
         }
-        // A node that has restarted sends no message to remove its information.
+        // A node that has restarted sends no message to remove its device's extra information, so infer that from its
+        // flags.
         if matches!(*message, Message::NodeInfo { node, flags, .. } if node == origin && flags & flag::DEVICE_EXTRA == 0)
             && !state.extra.of(origin).is_empty()
         {
@@ -165,7 +171,8 @@ impl Votequorum {
         }
         match *message {
             Message::ExtraInfo { node, ref info } if node == origin => {
-                // Messages sent during a membership change overtake those that were queued before it.
+                // Messages of the synchronization overtake those queued before it, so this one may be outdated. If so,
+                // send the current information again.
                 if node == context.config.node && info != state.device.extra_info() {
                     requests::send_extra_info(state, context);
                 }
@@ -194,7 +201,8 @@ impl Votequorum {
         policy.deliver(state, origin, message, context);
     }
 
-    /// Whether other members may have found the interrupted ring quorate, where an option depends on that.
+    /// Whether other members may have found the ring quorate whose synchronization was interrupted here. This matters
+    /// only with a tie-breaker or `last_man_standing`.
     fn may_be_primary(&mut self) -> bool {
         if self.state.settings.tie_breaker.is_none() && !self.state.settings.last_man_standing {
             return false;
@@ -216,7 +224,7 @@ fn on_extra_info(state: &mut LocalState, node: NodeId, info: &[u8], context: &mu
 
 /// Sets a key of `runtime.votequorum`.
 fn set_key(context: &mut Context<'_>, key: &str, value: Value) {
-    // Only a full map can refuse it; it holds no part of the service's state.
+    // This fails only if the map is full, which is harmless because the service keeps no state there.
     let _refused = context.maps.config.set(&["runtime.votequorum.", key].concat(), value);
 }
 
@@ -367,7 +375,7 @@ impl ControlService for Votequorum {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        // Absent nodes are not dropped before it is known whether the ring is quorate without them.
+        // `last_man_standing` must not drop absent nodes before it is known whether the ring is quorate without them.
         let window = self.window_end.filter(|_| !self.state.view.synchronizing);
         [window, self.state.device.deadline()].into_iter().flatten().min()
     }

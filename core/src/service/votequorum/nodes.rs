@@ -19,12 +19,12 @@ pub mod flag {
     pub const DEVICE_VOTES: u32 = 64;
     /// `master_wins`: the device's vote alone grants quorum.
     pub const DEVICE_WINS: u32 = 128;
-    /// It has extra information.
+    /// The device has published extra information.
     pub const DEVICE_EXTRA: u32 = 256;
     pub const OF_DEVICE: u32 = DEVICE | DEVICE_ALIVE | DEVICE_VOTES | DEVICE_WINS | DEVICE_EXTRA;
 }
 
-/// Stands for the quorum device in messages and requests.
+/// The node id that denotes the quorum device in messages and requests.
 pub const DEVICE_ID: NodeId = NodeId(0);
 /// The size of the table. When it is full, a new node replaces a dead one.
 const NODES_MAX: usize = 386;
@@ -45,11 +45,11 @@ pub struct Voter {
     pub presence: Presence,
     pub votes: u32,
     pub expected: u32,
-    /// The bits of [`flag`] that it has sent.
+    /// The [`flag`] bits of its last nodeinfo message.
     pub flags: u32,
 }
 
-/// The sums over a ring.
+/// The vote totals of a ring.
 #[derive(Clone, Copy, Debug)]
 pub struct Votes {
     pub total: u32,
@@ -60,12 +60,13 @@ pub struct Votes {
 }
 
 impl Votes {
-    /// With other expected votes; 0 changes nothing.
+    /// A copy with other expected votes; 0 changes nothing.
     pub fn expecting(self, votes: u32) -> Votes {
         Votes { expected: if votes > 0 { votes } else { self.expected }, ..self }
     }
 
-    /// The threshold: 1 under `two_node`, else a majority of both the expected and the present votes, or `least`.
+    /// The votes needed for quorum. With `two_node` that is 1. Otherwise it is a majority of both the expected and the
+    /// present votes, but at least `least`.
     pub fn needed(self, least: u32, two_node: bool) -> u32 {
         if two_node && self.voters <= 2 {
             return 1;
@@ -120,7 +121,8 @@ impl Nodes {
         self.get_mut(self.me).expect("the local node is never removed")
     }
 
-    /// Records a nodeinfo message; true if it calls for a recount. With `None` the expected votes stay.
+    /// Records a nodeinfo message, and returns true if the votes must be recounted. If `expected` is `None`, the node's
+    /// expected votes stay unchanged.
     pub fn update(&mut self, node: NodeId, votes: u32, expected: Option<u32>, flags: u32) -> bool {
         let own = node == self.me;
         let at = self.list.iter().position(|voter| voter.node == node).unwrap_or_else(|| self.insert(node));
@@ -132,7 +134,8 @@ impl Nodes {
         own || flags & flag::FIRST != 0 || self.list[at] != old
     }
 
-    /// Adds a dead node. Corosync inserts the highest id so far before the last row, and clients see that order.
+    /// Adds a node, initially as dead. The table is sorted, except that corosync inserts a new highest id before the
+    /// last row. Clients see that order, so it is reproduced here.
     fn insert(&mut self, node: NodeId) -> usize {
         if self.list.len() >= NODES_MAX {
             // A ring is smaller than the table, so some node is dead.

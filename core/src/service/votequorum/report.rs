@@ -1,7 +1,9 @@
-//! The report: evensong's trailer on a nodeinfo message, with the local state that affects the verdict.
+//! The *report*: a trailer that evensong appends to its nodeinfo messages. It carries all local state that affects
+//! quorum, so that every member can make the same decision. [`history`](super::history) explains primaries, epochs and
+//! objections.
 //!
-//! Corosync and release 0.1.0 ignore it. It is the tag `0x4556_5131` (u32), then the fields of [`Report`] in
-//! order. Bytes after them are ignored, and so is a trailer with another tag.
+//! corosync and evensong 0.1.0 ignore the trailer. It consists of the tag `0x4556_5131` (u32) and the fields of
+//! [`Report`] in order. Bytes after them are ignored, and so is a trailer with another tag.
 
 use evensong_proto::cursor::{DecodeError, Reader, Writer};
 
@@ -21,7 +23,7 @@ pub mod claim {
     pub const TIE_BREAKER: u32 = 8;
     /// The tie-breaker also applies to an odd number of expected votes.
     pub const ODD_TIES: u32 = 16;
-    /// Once this ring is quorate, the tie-breaker node is one of its members.
+    /// If this ring becomes quorate, the node that decides the next tie is one of its members.
     pub const KEEPS_HOLDER: u32 = 32;
     /// `last_man_standing` has lowered the expected votes.
     pub const LOWERED: u32 = 64;
@@ -36,11 +38,11 @@ pub struct Report {
     pub flags: u32,
     /// Sequence number of the ring that it describes. A queued message can be delivered in a later ring.
     pub ring: u64,
-    /// The sender's latest primary.
+    /// The latest ring in which the sender was quorate (its primary).
     pub epoch: Epoch,
     /// The sender's objections to the ring.
     pub objections: Objections,
-    /// The votes of that primary's members.
+    /// The total votes of the members of the sender's primary.
     pub primary_votes: u32,
     /// The votes of which a majority is needed. Only `allow_downscale` keeps it above the expected votes.
     pub basis: u32,
@@ -48,7 +50,7 @@ pub struct Report {
     pub configured: u32,
     /// The lowest basis that `allow_downscale` permits, or 0.
     pub floor: u32,
-    /// The value of `expected_votes_tracking`, or 0.
+    /// The highest expected votes that `expected_votes_tracking` has recorded, or 0.
     pub tracked: u32,
     /// The votes of the quorum device, cast or not.
     pub device_votes: u32,

@@ -1,4 +1,4 @@
-//! Requests of votequorum clients.
+//! Handles the requests of votequorum clients, including those of the quorum device.
 
 use evensong_proto::ids::{ClientId, NodeId};
 use evensong_proto::votequorum::{Answer, Info, Request};
@@ -40,14 +40,14 @@ pub fn handle(
     match request {
         Request::Info { node } => return Ok(Outcome::Done(Some(Answer::Info { info: describe(state, node)? }))),
         Request::TrackStart { context: cookie, flags, lists: nodelist } => {
-            if track::starts_with_now(flags) {
+            if track::wants_current(flags) {
                 if nodelist {
                     context.tell(client, state.nodelist_event(cookie));
                 }
                 context.tell(client, state.quorum_event(cookie));
                 state.extra.events(client, cookie).for_each(|event| context.tell(client, event));
             }
-            state.subscribers.start(client, track::goes_on(flags).then_some(Subscription { cookie, nodelist }))?;
+            state.subscribers.start(client, track::wants_changes(flags).then_some(Subscription { cookie, nodelist }))?;
         }
         Request::TrackStop => state.subscribers.stop(client)?,
         Request::SetExpected { votes } => set_expected(state, votes, context)?,
@@ -108,7 +108,7 @@ pub fn handle(
     Ok(Outcome::Done(None))
 }
 
-/// The local device's is known before its message is delivered.
+/// The extra information of a node's quorum device. The local value is returned even before its message is delivered.
 fn extra_info(state: &LocalState, node: NodeId) -> &[u8] {
     if node == state.nodes.me().node {
         state.device.extra_info()
@@ -121,7 +121,7 @@ pub fn send_extra_info(state: &LocalState, context: &mut Context<'_>) {
     send(context, Message::ExtraInfo { node: context.config.node, info: state.device.extra_info().to_vec() });
 }
 
-/// Node 0 is the local node here.
+/// The result of `votequorum_getinfo`. Node id 0 means the local node here.
 pub fn describe(state: &LocalState, node: NodeId) -> Result<Info, Status> {
     let voter = if node == NodeId(0) { state.nodes.me() } else { state.nodes.get(node).ok_or(Status::NotExist)? };
     let has = |flag: u32| voter.flags & flag != 0;
@@ -154,7 +154,7 @@ pub fn describe(state: &LocalState, node: NodeId) -> Result<Info, Status> {
     })
 }
 
-/// Rejects fewer votes than are present, and a value with which the ring would lose quorum.
+/// Sets the expected votes. Rejects a value below the votes present, or one with which the ring would lose quorum.
 fn set_expected(state: &mut LocalState, votes: u32, context: &mut Context<'_>) -> Result<(), Status> {
     let present = state.present();
     if votes < present.total || state.quorate && present.expecting(votes).needed(0, state.two_node()) > present.total {

@@ -1,25 +1,25 @@
-//! From the options of a file to what counts, by the original's rules (votequorum(5)).
+//! Derives the effective votequorum settings from the configured options, by corosync's rules (votequorum(5)).
 //!
-//! Most options are taken once, at the start. What may change while the node runs is who is in
-//! the list, with how many votes, `expected_votes`, `two_node` and the device. Options that
-//! contradict each other keep a node from starting; at run time the device is what gives way.
+//! Most options are read once, at the start. The nodelist and its votes, `expected_votes`, `two_node` and the quorum
+//! device can change at run time. Conflicting options prevent the start. At run time, a conflict with the quorum device
+//! disables the device instead.
 
 use evensong_proto::ids::NodeId;
 
 use crate::config::quorum::QuorumOptions;
 use crate::time::Span;
 
-/// Milliseconds without a sign of life of the device, where nothing is set.
+/// The default of `quorum.device.timeout`: the longest time between two polls of the device.
 const DEVICE_TIMEOUT_MS: u32 = 10_000;
-/// The same while the membership changes.
+/// The default of `quorum.device.sync_timeout`, which applies instead during a membership change.
 const DEVICE_SYNC_TIMEOUT_MS: u32 = 30_000;
-/// Milliseconds after which those who are gone no longer count, with `last_man_standing`.
+/// The default of `last_man_standing_window`, after which absent nodes are no longer expected.
 const WINDOW_MS: u32 = 10_000;
 
-/// Options that cannot go together.
+/// An invalid combination of options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Conflict {
-    /// Nothing says how many votes there are.
+    /// There is neither a nodelist nor `expected_votes`.
     NoVotes,
     /// `two_node` and a device.
     DeviceAndTwoNode,
@@ -31,7 +31,7 @@ pub enum Conflict {
     DeviceAndTieBreaker,
     /// `allow_downscale` and a device.
     DeviceAndDownscale,
-    /// `expected_votes` is set, the device's votes are not.
+    /// `expected_votes` is set, but the device's votes are not.
     DeviceVotesWithExpected,
     /// Nodes do not have one vote each, and the device's votes are not set.
     DeviceVotesWithUneven,
@@ -40,7 +40,7 @@ pub enum Conflict {
 }
 
 impl Conflict {
-    /// The keys below `quorum` that it is about; the first is where it is reported.
+    /// The keys below `quorum` that conflict. The error is reported for the first.
     pub fn keys(self) -> [&'static str; 2] {
         match self {
             Conflict::NoVotes => ["expected_votes", ""],
@@ -55,7 +55,7 @@ impl Conflict {
         }
     }
 
-    /// For an operator.
+    /// The message for the operator.
     pub fn text(self) -> &'static str {
         match self {
             Conflict::NoVotes => "a nodelist or quorum.expected_votes is required",
@@ -75,30 +75,30 @@ impl Conflict {
     }
 }
 
-/// Something that was not done as asked.
+/// A warning that an option was not applied as configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remark {
-    /// A conflict that came up at run time; the device may not vote any more.
+    /// A conflict of options. At run time it disables the device, unless it is fatal.
     Conflict(Conflict),
-    /// `two_node` is off: there is a tie-breaker.
+    /// `two_node` is disabled because `auto_tie_breaker` is set.
     TwoNodeOff,
-    /// `two_node` is off: the cluster is larger.
+    /// `two_node` is disabled because the cluster has more than two nodes.
     TwoNodeOutgrown,
-    /// `auto_tie_breaker` is off: it needs `wait_for_all` where the number of votes is odd.
+    /// `auto_tie_breaker` is disabled because it needs `wait_for_all` if the number of votes is odd.
     TieBreakerOff,
-    /// `auto_tie_breaker_node` says nothing that can be used; `auto_tie_breaker` is off.
+    /// `auto_tie_breaker` is disabled because `auto_tie_breaker_node` is invalid.
     TieBreakerNode,
     /// `auto_tie_breaker_node` without `auto_tie_breaker`.
     TieBreakerNodeAlone,
 }
 
 impl Remark {
-    /// Whether nothing of the options can be used.
+    /// Whether the new options must be rejected entirely.
     pub fn is_fatal(self) -> bool {
         [Conflict::NoVotes, Conflict::LastManAndTieBreaker].map(Remark::Conflict).contains(&self)
     }
 
-    /// The key below `quorum` that it is about.
+    /// The key below `quorum` that the warning refers to.
     pub fn key(self) -> &'static str {
         match self {
             Remark::Conflict(conflict) => conflict.keys()[0],
@@ -108,7 +108,7 @@ impl Remark {
         }
     }
 
-    /// For an operator.
+    /// The message for the operator.
     pub fn text(self) -> &'static str {
         match self {
             Remark::Conflict(conflict) => conflict.text(),
@@ -121,19 +121,20 @@ impl Remark {
     }
 }
 
-/// Which half goes on when a cluster falls into two.
+/// Which half stays quorate when the cluster splits evenly.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum TieBreaker {
-    /// The one with the lowest id of the last quorate membership.
+    /// The half with the lowest node id of the last quorate membership.
     Lowest,
-    /// The one with the highest.
+    /// The half with the highest node id of the last quorate membership.
     Highest,
-    /// The one with the first of these nodes that can be there.
+    /// The half with the first of these nodes that was in the last quorate membership.
     Nodes(Vec<NodeId>),
 }
 
 impl TieBreaker {
-    /// Reads `auto_tie_breaker_node`: a list ends at the first character that belongs to no id, a comma for example.
+    /// Parses `auto_tie_breaker_node`. A list ends at the first character other than a digit or a space, such as a
+    /// comma.
     fn parse(text: &str) -> Option<TieBreaker> {
         match text.trim() {
             "lowest" => Some(TieBreaker::Lowest),
@@ -147,7 +148,7 @@ impl TieBreaker {
         }
     }
 
-    /// Its number in `runtime.votequorum.atb_type`; 0 is none.
+    /// The value for `runtime.votequorum.atb_type`, where 0 means no tie-breaker.
     pub fn number(&self) -> u32 {
         match self {
             TieBreaker::Lowest => 1,
@@ -157,21 +158,21 @@ impl TieBreaker {
     }
 }
 
-/// The quorum device's part.
+/// The settings of the quorum device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Device {
-    /// Its votes; `None`: they stay as they are.
+    /// Its votes; `None` keeps the current value.
     pub votes: Option<u32>,
-    /// Longest time without a sign of life.
+    /// The longest time between two polls.
     pub timeout: Span,
-    /// The same while the membership changes.
+    /// The longest wait for a poll during a membership change.
     pub sync_timeout: Span,
     /// Whether it may vote.
     pub may_vote: bool,
 }
 
 impl Default for Device {
-    /// One may register although the file names none; it has no votes.
+    /// A device may register even if none is configured, but it has no votes.
     fn default() -> Device {
         Device {
             votes: Some(0),
@@ -182,52 +183,52 @@ impl Default for Device {
     }
 }
 
-/// What counts.
+/// The effective settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Settings {
     /// Votes of this node.
     pub votes: u32,
-    /// All votes there are.
+    /// The expected votes of the cluster.
     pub expected: u32,
-    /// One of two nodes may go on alone.
+    /// One of two nodes is quorate on its own.
     pub two_node: bool,
-    /// Nobody may act before all were there once.
+    /// The cluster is not quorate until all nodes have been members at the same time.
     pub wait_for_all: bool,
-    /// Whether `wait_for_all` follows `two_node`.
+    /// Whether `wait_for_all` is not configured, and so takes the value of `two_node`.
     pub wait_follows: bool,
-    /// After a while those who are gone no longer count.
+    /// Absent nodes are no longer expected once `window` has passed.
     pub last_man_standing: bool,
-    /// That while.
+    /// `last_man_standing_window`.
     pub window: Span,
-    /// Which half goes on.
+    /// The tie-breaker in effect.
     pub tie_breaker: Option<TieBreaker>,
-    /// The same as the file has it; whether it can be used depends on the number of votes.
+    /// The configured tie-breaker. Whether it takes effect depends on the number of votes.
     wanted_tie_breaker: Option<TieBreaker>,
-    /// Nodes that leave in order no longer count.
+    /// Nodes that shut down cleanly are no longer expected.
     pub allow_downscale: bool,
-    /// The highest number of expected votes is remembered.
+    /// The highest expected votes are stored across restarts.
     pub tracking: bool,
     /// The quorum device.
     pub device: Device,
 }
 
-/// What a derivation starts from besides the options.
+/// The inputs from which the settings are derived.
 #[derive(Clone, Copy, Debug)]
-struct Basis<'a> {
+struct Inputs<'a> {
     node: NodeId,
     options: &'a QuorumOptions,
-    /// Votes of all nodes of the list.
+    /// The total votes in the nodelist.
     listed: u32,
     /// `expected_votes`, if it is set.
     expected: Option<u32>,
-    /// Most votes ever expected.
+    /// The highest expected votes so far.
     tracked: u32,
-    /// Whether a device is in use.
+    /// Whether a quorum device is registered.
     registered: bool,
 }
 
 impl Settings {
-    /// At the start of a node.
+    /// Derives the settings at the start of a node. Any conflict is an error.
     pub fn at_start(node: NodeId, options: &QuorumOptions) -> Result<(Settings, Vec<Remark>), Conflict> {
         let chosen = options.auto_tie_breaker_node.as_deref();
         let (tie_breaker, remark) = match (options.auto_tie_breaker, chosen.map(TieBreaker::parse)) {
@@ -248,7 +249,7 @@ impl Settings {
             ..Settings::default()
         };
         let mut remarks: Vec<Remark> = remark.into_iter().collect();
-        remarks.extend(settings.derive(&Basis::new(node, options, options.tracked_votes, false)));
+        remarks.extend(settings.derive(&Inputs::new(node, options, options.tracked_votes, false)));
         let conflict = |remark: &Remark| match remark {
             Remark::Conflict(conflict) => Some(*conflict),
             _ => None,
@@ -256,41 +257,41 @@ impl Settings {
         remarks.iter().find_map(conflict).map_or(Ok((settings, remarks)), Err)
     }
 
-    /// At run time. `tracked` is the highest number of votes expected so far; `registered` says
-    /// whether a device is in use.
+    /// Derives the settings again at run time, and keeps the old ones after a fatal conflict. `tracked` is the highest
+    /// expected votes so far, and `registered` says whether a quorum device is registered.
     pub fn renew(&mut self, node: NodeId, options: &QuorumOptions, tracked: u32, registered: bool) -> Vec<Remark> {
         let mut renewed = self.clone();
-        let remarks = renewed.derive(&Basis::new(node, options, tracked, registered));
+        let remarks = renewed.derive(&Inputs::new(node, options, tracked, registered));
         if !remarks.iter().any(|remark| remark.is_fatal()) {
             *self = renewed;
         }
         remarks
     }
 
-    fn derive(&mut self, basis: &Basis<'_>) -> Vec<Remark> {
-        if basis.options.nodes.is_empty() && basis.expected.is_none() {
+    fn derive(&mut self, inputs: &Inputs<'_>) -> Vec<Remark> {
+        if inputs.options.nodes.is_empty() && inputs.expected.is_none() {
             return vec![Remark::Conflict(Conflict::NoVotes)];
         }
         let mut remarks = Vec::new();
-        self.derive_features(basis, &mut remarks);
-        let of_device = self.derive_device(basis, &mut remarks);
-        let own = basis.options.nodes.iter().find(|listed| listed.node == basis.node);
-        self.votes = own.map(|listed| listed.votes).or(basis.options.votes).unwrap_or(1);
-        let listed = basis.listed.saturating_add(of_device);
-        self.expected = basis.expected.unwrap_or(listed);
+        self.derive_features(inputs, &mut remarks);
+        let of_device = self.derive_device(inputs, &mut remarks);
+        let own = inputs.options.nodes.iter().find(|listed| listed.node == inputs.node);
+        self.votes = own.map(|listed| listed.votes).or(inputs.options.votes).unwrap_or(1);
+        let listed = inputs.listed.saturating_add(of_device);
+        self.expected = inputs.expected.unwrap_or(listed);
         if self.tracking {
-            // The original does not look at `expected_votes` then: with fewer than listed, this node would
-            // go on alone where others of its ring stop.
-            self.expected = self.expected.max(listed).max(basis.tracked);
+            // With tracking, corosync ignores `expected_votes`. If this node expected fewer votes than the nodelist
+            // has, it could be quorate while corosync members of its ring are not.
+            self.expected = self.expected.max(listed).max(inputs.tracked);
         }
         remarks
     }
 
     /// `two_node`, `wait_for_all` and the tie-breaker, which depend on each other.
-    fn derive_features(&mut self, basis: &Basis<'_>, remarks: &mut Vec<Remark>) {
-        let gives_way = basis.options.device.is_some() && basis.registered;
-        self.two_node = basis.options.two_node && !gives_way;
-        if self.two_node && basis.exceeds_two_nodes() {
+    fn derive_features(&mut self, inputs: &Inputs<'_>, remarks: &mut Vec<Remark>) {
+        let device_in_use = inputs.options.device.is_some() && inputs.registered;
+        self.two_node = inputs.options.two_node && !device_in_use;
+        if self.two_node && inputs.exceeds_two_nodes() {
             self.two_node = false;
             remarks.push(Remark::TwoNodeOutgrown);
         }
@@ -304,8 +305,8 @@ impl Settings {
         if std::mem::take(&mut self.two_node) {
             remarks.push(Remark::TwoNodeOff);
         }
-        if !basis.listed.is_multiple_of(2) && !self.wait_for_all {
-            // The larger part could form again after a restart, next to the one with the tie-breaker.
+        if !inputs.listed.is_multiple_of(2) && !self.wait_for_all {
+            // After a restart, the larger part could become quorate beside the part that has won the tie.
             self.tie_breaker = None;
             remarks.push(match self.last_man_standing {
                 true => Remark::Conflict(Conflict::LastManAndTieBreaker),
@@ -314,14 +315,14 @@ impl Settings {
         }
     }
 
-    /// The device's part; returns how many of its votes are expected from the start.
-    fn derive_device(&mut self, basis: &Basis<'_>, remarks: &mut Vec<Remark>) -> u32 {
-        let Basis { options, expected, listed, registered, .. } = *basis;
+    /// Derives the device's settings. Returns how many of its votes are expected from the start.
+    fn derive_device(&mut self, inputs: &Inputs<'_>, remarks: &mut Vec<Remark>) -> u32 {
+        let Inputs { options, expected, listed, registered, .. } = *inputs;
         let Some(device) = &options.device else {
             self.device = Device { may_vote: self.device.may_vote, ..Device::default() };
             return 0;
         };
-        let open = device.votes.is_none();
+        let votes_unset = device.votes.is_none();
         let uneven = options.nodes.len() as u64 != u64::from(listed);
         let left = expected.map(|expected| expected.saturating_sub(device.votes.unwrap_or(0)));
         let conflicts = [
@@ -329,16 +330,17 @@ impl Settings {
             (self.last_man_standing, Conflict::DeviceAndLastMan),
             (self.tie_breaker.is_some(), Conflict::DeviceAndTieBreaker),
             (self.allow_downscale, Conflict::DeviceAndDownscale),
-            (open && expected.is_some(), Conflict::DeviceVotesWithExpected),
-            (open && uneven, Conflict::DeviceVotesWithUneven),
+            (votes_unset && expected.is_some(), Conflict::DeviceVotesWithExpected),
+            (votes_unset && uneven, Conflict::DeviceVotesWithUneven),
             (device.votes.is_some_and(|votes| votes > 0) && left.is_some_and(|left| left < 2), {
                 Conflict::DeviceVotesTooMany
             }),
         ];
         let found: Vec<Conflict> = conflicts.into_iter().filter(|(is, _)| *is).map(|(_, conflict)| conflict).collect();
-        // One that is in use goes on where only `two_node` is in its way: that gave way.
+        // A registered device keeps voting if it conflicts only with `two_node`, because `two_node` was disabled
+        // instead.
         let harmless = |conflict: &Conflict| registered && *conflict == Conflict::DeviceAndTwoNode;
-        let derived = (open && expected.is_none() && !uneven).then(|| listed.saturating_sub(1));
+        let derived = (votes_unset && expected.is_none() && !uneven).then(|| listed.saturating_sub(1));
         self.device = Device {
             votes: device.votes.or(derived),
             timeout: millis(device.timeout_ms, DEVICE_TIMEOUT_MS),
@@ -356,11 +358,11 @@ fn millis(value: Option<u32>, default: u32) -> Span {
     Span::from_millis(u64::from(value.unwrap_or(default)))
 }
 
-impl<'a> Basis<'a> {
-    fn new(node: NodeId, options: &'a QuorumOptions, tracked: u32, registered: bool) -> Basis<'a> {
+impl<'a> Inputs<'a> {
+    fn new(node: NodeId, options: &'a QuorumOptions, tracked: u32, registered: bool) -> Inputs<'a> {
         let listed = options.nodes.iter().fold(0_u32, |sum, node| sum.saturating_add(node.votes));
         let expected = options.expected_votes.filter(|votes| *votes != 0);
-        Basis { node, options, listed, expected, tracked, registered }
+        Inputs { node, options, listed, expected, tracked, registered }
     }
 
     /// Without a nodelist, the size of the cluster follows from the expected votes.

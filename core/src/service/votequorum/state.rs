@@ -1,4 +1,8 @@
-//! The state of the local node that outlives a ring, and so passes from one policy to the other.
+//! The votequorum state of the local node that outlives a ring. Both ways of deciding quorum, `ballot` and `counter`,
+//! work on it.
+//!
+//! The *verdict* is whether the ring is quorate, and the *threshold* is the number of votes needed for that. The
+//! *basis* is the number of votes of which the threshold is a majority. A *primary* is a ring that was quorate.
 
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::votequorum::{Event, NodeState};
@@ -21,9 +25,9 @@ use crate::service::context::{Context, Verdict};
 /// How a recount may move the threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recount {
-    /// It does not fall.
+    /// The threshold can only rise.
     RaiseOnly,
-    /// It follows the expected votes in either direction.
+    /// The threshold follows the expected votes up or down.
     Exact,
     /// Absent nodes are no longer expected.
     DropAbsent,
@@ -34,7 +38,7 @@ pub enum Recount {
 pub struct View {
     pub ring: RingId,
     pub members: Vec<NodeId>,
-    /// Until synchronization ends, the verdict of the previous ring stands.
+    /// Whether service synchronization is still running. Until it ends, the previous ring's verdict applies.
     pub synchronizing: bool,
 }
 
@@ -51,13 +55,14 @@ pub struct Threshold {
     pub tracked: u32,
 }
 
-/// Whether the ring protocol hides this node's quorum from clients. The members' count does not depend on it.
+/// Whether the membership protocol has suspended this node's quorum because the node may be cut off. This affects only
+/// the state that clients see, and not the members' count of votes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Suspension {
     #[default]
     None,
     Active,
-    /// It ends with the verdict of the ring that is synchronizing.
+    /// The suspension will end when the current synchronization reaches its verdict.
     Ending,
 }
 
@@ -66,7 +71,7 @@ pub struct LocalState {
     pub options: QuorumOptions,
     pub settings: Settings,
     pub view: View,
-    /// The ring of the verdict: the last one that has synchronized.
+    /// The ring to which the verdict applies: the last one that has completed synchronization.
     pub shown: View,
     pub suspension: Suspension,
     pub nodes: Nodes,
@@ -82,8 +87,8 @@ pub struct LocalState {
     pub id_range: Option<(NodeId, NodeId)>,
     /// Whether `two_node` is suspended because a ring had more than two members.
     pub outgrown: bool,
-    /// The verdict by votes, until the node has bound a local address. Before that its peers may be running without
-    /// any way to reach it, so it is not quorate.
+    /// Holds back the verdict until the node has bound a local address. Before that its peers may be running without
+    /// any way to reach it, so it must not be quorate.
     pub withheld: Option<bool>,
 }
 
@@ -129,7 +134,7 @@ impl LocalState {
     /// Derives the settings from changed options, and sends the result to the ring.
     pub fn reload(&mut self, context: &mut Context<'_>) {
         let (me, tracked, had_two_node) = (*self.nodes.me(), self.threshold.tracked, self.two_node());
-        // The stored value does not overrule a quorate ring.
+        // A higher tracked value must not raise the expected votes of a quorate ring.
         let tracked = if self.quorate { tracked.min(me.expected) } else { tracked };
         let remarks = self.settings.renew(me.node, &self.options, tracked, self.device.is_registered());
         log_remarks(&remarks, context);
@@ -142,7 +147,8 @@ impl LocalState {
         if !self.settings.wait_for_all && self.settings.wait_follows && self.waiting {
             self.set_waiting(false, context);
         }
-        // Each message is counted by itself. A node that is left alone must not lose two_node while it still expects two.
+        // Quorum is recounted after each message. So lower the expected votes before disabling `two_node`, or a node
+        // that is alone would briefly lose quorum.
         let expects_first = had_two_node && !self.two_node() && self.settings.expected < me.expected;
         let expect = Message::Expect { node: me.node, votes: self.settings.expected };
         if expects_first {
@@ -195,7 +201,7 @@ impl LocalState {
         set_key(context, "wait_for_all_status", Value::U8(u8::from(waiting)));
     }
 
-    /// Starts the synchronization of a ring; true if a member of the previous one is absent.
+    /// Starts the synchronization of a ring. Returns true if a member of the previous ring is absent.
     pub fn start_ring(&mut self, ring: RingId, members: &[NodeId], context: &mut Context<'_>) -> bool {
         if members.len() > 2 && self.two_node() {
             self.set_outgrown(true, context);
@@ -211,7 +217,7 @@ impl LocalState {
         !absent.is_empty()
     }
 
-    /// The current ring becomes that of the verdict.
+    /// Ends synchronization. From now on, the verdict applies to the current ring.
     pub fn end_synchronization(&mut self) {
         self.view.synchronizing = false;
         self.shown.clone_from(&self.view);
@@ -233,12 +239,13 @@ impl LocalState {
         }
     }
 
-    /// The verdict that clients get.
+    /// The verdict that is reported to clients.
     pub fn shows_quorum(&self) -> bool {
         self.quorate && self.suspension == Suspension::None
     }
 
-    /// With a tie-breaker, its node in each ring that is or may be the latest primary; none if there has been none.
+    /// The tie-breaker node of each ring that is or may be the latest primary. The list is empty if this node has not
+    /// been quorate yet, and `None` without a tie-breaker.
     pub fn tie_holders(&self) -> Option<Vec<NodeId>> {
         let tie_breaker = Some(self.settings.tie_breaker.as_ref()?);
         let forming = self.view.synchronizing.then(|| self.as_primary());
@@ -255,7 +262,7 @@ impl LocalState {
         self.settings.last_man_standing && (members >= needed && shrank || members <= needed && may_win_tie)
     }
 
-    /// Applies an operator's command to the vote table; false for other messages and for unknown nodes.
+    /// Applies an operator's command to the vote table. Returns false for other messages and for unknown nodes.
     pub fn apply_command(&mut self, message: &Message, context: &mut Context<'_>) -> bool {
         match *message {
             Message::Expect { votes, .. } => {
@@ -278,7 +285,7 @@ impl LocalState {
         self.nodes.votes(self.device.has_voted())
     }
 
-    /// Raises the expected votes to those of the members and the device, and returns the latter.
+    /// Raises the expected votes to at least the total of the members and the device, and returns that total.
     pub fn raise_expected(&mut self, context: &mut Context<'_>) -> Votes {
         // The device's votes belong to the cluster whether or not they are cast for this ring.
         let all = self.nodes.votes(self.nodes.device_votes > 0);
@@ -323,7 +330,7 @@ impl LocalState {
         set_key(context, "highest_node_id", Value::U32(highest.0));
     }
 
-    /// Every verdict passes through here; true if it has changed.
+    /// Sets the verdict, and returns true if it has changed. Every verdict must pass through here.
     pub fn set_verdict(&mut self, quorate: bool, context: &mut Context<'_>) -> bool {
         if let Some(withheld) = &mut self.withheld {
             *withheld = quorate;
@@ -355,7 +362,7 @@ impl LocalState {
         Primary { epoch: Epoch::of(self.view.ring), members }
     }
 
-    /// Whether the current ring could be quorate, judged without the reports of the other members.
+    /// Whether the current ring could be quorate, estimated without the reports of the other members.
     pub fn could_be_quorate(&self) -> bool {
         let (members, tie_breaker) = (&self.view.members, self.settings.tie_breaker.as_ref());
         let lapsed = self.is_lowered() && !self.history.may_succeed(members, tie_breaker);
@@ -376,7 +383,8 @@ impl LocalState {
         let settings = &self.settings;
         let tie_breaker = settings.tie_breaker.as_ref();
         let holder = tie_breaker.and_then(|_| self.as_primary().holder(tie_breaker));
-        // `Settings` checks the parity only of a nodelist.
+        // `Settings` disables a tie-breaker for an odd total only if there is a nodelist. Without one, an odd tie needs
+        // `wait_for_all` or a lowered threshold.
         let odd_ties = settings.wait_for_all || self.is_lowered() || !self.options.nodes.is_empty();
         let flags = [
             (self.two_node(), claim::TWO_NODE),
@@ -401,7 +409,7 @@ impl LocalState {
         }
     }
 
-    /// Sends this node's state, with additional bits of [`claim`].
+    /// Multicasts this node's nodeinfo. `claims` are [`claim`] bits to set in addition to those of its state.
     pub fn send_nodeinfo(&mut self, claims: u32, context: &mut Context<'_>) {
         let report = Some(self.report(claims));
         let quorate = if self.quorate { flag::QUORATE } else { 0 };
@@ -451,7 +459,7 @@ impl LocalState {
 
     pub fn quorum_event(&self, cookie: u64) -> Event {
         let nodes = self.nodes.iter().map(|voter| NodeState { node: voter.node, state: voter.presence as u32 });
-        // Corosync gives the device no state.
+        // corosync lists the device with state 0.
         let device = self.device.is_registered().then_some(NodeState { node: DEVICE_ID, state: 0 });
         let nodes = nodes.chain(device).collect();
         Event::Quorum { context: cookie, quorate: self.shows_quorum(), ring: self.view.ring, nodes }

@@ -1,4 +1,4 @@
-//! The connected clients, and the notifications that each has asked for.
+//! The connected votequorum clients, and the notifications that each has asked for.
 
 use evensong_proto::ids::ClientId;
 use evensong_proto::votequorum::Event;
@@ -9,7 +9,7 @@ use crate::service::context::Context;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Subscription {
-    /// The client's value, which every event returns.
+    /// The `context` argument of `votequorum_trackstart`, which is returned in every event.
     pub cookie: u64,
     /// Whether it also receives the members of each new ring.
     pub nodelist: bool,
@@ -31,7 +31,7 @@ impl Subscribers {
         self.0.get(client).is_some()
     }
 
-    /// Fails if the client has a subscription, even if it asks for none.
+    /// Starts tracking. Fails with `CS_ERR_EXIST` if the client already tracks, even if `subscription` is `None`.
     pub fn start(&mut self, client: ClientId, subscription: Option<Subscription>) -> Result<(), Status> {
         *self.0.get_mut(client).filter(|slot| slot.is_none()).ok_or(Status::Exist)? = subscription;
         Ok(())

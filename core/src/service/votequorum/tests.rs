@@ -1,5 +1,5 @@
-//! Several services that hear the same messages in the same order, without a ring underneath:
-//! memberships as the tests want them.
+//! The test harness of votequorum: several instances of the service that receive the same messages in the same order.
+//! There is no Totem ring, so the tests set the memberships directly.
 
 mod agreement;
 mod partitions;
@@ -19,11 +19,11 @@ use crate::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
 use crate::service::context::{Maps, Verdict};
 use crate::time::Span;
 
-/// The client that all nodes have; it tracks.
+/// Every node has this client, which tracks changes.
 const CLIENT: ClientId = ClientId(0);
 
 /// One node.
-struct One {
+struct TestNode {
     service: Votequorum,
     config: NodeConfig,
     maps: Maps,
@@ -32,7 +32,7 @@ struct One {
     sends: Vec<Outgoing>,
 }
 
-impl One {
+impl TestNode {
     fn with<T>(&mut self, now: Instant, work: impl FnOnce(&mut Votequorum, &mut Context<'_>) -> T) -> T {
         let mut context = Context {
             now,
@@ -54,23 +54,23 @@ impl One {
     }
 }
 
-/// Nodes and their rings.
+/// The nodes under test.
 struct Cluster {
-    nodes: BTreeMap<u32, One>,
+    nodes: BTreeMap<u32, TestNode>,
     now: Instant,
     seq: u64,
-    /// Whether nodeinfo messages lose their reports, so that nodes count as in a ring with older members.
+    /// Whether to strip evensong's report from nodeinfo messages, so that nodes count as in a ring with corosync.
     mixed: bool,
 }
 
-/// The options of a list of nodes with one vote each.
+/// Options with a nodelist in which each node has one vote.
 fn listed(nodes: std::ops::RangeInclusive<u32>) -> QuorumOptions {
     let nodes = nodes.map(|node| NodeVotes { node: NodeId(node), votes: 1 }).collect();
     QuorumOptions { votequorum: true, nodes, ..QuorumOptions::default() }
 }
 
 impl Cluster {
-    /// All nodes of the list, started, each by itself.
+    /// Starts all nodes of the nodelist, each in a ring of its own.
     fn new(options: &QuorumOptions) -> Cluster {
         let mut cluster = Cluster { nodes: BTreeMap::new(), now: Instant(0), seq: 0, mixed: false };
         for node in &options.nodes {
@@ -79,14 +79,14 @@ impl Cluster {
         cluster
     }
 
-    /// Starts a node, or starts it again: what it knew is gone, but for what it stored.
+    /// Starts or restarts a node. Only its tracked expected votes survive a restart.
     fn start(&mut self, node: u32, options: &QuorumOptions) {
         let tracked = self.nodes.get(&node).map_or(options.tracked_votes, |old| old.service.state.threshold.tracked);
         let quorum = QuorumOptions { tracked_votes: tracked, ..options.clone() };
         let config = NodeConfig { node: NodeId(node), quorum, ..NodeConfig::default() };
         let service = Votequorum::new(&config);
         let (maps, outputs) = (Maps::default(), VecDeque::new());
-        let mut one = One { service, config, maps, outputs, verdicts: Vec::new(), sends: Vec::new() };
+        let mut one = TestNode { service, config, maps, outputs, verdicts: Vec::new(), sends: Vec::new() };
         one.with(self.now, |service, context| {
             service.start(context);
             service.connect(CLIENT, context);
@@ -102,7 +102,7 @@ impl Cluster {
         self.finish(members);
     }
 
-    /// The change to a ring up to where a service may be waited for.
+    /// Forms a ring and starts its synchronization, which [`Cluster::finish`] completes.
     fn begin(&mut self, members: &[u32]) {
         self.seq += 4;
         let members: Vec<NodeId> = members.iter().copied().map(NodeId).collect();
@@ -110,7 +110,7 @@ impl Cluster {
         let change = TotemConfchg { transitional: false, ring, members, left: Vec::new(), joined: Vec::new() };
         let change = Arc::new(change);
         for node in &change.members {
-            let one = self.nodes.get_mut(&node.0).expect("it runs");
+            let one = self.nodes.get_mut(&node.0).expect("a started node");
             one.sends.clear();
             one.with(self.now, |service, context| {
                 service.on_config(&change, context);
@@ -122,26 +122,26 @@ impl Cluster {
 
     fn finish(&mut self, members: &[u32]) {
         for node in members {
-            let one = self.nodes.get_mut(node).expect("it runs");
+            let one = self.nodes.get_mut(node).expect("a started node");
             assert!(one.service.is_through());
             one.with(self.now, |service, context| service.activate(context));
         }
         self.settle();
     }
 
-    /// Everything that was said is heard by all members of the speaker's ring.
+    /// Delivers all sent messages to the members of the sender's ring, until no message is left.
     fn settle(&mut self) {
         loop {
-            let mut said = Vec::new();
+            let mut sent = Vec::new();
             for (node, one) in &mut self.nodes {
-                said.extend(
+                sent.extend(
                     std::mem::take(&mut one.sends).into_iter().map(|exec| (*node, one.service.state.view.ring, exec)),
                 );
             }
-            if said.is_empty() {
+            if sent.is_empty() {
                 return;
             }
-            for (origin, ring, exec) in said {
+            for (origin, ring, exec) in sent {
                 let mut message = exec.as_incoming().expect("valid headers");
                 if self.mixed && message.function == 0 {
                     message.bytes = &message.bytes[..32];
@@ -163,7 +163,7 @@ impl Cluster {
     }
 
     fn ask(&mut self, node: u32, request: Request) -> Result<Option<Answer>, Status> {
-        let one = self.nodes.get_mut(&node).expect("it runs");
+        let one = self.nodes.get_mut(&node).expect("a started node");
         one.outputs.clear();
         let outcome = one.with(self.now, |service, context| service.request(CLIENT, request, context));
         self.settle();
@@ -173,7 +173,7 @@ impl Cluster {
             Outcome::Later => match self.reply(node) {
                 Some(Reply { error: 1, body: ReplyBody::None }) => Ok(None),
                 Some(Reply { error: 14, .. }) => Err(Status::Exist),
-                other => panic!("no answer, or an odd one: {other:?}"),
+                other => panic!("missing or unexpected reply: {other:?}"),
             },
         }
     }
@@ -192,16 +192,16 @@ impl Cluster {
         }
     }
 
-    /// Whether a node has quorum; the quorum service must have been told the same.
+    /// Whether a node is quorate. Also checks that the quorum service has received the same state.
     fn quorate(&self, node: u32) -> bool {
         let one = &self.nodes[&node];
         assert_eq!(one.verdicts.last().is_some_and(|verdict| verdict.quorate), one.service.state.quorate);
         one.service.state.quorate
     }
 
-    /// Events that the client of a node was told since this was last asked.
+    /// The events that a node's client has received since the last call.
     fn events(&mut self, node: u32) -> Vec<Event> {
-        let outputs = std::mem::take(&mut self.nodes.get_mut(&node).expect("it runs").outputs);
+        let outputs = std::mem::take(&mut self.nodes.get_mut(&node).expect("a started node").outputs);
         let event = |output| match output {
             Output::ControlEvent { event, .. } => match *event {
                 ControlEvent::Votequorum(event) => Some(event),

@@ -1,14 +1,15 @@
-//! The messages of votequorum (service 5), offsets from the service header on.
+//! The ring messages of votequorum (service 5). Each field is preceded by its offset from the start of the service
+//! header.
 //!
 //! | function | size | fields |
 //! |---|---|---|
-//! | 0 nodeinfo | 32 | 16 node u32, 0: the sender's device; 20 votes u32; 24 expected votes u32; 28 flags u32; then an optional [`Report`] |
-//! | 1 change | 32 | 16 node u32; 20 value u32; 24 what u8: 1 expected votes, 2 votes, 3 cancel `wait_for_all` |
-//! | 2 device | 280 | 16 u32: 1 registered, 0 not any more; 20 name, 255 bytes |
+//! | 0 nodeinfo | 32 | u32 each: 16 node, 20 votes, 24 expected votes, 28 flags; then an optional [`Report`] |
+//! | 1 reconfigure | 32 | 16 node u32; 20 value u32; 24 kind u8: 1 expected votes, 2 votes, 3 cancel `wait_for_all` |
+//! | 2 device | 280 | 16 u32: 1 registered, 0 unregistered; 20 name, 255 bytes |
 //! | 3 device renamed | 528 | 16 old name, 255 bytes; 271 new name, 255 bytes |
-//! | 4 extra info | 24 and more | 16 node u32; 20 length u32; 24 that many bytes. Corosync 3.1 discards it with a warning. |
+//! | 4 extra info | 24 + n | 16 node u32; 20 length n u32; 24 n bytes. corosync 3.1 discards it with a warning. |
 //!
-//! Names end with a NUL, what follows may be anything.
+//! A name ends with a NUL, and the bytes after it are undefined.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::NodeId;
@@ -18,7 +19,7 @@ use super::report::Report;
 use super::DEVICE_NAME_MAX;
 use crate::wire::service::{begin, SERVICE_HEADER};
 
-/// Number of the service.
+/// The service id.
 pub const SERVICE: u32 = evensong_proto::Service::Votequorum as u32;
 const NAME: usize = DEVICE_NAME_MAX + 1;
 const SHORT: usize = SERVICE_HEADER + 16;
@@ -29,7 +30,7 @@ const _: () = assert!(SHORT == 32 && DEVICE == 280 && RENAMED == 528);
 /// A message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// The state of a node or, with node 0, the votes of its device.
+    /// The state of a node or, with node id 0, the votes of the sender's quorum device.
     NodeInfo {
         /// The node, or 0.
         node: NodeId,
@@ -39,19 +40,19 @@ pub enum Message {
         expected: u32,
         /// Bits of `nodes::flag`.
         flags: u32,
-        /// Absent for a device, and from corosync and release 0.1.0.
+        /// Evensong's extension. It is absent for a device, and in messages from corosync and evensong 0.1.0.
         report: Option<Report>,
     },
-    /// Everybody expects this many votes.
+    /// Sets the expected votes on all members.
     Expect {
         /// The sender.
         node: NodeId,
-        /// The votes.
+        /// The new expected votes.
         votes: u32,
     },
-    /// A node has another number of votes.
+    /// Sets the votes of a node.
     Votes {
-        /// The node; 0: the device.
+        /// The node, or 0 for the quorum device.
         node: NodeId,
         /// Its votes.
         votes: u32,
@@ -61,25 +62,25 @@ pub enum Message {
         /// The sender.
         node: NodeId,
     },
-    /// A device is registered, or is not any more.
+    /// A quorum device was registered or unregistered.
     Device {
-        /// Which of the two.
+        /// True for a registration.
         registered: bool,
         /// Its name.
         name: Vec<u8>,
     },
-    /// The device has another name.
+    /// The quorum device was renamed.
     Renamed {
-        /// Its name so far.
+        /// The old name.
         old: Vec<u8>,
-        /// Its name from now on.
+        /// The new name.
         new: Vec<u8>,
     },
     /// The extra information of a node's device.
     ExtraInfo {
         /// The sender.
         node: NodeId,
-        /// Empty if it has none any more.
+        /// The information; empty if it was removed.
         info: Vec<u8>,
     },
 }
@@ -87,12 +88,12 @@ pub enum Message {
 impl Message {
     /// Appends group header and message.
     pub fn encode(&self, out: &mut Vec<u8>) {
-        let change = |out: &mut Vec<u8>, what: u8, node: NodeId, value: u32| {
+        let change = |out: &mut Vec<u8>, kind: u8, node: NodeId, value: u32| {
             begin(out, SERVICE, 1, SHORT);
             let mut writer = Writer::new(out, Order::NATIVE);
             writer.u32(node.0);
             writer.u32(value);
-            writer.u8(what);
+            writer.u8(kind);
             writer.zeros(7);
         };
         match self {
@@ -131,7 +132,7 @@ impl Message {
         }
     }
 
-    /// Reads a message from its service header on; `None` for what this build does not know.
+    /// Decodes a message that starts at its service header; `None` for an unknown function or operation.
     pub fn decode(function: u32, bytes: &[u8], order: Order) -> Result<Option<Message>, DecodeError> {
         let mut reader = Reader::new(bytes, order);
         reader.skip(SERVICE_HEADER, "service header")?;
@@ -146,9 +147,9 @@ impl Message {
             1 => {
                 let node = NodeId(reader.u32("node")?);
                 let votes = reader.u32("value")?;
-                let what = reader.u8("what")?;
+                let kind = reader.u8("what")?;
                 reader.skip(7, "padding")?;
-                match what {
+                match kind {
                     1 => Message::Expect { node, votes },
                     2 => Message::Votes { node, votes },
                     3 => Message::CancelWait { node },
@@ -187,8 +188,8 @@ fn write_name(writer: &mut Writer<'_>, name: &[u8]) {
 }
 
 fn read_name(reader: &mut Reader<'_>) -> Result<Vec<u8>, DecodeError> {
-    let endless = reader.error("name", Fault::Value);
+    let unterminated = reader.error("name", Fault::Value);
     let bytes = reader.take(NAME, "name")?;
-    let end = bytes.iter().position(|byte| *byte == 0).ok_or(endless)?;
+    let end = bytes.iter().position(|byte| *byte == 0).ok_or(unterminated)?;
     Ok(bytes[..end].to_vec())
 }

@@ -1,4 +1,4 @@
-//! What the options of the file make of each other, as in votequorum(5).
+//! Tests how the quorum options combine into the effective settings, as described in votequorum(5).
 
 use super::*;
 use crate::config::quorum::{DeviceOptions, NodeVotes};
@@ -14,7 +14,7 @@ fn with_device(votes: &[u32], device: Option<u32>) -> QuorumOptions {
     QuorumOptions { device: Some(DeviceOptions { votes: device, ..DeviceOptions::default() }), ..listed(votes) }
 }
 
-/// Votes of this node, of all, of the device.
+/// This node's votes, the expected votes, and the device's votes.
 fn votes(options: &QuorumOptions) -> Result<(u32, u32, Option<u32>), Conflict> {
     Settings::at_start(ME, options).map(|(settings, _)| (settings.votes, settings.expected, settings.device.votes))
 }
@@ -33,8 +33,8 @@ fn votes_come_from_the_list_or_are_set() {
 
 #[test]
 fn votes_of_the_device() {
-    assert_eq!(votes(&with_device(&[1, 1, 1], None)), Ok((1, 5, Some(2))), "one less than the nodes have");
-    assert_eq!(votes(&with_device(&[1, 1], Some(1))), Ok((1, 2, Some(1))), "they are added once all are here");
+    assert_eq!(votes(&with_device(&[1, 1, 1], None)), Ok((1, 5, Some(2))), "the default is the nodes' votes minus one");
+    assert_eq!(votes(&with_device(&[1, 1], Some(1))), Ok((1, 2, Some(1))), "the device's votes are added later");
     assert_eq!(votes(&with_device(&[2, 1], None)), Err(Conflict::DeviceVotesWithUneven));
     let expected = |device, expected| QuorumOptions { expected_votes: Some(expected), ..with_device(&[1, 1], device) };
     assert_eq!(votes(&expected(None, 3)), Err(Conflict::DeviceVotesWithExpected));
@@ -60,9 +60,9 @@ fn options_that_exclude_each_other() {
     }
 }
 
-/// What of tie-breaker, two_node and wait_for_all is left, and what is said about it.
+/// The effective tie-breaker, `two_node` and `wait_for_all`, and the warnings.
 fn features(options: &QuorumOptions) -> (Option<u32>, bool, bool, Vec<Remark>) {
-    let (settings, remarks) = Settings::at_start(ME, options).expect("nothing contradicts itself");
+    let (settings, remarks) = Settings::at_start(ME, options).expect("the options do not conflict");
     let tie_breaker = settings.tie_breaker.as_ref().map(TieBreaker::number);
     (tie_breaker, settings.two_node, settings.wait_for_all, remarks)
 }
@@ -76,7 +76,8 @@ fn wait_for_all_follows_two_node_unless_it_is_set() {
     assert_eq!(features(&both), (Some(1), false, true, vec![Remark::TwoNodeOff]));
 }
 
-/// Case B45: of an odd number of nodes, the larger part could form again next to the tie-breaker's.
+/// Case B45 of docs/CASES.md: with an odd number of nodes, the larger part could become quorate beside the part that
+/// has won the tie.
 #[test]
 fn b45_no_tie_breaker_for_odd_clusters_without_wait_for_all() {
     for nodes in 2..=7 {
@@ -89,7 +90,7 @@ fn b45_no_tie_breaker_for_odd_clusters_without_wait_for_all() {
 }
 
 #[test]
-fn nodes_that_break_ties() {
+fn auto_tie_breaker_node_is_parsed() {
     let chosen = |text: &str, on| QuorumOptions {
         auto_tie_breaker: on,
         auto_tie_breaker_node: Some(text.to_owned()),
@@ -109,33 +110,33 @@ fn nodes_that_break_ties() {
 }
 
 #[test]
-fn at_run_time_the_device_gives_way() {
+fn a_conflict_at_run_time_disables_the_device() {
     let (mut settings, _) = Settings::at_start(ME, &QuorumOptions { last_man_standing: true, ..listed(&[1, 1]) })
-        .expect("nothing contradicts itself");
+        .expect("the options do not conflict");
     let remarks = settings.renew(ME, &with_device(&[1, 1], None), 0, false);
     assert_eq!(remarks, [Remark::Conflict(Conflict::DeviceAndLastMan)]);
     assert!(!settings.device.may_vote && settings.last_man_standing);
     let before = settings.clone();
     assert_eq!(settings.renew(ME, &listed(&[]), 0, false), [Remark::Conflict(Conflict::NoVotes)]);
-    assert_eq!(settings, before, "nothing of it is used");
+    assert_eq!(settings, before, "a fatal conflict must keep the old settings");
 
-    let (mut settings, _) = Settings::at_start(ME, &with_device(&[1, 1], None)).expect("nothing contradicts itself");
+    let (mut settings, _) = Settings::at_start(ME, &with_device(&[1, 1], None)).expect("the options do not conflict");
     let two = QuorumOptions { two_node: true, ..with_device(&[1, 1], None) };
     assert_eq!(settings.renew(ME, &two, 0, true), [Remark::Conflict(Conflict::DeviceAndTwoNode)]);
-    assert_eq!((settings.two_node, settings.device.may_vote), (false, true), "one that votes goes on");
+    assert_eq!((settings.two_node, settings.device.may_vote), (false, true), "a registered device keeps voting");
     settings.renew(ME, &two, 0, false);
     assert_eq!((settings.two_node, settings.device.may_vote), (true, false));
 }
 
 #[test]
-fn what_was_expected_once_is_expected_at_least() {
+fn tracked_votes_are_a_lower_bound_of_the_expected_votes() {
     let tracked = |tracked_votes| QuorumOptions { expected_votes_tracking: true, tracked_votes, ..listed(&[1, 1, 1]) };
     for (remembered, expected) in [(0, 3), (2, 3), (8, 8)] {
         assert_eq!(votes(&tracked(remembered)), Ok((1, expected, Some(0))));
         let few = QuorumOptions { expected_votes: Some(2), ..tracked(remembered) };
-        assert_eq!(votes(&few), Ok((1, expected, Some(0))), "never fewer than the list has");
+        assert_eq!(votes(&few), Ok((1, expected, Some(0))), "at least the nodelist's votes are expected");
     }
-    let (mut settings, _) = Settings::at_start(ME, &tracked(0)).expect("nothing contradicts itself");
+    let (mut settings, _) = Settings::at_start(ME, &tracked(0)).expect("the options do not conflict");
     settings.renew(ME, &tracked(0), 5, false);
     assert_eq!(settings.expected, 5);
 }

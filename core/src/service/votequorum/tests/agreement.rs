@@ -1,10 +1,14 @@
-//! Histories in which members disagreed or two rings were quorate, each with its correct verdicts.
+//! Sequences of membership changes that could make the members of a ring disagree on quorum, or make two rings quorate.
+//! Each test states the correct result. A *primary* is a ring that was quorate.
 
 use super::*;
 
-/// Runs steps from the complete ring. `12+` forms a ring that must be quorate on all members, `12-` one that must
-/// not be, and `12?` one whose synchronization is interrupted; `1!` completes it on node 1.
-/// `r12` restarts nodes and `w` lets the window expire.
+/// Forms the ring of all nodes, and then runs `steps`, in which each digit is a node id:
+///
+/// - `12+` forms a ring that must be quorate on all members, and `12-` one that must not be.
+/// - `12?` forms a ring whose synchronization is interrupted, and `1!` completes it on node 1 only.
+/// - `r12` restarts nodes.
+/// - `w` lets `last_man_standing_window` expire.
 fn play(nodes: u32, options: &QuorumOptions, steps: &str) -> Cluster {
     let mut cluster = Cluster::new(options);
     (1..=nodes).for_each(|node| cluster.start(node, options));
@@ -36,7 +40,7 @@ fn last_man(nodes: u32, wait: bool) -> QuorumOptions {
 }
 
 fn reload(cluster: &mut Cluster, node: u32, options: &QuorumOptions) {
-    let one = cluster.nodes.get_mut(&node).expect("it runs");
+    let one = cluster.nodes.get_mut(&node).expect("a started node");
     one.service.state.options = options.clone();
     one.with(cluster.now, |service, context| service.state.reload(context));
     cluster.settle();

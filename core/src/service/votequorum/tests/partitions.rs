@@ -1,10 +1,11 @@
-//! Small clusters, enumerated: every way to fall apart, with every option.
+//! Checks quorum in every possible partition of small clusters, with each combination of options. The case numbers
+//! refer to docs/CASES.md.
 
 use proptest::prelude::*;
 
 use super::*;
 
-/// Every way to put `count` nodes into up to `parts` parts.
+/// Every way to split `count` nodes into at most `parts` partitions.
 fn splits(count: u32, parts: usize) -> Vec<Vec<Vec<u32>>> {
     let mut all: Vec<Vec<Vec<u32>>> = vec![vec![]];
     for node in 1..=count {
@@ -46,7 +47,7 @@ fn options(count: u32) -> Vec<(&'static str, QuorumOptions)> {
     ]
 }
 
-/// Which of the parts have quorum; all members of a part must say the same.
+/// The partitions that are quorate. Also checks that the members of each partition agree.
 fn quorate<'a>(cluster: &Cluster, parts: &'a [Vec<u32>]) -> Vec<&'a [u32]> {
     let verdict = |part: &&Vec<u32>| {
         let says = |wanted: bool| part.iter().any(|node| cluster.quorate(*node) == wanted);
@@ -56,7 +57,7 @@ fn quorate<'a>(cluster: &Cluster, parts: &'a [Vec<u32>]) -> Vec<&'a [u32]> {
     parts.iter().filter(verdict).map(Vec::as_slice).collect()
 }
 
-/// What votequorum(5) says about a part of a cluster that was whole a moment ago.
+/// Whether votequorum(5) grants quorum to a partition of a cluster that was complete until now.
 fn expected(name: &str, count: u32, part: &[u32]) -> bool {
     let size = part.len() as u32;
     let waits = name.contains("waiting");
@@ -70,9 +71,9 @@ fn expected(name: &str, count: u32, part: &[u32]) -> bool {
     size > count / 2 || half && tie_breaker.is_some_and(|node| part.contains(&node))
 }
 
-/// Case B45, its table: 2 to 6 nodes fall into two or three parts.
+/// Case B45: clusters of 2 to 6 nodes split into two or three partitions.
 #[test]
-fn b45_a_cluster_that_falls_apart() {
+fn b45_every_partition_of_a_cluster() {
     let mut seen = 0;
     for (count, mixed) in (2..=6).map(|count| (count, false)).chain((2..=5).map(|count| (count, true))) {
         for (name, options) in options(count) {
@@ -80,7 +81,7 @@ fn b45_a_cluster_that_falls_apart() {
                 let mut cluster = Cluster { mixed, ..Cluster::new(&options) };
                 let all: Vec<u32> = (1..=count).collect();
                 cluster.ring(&all);
-                assert_eq!(quorate(&cluster, std::slice::from_ref(&all)).len(), 1, "{name}: all are there");
+                assert_eq!(quorate(&cluster, std::slice::from_ref(&all)).len(), 1, "{name}: complete ring");
                 parts.iter().for_each(|part| cluster.ring(part));
                 let quorate = quorate(&cluster, &parts);
                 assert!(quorate.len() < 2, "{name}: {quorate:?} of {count}");
@@ -88,7 +89,7 @@ fn b45_a_cluster_that_falls_apart() {
                     let is = quorate.contains(&part.as_slice());
                     assert_eq!(is, expected(name, count, part), "{name}: {part:?} of {parts:?}");
                 }
-                // And together again.
+                // The partitions merge again.
                 cluster.ring(&all);
                 assert!(cluster.quorate(1));
                 seen += 1;
@@ -98,22 +99,22 @@ fn b45_a_cluster_that_falls_apart() {
     assert!(seen > 1500, "{seen}");
 }
 
-/// Case B45: a part whose ring breaks and comes about again, once before it is worked off, is the part that it
-/// was. Who was there when there was quorum last may still have it elsewhere.
+/// Case B45: a partition keeps its quorum state when its ring forms again, even if synchronization is interrupted in
+/// between. The other members of the last quorate ring may still be quorate elsewhere.
 #[test]
-fn b45_parts_that_form_their_rings_anew() {
+fn b45_partitions_that_form_their_rings_again() {
     for (count, mixed) in (2..=6).map(|count| (count, false)).chain((2..=5).map(|count| (count, true))) {
         for (name, options) in options(count) {
             for parts in splits(count, 2) {
                 let mut cluster = Cluster { mixed, ..Cluster::new(&options) };
                 cluster.ring(&(1..=count).collect::<Vec<_>>());
-                for turn in 0..3 {
+                for step in 0..3 {
                     parts.iter().for_each(|part| cluster.begin(part));
                     parts.iter().for_each(|part| cluster.ring(part));
                     let quorate = quorate(&cluster, &parts);
                     for part in &parts {
                         let is = quorate.contains(&part.as_slice());
-                        assert_eq!(is, expected(name, count, part), "{name}: {part:?} of {parts:?}, turn {turn}");
+                        assert_eq!(is, expected(name, count, part), "{name}: {part:?} of {parts:?}, round {step}");
                     }
                 }
             }
@@ -121,9 +122,9 @@ fn b45_parts_that_form_their_rings_anew() {
     }
 }
 
-/// Case B45 with nodes of one to three votes: a tie-breaker gives nothing to a part when the others can have quorum.
+/// Case B45 with one to three votes per node: a tie-breaker must not grant quorum if the other nodes can have it.
 #[test]
-fn b45_a_tie_breaker_between_nodes_with_other_votes() {
+fn b45_a_tie_breaker_with_unequal_votes() {
     for (count, all) in (2..=4).flat_map(|count| (0..3_u32.pow(count)).map(move |all| (count, all))) {
         for (name, mut options) in options(count).into_iter().filter(|(_, options)| options.auto_tie_breaker) {
             (0..count).for_each(|node| options.nodes[node as usize].votes = 1 + all / 3_u32.pow(node) % 3);
@@ -138,47 +139,47 @@ fn b45_a_tie_breaker_between_nodes_with_other_votes() {
     }
 }
 
-/// One step of a cluster's life: who is restarted, and who is with whom then.
+/// One step of a random history: the nodes that restart, and the partition of each node afterwards.
 #[derive(Clone, Debug)]
-struct Turn {
+struct Step {
     restarted: Vec<bool>,
-    /// Before that, all of them see each other, but not long enough.
-    glimpse: bool,
+    /// Whether all nodes first form one ring, whose synchronization is interrupted.
+    interrupted_merge: bool,
     parts: Vec<usize>,
 }
 
-fn life(count: u32) -> impl Strategy<Value = Vec<Turn>> {
+fn random_history(count: u32) -> impl Strategy<Value = Vec<Step>> {
     let count = count as usize;
     let restarted = prop::collection::vec(prop::bool::weighted(0.3), count);
     let parts = prop::collection::vec(0..2_usize, count);
-    let turn = (restarted, prop::bool::weighted(0.3), parts);
-    prop::collection::vec(turn.prop_map(|(restarted, glimpse, parts)| Turn { restarted, glimpse, parts }), 1..8)
+    let step = (restarted, prop::bool::weighted(0.3), parts);
+    prop::collection::vec(step.prop_map(|(restarted, interrupted_merge, parts)| Step { restarted, interrupted_merge, parts }), 1..8)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whatever happens to a cluster, and in whatever order: no two parts have quorum, and all
-    /// members of a part agree. A tie-breaker promises that only for a cluster that was whole: with
-    /// the next split, halves of different memberships could each have the one they remember.
+    /// In any history, no two partitions are quorate, and the members of a partition agree. With a tie-breaker, the
+    /// cluster merges after each split. Otherwise halves that remember different memberships could each contain the
+    /// tie-breaker node that they remember.
     #[test]
-    fn never_two_with_quorum((count, which, life) in (2..=6_u32, 0..10_usize).prop_flat_map(|(count, which)| {
-        (Just(count), Just(which), life(count))
+    fn never_two_with_quorum((count, which, random_history) in (2..=6_u32, 0..10_usize).prop_flat_map(|(count, which)| {
+        (Just(count), Just(which), random_history(count))
     })) {
         let (name, options) = options(count).swap_remove(which);
         let mut cluster = Cluster::new(&options);
         cluster.ring(&(1..=count).collect::<Vec<_>>());
-        for turn in life {
+        for step in random_history {
             let mut parts = vec![Vec::new(); 2];
             for node in 1..=count {
                 let at = node as usize - 1;
-                if turn.restarted[at] {
+                if step.restarted[at] {
                     cluster.start(node, &options);
                 }
-                parts[turn.parts[at]].push(node);
+                parts[step.parts[at]].push(node);
             }
             parts.retain(|part| !part.is_empty());
-            if turn.glimpse {
+            if step.interrupted_merge {
                 cluster.begin(&(1..=count).collect::<Vec<_>>());
             }
             parts.iter().for_each(|part| cluster.ring(part));

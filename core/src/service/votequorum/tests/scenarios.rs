@@ -1,10 +1,11 @@
-//! What happens over time: the examples of votequorum(5), the device, requests of programs.
+//! Scenario tests of votequorum: the examples of votequorum(5), the quorum device, and client requests. The case
+//! numbers refer to docs/CASES.md.
 
 use super::*;
 
 const DEVICE: &[u8] = b"QDEV";
 
-/// Expected votes, votes here, votes needed.
+/// The expected votes, the votes present, and the votes needed for quorum.
 fn votes(cluster: &mut Cluster, node: u32) -> (u32, u32, u32) {
     let info = cluster.info(node, 0);
     (info.highest_expected, info.total, info.quorum)
@@ -31,7 +32,7 @@ fn b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     cluster.start(2, &options);
     cluster.ring(&[1]);
     assert_eq!((cluster.quorate(1), cluster.quorate(2)), (true, false));
-    // The ring with node 1 is lost before it is worked off.
+    // The ring with node 1 is lost before its synchronization completes.
     cluster.begin(&[1, 2]);
     cluster.ring(&[2]);
     assert!(!cluster.quorate(2));
@@ -39,7 +40,7 @@ fn b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     assert!(cluster.quorate(2));
 }
 
-/// Case B47: from three nodes to two while they run, and two that are started apart afterwards.
+/// Case B47: a running cluster is reconfigured from three nodes to `two_node`, and both nodes then restart separately.
 #[test]
 fn b47_two_nodes_wait_for_each_other_also_when_they_were_three() {
     let mut cluster = Cluster::new(&listed(1..=3));
@@ -47,7 +48,7 @@ fn b47_two_nodes_wait_for_each_other_also_when_they_were_three() {
     cluster.ring(&[1, 2]);
     let two = QuorumOptions { two_node: true, ..listed(1..=2) };
     for node in [1, 2] {
-        let one = cluster.nodes.get_mut(&node).expect("it runs");
+        let one = cluster.nodes.get_mut(&node).expect("a started node");
         one.config.quorum = two.clone();
         one.with(cluster.now, |service, context| service.on_reconfigure(context));
         cluster.settle();
@@ -67,8 +68,8 @@ fn an_operator_ends_the_wait() {
     let mut cluster = Cluster::new(&QuorumOptions { wait_for_all: Some(true), ..listed(1..=3) });
     cluster.ring(&[1, 2]);
     assert!(!cluster.quorate(1));
-    let one = cluster.nodes.get_mut(&2).expect("it runs");
-    one.with(cluster.now, |_, context| context.maps.config.set(CANCEL_WAIT, Value::U8(1))).expect("a good key");
+    let one = cluster.nodes.get_mut(&2).expect("a started node");
+    one.with(cluster.now, |_, context| context.maps.config.set(CANCEL_WAIT, Value::U8(1))).expect("a valid key");
     cluster.settle();
     assert_eq!((cluster.quorate(1), cluster.quorate(2)), (true, true));
     assert_eq!(cluster.nodes[&2].maps.config.get(CANCEL_WAIT), Some(&Value::U8(0)));
@@ -76,7 +77,7 @@ fn an_operator_ends_the_wait() {
 
 /// The example of votequorum(5): from eight nodes down to two, and, with a tie-breaker, to one.
 #[test]
-fn the_last_man_stands() {
+fn last_man_standing_lowers_the_expected_votes() {
     let options = QuorumOptions { last_man_standing: true, ..listed(1..=8) };
     for tie_breaker in [false, true] {
         let mut cluster = Cluster::new(&QuorumOptions { auto_tie_breaker: tie_breaker, ..options.clone() });
@@ -86,7 +87,7 @@ fn the_last_man_stands() {
             cluster.ring(&(1..=members).collect::<Vec<_>>());
             assert!(cluster.quorate(1));
             cluster.pass(9_999);
-            assert_ne!(votes(&mut cluster, 1).0, members, "not yet");
+            assert_ne!(votes(&mut cluster, 1).0, members, "the window has not expired yet");
             cluster.pass(1);
             assert_eq!(votes(&mut cluster, members), (members, members, needed));
         }
@@ -95,10 +96,10 @@ fn the_last_man_stands() {
     }
 }
 
-/// The window of an earlier loss ends while the cluster falls apart further: nobody is forgotten before it is known
-/// who still has quorum.
+/// The window of an earlier failure expires while the cluster splits further. No node may be dropped from the expected
+/// votes before it is known which partition is still quorate.
 #[test]
-fn the_last_man_does_not_stand_in_two_places() {
+fn last_man_standing_waits_for_synchronization() {
     let mut cluster = Cluster::new(&QuorumOptions { last_man_standing: true, ..listed(1..=8) });
     cluster.ring(&[1, 2, 3, 4, 5, 6, 7, 8]);
     cluster.ring(&[1, 2, 3, 4, 5]);
@@ -112,7 +113,7 @@ fn the_last_man_does_not_stand_in_two_places() {
 }
 
 #[test]
-fn the_last_man_needs_equal_votes() {
+fn last_man_standing_needs_one_vote_per_node() {
     let mut options = QuorumOptions { last_man_standing: true, ..listed(1..=3) };
     options.nodes[2].votes = 2;
     let mut cluster = Cluster::new(&options);
@@ -123,31 +124,31 @@ fn the_last_man_needs_equal_votes() {
     assert_eq!(votes(&mut cluster, 1), (4, 3, 3));
 }
 
-/// The example of votequorum(5): nodes that were added leave in order again.
+/// The example of votequorum(5) for `allow_downscale`: nodes that were added shut down cleanly again.
 #[test]
-fn nodes_that_leave_in_order_do_not_count() {
+fn nodes_that_shut_down_cleanly_are_no_longer_expected() {
     let options = QuorumOptions { allow_downscale: true, ..listed(1..=3) };
     let mut cluster = Cluster::new(&options);
     (4..=6).for_each(|node| cluster.start(node, &options));
     cluster.ring(&[1, 2, 3, 4, 5, 6]);
     assert_eq!(votes(&mut cluster, 1), (6, 6, 4));
     for (leaves, expected, needed) in [(6, 5, 3), (5, 4, 3), (4, 3, 2), (3, 2, 2)] {
-        let one = cluster.nodes.get_mut(&leaves).expect("it runs");
+        let one = cluster.nodes.get_mut(&leaves).expect("a started node");
         one.with(cluster.now, |service, context| service.leave(context));
         cluster.settle();
         cluster.events(1);
         let here: Vec<u32> = (1..leaves).collect();
         assert_eq!(cluster.info(1, leaves).state, 3, "leaving");
         cluster.ring(&here);
-        assert_eq!(cluster.info(1, leaves).state, 2, "gone");
+        assert_eq!(cluster.info(1, leaves).state, 2, "dead");
         assert_eq!(votes(&mut cluster, 1), (expected, leaves - 1, needed), "without {leaves}");
     }
-    // What was expected at most is remembered, and counts after a restart.
+    // The highest expected votes are stored, and apply after a restart.
     cluster.start(1, &options);
     assert_eq!((votes(&mut cluster, 1).0, cluster.quorate(1)), (6, false));
 }
 
-/// What a node remembers is for where nobody knows better: it does not take quorum from a cluster that has it.
+/// A node's stored expected votes apply only while it is not quorate. They must not take quorum from the ring it joins.
 #[test]
 fn a_node_that_remembers_more_votes_comes_back_to_a_cluster_with_quorum() {
     let options = QuorumOptions { allow_downscale: true, ..listed(1..=3) };
@@ -156,7 +157,7 @@ fn a_node_that_remembers_more_votes_comes_back_to_a_cluster_with_quorum() {
         (4..=6).for_each(|node| cluster.start(node, &options));
         cluster.ring(&[1, 2, 3, 4, 5, 6]);
         for leaves in [6, 5, 4] {
-            let one = cluster.nodes.get_mut(&leaves).expect("it runs");
+            let one = cluster.nodes.get_mut(&leaves).expect("a started node");
             one.with(cluster.now, |service, context| service.leave(context));
             cluster.settle();
             cluster.ring(&(1..leaves).collect::<Vec<_>>());
@@ -173,7 +174,7 @@ fn a_node_that_remembers_more_votes_comes_back_to_a_cluster_with_quorum() {
     }
 }
 
-/// Case B49: what may be expected. A refused value leaves nothing behind.
+/// Case B49: invalid expected votes are rejected, and change nothing.
 #[test]
 fn b49_expected_votes_are_checked() {
     let mut cluster = Cluster::new(&listed(1..=3));
@@ -190,7 +191,7 @@ fn b49_expected_votes_are_checked() {
     cluster.ring(&[1]);
     assert!(!cluster.quorate(1));
     assert_eq!(set(&mut cluster, 1, 0), Err(Status::InvalidParam));
-    assert_eq!(set(&mut cluster, 1, 1), Ok(None), "a node without quorum may be told to go on");
+    assert_eq!(set(&mut cluster, 1, 1), Ok(None), "an inquorate node may lower its expected votes");
     assert!(cluster.quorate(1));
     assert_eq!(votes(&mut cluster, 1), (1, 1, 1));
 }
@@ -205,14 +206,14 @@ fn votes_of_a_node() {
     assert!((1..=3).all(|node| votes(&mut cluster, node) == (5, 5, 3)));
     cluster.ring(&[1, 2]);
     assert!(!cluster.quorate(1));
-    assert_eq!(set(&mut cluster, 2, 1), Err(Status::InvalidParam), "too few are here for what is expected");
+    assert_eq!(set(&mut cluster, 2, 1), Err(Status::InvalidParam), "the ring would be inquorate");
     assert_eq!(set(&mut cluster, 2, 3), Ok(None));
     assert_eq!((cluster.quorate(1), votes(&mut cluster, 1)), (true, (5, 4, 3)));
 }
 
-/// The most that any member expects counts; who has quorum knows better.
+/// If members differ in their expected votes, the value of the quorate members overrides a higher one.
 #[test]
-fn nodes_with_other_opinions() {
+fn quorate_members_set_the_expected_votes() {
     let mut cluster = Cluster::new(&listed(1..=3));
     cluster.start(3, &QuorumOptions { expected_votes: Some(9), ..listed(1..=3) });
     cluster.ring(&[1, 2]);
@@ -222,19 +223,19 @@ fn nodes_with_other_opinions() {
 }
 
 #[test]
-fn what_programs_are_told() {
+fn tracking_clients_receive_events() {
     let mut cluster = Cluster::new(&listed(1..=3));
     cluster.events(1);
     cluster.begin(&[1, 2]);
     let ring = RingId { rep: NodeId(1), seq: cluster.seq };
     let members = vec![NodeId(1), NodeId(2)];
-    assert_eq!(cluster.events(1), [Event::Nodes { context: 7, ring, members }], "members first");
+    assert_eq!(cluster.events(1), [Event::Nodes { context: 7, ring, members }], "the node list event comes first");
     cluster.finish(&[1, 2]);
     let state = |node, state| NodeState { node: NodeId(node), state };
-    // In the order of the original: the highest goes before the last.
+    // The nodes are in corosync's order, which inserts a new highest id before the last entry.
     let nodes = vec![state(2, 1), state(1, 1)];
     assert_eq!(cluster.events(1), [Event::Quorum { context: 7, quorate: true, ring, nodes }]);
-    cluster.ask(1, Request::SetExpected { votes: 2 }).expect("as many as there are");
+    cluster.ask(1, Request::SetExpected { votes: 2 }).expect("equal to the votes present");
     assert!(cluster.events(1).contains(&Event::Expected { context: 7, votes: 2 }));
     assert_eq!(cluster.ask(1, Request::TrackStart { context: 8, flags: 4, lists: true }), Err(Status::Exist));
     assert_eq!(cluster.ask(1, Request::TrackStop), Ok(None));
@@ -243,10 +244,10 @@ fn what_programs_are_told() {
     assert_eq!(cluster.events(1), []);
     assert_eq!(cluster.ask(1, Request::Info { node: NodeId(5) }), Err(Status::NotExist));
     assert_eq!((cluster.info(1, 2).state, cluster.info(1, 0).node), (2, NodeId(1)));
-    cluster.ask(1, Request::TrackStart { context: 9, flags: 2, lists: false }).expect("it does not track");
+    cluster.ask(1, Request::TrackStart { context: 9, flags: 2, lists: false }).expect("the client is not tracking");
     cluster.ring(&[1, 2]);
-    let told = cluster.events(1);
-    assert!(told.len() == 2 && told.iter().all(|event| matches!(event, Event::Quorum { context: 9, .. })), "{told:?}");
+    let events_received = cluster.events(1);
+    assert!(events_received.len() == 2 && events_received.iter().all(|event| matches!(event, Event::Quorum { context: 9, .. })), "{events_received:?}");
 }
 
 fn with_device() -> QuorumOptions {
@@ -258,7 +259,7 @@ fn poll(cluster: &mut Cluster, node: u32, votes: bool) -> Result<Option<Answer>,
     cluster.ask(node, Request::Poll { name: DEVICE.to_vec(), votes, ring })
 }
 
-/// Two nodes and a device on each, all of which vote.
+/// Two nodes, each with a registered quorum device that votes.
 fn two_with_device() -> Cluster {
     let mut cluster = Cluster::new(&with_device());
     cluster.ring(&[1, 2]);
@@ -276,23 +277,23 @@ fn the_device_decides_between_halves() {
     assert_eq!(flags(&mut cluster, 1), 2 | 64 | 128 | 256);
     for node in [1, 2] {
         cluster.begin(&[node]);
-        assert!(!cluster.nodes[&node].service.is_through(), "its word on this ring is waited for");
+        assert!(!cluster.nodes[&node].service.is_through(), "synchronization must wait for the device");
         assert_eq!(poll(&mut cluster, node, node == 2), Ok(None));
         cluster.finish(&[node]);
     }
     assert_eq!((cluster.quorate(1), cluster.quorate(2)), (false, true));
     assert_eq!(poll(&mut cluster, 2, false), Ok(None));
-    assert!(!cluster.quorate(2), "it has taken its vote back");
+    assert!(!cluster.quorate(2), "the device has withdrawn its vote");
 }
 
 #[test]
-fn a_device_that_says_nothing_has_no_vote() {
+fn a_device_that_stops_polling_loses_its_vote() {
     let mut cluster = two_with_device();
     cluster.pass(9_999);
     assert_eq!(votes(&mut cluster, 1).1, 3);
     cluster.pass(1);
     assert_eq!((votes(&mut cluster, 1).1, flags(&mut cluster, 1)), (2, 2 | 64));
-    poll(&mut cluster, 1, true).expect("it is back");
+    poll(&mut cluster, 1, true).expect("the device is still registered");
     assert_eq!(votes(&mut cluster, 1).1, 3);
     cluster.begin(&[1]);
     cluster.pass(29_999);
@@ -303,7 +304,7 @@ fn a_device_that_says_nothing_has_no_vote() {
 }
 
 #[test]
-fn the_device_is_called_by_its_name() {
+fn device_requests_need_the_registered_name() {
     let mut cluster = Cluster::new(&with_device());
     cluster.ring(&[1, 2]);
     let (own, other) = (DEVICE.to_vec(), b"other".to_vec());
@@ -312,14 +313,14 @@ fn the_device_is_called_by_its_name() {
         assert_eq!(cluster.ask(1, Request::Register { name: bad }), Err(Status::InvalidParam));
     }
     assert_eq!(cluster.ask(1, Request::Register { name: own.clone() }), Ok(None));
-    assert_eq!(cluster.ask(1, Request::Register { name: own.clone() }), Ok(None), "the same again");
+    assert_eq!(cluster.ask(1, Request::Register { name: own.clone() }), Ok(None), "a repeated registration");
     assert_eq!(cluster.ask(1, Request::Register { name: other.clone() }), Err(Status::Exist));
-    assert_eq!(cluster.ask(2, Request::Register { name: other.clone() }), Err(Status::Exist), "all know it");
+    assert_eq!(cluster.ask(2, Request::Register { name: other.clone() }), Err(Status::Exist), "one name per cluster");
     assert_eq!(cluster.ask(1, Request::Unregister { name: other.clone() }), Err(Status::InvalidParam));
     let ring = Some(RingId::default());
     assert_eq!(cluster.ask(1, Request::Poll { name: own.clone(), votes: true, ring }), Err(Status::MessageError));
     let old = Request::Poll { name: own.clone(), votes: true, ring: None };
-    assert_eq!(cluster.ask(1, old), Ok(None), "devices that know of no ring");
+    assert_eq!(cluster.ask(1, old), Ok(None), "a poll without a ring id is accepted");
     let rename = Request::Rename { old: own.clone(), new: other.clone() };
     assert_eq!(cluster.ask(2, rename.clone()), Err(Status::NotExist));
     assert_eq!(cluster.ask(1, rename), Ok(None));
@@ -329,29 +330,29 @@ fn the_device_is_called_by_its_name() {
     assert_eq!(cluster.ask(2, Request::Register { name: own }), Ok(None));
 }
 
-/// The vote of the device is enough for the last node of a cluster, where it says so.
+/// With `master_wins`, the device's vote alone makes a node quorate.
 #[test]
-fn the_master_wins() {
+fn master_wins_grants_quorum() {
     let mut cluster = Cluster::new(&QuorumOptions { expected_votes: Some(5), ..with_device() });
     cluster.ring(&[1, 2]);
-    cluster.ask(1, Request::Register { name: DEVICE.to_vec() }).expect("it may vote");
-    poll(&mut cluster, 1, true).expect("it is registered");
+    cluster.ask(1, Request::Register { name: DEVICE.to_vec() }).expect("a device is allowed");
+    poll(&mut cluster, 1, true).expect("the device is registered");
     cluster.begin(&[1]);
-    poll(&mut cluster, 1, true).expect("it is registered");
+    poll(&mut cluster, 1, true).expect("the device is registered");
     cluster.finish(&[1]);
     assert!(!cluster.quorate(1), "2 of 5");
     let wins = |wins| Request::MasterWins { name: DEVICE.to_vec(), wins };
-    cluster.ask(1, wins(true)).expect("it is registered");
-    poll(&mut cluster, 1, false).expect("it is registered");
-    poll(&mut cluster, 1, true).expect("it is registered");
+    cluster.ask(1, wins(true)).expect("the device is registered");
+    poll(&mut cluster, 1, false).expect("the device is registered");
+    poll(&mut cluster, 1, true).expect("the device is registered");
     assert!(cluster.quorate(1));
     assert_eq!(runtime(&cluster, 1, "qdevice_master_wins"), Some(Value::U8(1)));
-    cluster.ask(1, wins(false)).expect("it is registered");
+    cluster.ask(1, wins(false)).expect("the device is registered");
     assert_eq!(flags(&mut cluster, 1) & 512, 0);
 }
 
 #[test]
-fn options_that_contradict_each_other_end_the_node() {
+fn conflicting_options_stop_the_node() {
     let options = QuorumOptions { two_node: true, ..with_device() };
     let mut cluster = Cluster::new(&listed(1..=1));
     cluster.start(1, &options);

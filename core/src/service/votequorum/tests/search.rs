@@ -1,7 +1,9 @@
-//! Exhaustive breadth-first search over the real service. docs/QUORUM.md describes the model and its limits.
+//! An exhaustive breadth-first search over the states of the real votequorum service. It checks that the members of a
+//! ring agree on quorum, and that two rings are quorate only under a documented exception. docs/QUORUM.md describes the
+//! model and its limits.
 //!
-//! A step involves some nodes and leaves the others in their old ring, so every interleaving of partitions is
-//! covered. Its result depends on those nodes alone, which allows node states to be shared and steps to be cached.
+//! A step involves some nodes and leaves the others in their old ring, so every interleaving of partitions is covered.
+//! Its result depends on those nodes alone, which allows node states to be shared and steps to be cached.
 
 #![allow(clippy::disallowed_types, reason = "the hash tables are never iterated")]
 
@@ -67,8 +69,8 @@ impl<'a> Search<'a> {
         indexes(set).map(move |at| &self.hosts[state[at] as usize])
     }
 
-    fn failure(&self, mut state: State, what: &str) -> String {
-        let mut trace = vec![what.to_owned()];
+    fn failure(&self, mut state: State, description: &str) -> String {
+        let mut trace = vec![description.to_owned()];
         while let Some((parent, (action, set))) = self.parents[&state] {
             trace.push(format!("{action:?} {}", name(set)));
             state = parent;
@@ -111,7 +113,7 @@ impl<'a> Search<'a> {
         rings.into_iter().collect()
     }
 
-    /// Checks the rings of a state together with every ring that could form next.
+    /// Checks the quorate rings of a state, together with every ring that could form next.
     fn check(&mut self, state: State) -> Result<(), String> {
         let standing = self.rings(state).into_iter().filter_map(|set| Side::of(self.members(state, set)));
         let mut sides: Vec<Side> = standing.collect();
@@ -127,10 +129,10 @@ impl<'a> Search<'a> {
                         side
                     }
                 };
-                // Refusing quorum is always safe, so the search also demands it.
+                // Never granting quorum would also be safe, so check that the rings that must be quorate are.
                 let grows = || sides[..standing].iter().any(|side| side.members & !set == 0 && !side.has_device);
                 if side.is_none()
-                    && (self.setup.owes_quorum(set) || grows())
+                    && (self.setup.must_be_quorate(set) || grows())
                     && self.members(state, self.setup.all()).all(Host::is_ordinary)
                 {
                     return Err(self.failure(state, &format!("{action:?} {} is not quorate", name(set))));
@@ -139,12 +141,12 @@ impl<'a> Search<'a> {
             }
         }
         for (at, one) in sides.iter().enumerate() {
-            // An arbiter votes for one ring at a time.
+            // A quorum device votes for only one ring at a time, so two rings that both have its vote cannot coexist.
             let is_rival = |other: &&Side| one.members & other.members == 0 && !(one.has_device && other.has_device);
             for other in sides[..at].iter().filter(is_rival) {
                 let Some(exception) = one.exception.or(other.exception) else {
-                    let what = format!("{} and {} are both quorate", name(one.members), name(other.members));
-                    return Err(self.failure(state, &what));
+                    let description = format!("{} and {} are both quorate", name(one.members), name(other.members));
+                    return Err(self.failure(state, &description));
                 };
                 self.exceptions.insert(exception);
             }
@@ -209,7 +211,7 @@ fn search(bounds: &[[usize; 3]], filter: &str) -> BTreeSet<Exception> {
 #[test]
 fn case_a18_small_clusters_keep_both_invariants() {
     let reached = search(&[[2, 2, 2], [3, 1, 1]], "");
-    // The search must be able to see two quorate rings.
+    // This shows that the search can detect two quorate rings.
     for exception in [Exception::TwoNode, Exception::Operator, Exception::UncountedNodes] {
         assert!(reached.contains(&exception), "{exception:?}");
     }

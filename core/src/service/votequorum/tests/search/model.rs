@@ -1,5 +1,7 @@
-//! The environment of the search: it drives real services through one step, and notes when a documented
-//! exception starts to apply.
+//! The cluster model of the exhaustive quorum search. It drives real votequorum services through one step, and records
+//! when one of the documented exceptions, which allow two quorate rings, starts to apply.
+//!
+//! A *primary* is a ring that was quorate. A *report* is the state that a node sends during synchronization.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -9,7 +11,7 @@ use super::Set;
 use crate::service::votequorum::history::Epoch;
 
 const DEVICE: &[u8] = b"Q";
-/// After every timeout. All other inputs happen at time 0.
+/// A time after every timeout has expired. All other inputs happen at time 0.
 const LATER: Instant = Instant(1 << 50);
 
 /// What happens in a step. Nodes are given by index.
@@ -17,20 +19,20 @@ const LATER: Instant = Instant(1 << 50);
 pub enum Action {
     /// A ring forms, and the device, if any, refuses its vote.
     Form,
-    /// The device votes on the first member and times out on the others.
+    /// A ring forms. The device votes on its first member and times out on the others.
     FormWithVote,
     /// A ring forms and outlasts `last_man_standing_window`.
     FormAndExpire,
     /// Synchronization is interrupted before votequorum's turn.
     AbortUnreported,
-    /// It is interrupted after all reports were delivered.
+    /// Synchronization is interrupted after all reports were delivered.
     AbortAtBarrier,
-    /// All members report; these complete it and the others receive nothing.
+    /// All members send their reports, but only these receive them and complete synchronization.
     CompleteOn(Set),
     Restart,
-    /// A node loads one of the setup's files.
+    /// A node reloads one of the setup's configuration files.
     Reload(u8, u8),
-    /// The window or the device timeout expires on one node.
+    /// `last_man_standing_window` or the device timeout expires on one node.
     Timeout(u8),
     CastVote(u8),
     /// A clean shutdown and a restart.
@@ -40,7 +42,7 @@ pub enum Action {
     CancelWait(u8),
 }
 
-/// The rows of "When two partitions can be quorate" in docs/QUORUM.md. None excuses disagreement within a ring.
+/// The rows of "When two partitions can be quorate" in docs/QUORUM.md. None allows the members of a ring to disagree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Exception {
     TwoNode,
@@ -76,11 +78,11 @@ pub struct Host {
     file: u8,
     /// Messages that wait for a working ring.
     queue: Vec<Outgoing>,
-    /// The verdict that clients were told.
+    /// The quorum state that was last reported to clients.
     announced: bool,
     /// The latest primary that a restart erased, if an option depends on it.
     forgotten: Epoch,
-    /// Spreads to the nodes that share a ring with this one.
+    /// The exception that applies to this node. It spreads to the nodes that share a ring with it.
     exception: Option<Exception>,
 }
 
@@ -89,7 +91,7 @@ impl Host {
         self.service.state.nodes.me().node.0 as usize - 1
     }
 
-    /// Its ring, once synchronized.
+    /// The node's ring, if its synchronization has completed.
     pub fn ring(&self) -> Option<(RingId, Set)> {
         let view = &self.service.state.view;
         (!view.synchronizing).then(|| (view.ring, view.members.iter().map(|node| 1 << (node.0 - 1)).sum()))
@@ -101,7 +103,7 @@ impl Host {
     }
 
     pub fn fingerprint(&self) -> u64 {
-        // No `..`: a new field must be added here.
+        // The patterns have no `..`, so that a new field causes a compile error until it is handled here.
         let Votequorum { enabled: _, state, ballot, counter, reported, window_end } = &self.service;
         let LocalState {
             options: _,
@@ -126,7 +128,7 @@ impl Host {
         (ballot, view.synchronizing.then(|| counter.inherited()), reported, window_end).hash(&mut hasher);
         (nodes.me(), nodes.device_votes, self.file, self.announced, self.forgotten, self.exception).hash(&mut hasher);
         for node in 1..=super::NODES_MAX as u32 {
-            // Of an absent node only the votes are used again.
+            // Only the votes of an absent node affect later steps.
             let known = nodes.get(NodeId(node));
             (known.map(|known| known.votes), known.filter(|known| known.presence != Presence::Dead)).hash(&mut hasher);
         }
@@ -230,7 +232,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Delivers all queued messages to `receivers`, and compares the verdicts after each.
+    /// Delivers all queued messages to `receivers`, and compares the members' quorum states after each.
     fn deliver(&mut self, hosts: &mut [Host], receivers: Set) {
         while let Some(sender) = hosts.iter_mut().find(|host| !host.queue.is_empty()) {
             let (origin, message) = (sender.service.state.nodes.me().node, sender.queue.remove(0));
@@ -265,7 +267,8 @@ impl<'a> Runner<'a> {
             _ => (Set::MAX, Set::MAX),
         };
         let latest = hosts.iter().map(|host| host.service.state.history.primary().epoch).max();
-        // Only a tie-breaker list without `wait_for_all` gives anything to nodes that have all just started.
+        // If all members have just started, a forgotten primary matters only for a tie-breaker list without
+        // `wait_for_all`. No other option gives such a ring quorum without a majority.
         let has_claim = latest > Some(Epoch::START) || self.setup.name == "list";
         let misled = has_claim && hosts.iter().map(|host| host.forgotten).max() > latest;
         // Totem holds ordinary messages back during synchronization.
@@ -296,7 +299,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// An input on one node. `hosts` is its ring if that is intact, or else the node alone.
+    /// Applies an action to one node. `hosts` is its ring if that is intact, or else the node alone.
     fn input(&mut self, action: Action, at: u8, hosts: &mut [Host]) {
         let count = hosts.len();
         let at = hosts.iter().position(|host| host.index() == usize::from(at)).expect("a member");
@@ -333,7 +336,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Runs a step; false if members of one ring disagreed at any point.
+    /// Runs a step. Returns false if the members of a ring disagreed at any point.
     pub fn run(&mut self, action: Action, hosts: &mut [Host]) -> bool {
         use Action::{CancelWait, CastVote, DoubleVotes, ExpectPresent, Leave, Reload, Timeout};
         self.agreed = true;
@@ -353,7 +356,7 @@ impl<'a> Runner<'a> {
             self.deliver(hosts, Set::MAX);
         }
         self.maps.config.take_changes();
-        // A complete ring makes all nodes count each other.
+        // Once all nodes have been in one ring, they all count each other, which ends `UncountedNodes`.
         let complete = action == Action::Form && hosts.len() == self.setup.nodes;
         let inherited = hosts
             .iter()
@@ -372,7 +375,8 @@ impl<'a> Runner<'a> {
             return Some(Exception::LastManWithoutWait);
         }
         let is_low = file.nodes.is_empty() && file.expected_votes < Some(self.setup.nodes as u32);
-        // Plain majorities of two files that differ by one node overlap, unless the unlisted node helps to form one.
+        // Two nodelists that differ by one node normally have overlapping majorities. In these cases they may not,
+        // because the unlisted node can help to form a majority of the shorter list.
         let is_short = host.file == 1
             && (self.setup.nodes.is_multiple_of(2)
                 || file.two_node && file.nodes.len() <= 2

@@ -1,10 +1,10 @@
-//! The configurations that the search covers, and the steps that are possible in each.
+//! The configurations ("setups") that the exhaustive quorum search covers, and the steps that are possible in each.
 
 use super::super::*;
 use super::model::{Action, Exception};
 use super::{indexes, Set, Step};
 
-/// Words separated by spaces; `Setup::new` defines them.
+/// Each setup is a list of words that select options; `Setup::new` defines them.
 const SETUPS: &[&str] = &[
     "majority",
     "weighted",
@@ -44,7 +44,7 @@ const SETUPS: &[&str] = &[
 pub struct Setup {
     pub name: &'static str,
     pub nodes: usize,
-    /// The initial file, and with `resize` one without the last node.
+    /// The initial configuration file and, with `resize`, a second one without the last node.
     pub files: Vec<QuorumOptions>,
 }
 
@@ -96,7 +96,7 @@ impl Setup {
         (1 << self.nodes) - 1
     }
 
-    /// The exception that holds from the start.
+    /// The documented exception that allows two quorate rings from the start, if any.
     pub fn exception(&self) -> Option<Exception> {
         if self.has("two_node") && self.nodes == 2 {
             Some(Exception::TwoNode)
@@ -105,8 +105,8 @@ impl Setup {
         }
     }
 
-    /// Whether this ring must be quorate whatever came before.
-    pub fn owes_quorum(&self, ring: Set) -> bool {
+    /// Whether this ring must be quorate regardless of the preceding steps.
+    pub fn must_be_quorate(&self, ring: Set) -> bool {
         let file = &self.files[0];
         let votes = |set| indexes(set).map(|at| file.nodes.get(at).map_or(1, |node| node.votes)).sum::<u32>();
         let may_wait = file.wait_for_all.unwrap_or(file.two_node && file.nodes.len() <= 2);
@@ -123,7 +123,7 @@ impl Setup {
         }
     }
 
-    /// The steps from a state with these intact rings.
+    /// The steps that are possible in a state whose intact rings are `rings`.
     pub fn steps(&self, rings: &[Set], interruptions: bool) -> Vec<Step> {
         let file = &self.files[0];
         let mut steps = Vec::new();
