@@ -1,5 +1,7 @@
-//! What one message costs in the core: nanoseconds for a `CpgMcast` whose bytes stay with the
-//! caller, with admission and outputs drained. Run with `cargo run --release --example mcast_cost`.
+//! Measures the nanoseconds that the core spends on one cpg message on a single node, including admission control and
+//! draining the outputs. The payload stays in the caller's buffer and is not copied.
+//!
+//! Run it with `cargo run --release --example mcast_cost`.
 
 use std::hint::black_box;
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs every fuzz target for a number of seconds: sh core/fuzz/run.sh [SECONDS]
-# The corpus that is found is kept in core/fuzz/corpus, a failing input in core/fuzz/artifacts.
+# The corpus is kept in core/fuzz/corpus, and failing inputs in core/fuzz/artifacts.
 set -eu
 cd "$(dirname "$0")"
 seconds=${1:-120}

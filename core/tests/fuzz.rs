@@ -1,6 +1,6 @@
-//! The fuzz targets on a stable compiler, briefly: the same functions, inputs by proptest.
+//! Runs three of the fuzz targets briefly as ordinary tests, with inputs from proptest.
 //!
-//! `make fuzz` runs them for long. `PROPTEST_CASES` sets another number of cases.
+//! `make fuzz` runs them for longer, with libFuzzer. `PROPTEST_CASES` changes the number of cases.
 
 #[path = "../fuzz/entries/ipc_request.rs"]
 mod ipc_request;
@@ -27,7 +27,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn clients_cannot_upset_a_node(script in vec(any::<u8>(), 0..2000)) {
+    fn random_client_requests_keep_the_invariants(script in vec(any::<u8>(), 0..2000)) {
         ipc_request::run(&script);
     }
 
@@ -43,7 +43,7 @@ proptest! {
     }
 }
 
-/// The scripts reach what they are for: requests that are served, events, refusals.
+/// Checks that a random script is useful: it must produce served requests, events and rejected requests.
 #[test]
 fn scripts_reach_the_services() {
     let mut state = 1_u32;

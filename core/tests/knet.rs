@@ -1,4 +1,5 @@
-//! The knet engine against packets captured from libknet, against invalid packets, and under its fuzz target.
+//! Tests the knet engine with packets captured from libknet, with invalid packets, and with its fuzz target. Names that
+//! start with a case number, such as `b81`, refer to docs/CASES.md.
 
 #[path = "../fuzz/entries/knet_packet.rs"]
 mod harness;
@@ -32,7 +33,7 @@ impl Node {
         Node { engine, now }
     }
 
-    /// Takes a packet from node 1 on link 0.
+    /// Receives a packet from node 1 on link 0.
     fn receive(&mut self, packet: &[u8]) -> Result<Option<Vec<u8>>, Rejected> {
         Ok(self.engine.receive(LinkId(0), address(1, 0), packet, self.now)?.map(|frame| frame.bytes.to_vec()))
     }
@@ -232,10 +233,10 @@ proptest! {
         (size, last) in (1..=258_usize).prop_flat_map(|size| (Just(size), 1..=size)),
         seq in 1..=u16::MAX,
     ) {
-        let piece = |number| vec![number; if number == count { last } else { size }];
+        let payload = |number| vec![number; if number == count { last } else { size }];
         let mut node = Node::new(2);
-        let receive = |number| node.receive(&fragment(seq, count, number, &piece(number))).expect("valid");
+        let receive = |number| node.receive(&fragment(seq, count, number, &payload(number))).expect("valid");
         let frames: Vec<_> = order.into_iter().filter_map(receive).collect();
-        prop_assert_eq!(frames, [(1..=count).map(piece).collect::<Vec<_>>().concat()]);
+        prop_assert_eq!(frames, [(1..=count).map(payload).collect::<Vec<_>>().concat()]);
     }
 }

@@ -1,5 +1,5 @@
-//! Version 1 of the messages of service 20 (evs and capabilities), as release 0.1.0 put them on the
-//! ring. `c-tests/fixtures/0.1.0/README.md` says how the fixture was recorded.
+//! Checks that the messages of service 20 (evs and the capability announcement) keep the wire format of release 0.1.0.
+//! `c-tests/fixtures/0.1.0/README.md` says how the fixture was recorded.
 
 use evensong_core::service::capability::Capability;
 use evensong_core::service::evs;
@@ -10,7 +10,7 @@ const FIXTURE: &str = include_str!("fixtures/service-20.txt");
 /// Size of the totempg group header that precedes the service header.
 const GROUP_HEADER: usize = 5;
 
-/// Checks today's encoding against the recorded message, and returns that from its service header on.
+/// Checks the current encoding against the recorded message. Returns the recorded bytes from the service header on.
 fn recorded(name: &str, today: &[u8]) -> Vec<u8> {
     let today: String = today.iter().map(|byte| format!("{byte:02x}")).collect();
     println!("\nfixture: {name} {today}");

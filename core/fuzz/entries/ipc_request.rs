@@ -1,10 +1,17 @@
-//! What clients can make of a node: any bytes are a list of connects, disconnects and request
-//! records, taken as the daemon takes them (`daemon/src/ipc/serve.rs`): header checked, arguments
-//! copied, decoded, fed to a node; who sends what makes no sense is disconnected.
+//! Fuzzes a node with the requests of cpg and evs clients.
 //!
-//! Wrong is: a panic; an output for a client that is not there; a synchronous request without
-//! exactly one reply; a reply or event that does not fit; a message for somebody who was not
-//! counted among its receivers; a list of members that does not follow from the one before.
+//! The input is read as a script of connects, disconnects and request records. Each record is handled as in
+//! `daemon/src/ipc/serve.rs`: its header is checked, and it is decoded and submitted to the node. A client that sends
+//! an invalid record is disconnected.
+//!
+//! The target fails on:
+//!
+//! - a panic;
+//! - an output for a client that is not connected;
+//! - a synchronous request without exactly one reply;
+//! - a reply or event that exceeds its size limit;
+//! - a delivery to a client that the node did not count among the message's recipients;
+//! - a member list that differs from the previous list plus the joins and minus the leaves.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +28,7 @@ use evensong_proto::{
     REPLY_SIZE,
 };
 
-/// Kinds in the order in which the script names them.
+/// The request kinds that a script selects by index: ten of cpg, then five of evs.
 const KINDS: [u16; 15] = [
     request::kind::CPG_JOIN,
     request::kind::CPG_LEAVE,
@@ -39,16 +46,16 @@ const KINDS: [u16; 15] = [
     request::kind::EVS_MCAST_GROUPS,
     request::kind::EVS_MEMBERSHIP,
 ];
-/// Groups of fewer names than clients, so that they meet.
+/// There are fewer group names than clients, so that clients share groups.
 const NAMES: [&[u8]; 4] = [b"", b"a", b"group", &[0xff; 128]];
-/// Kinds of outputs seen, for the figure that a run can state.
+/// Counters that show how much of the node a run exercised.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
     /// Requests that were decoded and fed to the node.
     pub requests: u64,
-    /// Requests that were refused, and their client disconnected.
+    /// Requests that were rejected, which disconnects the client.
     pub refused: u64,
-    /// Messages and changes that went to clients.
+    /// Replies, messages and membership changes that were sent to clients.
     pub events: u64,
 }
 
@@ -76,8 +83,8 @@ struct Run {
     node: Node,
     now: u64,
     clients: BTreeMap<ClientId, Service>,
-    /// Members of the group as a client was told last.
-    told: BTreeMap<ClientId, (GroupName, Vec<(NodeId, u32)>)>,
+    /// The group and member list that each client last received.
+    last_members: BTreeMap<ClientId, (GroupName, Vec<(NodeId, u32)>)>,
     seen: Seen,
 }
 
@@ -86,7 +93,7 @@ pub fn run(data: &[u8]) -> Seen {
     let mut script = Script(data);
     let config = NodeConfig { always_frame: script.u8() & 1 != 0, ..NodeConfig::default() };
     let mut run =
-        Run { node: Node::new(config), now: 0, clients: BTreeMap::new(), told: BTreeMap::new(), seen: Seen::default() };
+        Run { node: Node::new(config), now: 0, clients: BTreeMap::new(), last_members: BTreeMap::new(), seen: Seen::default() };
     run.feed(Input::Start);
     while !script.0.is_empty() {
         run.step(&mut script);
@@ -111,7 +118,7 @@ impl Run {
                 self.feed(Input::Connect { client, service, pid: client.0 });
             }
             (op, Some(service)) => {
-                let (header, body) = if op < 4 { raw(script) } else { sensible(script, service) };
+                let (header, body) = if op < 4 { raw(script) } else { well_formed(script, service) };
                 self.request(client, service, header, &body);
             }
         }
@@ -119,32 +126,32 @@ impl Run {
 
     fn disconnect(&mut self, client: ClientId) {
         self.clients.remove(&client);
-        self.told.remove(&client);
+        self.last_members.remove(&client);
         self.feed(Input::Disconnect { client });
     }
 
-    /// The daemon's way with a record.
+    /// Validates, decodes and submits a record as the daemon does.
     fn request(&mut self, client: ClientId, service: Service, header: RecordHeader, body: &[u8]) {
         if request::service(header.kind) != Some(service) {
             self.seen.refused += 1;
             return self.disconnect(client);
         }
         let decoded = request::payload_offset(&header).and_then(|start| {
-            // Where the message lies is the daemon's business; here it has none then.
+            // Only the daemon resolves zero-copy buffers. Here their fields are validated and then ignored.
             request::lent(&header)?;
             let arguments = start.unwrap_or(header.len);
             let message = header.len - arguments;
             let payload = Payload::Caller { key: 7, len: message };
             Ok((arguments, request::decode(&header, &body[..arguments as usize], payload)?))
         });
-        let Ok((arguments, asked)) = decoded else {
+        let Ok((arguments, decoded_request)) = decoded else {
             self.seen.refused += 1;
             return self.disconnect(client);
         };
         self.seen.requests += 1;
         self.now += 1;
         let mut source = SliceSource::without_flow_control(&body[arguments as usize..]);
-        self.node.submit(client, Submission::Request(asked, &mut source), Instant(self.now));
+        self.node.submit(client, Submission::Request(decoded_request, &mut source), Instant(self.now));
         let recipients = source.recipients.map(|recipients| (client, recipients));
         self.check_outputs(recipients, request::is_synchronous(header.kind).then_some(client));
     }
@@ -155,7 +162,8 @@ impl Run {
         self.check_outputs(None, None);
     }
 
-    /// Drains and validates the outputs. `expected`: the sender of a message, and the recipients that the node named.
+    /// Drains and validates the outputs. `expected` is the sender of a submitted message and the recipients that the
+    /// node counted for it. `synchronous` is the client that waits for a reply.
     fn check_outputs(&mut self, mut expected: Option<(ClientId, Recipients)>, synchronous: Option<ClientId>) {
         self.node.check();
         let mut replies = 0;
@@ -163,7 +171,7 @@ impl Run {
         while let Some(output) = self.node.poll_output() {
             let to = match output {
                 Output::Reply { client, reply } => {
-                    assert_eq!(Some(client), synchronous, "a reply that nobody waits for");
+                    assert_eq!(Some(client), synchronous, "a reply without a synchronous request");
                     replies += 1;
                     encoded.clear();
                     reply::encode(&reply, 1, &mut encoded);
@@ -173,8 +181,8 @@ impl Run {
                 Output::CpgDeliver { to, payload, .. }
                 | Output::CpgPartialDeliver { to, payload, .. }
                 | Output::EvsDeliver { to, payload, .. } => {
-                    // Frames are delivered when the ring is ready for them, by then others
-                    // may listen.
+                    // Only immediate deliveries are counted. A message that is packed into a frame is delivered later,
+                    // and the group may have other members by then.
                     if matches!(payload, Payload::Caller { .. }) {
                         count_recipient(expected.as_mut().expect("a message was submitted"), to);
                     }
@@ -184,10 +192,10 @@ impl Run {
                 Output::CpgConfchg { to, change } => {
                     encoded.clear();
                     event::encode_cpg_confchg(&change, &mut encoded);
-                    self.follows(to, &change);
+                    self.check_members(to, &change);
                     if synchronous == Some(to) && !change.left.is_empty() {
-                        // It left, and does not hear what comes before it joins again.
-                        self.told.remove(&to);
+                        // The client has left its group, and misses all changes until it joins again.
+                        self.last_members.remove(&to);
                     }
                     to
                 }
@@ -201,9 +209,9 @@ impl Run {
                     event.write_fields(&mut Writer::new(&mut encoded, Order::NATIVE));
                     to
                 }
-                Output::Disconnect { .. } => panic!("no reader was reported behind"),
+                Output::Disconnect { .. } => panic!("no client was reported as lagging"),
                 Output::BurstDeliver { .. } => panic!("no burst was submitted"),
-                Output::Send { .. } => panic!("one node has nobody to send to"),
+                Output::Send { .. } => panic!("a single node must not send frames"),
                 Output::StoreRingSeq { .. }
                 | Output::StoreExpectedVotes { .. }
                 | Output::Follow(_)
@@ -221,20 +229,20 @@ impl Run {
                 | Output::Dump { .. }
                 | Output::Crypto(_)
                 | Output::TellState => {
-                    panic!("only clients of cfg can ask for it")
+                    panic!("only a cfg request can cause this output")
                 }
             };
             assert!(encoded.len() <= MAX_BODY as usize, "the event does not fit");
-            assert!(self.clients.contains_key(&to), "an output for a client that is not there");
+            assert!(self.clients.contains_key(&to), "an output for a client that is not connected");
             self.seen.events += 1;
         }
         assert_eq!(replies, usize::from(synchronous.is_some()), "replies to one request");
     }
 
-    /// Members now are those before, with who joined and without who left.
-    fn follows(&mut self, to: ClientId, change: &CpgConfchg) {
+    /// Checks that the member list equals the previous one, plus the joined and minus the left processes.
+    fn check_members(&mut self, to: ClientId, change: &CpgConfchg) {
         let now: Vec<_> = change.members.iter().map(|member| (member.node, member.pid)).collect();
-        let before = self.told.insert(to, (change.group, now.clone()));
+        let before = self.last_members.insert(to, (change.group, now.clone()));
         let Some((group, mut expected)) = before else { return };
         if group != change.group {
             return;
@@ -245,7 +253,7 @@ impl Run {
         expected.dedup();
         let mut sorted = now;
         sorted.sort();
-        assert_eq!(sorted, expected, "members do not follow from those before");
+        assert_eq!(sorted, expected, "the member list does not match the joins and leaves");
     }
 }
 
@@ -260,7 +268,7 @@ fn raw(script: &mut Script<'_>) -> (RecordHeader, Vec<u8>) {
     let (a, b) = (script.u32(), script.u32());
     let len = usize::from(script.u8());
     let mut body = script.take(len);
-    // Sometimes as long as no script is.
+    // Some bodies are padded to a length that the fuzzer's input could not supply.
     if choice & 0xe0 == 0xe0 {
         body.resize(body.len() + usize::from(script.u8()) * 4200, 0x5a);
     }
@@ -268,8 +276,8 @@ fn raw(script: &mut Script<'_>) -> (RecordHeader, Vec<u8>) {
     (RecordHeader { len: body.len() as u32, kind, flags, a, b }, body)
 }
 
-/// A record as our library would write it, though perhaps not in this order.
-fn sensible(script: &mut Script<'_>, service: Service) -> (RecordHeader, Vec<u8>) {
+/// A well-formed record as the client library would write it. It may still be invalid in the client's state.
+fn well_formed(script: &mut Script<'_>, service: Service) -> (RecordHeader, Vec<u8>) {
     let (choice, detail) = (script.u8(), script.u8());
     let kinds = if service == Service::Cpg { &KINDS[..10] } else { &KINDS[10..] };
     let kind = kinds[usize::from(choice) % kinds.len()];
@@ -308,7 +316,7 @@ fn sensible(script: &mut Script<'_>, service: Service) -> (RecordHeader, Vec<u8>
     (RecordHeader { len: body.len() as u32, kind, flags, a, b: 1 }, body)
 }
 
-/// Takes `to` off the recipients that the node named for a message of `sender`.
+/// Subtracts `to` from the recipients that the node counted for a message of `sender`.
 fn count_recipient((sender, recipients): &mut (ClientId, Recipients), to: ClientId) {
     if to == *sender {
         assert!(std::mem::take(&mut recipients.sender), "the sender was not counted");

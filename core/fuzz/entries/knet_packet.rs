@@ -1,4 +1,4 @@
-//! knet's decoder and receive path, driven by a script of bytes.
+//! Fuzzes knet's decoder and receive path. The input is read as a script of actions.
 //!
 //! The receiver has two peers. The packets of one are valid, but lost, reordered and replayed. The other sends
 //! anything, also under the first one's name. The first peer's frames must be delivered intact and at most once, its
@@ -16,7 +16,7 @@ const VALID: u8 = 1;
 const RECEIVER: u8 = 2;
 const FAULTY: u8 = 3;
 
-/// What a script reached.
+/// Counters that show which paths a script exercised.
 #[derive(Debug, Default)]
 pub struct Seen {
     pub delivered: u32,
@@ -29,7 +29,8 @@ pub fn address(node: u8, link: u8) -> IpAddr {
     IpAddr::from([10, 0, link, node])
 }
 
-/// One of the nodes 1 to 3, with links 0 and 1 up at an MTU of 1500; and the time by then.
+/// Creates the engine of one of the nodes 1 to 3, and brings links 0 and 1 up at an MTU of 1500. Also returns the
+/// simulated time after that.
 pub fn connected(node: u8, settings: Settings) -> (Engine, Instant) {
     let addresses = |node| std::array::from_fn(|link| Some(address(node, link as u8)));
     let peers = (1..=3).map(|node| PeerSettings { node: NodeId(node.into()), addresses: addresses(node) }).collect();
@@ -91,7 +92,7 @@ struct Harness<'a> {
     seen: Seen,
 }
 
-/// Runs a script, and passes it as one packet too.
+/// Injects the whole input as one packet, and then runs it as a script.
 pub fn run(script: &[u8]) -> Seen {
     let [(sender, _), (receiver, now)] = [VALID, RECEIVER].map(|node| connected(node, Settings::default()));
     let mut harness = Harness { script, sender, receiver, now, recent: VecDeque::new(), seen: Seen::default() };
@@ -196,7 +197,7 @@ impl Harness<'_> {
         encoded(Packet { node, body })
     }
 
-    /// Bytes from an address of the faulty peer.
+    /// Passes `bytes` to the receiver from an address of the faulty peer.
     fn inject(&mut self, bytes: &[u8]) {
         let decoded = Packet::decode(bytes);
         if let Ok(packet) = decoded {

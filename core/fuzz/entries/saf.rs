@@ -1,5 +1,5 @@
-//! Fuzzes the SA Forum decoders and what lies behind them: a script alters valid requests and ring messages while
-//! nodes part and merge. Nothing may panic, and whatever decodes must encode to the same bytes.
+//! Fuzzes the SA Forum decoders and services. A script corrupts valid requests and ring messages while three nodes
+//! partition and merge. Nothing may panic, and every value that decodes must encode to the same bytes.
 
 #[path = "../../tests/saf/ops.rs"]
 pub mod ops;

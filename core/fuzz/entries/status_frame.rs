@@ -1,6 +1,8 @@
-//! Any bytes as the body of a status or sentinel frame, as a mark, and as a lease offer.
+//! Fuzzes the decoders of evensong's extensions to the membership protocol. The input is decoded as the body of a
+//! status or sentinel frame, as the lease offer that follows a commit token, and as the `Mark` that evensong appends to
+//! a join message. `evensong_core::wire::status` describes these formats.
 //!
-//! Wrong is a panic, or a value that changes when it is encoded and decoded again.
+//! The target fails on a panic, or if a value changes when it is encoded and decoded again.
 
 use evensong_core::seq::Seq;
 use evensong_core::wire::commit::{CommitEntry, CommitToken};
@@ -8,18 +10,18 @@ use evensong_core::wire::status::{Body, Incarnation, Mark, StatusFrame};
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
-/// The bytes of a status frame before its kind.
+/// The length of a status frame's header, up to the byte that gives the kind of its body.
 const PREFIX: usize = 29;
 
-/// Decodes `data` in all ways; true if any accepted it.
+/// Passes `data` to each decoder. Returns whether any of them accepted it.
 pub fn run(data: &[u8]) -> bool {
     let (from, to, ring) = (NodeId(1), NodeId(2), RingId { rep: NodeId(1), seq: 8 });
-    let mut taken = StatusFrame::decode(data).is_ok();
+    let mut accepted = StatusFrame::decode(data).is_ok();
     for order in [Order::Little, Order::Big] {
         let valid = StatusFrame { from, to, incarnation: Incarnation(1), ring, body: Body::Ended }.encode(order);
         if let Ok(frame) = StatusFrame::decode(&[&valid[..PREFIX], data].concat()) {
             assert_eq!(StatusFrame::decode(&frame.encode(order)), Ok(frame));
-            taken = true;
+            accepted = true;
         }
         let (addrs, entries) = (vec![from, to], vec![CommitEntry { ring, ..CommitEntry::default() }; 2]);
         let token = CommitToken {
@@ -38,13 +40,13 @@ pub fn run(data: &[u8]) -> bool {
         let token = CommitToken::decode(&bytes, order).expect("no trailer invalidates a commit token");
         token.encode(from, to, order, &mut again);
         assert!(bytes.starts_with(&again));
-        taken |= token.lease.is_some();
+        accepted |= token.lease.is_some();
     }
     if let Some(mark) = Mark::decode(data) {
         let mut again = Vec::new();
         mark.encode(&mut again);
         assert!(data.ends_with(&again));
-        taken = true;
+        accepted = true;
     }
-    taken
+    accepted
 }

@@ -1,7 +1,7 @@
-//! What peers can send: any bytes through every decoder of frames and messages.
+//! Fuzzes every decoder of the Totem frames and service messages that a peer can send.
 //!
-//! Wrong is: a panic; a value that is another one after it was encoded and decoded again;
-//! messages of a frame that lie outside of it or grow beyond the limit.
+//! The target fails on a panic, if a value changes when it is encoded and decoded again, or if a message lies outside
+//! its frame or exceeds the reassembly limit.
 
 use evensong_core::pack::{check_mcast, Assembler, ASSEMBLY_MAX};
 use evensong_core::service::{cpg, evs};
@@ -14,17 +14,17 @@ use evensong_core::wire::token::Token;
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
-/// Decodes `data` in all ways; says whether any of them took it.
+/// Passes `data` to each decoder. Returns whether any of them accepted it.
 pub fn run(data: &[u8]) -> bool {
-    let mut taken = frame_of(data) | check_mcast(data).is_ok();
+    let mut accepted = fuzz_frame(data) | check_mcast(data).is_ok();
     for order in [Order::Little, Order::Big] {
-        taken |= message_of(data, order);
-        taken |= pieces_of(data, order);
+        accepted |= fuzz_message(data, order);
+        accepted |= fuzz_reassembly(data, order);
     }
-    taken
+    accepted
 }
 
-fn frame_of(data: &[u8]) -> bool {
+fn fuzz_frame(data: &[u8]) -> bool {
     let Ok(header) = FrameHeader::decode(data) else { return false };
     let order = header.order;
     let mut again = Vec::new();
@@ -39,12 +39,12 @@ fn frame_of(data: &[u8]) -> bool {
             mcast.encode(order, &mut again);
             assert_eq!(again.len(), MCAST_HEADER);
             assert_eq!(Mcast::decode(&again, order), Ok(mcast));
-            pieces_of(&data[MCAST_HEADER..], order);
+            fuzz_reassembly(&data[MCAST_HEADER..], order);
         }
         FrameType::Join => {
             let Ok(join) = Join::decode(data, order) else { return false };
             join.encode(order, &mut again);
-            // A sender without an id looks like one that leaves.
+            // Node id 0 marks a leave message, so a join from node 0 does not survive the round trip.
             if join.from != NodeId(0) {
                 assert_eq!(Join::decode(&again, order), Ok(join));
             }
@@ -52,7 +52,7 @@ fn frame_of(data: &[u8]) -> bool {
         FrameType::CommitToken => {
             let Ok(token) = CommitToken::decode(data, order) else { return false };
             token.encode(NodeId(1), NodeId(2), order, &mut again);
-            // Entries that nobody has filled in yet are in no order (see `CommitToken`).
+            // An entry that its member has not filled in yet has no defined byte order (see `CommitToken`).
             if order == Order::NATIVE {
                 assert_eq!(CommitToken::decode(&again, order), Ok(token));
             }
@@ -66,10 +66,10 @@ fn frame_of(data: &[u8]) -> bool {
     true
 }
 
-fn message_of(data: &[u8], order: Order) -> bool {
+fn fuzz_message(data: &[u8], order: Order) -> bool {
     let Ok(Some(incoming)) = wire::decode(data, order) else { return false };
     assert!(incoming.offset + incoming.bytes.len() <= data.len(), "the message is not inside");
-    // A message is decoded by the service that it names; here every service has its try.
+    // A node calls only the decoder of the service that the message names. The fuzzer tries both.
     let as_cpg = cpg::wire::decode(incoming.function, incoming.bytes, order);
     let as_evs = evs::wire::decode(incoming.function, incoming.bytes, order);
     if let Ok(Some((_, range))) = &as_evs {
@@ -78,16 +78,16 @@ fn message_of(data: &[u8], order: Order) -> bool {
     as_cpg.is_ok() || as_evs.is_ok()
 }
 
-/// Two frames of one sender, cut out of the bytes at a place that they name.
-fn pieces_of(data: &[u8], order: Order) -> bool {
+/// Splits `data` at the offset given by its first byte, and reassembles the parts as frames of one sender.
+fn fuzz_reassembly(data: &[u8], order: Order) -> bool {
     let Some((cut, rest)) = data.split_first() else { return false };
     let (first, second) = rest.split_at(usize::from(*cut).min(rest.len()));
     let mut assembler = Assembler::default();
-    let mut taken = false;
+    let mut accepted = false;
     for payload in [first, second, first] {
         let Ok(messages) = assembler.take(&payload.to_vec().into(), order) else { continue };
-        taken = true;
+        accepted = true;
         assert!(messages.iter().all(|message| message.len() <= ASSEMBLY_MAX), "the message is too long");
     }
-    taken
+    accepted
 }

@@ -1,4 +1,4 @@
-//! libFuzzer's way in; the target itself is `entries/ipc_request.rs`.
+//! The entry point for libFuzzer; the target itself is `entries/ipc_request.rs`.
 #![no_main]
 
 #[path = "../entries/ipc_request.rs"]

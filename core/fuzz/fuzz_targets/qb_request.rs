@@ -1,4 +1,4 @@
-//! libFuzzer's entry point; the target itself is `codec/fuzz.rs` of the daemon's libqb dialect.
+//! The entry point for libFuzzer. The target itself is `codec/fuzz.rs` in the daemon's libqb IPC protocol.
 #![no_main]
 
 #[allow(dead_code)]

@@ -1,4 +1,4 @@
-//! libFuzzer's way in; the target itself is `entries/status_frame.rs`.
+//! The entry point for libFuzzer; the target itself is `entries/status_frame.rs`.
 #![no_main]
 
 #[path = "../entries/status_frame.rs"]

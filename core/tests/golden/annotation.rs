@@ -1,15 +1,16 @@
-//! Reads the captured frames and what is written beside them.
+//! Reads the frames captured from corosync (`tests/frames/*.hex`) and their annotations (`*.txt`), which list the
+//! offset, size and value of each field.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// A value in an annotation or out of a decoder.
+/// The value of a field, from an annotation or from a decoder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Value {
     Number(u64),
     Ring(u32, u64),
-    /// Text; of long texts the first 24 bytes.
+    /// A string, truncated to 24 bytes.
     Text(String),
     List(Vec<u64>),
 }
@@ -28,26 +29,26 @@ pub struct Line {
 pub struct Golden {
     pub name: String,
     pub bytes: Vec<u8>,
-    /// Fields of the frame and of the whole messages in it, without those in `garbage` and
-    /// those of services that this build does not decode.
+    /// The fields of the frame and of the complete messages in it. Fields with undefined contents, and those of
+    /// services that this build does not decode, are left out.
     pub fields: Vec<Line>,
-    /// The same for the message that ends in this frame and began in an earlier one.
+    /// The fields of the reassembled message that ends in this frame and began in an earlier one.
     pub joined: Vec<Line>,
-    /// Bytes of the frame that are compared, and those of the joined message.
+    /// Which bytes of the frame are compared. `joined_covered` is the same for the reassembled message.
     pub covered: Vec<bool>,
     pub joined_covered: Vec<bool>,
 }
 
-/// What the original leaves to chance.
-fn is_garbage(field: &str) -> bool {
+/// Whether corosync leaves the contents of a field undefined.
+fn is_undefined(field: &str) -> bool {
     ["(padding)", "source.conn"].contains(&field) || field.ends_with("header.target_nodeid")
 }
 
 /// All captured frames by name.
 pub fn all() -> BTreeMap<String, Golden> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frames");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frames");
     let mut out = BTreeMap::new();
-    for entry in fs::read_dir(&folder).expect("the captured frames are there") {
+    for entry in fs::read_dir(&directory).expect("tests/frames exists") {
         let path = entry.expect("readable").path();
         if path.extension().is_none_or(|extension| extension != "hex") {
             continue;
@@ -65,16 +66,16 @@ impl Golden {
         let digits = hex.lines().filter(|line| !line.starts_with('#')).flat_map(str::split_whitespace);
         let bytes: Vec<u8> = digits.map(|byte| u8::from_str_radix(byte, 16).expect("hex")).collect();
         let mut golden = Golden { name, covered: vec![false; bytes.len()], bytes, ..Golden::default() };
-        let mut place = Place::default();
+        let mut place = Position::default();
         for line in text.lines().skip(2) {
             golden.line(line, &mut place);
         }
-        // a field of a message that goes on in the next frame
+        // The last field may belong to a message that continues in the next frame.
         golden.covered.truncate(golden.bytes.len());
         golden
     }
 
-    fn line(&mut self, line: &str, place: &mut Place) {
+    fn line(&mut self, line: &str, place: &mut Position) {
         let mut words = line.trim_start().splitn(2, ' ');
         let Some(offset) = words.next().and_then(|word| word.parse::<usize>().ok()) else {
             place.joined |= line.contains("-- reassembled");
@@ -85,7 +86,7 @@ impl Golden {
         let size: usize = words.next().and_then(|word| word.parse().ok()).expect("a width");
         let rest = words.next().expect("a field").trim();
         if rest.starts_with("--") {
-            *place = Place { skip: !rest.ends_with("complete message"), ..Place::default() };
+            *place = Position { skip: !rest.ends_with("complete message"), ..Position::default() };
             return;
         }
         let (field, value) = rest.split_once(" =").expect("a field and its value");
@@ -94,15 +95,15 @@ impl Golden {
         if covered.len() < offset + size {
             covered.resize(offset + size, false);
         }
-        // Behind the end of a text is what the original's memory held.
+        // corosync leaves uninitialized memory after the end of a string.
         let text = |end: &str| value.trim_start().strip_prefix('\'').and_then(|text| text.find(end));
         let counts = match field {
             "reason.value" => text("\\x00").map_or(size, |end| end + 1),
             "qdevice_name" | "oldname" | "newname" => text("'").map_or(size, |end| end + 1),
             _ => size,
         };
-        covered[offset..offset + counts].fill(!is_garbage(field));
-        if place.skip || is_garbage(field) || place.unknown && field != "header.size" {
+        covered[offset..offset + counts].fill(!is_undefined(field));
+        if place.skip || is_undefined(field) || place.unknown && field != "header.size" {
             return;
         }
         let value = Value::parse(field, value.trim());
@@ -115,12 +116,12 @@ impl Golden {
     }
 }
 
-/// Where in an annotation we are.
+/// The parser's position in an annotation.
 #[derive(Default)]
-struct Place {
-    /// In a message put together from several frames.
+struct Position {
+    /// In a message that is reassembled from several frames.
     joined: bool,
-    /// In a message that is not whole in this frame.
+    /// In a fragment of a message.
     skip: bool,
     /// In a message of a service that this build does not decode.
     unknown: bool,
@@ -129,11 +130,11 @@ struct Place {
 impl Value {
     fn parse(field: &str, text: &str) -> Value {
         if let Some(quoted) = text.strip_prefix('\'') {
-            let end = quoted.find('\'').expect("the text ends");
+            let end = quoted.find('\'').expect("a closing quote");
             return Value::Text(quoted[..end].to_owned());
         }
         if let Some(list) = text.strip_prefix('[') {
-            let list = &list[..list.find(']').expect("the list ends")];
+            let list = &list[..list.find(']').expect("a closing bracket")];
             let numbers = list.split(',').map(str::trim).filter(|number| !number.is_empty());
             return Value::List(numbers.map(|number| number.parse().expect("a number")).collect());
         }

@@ -1,5 +1,5 @@
-//! What the decoders make of a frame or a message, in the words of the annotations, and the
-//! same value encoded again.
+//! Decodes a frame or message into a list of fields with the names that the captures' annotations use, and encodes the
+//! decoded value again. The tests compare both results with the capture.
 
 use evensong_core::pack::Packed;
 use evensong_core::service::cfg::wire::{self as cfg, CfgExec};
@@ -18,12 +18,12 @@ use evensong_proto::ids::{GroupName, NodeId, RingId};
 
 use crate::annotation::{Line, Value};
 
-/// Decoded fields, and the bytes that the encoders make of what was decoded.
+/// The decoded fields, and the result of encoding them again.
 #[derive(Debug, Default)]
 pub struct Described {
     pub fields: Vec<Line>,
-    pub again: Vec<u8>,
-    /// Where the fields that come next start, and what stands before their names.
+    pub encoded: Vec<u8>,
+    /// The offset that is added to the next fields. `prefix` is put before their names.
     base: usize,
     prefix: &'static str,
 }
@@ -38,7 +38,7 @@ impl Described {
         self.put(offset, size, field, Value::Number(value.into()));
     }
 
-    /// Numbers of 4 bytes, one behind the other.
+    /// Adds consecutive 32-bit fields.
     fn words(&mut self, offset: usize, words: &[(&str, u32)]) {
         for (number, (field, value)) in words.iter().enumerate() {
             self.number(offset + 4 * number, 4, field, *value);
@@ -59,7 +59,7 @@ impl Described {
         self.text(offset + 8, 128, &format!("{field}.value"), name.bytes());
     }
 
-    /// A whole frame.
+    /// Describes a complete frame.
     pub fn frame(bytes: &[u8]) -> Result<Described, DecodeError> {
         let mut out = Described::default();
         out.add_frame(bytes)?;
@@ -80,7 +80,7 @@ impl Described {
                 let (from, ring) = frame::decode_merge_detect(bytes, header.order)?;
                 self.number(13, 4, "system_from.nodeid", from.0);
                 self.ring(17, "ring_id", ring);
-                self.again = frame::merge_detect(from, ring);
+                self.encoded = frame::merge_detect(from, ring);
                 Ok(())
             }
             FrameType::Join => self.join(bytes, header),
@@ -88,7 +88,7 @@ impl Described {
             FrameType::HoldCancel => {
                 let ring = frame::decode_hold_cancel(bytes, header.order)?;
                 self.ring(13, "ring_id", ring);
-                self.again = frame::hold_cancel(header.node, ring);
+                self.encoded = frame::hold_cancel(header.node, ring);
                 Ok(())
             }
         }
@@ -106,7 +106,7 @@ impl Described {
             self.ring(57 + 16 * number, &format!("rtr_list[{number}].ring_id"), *ring);
             self.number(69 + 16 * number, 4, &format!("rtr_list[{number}].seq"), seq.0);
         }
-        token.encode(header.node, header.target, header.order, &mut self.again);
+        token.encode(header.node, header.target, header.order, &mut self.encoded);
         Ok(())
     }
 
@@ -127,7 +127,7 @@ impl Described {
         self.number(25, 8, "ring_seq", join.ring_seq);
         self.nodes(33, "proc_list", &join.proc);
         self.nodes(33 + 4 * join.proc.len(), "failed_list", &join.failed);
-        join.encode(header.order, &mut self.again);
+        join.encode(header.order, &mut self.encoded);
         Ok(())
     }
 
@@ -148,7 +148,7 @@ impl Described {
                 self.number(at + 12 + 4 * place, 4, &format!("memb_list[{number}].{field}"), value);
             }
         }
-        commit.encode(header.node, header.target, header.order, &mut self.again);
+        commit.encode(header.node, header.target, header.order, &mut self.encoded);
         Ok(())
     }
 
@@ -158,7 +158,7 @@ impl Described {
         self.words(13, &words);
         self.ring(25, "ring_id", mcast.ring);
         self.words(37, &[("node_id", 0), ("guarantee", mcast.guarantee)]);
-        mcast.encode(header.order, &mut self.again);
+        mcast.encode(header.order, &mut self.encoded);
         self.base += MCAST_HEADER;
         let payload = &bytes[MCAST_HEADER..];
         if mcast.encapsulated == RECOVERY {
@@ -178,8 +178,8 @@ impl Described {
         for (number, length) in packed.lengths().enumerate() {
             self.number(8 + 2 * number, 2, &format!("pg.msg_len[{number}]"), length as u32);
         }
-        let first = packed.ranges().next().expect("one piece at least");
-        self.again.extend_from_slice(&payload[..first.start]);
+        let first = packed.ranges().next().expect("a frame has at least one fragment");
+        self.encoded.extend_from_slice(&payload[..first.start]);
         let base = self.base;
         self.prefix = "";
         for (number, range) in packed.ranges().enumerate() {
@@ -189,13 +189,13 @@ impl Described {
             if begins && ends {
                 self.message(&payload[range], from, header)?;
             } else {
-                self.again.extend_from_slice(&payload[range]);
+                self.encoded.extend_from_slice(&payload[range]);
             }
         }
         Ok(())
     }
 
-    /// A whole message, group header and all.
+    /// Describes a complete message, including its group header.
     pub fn whole_message(bytes: &[u8], from: NodeId, header: FrameHeader) -> Result<Described, DecodeError> {
         let mut out = Described::default();
         out.message(bytes, from, header)?;
@@ -207,7 +207,7 @@ impl Described {
             self.sync(&message);
             return Ok(());
         }
-        let incoming = wire::decode(bytes, header.order)?.expect("the original uses no other group");
+        let incoming = wire::decode(bytes, header.order)?.expect("corosync uses no other group");
         self.group("a");
         self.number(5, 4, "header.id", incoming.service << 16 | incoming.function);
         self.number(13, 4, "header.size", incoming.bytes.len() as u32);
@@ -229,7 +229,7 @@ impl Described {
                 let message = Message::decode(incoming.function, incoming.bytes, header.order)?;
                 self.votes(&message.expect("a known function"));
             }
-            _ => self.again.extend_from_slice(bytes),
+            _ => self.encoded.extend_from_slice(bytes),
         }
         Ok(())
     }
@@ -254,7 +254,7 @@ impl Described {
             let list = services.iter().map(|service| u64::from(*service)).collect();
             self.put(48, 512, "sync.service_list", Value::List(list));
         }
-        message.encode(&mut self.again);
+        message.encode(&mut self.encoded);
     }
 
     fn config_version(&mut self, message: ConfigVersion) {
@@ -265,7 +265,7 @@ impl Described {
         self.number(312, 1, "item[0].value_type", 8u32);
         self.number(320, 8, "item[0].value_len", 8u32);
         self.number(328, 8, "item[0].value", message.version.expect("all captured nodes have one"));
-        message.encode(&mut self.again);
+        message.encode(&mut self.encoded);
     }
 
     fn cfg(&mut self, message: &CfgExec) {
@@ -280,7 +280,7 @@ impl Described {
             CfgExec::Reload { node, .. } => self.number(16, 4, "source.nodeid", node.0),
             CfgExec::Keys { phase } => self.number(16, 4, "phase", *phase),
         }
-        message.encode(&mut self.again);
+        message.encode(&mut self.encoded);
     }
 
     fn votes(&mut self, message: &Message) {
@@ -305,9 +305,9 @@ impl Described {
                 self.text(16, 255, "oldname", old);
                 self.text(271, 255, "newname", new);
             }
-            Message::ExtraInfo { .. } => panic!("corosync 3.1, which the recordings are of, does not send {message:?}"),
+            Message::ExtraInfo { .. } => panic!("the captures are of corosync 3.1, which does not send {message:?}"),
         }
-        message.encode(&mut self.again);
+        message.encode(&mut self.encoded);
     }
 
     fn cpg(&mut self, exec: &Exec, bytes: &[u8], from: NodeId) {
@@ -316,7 +316,7 @@ impl Described {
                 self.name(16, "group_name", &membership.group);
                 self.number(152, 4, "pid", membership.pid);
                 self.number(160, 4, "reason", membership.reason);
-                cpg::encode_membership(membership, matches!(exec, Exec::Leave(_)), &mut self.again);
+                cpg::encode_membership(membership, matches!(exec, Exec::Leave(_)), &mut self.encoded);
             }
             Exec::Mcast { group, pid, data } => {
                 self.name(16, "group_name", group);
@@ -324,8 +324,8 @@ impl Described {
                 self.number(160, 4, "pid", *pid);
                 self.number(168, 4, "source.nodeid", from.0);
                 self.text(data.start, data.len(), "message", &bytes[data.clone()]);
-                cpg::encode_mcast(from, group, *pid, data.len() as u32, &mut self.again);
-                self.again.extend_from_slice(&bytes[data.clone()]);
+                cpg::encode_mcast(from, group, *pid, data.len() as u32, &mut self.encoded);
+                self.encoded.extend_from_slice(&bytes[data.clone()]);
             }
             Exec::Partial { group, pid, part, total, data } => {
                 self.name(16, "group_name", group);
@@ -336,8 +336,8 @@ impl Described {
                 }
                 self.text(data.start, data.len(), "message", &bytes[data.clone()]);
                 let piece = Piece { pid: *pid, part: *part, total: *total, len };
-                cpg::encode_partial(from, group, piece, &mut self.again);
-                self.again.extend_from_slice(&bytes[data.clone()]);
+                cpg::encode_partial(from, group, piece, &mut self.encoded);
+                self.encoded.extend_from_slice(&bytes[data.clone()]);
             }
             Exec::Joinlist(processes) => {
                 self.number(16, 4, "header.error", 0u32);
@@ -345,7 +345,7 @@ impl Described {
                     self.number(24 + 144 * number, 4, "entry.pid", *pid);
                     self.name(32 + 144 * number, "entry.group_name", group);
                 }
-                cpg::encode_joinlist(processes, &mut self.again);
+                cpg::encode_joinlist(processes, &mut self.encoded);
             }
             Exec::Downlist(downlist) => self.downlist(downlist),
         }
@@ -356,6 +356,6 @@ impl Described {
         self.number(24, 4, "left_nodes", downlist.left.len() as u32);
         let left = downlist.left.iter().map(|node| u64::from(node.0)).collect();
         self.put(32, 1536, "nodeids", Value::List(left));
-        cpg::encode_downlist(downlist, &mut self.again);
+        cpg::encode_downlist(downlist, &mut self.encoded);
     }
 }

@@ -1,6 +1,6 @@
-//! Frames captured from the original: each decodes to what is written beside it, and encodes
-//! back to the same bytes, down to the messages of the services in it. Damaged frames are
-//! refused or mean something else, but never panic.
+//! Tests the codecs with frames captured from corosync. Each frame, including the service messages in it, must decode
+//! to its annotation and encode back to the same bytes. A damaged frame may be rejected or decode differently, but must
+//! not cause a panic. The case numbers refer to docs/CASES.md.
 
 mod annotation;
 mod describe;
@@ -21,14 +21,14 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 use proptest::prelude::*;
 
-/// Payload of a frame at the default MTU of the original.
+/// The payload size of a frame at corosync's default MTU.
 const PAYLOAD: usize = 1410;
 
-/// Compares what the annotation covers.
-fn assert_same(name: &str, again: &[u8], bytes: &[u8], covered: &[bool]) {
-    assert_eq!(again.len(), bytes.len(), "{name}: length");
+/// Compares the bytes that the annotation covers.
+fn assert_same(name: &str, encoded: &[u8], bytes: &[u8], covered: &[bool]) {
+    assert_eq!(encoded.len(), bytes.len(), "{name}: length");
     for (at, compared) in covered.iter().enumerate() {
-        assert!(!compared || again[at] == bytes[at], "{name}: byte {at} is {:#x}, not {:#x}", again[at], bytes[at]);
+        assert!(!compared || encoded[at] == bytes[at], "{name}: byte {at} is {:#x}, not {:#x}", encoded[at], bytes[at]);
     }
 }
 
@@ -47,36 +47,35 @@ fn every_frame_decodes_to_its_annotation() {
 fn every_frame_is_encoded_back() {
     let (mut compared, mut all) = (0, 0);
     for golden in annotation::all().values() {
-        let described = Described::frame(&golden.bytes).expect("see the test before");
-        assert_same(&golden.name, &described.again, &golden.bytes, &golden.covered);
+        let described = Described::frame(&golden.bytes).expect("every captured frame decodes");
+        assert_same(&golden.name, &described.encoded, &golden.bytes, &golden.covered);
         compared += golden.covered.iter().filter(|covered| **covered).count();
         all += golden.bytes.len();
     }
     assert!(compared * 2 > all, "only {compared} of {all} bytes are compared");
 }
 
-/// The multicast frames among the captures, recovery copies unwrapped.
+/// The multicast frames among the captures. Frames retransmitted during recovery are unwrapped.
 fn mcasts(all: &BTreeMap<String, Golden>) -> Vec<(&Golden, FrameHeader, Mcast, &[u8])> {
     let mut out = Vec::new();
     for golden in all.values() {
         let mut bytes = &golden.bytes[..];
-        let header = FrameHeader::decode(bytes).expect("sound");
+        let header = FrameHeader::decode(bytes).expect("valid");
         if header.kind != FrameType::Mcast {
             continue;
         }
-        let mut mcast = Mcast::decode(bytes, header.order).expect("sound");
+        let mut mcast = Mcast::decode(bytes, header.order).expect("valid");
         if mcast.encapsulated == RECOVERY {
             bytes = &bytes[MCAST_HEADER..];
-            mcast = Mcast::decode(bytes, header.order).expect("sound");
+            mcast = Mcast::decode(bytes, header.order).expect("valid");
         }
         out.push((golden, header, mcast, &bytes[MCAST_HEADER..]));
     }
     out
 }
 
-/// Every message that ends in a captured frame and began in other captured ones is put together,
-/// compared with its annotation, and packed again: into the same frames, if it has them for
-/// itself.
+/// Reassembles every fragmented message whose frames were all captured, and compares it with its annotation. If those
+/// frames carry no other message, packing it again must give the same frames.
 #[test]
 fn messages_in_several_frames() {
     let all = annotation::all();
@@ -89,19 +88,19 @@ fn messages_in_several_frames() {
         let mut assembler = Assembler::default();
         let mut messages = Vec::new();
         for payload in &chain {
-            messages = assembler.take(&payload.to_vec().into(), header.order).expect("sound");
+            messages = assembler.take(&payload.to_vec().into(), header.order).expect("valid");
         }
-        let Some(message) = messages.first() else { panic!("{}: not put together", golden.name) };
-        let described = Described::whole_message(message, mcast.from, *header).expect("sound");
+        let Some(message) = messages.first() else { panic!("{}: not reassembled", golden.name) };
+        let described = Described::whole_message(message, mcast.from, *header).expect("valid");
         if !golden.joined.is_empty() {
             assert_eq!(described.fields, golden.joined, "{}", golden.name);
             if header.order == Order::NATIVE {
-                assert_same(&golden.name, &described.again, message, &golden.joined_covered);
+                assert_same(&golden.name, &described.encoded, message, &golden.joined_covered);
             }
         }
-        let pieces: usize =
-            chain.iter().map(|payload| Packed::decode(payload, header.order).expect("sound").count()).sum();
-        if pieces == chain.len() && header.order == Order::NATIVE {
+        let fragments: usize =
+            chain.iter().map(|payload| Packed::decode(payload, header.order).expect("valid").count()).sum();
+        if fragments == chain.len() && header.order == Order::NATIVE {
             assert_eq!(pack(&[message]), chain, "{}", golden.name);
         }
         seen.push(golden.name.as_str());
@@ -112,7 +111,7 @@ fn messages_in_several_frames() {
     assert!(seen.len() >= 8, "only {seen:?}");
 }
 
-/// The payloads of a chain whose last frame this is, if all of them were captured.
+/// If this frame ends a fragmented message, the payloads of all its frames; `None` unless all were captured.
 fn chain_that_ends_in<'a>(
     payload: &'a [u8],
     mcast: &Mcast,
@@ -120,14 +119,14 @@ fn chain_that_ends_in<'a>(
     by_number: &BTreeMap<(NodeId, RingId, u32), &'a [u8]>,
 ) -> Option<Vec<&'a [u8]>> {
     let mut chain = vec![payload];
-    let mut packed = Packed::decode(payload, header.order).expect("sound");
+    let mut packed = Packed::decode(payload, header.order).expect("valid");
     if packed.continuation == 0 || packed.count() == 1 && packed.fragmented != 0 {
         return None;
     }
     for back in 1.. {
         let before = by_number.get(&(mcast.from, mcast.ring, mcast.sent.wrapping_sub(back)))?;
         let continuation = packed.continuation;
-        packed = Packed::decode(before, header.order).expect("sound");
+        packed = Packed::decode(before, header.order).expect("valid");
         assert_eq!(packed.fragmented, continuation);
         chain.insert(0, before);
         if packed.continuation == 0 || packed.count() > 1 {
@@ -147,14 +146,14 @@ fn pack(messages: &[&[u8]]) -> Vec<Vec<u8>> {
     payloads
 }
 
-/// Frames of whole messages are packed again by our packer into the same payload.
+/// Packing the messages of a frame without fragments must reproduce corosync's payload.
 #[test]
 #[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
-fn whole_messages_are_packed_alike() {
+fn complete_messages_are_packed_as_by_corosync() {
     let all = annotation::all();
     let mut seen = 0;
     for (golden, header, _, payload) in mcasts(&all) {
-        let packed = Packed::decode(payload, header.order).expect("sound");
+        let packed = Packed::decode(payload, header.order).expect("valid");
         if packed.continuation != 0 || packed.fragmented != 0 {
             continue;
         }
@@ -165,7 +164,7 @@ fn whole_messages_are_packed_alike() {
     assert!(seen > 80, "{seen}");
 }
 
-/// Long messages of the captures carry running letters.
+/// The payload of the captured long messages is the alphabet, repeated.
 #[test]
 fn data_of_a_message_in_four_frames() {
     let all = annotation::all();
@@ -173,19 +172,19 @@ fn data_of_a_message_in_four_frames() {
     let mut messages = Vec::new();
     for (golden, header, _, payload) in mcasts(&all) {
         if golden.name.starts_with("seq_cpg5000") {
-            let complete = assembler.take(&payload.to_vec().into(), header.order).expect("sound");
+            let complete = assembler.take(&payload.to_vec().into(), header.order).expect("valid");
             messages.extend(complete.into_iter().map(|message| (header, message)));
         }
     }
     let [(header, message)] = &messages[..] else { panic!("one message expected") };
-    let incoming = wire::decode(message, header.order).expect("sound").expect("for group a");
-    let exec = cpg::wire::decode(incoming.function, incoming.bytes, header.order).expect("sound");
+    let incoming = wire::decode(message, header.order).expect("valid").expect("for group a");
+    let exec = cpg::wire::decode(incoming.function, incoming.bytes, header.order).expect("valid");
     let Some(Exec::Mcast { data, .. }) = exec else { panic!("a cpg message expected") };
     let expected: Vec<u8> = (0..5000u32).map(|at| b'a' + (at % 26) as u8).collect();
     assert_eq!(&incoming.bytes[data], expected);
 }
 
-/// Hostile input of case B79: every truncation of every recorded frame is refused.
+/// Case B79: every truncation of every captured frame is rejected.
 #[test]
 fn b79_every_truncation_of_every_frame() {
     for golden in annotation::all().values() {
@@ -199,9 +198,9 @@ fn b79_every_truncation_of_every_frame() {
     }
 }
 
-/// Case B79: joins whose counts wrapped to nothing when added, or are just above the limit.
+/// Case B79: joins are rejected if their list counts overflow when added, or exceed the limit.
 #[test]
-fn b79_joins_with_counts_of_no_sense() {
+fn b79_joins_with_invalid_counts() {
     let all = annotation::all();
     let half = 0x8000_0000u32;
     for golden in all.values().filter(|golden| golden.bytes[3] == FrameType::Join as u8) {
@@ -217,7 +216,7 @@ fn b79_joins_with_counts_of_no_sense() {
     }
 }
 
-/// Case B79: commit tokens of every length, with member counts and indexes of no sense.
+/// Case B79: commit tokens of any length are rejected if their member count or index is invalid.
 #[test]
 fn b79_commit_tokens_of_every_length() {
     let all = annotation::all();
@@ -238,22 +237,22 @@ fn b79_commit_tokens_of_every_length() {
 }
 
 proptest! {
-    /// One byte of a recorded frame is changed: whatever it means then, nothing panics.
+    /// Changing one byte of a captured frame must not cause a panic.
     #[test]
-    fn near_misses(pick in any::<prop::sample::Index>(), at in any::<prop::sample::Index>(), value in any::<u8>()) {
+    fn frames_with_one_corrupted_byte(pick in any::<prop::sample::Index>(), at in any::<prop::sample::Index>(), value in any::<u8>()) {
         thread_local!(static ALL: BTreeMap<String, Golden> = annotation::all());
         ALL.with(|all| {
             let golden = all.values().nth(pick.index(all.len())).expect("not empty");
             let mut bytes = golden.bytes.clone();
             let at = at.index(bytes.len());
             bytes[at] = value;
-            touch(&bytes);
+            run_decoders(&bytes);
         });
     }
 }
 
-/// Runs all decoders that a frame from the network meets.
-fn touch(bytes: &[u8]) {
+/// Runs all decoders that a frame from the network passes through.
+fn run_decoders(bytes: &[u8]) {
     let Ok(header) = FrameHeader::decode(bytes) else { return };
     let _ = check_mcast(bytes).is_ok();
     if header.kind != FrameType::Mcast {

@@ -1,5 +1,5 @@
-//! A whole node under hostile frames, case B79: what is cut, or counts what makes no sense, is
-//! ignored: nothing is sent, stored or told to clients because of it.
+//! Feeds invalid frames to a complete node (case B79 of docs/CASES.md). The node must ignore truncated frames and
+//! frames with invalid counts: they cause no output other than log lines.
 
 use bytes::Bytes;
 use evensong_core::config::NodeConfig;
@@ -13,10 +13,10 @@ use proptest::prelude::*;
 
 use crate::annotation;
 
-/// Long enough to give up waiting for the others and form a ring alone.
+/// By this time the node has stopped waiting for its peers, and has formed a ring of its own.
 const ALONE: Instant = Instant(30_000_000_000);
 
-/// Node 9, alone on its ring, though it knows the nodes of the captured frames.
+/// Node 9, alone in its ring. Its nodelist includes the senders of the captured frames.
 fn alone() -> Node {
     let nodes = [1, 2, 3, 9].map(NodeId).to_vec();
     let mut node = Node::new(NodeConfig { node: NodeId(9), nodes, ..NodeConfig::default() });
@@ -44,7 +44,7 @@ fn feed(node: &mut Node, frame: &[u8]) -> Vec<Output> {
 }
 
 #[test]
-fn b79_a_node_ignores_what_is_cut() {
+fn b79_a_node_ignores_truncated_frames() {
     let mut node = alone();
     for golden in annotation::all().values() {
         for len in 0..golden.bytes.len() {
@@ -54,7 +54,7 @@ fn b79_a_node_ignores_what_is_cut() {
 }
 
 #[test]
-fn b79_a_node_ignores_counts_of_no_sense() {
+fn b79_a_node_ignores_invalid_counts() {
     let mut node = alone();
     let half = 0x8000_0000u32;
     for golden in annotation::all().values() {
@@ -80,8 +80,7 @@ fn b79_a_node_ignores_counts_of_no_sense() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
-    /// Frames with a few bytes changed, one after another to the same node, whatever state they
-    /// bring it into: its invariants hold.
+    /// Feeds a series of frames, each with one corrupted byte, to one node. Its invariants must hold in every state.
     #[test]
     fn damaged_frames(
         damage in proptest::collection::vec(

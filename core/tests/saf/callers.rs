@@ -1,4 +1,5 @@
-//! What callers learn: errors of asynchronous calls, orphan locks, replies that do not fit, and inactive replicas.
+//! Tests the results that SA Forum callers get in special cases: failing asynchronous calls, orphan locks, replies that
+//! exceed the sender's buffer, and checkpoints without an active replica.
 
 use evensong_proto::saf::lck::{self, LockStatus};
 use evensong_proto::saf::{ckpt, msg, Answer, Event, Op, Request, FOREVER};
@@ -140,7 +141,7 @@ fn a_collocated_checkpoint_needs_an_active_replica() {
         }
         assert_eq!(ask(&mut rig, at, &synchronize), Err(Status::NotExist));
     }
-    // The second node is asked before it has delivered the activation.
+    // Node 1 gets the call before it has delivered the activation.
     rig.request(0, CLIENT, Request::Call { op: ckpt::Op::SetActiveReplica { handle }.into() });
     assert_eq!(ask(&mut rig, 1, &synchronize), Err(Status::TryAgain));
     assert_eq!(rig.nodes[0].replies.pop_back(), Some(Ok(None)));

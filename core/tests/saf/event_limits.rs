@@ -1,4 +1,4 @@
-//! The limits on the memory of unread events, and on the time that matching takes from the event loop.
+//! Tests the SA Forum event service's limits on the memory of unread events, and on the time spent in matching.
 
 use evensong_core::service::context::ControlService;
 use evensong_proto::ids::ClientId;
@@ -7,9 +7,9 @@ use evensong_proto::Status;
 
 use crate::fuzz::ops::*;
 use crate::fuzz::rig::{Reply, Rig, CLIENT};
-use crate::{call, part, succeed, take_events};
+use crate::{call, partition, succeed, take_events};
 
-/// A subscription that counts `cost` bytes, and matches no event of [`event`].
+/// A subscription whose size counts as `cost` bytes, and which matches no event that [`event`] creates.
 fn costly(subscription: u32, cost: usize) -> Op {
     let filters = vec![evt::Filter { kind: evt::EXACT, pattern: Blob(vec![b'x'; cost - 128]) }];
     evt::Op::Subscribe { handle: CHANNEL, subscription, filters }.into()
@@ -20,7 +20,7 @@ fn request_of(rig: &mut Rig, client: ClientId, request: Request) -> Reply {
     rig.nodes[0].replies.pop_back().expect("a lone node answers at once")
 }
 
-/// Connects another client to a lone node, which opens the channel and makes `op`.
+/// Connects another client to a single node. The client opens the channel and calls `op`.
 fn join(rig: &mut Rig, client: ClientId, op: Op) -> Reply {
     rig.with(0, |saf, context| saf.connect(client, context));
     assert_eq!(request_of(rig, client, Request::Call { op: open_channel() }), Ok(None));
@@ -50,7 +50,7 @@ fn stalled_subscribers_share_256_mib_and_one_that_reads_loses_nothing() {
     let (mut rig, stalled) = (Rig::new(1), Vec::from_iter((2..22).map(ClientId)));
     succeed(&mut rig, 0, &[open_channel(), subscribe()]);
     stalled.iter().for_each(|client| assert_eq!(join(&mut rig, *client, subscribe()), Ok(None)));
-    // 15 MiB for each: below the limit of one backlog.
+    // Queue 15 MiB for each subscriber, which is below the limit for a single one.
     for id in 2000..2240 {
         publish(&mut rig, id..id + 1, &[0; evt::DATA_MAX]);
         rig.run(0);
@@ -115,7 +115,7 @@ fn a_node_has_about_4096_events_in_flight() {
         publish(&mut rig, 6000..7000, b"");
         assert!(rig.nodes[0].saf.demand().congested);
         if alone_afterwards {
-            part(&mut rig, None);
+            partition(&mut rig, None);
         }
         rig.run(0);
         assert!(!rig.nodes[0].saf.demand().congested);

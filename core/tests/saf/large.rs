@@ -1,4 +1,5 @@
-//! Large calls and answers, and floods of events: what they may cost in one iteration of the event loop.
+//! Tests large SA Forum calls and answers, and floods of events. Their memory, and their work in one iteration of the
+//! event loop, must stay bounded.
 
 use evensong_core::service::context::ControlService;
 use evensong_proto::cursor::Order;
@@ -12,14 +13,14 @@ use crate::{call, succeed};
 
 const LARGE: usize = 60_000_000;
 
-/// A request of a client of node 0.
+/// Sends a request from a client of node 0, and returns the reply.
 fn request(rig: &mut Rig, client: ClientId, request: Request) -> Reply {
     rig.request(0, client, request);
     rig.run(0);
     rig.nodes[0].replies.pop_back().expect("a reply")
 }
 
-/// Connects a client to node 0, which makes a call.
+/// Connects a new client to node 0, and makes the call `op` from it.
 fn join(rig: &mut Rig, client: u64, op: Op) -> ClientId {
     let client = ClientId(client.try_into().expect("a small number"));
     rig.with(0, |saf, context| saf.connect(client, context));
@@ -27,14 +28,14 @@ fn join(rig: &mut Rig, client: u64, op: Op) -> ClientId {
     client
 }
 
-/// Fetches the rest of an answer.
+/// Fetches the remaining parts of an answer, and decodes it.
 fn finish(rig: &mut Rig, client: ClientId, mut reply: Reply) -> Answer {
-    let mut whole = Vec::new();
+    let mut encoded = Vec::new();
     loop {
         let Ok(Some(Answer::Part { last, bytes })) = reply else { panic!("not a part: {:?}", reply.err()) };
-        whole.extend_from_slice(&bytes);
+        encoded.extend_from_slice(&bytes);
         if last {
-            return saf::decode(&whole, Order::NATIVE).expect("an answer");
+            return saf::decode(&encoded, Order::NATIVE).expect("an answer");
         }
         reply = request(rig, client, Request::More);
     }
@@ -61,7 +62,7 @@ fn a_hundred_readers_share_one_large_section() {
     let mut readers = Vec::from_iter((2..102).map(|client| start_reading(&mut rig, client)));
     assert!(readers.iter().all(|(_, reply)| matches!(reply, Ok(Some(Answer::Part { last: false, .. })))));
     succeed(&mut rig, 0, &[write(&[("s", LARGE as u64 - 3, "later")])]);
-    let (client, first) = readers.pop().expect("a hundred");
+    let (client, first) = readers.pop().expect("there are readers");
     assert!(finish(&mut rig, client, first) == Answer::Data { elements: vec![Blob(vec![7; LARGE])] });
 }
 

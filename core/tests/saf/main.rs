@@ -1,4 +1,5 @@
-//! The SA Forum services: the merge rule, limits, timers, state transfer and the decoders.
+//! Tests of the SA Forum services: the merging of partitions ("sides"), limits, timers, state transfer and the
+//! decoders.
 
 mod callers;
 mod event_limits;
@@ -20,7 +21,7 @@ use proptest::prelude::*;
 use self::fuzz::ops::*;
 use self::fuzz::rig::{Reply, Rig, CLIENT};
 
-/// Makes a request as a library does.
+/// Sends a request to node `at` as the client library does, and returns the reply.
 fn ask(rig: &mut Rig, at: usize, request: &Request) -> Reply {
     saf::exchange(request, |kind, body| {
         let Ok(ControlRequest::Saf(request)) = ControlRequest::decode(kind, body) else { panic!("malformed") };
@@ -69,8 +70,9 @@ fn take_events(rig: &mut Rig, at: usize) -> Vec<u64> {
     ids
 }
 
-/// Cuts off node 0. With `quorum`, there is a provider, and it says whether that node keeps quorum.
-fn part(rig: &mut Rig, quorum: Option<bool>) {
+/// Partitions node 0 from the others. `quorum` is `None` without a quorum provider, and otherwise says whether node 0
+/// keeps quorum, in which case the others lose it.
+fn partition(rig: &mut Rig, quorum: Option<bool>) {
     rig.form(&[1, 2], quorum.map(|lone| !lone));
     rig.form(&[0], quorum);
     rig.run(0);
@@ -87,7 +89,7 @@ fn unused_services_send_nothing_and_track_the_membership() {
     assert_eq!(ask(&mut rig, 1, &Request::TrackView { on: true }), Ok(None));
     succeed(&mut rig, 0, &[Op::Finalize]);
     rig.reconnect(2);
-    part(&mut rig, Some(false));
+    partition(&mut rig, Some(false));
     heal(&mut rig, Some(false));
     assert_eq!(rig.traffic, 0);
     assert!(rig.nodes.iter().all(|node| node.saf.deadline().is_none()));
@@ -107,7 +109,7 @@ fn the_side_with_quorum_wins_and_else_the_larger_one() {
             if created_before {
                 succeed(&mut rig, 2, &[open_checkpoint("c", Some(FOREVER))]);
             }
-            part(&mut rig, quorum);
+            partition(&mut rig, quorum);
             for (at, text) in [(0, "lone"), (1, "many")] {
                 succeed(&mut rig, at, &[open_checkpoint("c", Some(FOREVER)), create("s", blob(text), FOREVER)]);
             }
@@ -122,7 +124,7 @@ fn a_merge_keeps_new_objects_and_revives_no_unlinked_one() {
     let mut rig = Rig::new(3);
     succeed(&mut rig, 0, &[open_checkpoint("closed", Some(FOREVER)), Op::Close { handle: CHECKPOINT }]);
     succeed(&mut rig, 0, &[open_checkpoint("open", Some(FOREVER)), create("s", blob("old"), FOREVER)]);
-    part(&mut rig, None);
+    partition(&mut rig, None);
     succeed(&mut rig, 1, &["closed", "open"].map(|name| Op::Unlink { kind: Kind::Checkpoint, name: blob(name) }));
     succeed(&mut rig, 0, &[open_queue()]);
     heal(&mut rig, None);
@@ -144,7 +146,7 @@ fn a_departed_holder_loses_its_lock_and_learns_of_it() {
         rig.nodes[0].events,
         [Event::LockWaiter { lock: 1, signal: 7, held_exclusive: true, wants_exclusive: true }]
     );
-    part(&mut rig, Some(false));
+    partition(&mut rig, Some(false));
     assert_eq!(rig.nodes[1].replies.pop_back(), Some(locked(LockStatus::Granted)));
     assert_eq!(call(&mut rig, 0, lock(false, None)), Err(Status::TryAgain));
     heal(&mut rig, Some(false));
@@ -159,7 +161,7 @@ fn an_orphan_lock_stays_until_its_owner_returns_or_a_purge() {
     let mut rig = Rig::new(3);
     (0..3).for_each(|at| succeed(&mut rig, at, &[open_resource()]));
     assert_eq!(call(&mut rig, 0, lock(true, None)), locked(LockStatus::Granted));
-    part(&mut rig, None);
+    partition(&mut rig, None);
     assert_eq!(call(&mut rig, 1, lock(false, Some(FOREVER))), locked(LockStatus::Orphaned));
     heal(&mut rig, None);
     assert_eq!(call(&mut rig, 1, lock(false, None)), locked(LockStatus::NotQueued));
@@ -169,7 +171,7 @@ fn an_orphan_lock_stays_until_its_owner_returns_or_a_purge() {
     assert_eq!(call(&mut rig, 1, lock(false, None)), locked(LockStatus::Granted));
 }
 
-/// The purge is submitted on the old ring, or at each step of the reconciliation.
+/// The purge is submitted on the old ring, or at one of the steps in which the new ring reconciles its replicas.
 #[test]
 fn a_purge_during_a_membership_change_takes_effect_only_with_quorum() {
     for (purger, quorate, rotations) in
@@ -209,7 +211,7 @@ fn messages_and_retained_events_cross_a_merge_once() {
     let publish = |id| Op::from(evt::Op::Publish { handle: CHANNEL, event: event(id, 0, FOREVER, b"") });
     (0..2).for_each(|at| succeed(&mut rig, at, &[open_channel(), subscribe()]));
     succeed(&mut rig, 0, &[open_queue(), send("q", "a"), send("q", "b"), publish(10)]);
-    part(&mut rig, None);
+    partition(&mut rig, None);
     assert_eq!(call(&mut rig, 0, get(0)), received("a"));
     succeed(&mut rig, 0, &[send("q", "d"), publish(11)]);
     succeed(&mut rig, 1, &[send("q", "c"), publish(12)]);
@@ -224,7 +226,7 @@ fn messages_and_retained_events_cross_a_merge_once() {
 fn the_lower_side_cannot_empty_a_queue() {
     let mut rig = Rig::new(3);
     succeed(&mut rig, 1, &[open_queue(), send("q", "a")]);
-    part(&mut rig, Some(false));
+    partition(&mut rig, Some(false));
     let empty = saf::msg::Op::Open { handle: QUEUE, name: blob("q"), create: None, notify: false, empty: true };
     succeed(&mut rig, 0, &[empty.into()]);
     heal(&mut rig, Some(false));
@@ -277,7 +279,7 @@ fn a_write_beyond_a_limit_changes_nothing() {
 #[test]
 fn timers_survive_the_node_that_started_them() {
     let mut rig = Rig::new(3);
-    part(&mut rig, None);
+    partition(&mut rig, None);
     succeed(&mut rig, 1, &[open_checkpoint("c", Some(SECOND)), create("kept", blob("x"), FOREVER)]);
     (0..1500).for_each(|id| succeed(&mut rig, 1, &[create(&id.to_string(), blob("x"), SECOND)]));
     rig.run(600);
@@ -289,7 +291,7 @@ fn timers_survive_the_node_that_started_them() {
         assert!(matches!(reply, Ok(Some(Answer::Checkpoint { sections, .. })) if sections == count), "{reply:?}");
     }
     rig.reconnect(0);
-    part(&mut rig, None);
+    partition(&mut rig, None);
     for (ms, reply) in [(999, Ok(None)), (999, Ok(None)), (1000, Err(Status::NotExist))] {
         rig.run(ms);
         assert_eq!(call(&mut rig, 0, open_checkpoint("c", None)), reply);
@@ -314,7 +316,7 @@ fn a_stalled_subscriber_pauses_publishers_briefly_and_loses_low_priorities() {
     assert_eq!(take_events(&mut rig, 1), expected);
 }
 
-/// Released daemons depend on these bytes.
+/// Released daemons depend on this wire format.
 #[test]
 #[cfg(target_endian = "little")]
 fn version_1_has_a_fixed_layout_and_others_are_ignored() {
@@ -344,7 +346,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn altered_requests_and_messages_upset_nothing(script in vec(any::<u8>(), 0..600)) {
+    fn corrupted_requests_and_messages_cause_no_panic(script in vec(any::<u8>(), 0..600)) {
         fuzz::run(&script);
     }
 
@@ -357,7 +359,7 @@ proptest! {
         let section = Blob(b"0123456789a".repeat(len / 11 + 1)[..len].to_vec());
         let mut rig = Rig::new(3);
         rig.message_size = len / messages + 1;
-        part(&mut rig, None);
+        partition(&mut rig, None);
         succeed(&mut rig, 2, &[open_checkpoint("c", Some(0)), create("s", section.clone(), FOREVER)]);
         for rotations in interruptions {
             rig.form(&[0, 1, 2], None);
@@ -369,7 +371,7 @@ proptest! {
         prop_assert!(call(&mut rig, 0, read("s")) == expected);
         // Equal replicas are not sent again.
         rig.traffic = 0;
-        part(&mut rig, None);
+        partition(&mut rig, None);
         prop_assert!(rig.traffic < 300);
     }
 }

@@ -1,4 +1,5 @@
-//! Limits that follow the members' memory, and nodes that hold no replica.
+//! Tests that the SA Forum limits scale with the members' memory, and the behaviour of nodes that hold no replica. A
+//! node *withdraws* when it runs out of memory: it drops its replica and stops offering the services.
 
 use evensong_core::config::SafConfig;
 use evensong_core::service::capability::SAF_SHARE;
@@ -13,7 +14,7 @@ use crate::{ask, bad, call, data, locked, succeed, LockStatus};
 /// With this much memory, checkpoints may have 2 MiB.
 const SMALL: Option<u64> = Some(16 << 20);
 
-/// Opens a checkpoint with the section `s`.
+/// Opens a checkpoint on `nodes`, and creates the sections `s` and `t`.
 fn prepare(rig: &mut Rig, nodes: &[usize]) {
     nodes.iter().for_each(|at| succeed(rig, *at, &[open_checkpoint("c", Some(FOREVER))]));
     succeed(rig, nodes[0], &[create("s", blob(""), FOREVER), create("t", blob("text"), FOREVER)]);

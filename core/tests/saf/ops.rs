@@ -1,8 +1,8 @@
-//! Typical operations, on one object of each kind.
+//! Builders of typical SA Forum operations for the tests and the fuzzer. They use one object of each kind.
 
 use evensong_proto::saf::{ckpt, evt, lck, msg, Blob, Op, DATA_MAX};
 
-/// Handles.
+/// The handle number of each object.
 pub const CHECKPOINT: u64 = 1;
 pub const CHANNEL: u64 = 2;
 pub const RESOURCE: u64 = 3;
@@ -13,7 +13,7 @@ pub fn blob(text: &str) -> Blob {
     text.as_bytes().into()
 }
 
-/// With a retention, it is created.
+/// Opens a checkpoint. If `retention` is given, the checkpoint is created if necessary.
 pub fn open_checkpoint(name: &str, retention: Option<u64>) -> Op {
     let (max_sections, max_section_size, max_id_size) = (10_000, DATA_MAX as u64, 8);
     let new =
@@ -55,7 +55,7 @@ pub fn open_resource() -> Op {
     lck::Op::Open { handle: RESOURCE, name: blob("r"), create: true }.into()
 }
 
-/// An exclusive lock. Without a timeout it is not queued.
+/// Requests an exclusive lock. Without a timeout, the request fails instead of waiting.
 pub fn lock(orphan: bool, timeout: Option<u64>) -> Op {
     let (no_queue, timeout) = (timeout.is_none(), timeout.unwrap_or(0));
     lck::Op::Lock { handle: RESOURCE, lock: 1, exclusive: true, no_queue, orphan, signal: 7, timeout }.into()

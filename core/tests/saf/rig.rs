@@ -1,4 +1,5 @@
-//! The SA Forum services of several nodes on an ideal ring. Each node has one client to start with.
+//! A test rig that runs the SA Forum services of several nodes on a simulated ring without loss or delay. Each node
+//! starts with one client.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ pub const CLIENT: ClientId = ClientId(1);
 pub struct Member {
     pub saf: Saf,
     pub config: NodeConfig,
-    /// Capability flags that it does not announce, like an older daemon.
+    /// Capability flags that the node does not announce, to imitate an older daemon.
     pub hidden_flags: u64,
     /// The members of its ring.
     ring: Vec<usize>,
@@ -31,7 +32,7 @@ pub struct Rig {
     pub nodes: Vec<Member>,
     now: Instant,
     seq: u64,
-    /// The size of ring messages, and the bytes of all so far.
+    /// The maximum size of a ring message. `traffic` counts the bytes of all messages so far.
     pub message_size: usize,
     pub traffic: usize,
 }
@@ -63,11 +64,11 @@ impl Rig {
         rig
     }
 
-    /// Calls a node's service and collects what it tells its clients.
+    /// Calls a node's service, and collects the replies and events for its clients.
     pub fn with(&mut self, at: usize, work: impl FnOnce(&mut Saf, &mut Context<'_>)) {
         let (node, mut outputs) = (&mut self.nodes[at], VecDeque::new());
         let mut context = Context {
-            // The clocks differ.
+            // Each node's clock has another offset.
             now: self.now.after(Span(at as u64 * 1_000_000_000_000)),
             config: &node.config,
             members: &[],
@@ -83,7 +84,7 @@ impl Rig {
         outputs.into_iter().for_each(|output| node.collect(output));
     }
 
-    /// Forms a ring, with a quorum provider's verdict if there is one. Delivers nothing yet.
+    /// Forms a ring, but delivers no message yet. `quorate` is the quorum provider's decision, if there is a provider.
     pub fn form(&mut self, ring: &[usize], quorate: Option<bool>) {
         self.seq += 4;
         let announced = |node: &Member| node.saf.capabilities() & !node.hidden_flags;
@@ -107,7 +108,8 @@ impl Rig {
         }
     }
 
-    /// Delivers a message of each node, after `tamper` has seen it; false if there was none.
+    /// Simulates a token rotation: delivers one message of each node, after `tamper` has had a chance to change it.
+    /// Returns false if no node had a message.
     pub fn rotate(&mut self, tamper: &mut dyn FnMut(&mut Outgoing)) -> bool {
         let (before, size) = (self.traffic, self.message_size);
         for from in 0..self.nodes.len() {
@@ -129,7 +131,7 @@ impl Rig {
         self.traffic > before
     }
 
-    /// Lets time pass, and delivers everything.
+    /// Advances the time, and then delivers messages and runs timers until all nodes are idle.
     pub fn run(&mut self, ms: u64) {
         self.now = self.now.after(Span::from_millis(ms));
         while self.rotate(&mut |_| ()) || (0..self.nodes.len()).any(|at| self.is_due(at)) {}
