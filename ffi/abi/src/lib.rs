@@ -1,14 +1,13 @@
-//! Sonames and symbol versions of the C libraries, from one list per library.
+//! A helper for build scripts that sets the soname and the ELF symbol versions of each C library.
 //!
-//! A library package has a file `lib<name>.versions` in linker-script syntax (nodes with plain
-//! names, or one node without a name for a library that never had versions) and a build script
-//! of one line that calls [`link`]. From the list come
+//! A library package has a file `lib<name>.versions`, in the syntax of a linker version script. It has one block,
+//! called a version node, for each symbol version, or a single unnamed node if the library is unversioned. The
+//! package's build script calls [`link`], which generates:
 //!
-//! - the file `symver.rs` in `OUT_DIR`, which the library includes at the end of its `lib.rs`:
-//!   one `.symver` directive per versioned name. A version script cannot do this, because
-//!   rustc passes one of its own, whose entries win;
-//! - the file `nodes.map`, the version script with the nodes alone;
-//! - the linker's arguments.
+//! - `symver.rs` in `OUT_DIR`, with one `.symver` directive per versioned function. The library includes it at the end
+//!   of its `lib.rs`. A version script cannot assign the versions, because the one that rustc passes overrides it.
+//! - `nodes.map`, a version script that only declares the nodes.
+//! - The linker arguments.
 
 mod versions;
 
@@ -18,13 +17,12 @@ pub use versions::{Node, Versions};
 
 const TABLE: &str = "ffi/abi/libraries.tsv";
 
-/// What a build script of a library package calls: `soname` as in `libcpg.so.4`, `list` is the
-/// name of the `.versions` file beside `Cargo.toml`.
+/// Configures the link of a library package; call it from the build script. `soname` is a name such as `libcpg.so.4`,
+/// and `list` is the path of the `.versions` file, relative to `Cargo.toml`.
 ///
 /// # Panics
 ///
-/// On anything that keeps the library from being linked right; a build script has no better
-/// way to say so.
+/// If the list is unreadable or invalid, or an output cannot be written. That is how a build script reports errors.
 pub fn link(soname: &str, list: &str) {
     println!("cargo::rerun-if-changed={list}");
     if let Err(problem) = generate(list, &out_dir()) {
@@ -56,7 +54,7 @@ fn out_dir() -> PathBuf {
     std::env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default()
 }
 
-/// Writes the two files and names the version script to the linker if there is one.
+/// Writes `symver.rs` and, if the library has symbol versions, writes `nodes.map` and passes it to the linker.
 fn generate(list: &str, out: &Path) -> Result<(), String> {
     let text = std::fs::read_to_string(list).map_err(|error| error.to_string())?;
     let versions = Versions::parse(&text)?;

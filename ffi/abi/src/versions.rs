@@ -1,11 +1,13 @@
-//! The `.versions` list of a library: linker-script syntax, without patterns and scopes.
+//! Parses the `.versions` file of a library. It has the syntax of a linker version script, without wildcards and
+//! without `global:` and `local:`. Each block is a version node, which defines one symbol version.
 //!
 //! ```text
 //! COROSYNC_X_1.0 { x_initialize; x_finalize; };
 //! COROSYNC_X_1.1 { x_model_initialize; } COROSYNC_X_1.0;
 //! ```
 //!
-//! A function in two nodes has both versions. The first is its default; `NAME_compat` implements the second.
+//! A function that is listed in two nodes is exported with both versions. The first is its default version, and the
+//! Rust function `NAME_compat` implements the second.
 
 use std::collections::BTreeSet;
 
@@ -14,9 +16,9 @@ use std::collections::BTreeSet;
 pub struct Node {
     /// Its name; empty for the functions of a library without versions.
     pub name: String,
-    /// Functions that carry it.
+    /// The functions that are exported with this version.
     pub functions: Vec<String>,
-    /// The node it follows, if any.
+    /// The node that it inherits from, if any.
     pub parent: Option<String>,
 }
 
@@ -48,8 +50,8 @@ impl Versions {
         self.0.iter().flat_map(|node| node.functions.iter().map(String::as_str))
     }
 
-    /// The directives that put the versions on the symbols. `remove` takes the bare name away,
-    /// or the library would export both.
+    /// Returns Rust source with the `.symver` directives that assign the versions. Their `remove` option deletes the
+    /// unversioned name, which the library would otherwise export too.
     pub fn symver(&self) -> String {
         let mut seen = BTreeSet::new();
         let mut out = String::new();
@@ -67,7 +69,8 @@ impl Versions {
         out
     }
 
-    /// The version script: the nodes with empty bodies and their order; empty without versions.
+    /// Returns a version script that declares the nodes and their parents, with empty bodies. It is empty for an
+    /// unversioned library.
     pub fn nodes(&self) -> String {
         let mut out = String::new();
         for node in self.0.iter().filter(|node| !node.name.is_empty()) {
@@ -98,21 +101,21 @@ mod tests {
 
     #[test]
     fn nodes_keep_their_order_and_parents() {
-        let versions = Versions::parse(TWO).expect("a sound list");
+        let versions = Versions::parse(TWO).expect("a valid list");
         assert_eq!(versions.nodes(), "X_1.0 { };\nX_1.1 { } X_1.0;\n");
         assert_eq!(versions.functions().collect::<Vec<_>>(), ["a", "b_c", "d"]);
     }
 
     #[test]
     fn one_directive_per_function() {
-        let symver = Versions::parse(TWO).expect("a sound list").symver();
+        let symver = Versions::parse(TWO).expect("a valid list").symver();
         assert_eq!(symver.lines().count(), 3);
         assert!(symver.contains("\".symver d, d@@X_1.1, remove\""));
     }
 
     #[test]
     fn a_library_without_versions_gives_nothing_to_the_linker() {
-        let versions = Versions::parse("{ a; };").expect("a sound list");
+        let versions = Versions::parse("{ a; };").expect("a valid list");
         assert_eq!(versions.symver(), "");
         assert_eq!(versions.nodes(), "");
         assert_eq!(versions.functions().count(), 1);

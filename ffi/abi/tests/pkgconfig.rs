@@ -1,4 +1,5 @@
-//! The pkg-config templates say what a static link really needs, and there is one per library.
+//! Checks that each static library has a pkg-config template whose `Libs.private` lists the system libraries that a
+//! static link needs.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -7,8 +8,8 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// What an archive of this compiler needs. Our crates link nothing by themselves, so an empty
-/// one tells it.
+/// Asks rustc which system libraries a static library needs. The workspace's crates add none of their own, so an empty
+/// crate gives the answer.
 fn native_static_libs(dir: &Path) -> String {
     let source = dir.join("empty.rs");
     std::fs::write(&source, "").expect("a temporary directory can be written");
@@ -22,7 +23,7 @@ fn native_static_libs(dir: &Path) -> String {
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     let libs = text.lines().find_map(|line| line.split_once("native-static-libs:"));
     let libs = libs.unwrap_or_else(|| panic!("no list in: {text}")).1;
-    // The C compiler adds the unwinder by itself, shared or not; there is no archive by this name.
+    // Omit libgcc_s: the C compiler links the unwinder by itself, and there is no static library with this name.
     libs.split_whitespace().filter(|lib| *lib != "-lgcc_s").collect::<Vec<_>>().join(" ")
 }
 
@@ -31,7 +32,7 @@ fn each_library_has_a_template_that_lists_what_the_archive_needs() {
     let dir = std::env::temp_dir().join(format!("evensong-abi-{}", std::process::id()));
     std::fs::create_dir_all(&dir).expect("a temporary directory can be made");
     let needed = native_static_libs(&dir);
-    std::fs::remove_dir_all(&dir).expect("ours to remove");
+    std::fs::remove_dir_all(&dir).expect("the temporary directory can be removed");
     let table = std::fs::read_to_string(root().join("ffi/abi/libraries.tsv")).expect("the table");
     for row in table.lines().filter(|row| !row.starts_with('#')) {
         let Some(stem) = row.split('\t').nth(5).expect("six columns").strip_suffix(".a") else { continue };

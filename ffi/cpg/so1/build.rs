@@ -1,4 +1,4 @@
-//! Soname and symbol versions.
+//! Build script: sets the library's soname, and its symbol versions from the `.versions` file.
 
 fn main() {
     evensong_abi::link("libcpg.so.1", "libcpg.versions");

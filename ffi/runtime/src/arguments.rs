@@ -1,17 +1,17 @@
-//! Arguments of C calls, checked, and answers put where the program wants them. Errors are values
-//! of `cs_error_t`.
+//! Helpers for the C entry points: they validate pointer arguments and store results through output pointers. Errors
+//! are `Status` values, which have the numbers of `cs_error_t`.
 
 use evensong_proto::Status;
 
 use crate::guard;
 
-/// Runs the body of an entry point inside the guard; returns what the call does.
+/// Runs the body of an entry point with panics caught and thread cancellation disabled, and returns its status.
 pub fn status(body: impl FnOnce() -> Result<(), Status>) -> Status {
     guard(|| body().map_or_else(|error| error, |()| Status::Ok))
 }
 
-/// A code as a result.
-pub fn done(error: Status) -> Result<(), Status> {
+/// Converts a status to a `Result`: `CS_OK` becomes `Ok(())`.
+pub fn to_result(error: Status) -> Result<(), Status> {
     match error {
         Status::Ok => Ok(()),
         error => Err(error),
@@ -30,42 +30,43 @@ pub unsafe fn array<'a, T>(start: *const T, len: usize) -> Result<&'a [T], Statu
     if start.is_null() || len > isize::MAX as usize / size_of::<T>() {
         return Err(Status::InvalidParam);
     }
-    // SAFETY: this function's contract.
+    // SAFETY: the caller guarantees that the pointers are valid.
     Ok(unsafe { std::slice::from_raw_parts(start, len) })
 }
 
-/// The place for an answer that cannot be done without.
-pub fn needed<T>(place: *mut T) -> Result<*mut T, Status> {
-    match place.is_null() {
+/// Returns a required pointer argument, or `CS_ERR_INVALID_PARAM` if it is NULL.
+pub fn required<T>(out: *mut T) -> Result<*mut T, Status> {
+    match out.is_null() {
         true => Err(Status::InvalidParam),
-        false => Ok(place),
+        false => Ok(out),
     }
 }
 
-/// Stores an answer, unless the place is NULL.
+/// Stores `value` through an optional output pointer. Does nothing if the pointer is NULL.
 ///
 /// # Safety
-/// `place` is NULL or writable.
-pub unsafe fn store<T>(place: *mut T, value: T) {
-    if !place.is_null() {
-        // SAFETY: not NULL, and the caller's promise.
-        unsafe { place.write(value) };
+/// `out` is NULL or writable.
+pub unsafe fn store<T>(out: *mut T, value: T) {
+    if !out.is_null() {
+        // SAFETY: the pointer is not NULL, so the caller guarantees that it is valid.
+        unsafe { out.write(value) };
     }
 }
 
-/// Stores an answer that the program needs; NULL is refused before it is made.
+/// Stores the result of `make` through a required output pointer. A NULL pointer gives `CS_ERR_INVALID_PARAM` before
+/// `make` runs.
 ///
 /// # Safety
-/// `place` is NULL or writable.
-pub unsafe fn answer<T>(place: *mut T, make: impl FnOnce() -> Result<T, Status>) -> Result<(), Status> {
-    let (place, value) = (needed(place)?, make()?);
-    // SAFETY: not NULL, and the caller's promise.
-    unsafe { place.write(value) };
+/// `out` is NULL or writable.
+pub unsafe fn output<T>(out: *mut T, make: impl FnOnce() -> Result<T, Status>) -> Result<(), Status> {
+    let (out, value) = (required(out)?, make()?);
+    // SAFETY: the pointer is not NULL, so the caller guarantees that it is valid.
+    unsafe { out.write(value) };
     Ok(())
 }
 
-/// Bytes for a callback, at an address that is good for every type, and zeros behind them, so that a program
-/// that reads a value which is not there finds something.
+/// Copies bytes for a callback into a buffer with 8-byte alignment, so that the client can cast it to any numeric type.
+/// A zero word follows them, so a client that reads an absent value gets 0 instead of invalid memory.
 pub fn aligned(bytes: &[u8]) -> Vec<u64> {
     let words = bytes.chunks(8).map(|chunk| {
         let mut word = [0; 8];

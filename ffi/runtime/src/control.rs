@@ -1,7 +1,7 @@
-//! What the libraries of cmap, cfg, quorum and votequorum share: a handle with its connection, a
-//! request and its answer as plain values, and the dispatching of events.
+//! Code shared by the libraries of the request/reply services (cmap, cfg, quorum and votequorum): the connection behind
+//! a handle, synchronous requests, and event dispatch.
 //!
-//! A library maps its events to callbacks through [`Library`], and its entry point calls [`dispatch()`].
+//! A library implements [`Library`] to map its events to callbacks, and its `*_dispatch` function calls [`dispatch()`].
 
 use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
@@ -13,9 +13,9 @@ use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
 use evensong_proto::{Service, Status};
 
 use crate::dispatch::{Dispatch, Finalized, Source};
-use crate::{Handles, Turns};
+use crate::{Handles, DispatchSlots};
 
-/// What a value of `cs_dispatch_flags_t` means; those that mean nothing act as blocking.
+/// Converts a `cs_dispatch_flags_t` value. Unknown values act as `CS_DISPATCH_BLOCKING`.
 fn mode(flags: u32) -> Mode {
     match flags {
         1 => Mode::One,
@@ -25,64 +25,64 @@ fn mode(flags: u32) -> Mode {
     }
 }
 
-/// Since corosync 2.
+/// The result of a dispatch call whose handle is finalized during the call, in corosync 2 and later.
 pub const FINALIZED: Finalized = Finalized { called: Status::BadHandle, waiting: Status::BadHandle };
-/// In corosync 1.
+/// The result of a dispatch call whose handle is finalized during the call, in corosync 1.
 pub const FINALIZED_1: Finalized = Finalized { called: Status::Ok, waiting: Status::Library };
 
-/// One of the libraries.
+/// The parts that differ between the request/reply libraries.
 pub trait Library: Sized + 'static {
-    /// The service that it is for.
+    /// The daemon service that the library connects to.
     const SERVICE: Service;
-    /// What a handle has besides its connection: the program's functions, for example.
+    /// Library-specific state of a handle, such as the client's callbacks.
     type State: Send + Sync + 'static;
-    /// What the entry point does for an event: plain data, pointers into `Held`.
+    /// The arguments of one callback. They may point into `Held`.
     type Call: Copy;
-    /// What the pointers of a call lead to; it lives until the callback returns.
+    /// The memory that a `Call` points into. It lives until the callback returns.
     type Held;
 
-    /// The library's handles.
+    /// The library's handle table.
     fn handles() -> &'static Handles<Instance<Self>>;
-    /// The places of its dispatches, a `thread_local`.
-    fn turns() -> &'static LocalKey<Turns<Turn<Self>>>;
-    /// What to do for an event; `None`: the program has no function for it.
+    /// The thread-local storage for the library's dispatch calls.
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>>;
+    /// Builds the callback arguments for an event. Returns `None` if the client has no callback for it.
     fn call(instance: &Instance<Self>, event: ControlEvent) -> Option<(Self::Call, Box<Self::Held>)>;
 }
 
-/// What stands behind a handle.
+/// The object behind a handle.
 pub struct Instance<L: Library> {
-    /// The connection.
+    /// The connection to the daemon.
     pub connection: Connection,
-    /// What the library needs.
+    /// Library-specific state.
     pub state: L::State,
-    /// The program's pointer.
+    /// The client's context pointer.
     pub context: AtomicPtr<c_void>,
     finalized: AtomicBool,
 }
 
 impl<L: Library> Instance<L> {
-    /// Connects and makes a handle.
+    /// Connects to the daemon and returns a new handle.
     pub fn initialize(state: L::State) -> Result<u64, Status> {
         let connection = Connection::connect(L::SERVICE)?;
         let (context, finalized) = (AtomicPtr::default(), AtomicBool::new(false));
         L::handles().insert(Instance { connection, state, context, finalized })
     }
 
-    /// The instance of a handle; the reference outlives the lookup.
+    /// Looks up a handle. The returned reference stays valid even if the handle is finalized.
     pub fn get(handle: u64) -> Result<Arc<Instance<L>>, Status> {
         L::handles().get(handle).ok_or(Status::BadHandle)
     }
 
-    /// Does something with the instance of a handle.
+    /// Runs `body` with the instance of a handle.
     pub fn with(handle: u64, body: impl FnOnce(&Instance<L>) -> Status) -> Status {
         match Instance::get(handle).map(|instance| (body(&instance), instance)) {
-            // Another thread ended the handle meanwhile; the daemon is well.
+            // The connection failed because another thread finalized the handle, not because the daemon is gone.
             Ok((Status::Library, instance)) if instance.finalized.load(Ordering::Acquire) => Status::BadHandle,
             Ok((answer, _)) | Err(answer) => answer,
         }
     }
 
-    /// Ends a handle and its connection.
+    /// Invalidates a handle and closes its connection.
     pub fn finalize(handle: u64) -> Status {
         let Ok(instance) = Instance::<L>::get(handle) else { return Status::BadHandle };
         if instance.finalized.swap(true, Ordering::AcqRel) {
@@ -93,19 +93,19 @@ impl<L: Library> Instance<L> {
         Status::Ok
     }
 
-    /// Asks the daemon; an answer without a value is `None`. The error is a `cs_error_t`.
+    /// Sends a request and waits for the reply. Returns `None` if the reply carries only a status.
     pub fn ask(&self, request: impl Into<ControlRequest>) -> Result<Option<ControlAnswer>, Status> {
         self.connection.ask(L::SERVICE, &request.into())
     }
 
-    /// Asks the daemon for something that has no answer but a code.
-    pub fn tell(&self, request: impl Into<ControlRequest>) -> Status {
+    /// Sends a request and returns only the status of the reply.
+    pub fn execute(&self, request: impl Into<ControlRequest>) -> Status {
         self.ask(request).map_or_else(|error| error, |_| Status::Ok)
     }
 }
 
 /// The state of one dispatch call.
-pub type Turn<L> = Dispatch<Instance<L>>;
+pub type DispatchState<L> = Dispatch<Instance<L>>;
 
 /// [`crate::dispatch::dispatch`] for a `cs_dispatch_flags_t` value.
 pub fn dispatch<L: Library>(
@@ -126,8 +126,8 @@ impl<L: Library> Source for Instance<L> {
         L::handles()
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<L>>> {
-        L::turns()
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<L>>> {
+        L::slots()
     }
 
     fn connection(&self) -> &Connection {

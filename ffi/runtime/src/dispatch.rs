@@ -1,8 +1,8 @@
 //! The dispatch loop of every library: takes events from a connection and runs the client's callbacks.
 //!
-//! A thread may be cancelled while it waits, and a callback may leave through `pthread_exit` or `longjmp`.
-//! So the frame of [`dispatch`] has no destructor and no `catch_unwind`, and holds no lock. Everything that
-//! needs cleanup is in a [`Dispatch`], which the thread owns and reuses (see `turns.rs`).
+//! A thread may be cancelled while it waits, and a callback may leave through `pthread_exit` or `longjmp`. So the frame
+//! of [`dispatch`] has no destructor and no `catch_unwind`, and holds no lock. Everything that needs cleanup is in a
+//! [`Dispatch`], which lives in thread-local storage (see `slots.rs`).
 
 use std::ffi::c_int;
 use std::os::fd::RawFd;
@@ -11,7 +11,7 @@ use std::thread::LocalKey;
 use evensong_connection::{Connection, Decode, Mode, Next};
 use evensong_proto::Status;
 
-use crate::turns::{Active, Turn, Turns};
+use crate::slots::{Active, SlotState, DispatchSlots};
 use crate::{guard_quick, Handles, Pinned};
 
 /// The object behind a handle, as a source of callbacks.
@@ -28,8 +28,8 @@ pub trait Source: Sized + 'static {
 
     /// The library's handle table.
     fn handles() -> &'static Handles<Self>;
-    /// The calling thread's dispatch calls.
-    fn turns() -> &'static LocalKey<Turns<Dispatch<Self>>>;
+    /// The thread-local storage for the library's dispatch calls.
+    fn slots() -> &'static LocalKey<DispatchSlots<Dispatch<Self>>>;
     /// The handle's connection.
     fn connection(&self) -> &Connection;
     /// Whether the handle has been finalized.
@@ -39,7 +39,7 @@ pub trait Source: Sized + 'static {
     fn call_for(&self, event: Self::Event<'_>, held: &mut Option<Self::Held>) -> Option<Self::Call>;
 }
 
-/// The result of a dispatch call whose handle is finalized meanwhile. It differs between generations.
+/// The result of a dispatch call whose handle is finalized during the call. It differs between upstream releases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Finalized {
     /// Finalized during a callback.
@@ -66,15 +66,15 @@ pub fn dispatch<S: Source>(
     finalized: Finalized,
     callback: impl Fn(&S, S::Call) + Copy,
 ) -> Status {
-    let mut active = match Active::begin(S::turns(), || Dispatch::new(handle, mode, finalized)) {
+    let mut active = match Active::begin(S::slots(), || Dispatch::new(handle, mode, finalized)) {
         Ok(active) => active,
         Err(error) => return error,
     };
-    let Some(source) = active.turn().running.as_ref().map(|running| &raw const *running.source) else {
+    let Some(source) = active.state().running.as_ref().map(|running| &raw const *running.source) else {
         return Status::Library;
     };
     loop {
-        match active.turn().step() {
+        match active.state().step() {
             // SAFETY: the `Dispatch` keeps its reference to the source until a step yields `Return`.
             Step::Call(call) => callback(unsafe { &*source }, call),
             Step::Wait(fd) => wait(fd),
@@ -114,7 +114,8 @@ impl<S: Source> Dispatch<S> {
         Ok(Dispatch { running: Some(Running { held: None, events, source }), finalized })
     }
 
-    /// Inlining is safe: the guard covers only the calls made inside it, not the wait or the callback.
+    /// Advances the call under the panic guard. Inlining is safe: the guard covers only the calls made inside it, not
+    /// the wait or the callback.
     #[inline]
     fn step(&mut self) -> Step<S::Call> {
         let mut step = Step::Return(Status::Library);
@@ -160,7 +161,7 @@ impl<S: Source> Dispatch<S> {
     }
 }
 
-impl<S: Source> Turn for Dispatch<S> {
+impl<S: Source> SlotState for Dispatch<S> {
     fn is_over(&self) -> bool {
         self.running.is_none()
     }
@@ -176,14 +177,15 @@ impl<S: Source> Turn for Dispatch<S> {
 }
 
 extern "C-unwind" {
-    /// Cancellation may unwind out of it, which the libc crate's declaration does not allow.
+    /// Declared here because thread cancellation may unwind out of `poll`, which the libc crate's declaration does not
+    /// allow.
     fn poll(fds: *mut libc::pollfd, nfds: libc::nfds_t, timeout: c_int) -> c_int;
 }
 
 /// Waits until the descriptor is readable or a signal arrives. A cancellation point.
 pub fn wait(fd: RawFd) {
     let mut entry = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
-    // Link-time optimization may merge the declaration with one that cannot unwind, so the call must stay indirect.
+    // Link-time optimization may merge this declaration with one that cannot unwind, so the call must stay indirect.
     let poll =
         std::hint::black_box(poll as unsafe extern "C-unwind" fn(*mut libc::pollfd, libc::nfds_t, c_int) -> c_int);
     // SAFETY: one entry on our stack.

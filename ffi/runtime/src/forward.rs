@@ -1,24 +1,26 @@
 //! Entry points for a symbol version that two sonames share.
 //!
-//! Corosync 0.91 gave the `.so.2` libraries the version names that `.so.4` has too. The loader matches versions by name
-//! alone, so in a process with both libraries, calls meant for `.so.4` can bind to `.so.2`, which must pass them on.
+//! Corosync 0.91 gave the `.so.2` libraries the same symbol version names that `.so.4` has. The dynamic loader matches
+//! versions by name alone, so in a process with both libraries, calls meant for `.so.4` can bind to `.so.2`, which must
+//! forward them.
 
 use std::ffi::CStr;
 use std::sync::OnceLock;
 
-/// The later library, which gets all calls of the shared version if it is loaded at the time of the first.
+/// The newer library (`.so.4`). If it is loaded when the first call with the shared symbol version arrives, all such
+/// calls are forwarded to it.
 pub struct Successor {
     soname: &'static CStr,
     handle: OnceLock<usize>,
 }
 
 impl Successor {
-    /// Never loads the library.
+    /// Names the library. It is only ever looked up, never loaded.
     pub const fn new(soname: &'static CStr) -> Successor {
         Successor { soname, handle: OnceLock::new() }
     }
 
-    /// The address of one of its functions; `name` ends with NUL.
+    /// Returns the address of one of its functions, or `None` if the library is not loaded. `name` ends with NUL.
     pub fn function(&self, name: &str) -> Option<usize> {
         let name = CStr::from_bytes_with_nul(name.as_bytes()).ok()?;
         // SAFETY: a C string; with RTLD_NOLOAD no code is loaded.
@@ -29,8 +31,9 @@ impl Successor {
     }
 }
 
-/// Defines `NAME_compat` for each function, which calls the function of `$soname` or else this library's. Arguments
-/// other than the handle are passed on as machine words, because their C types differ between the two.
+/// Defines `NAME_compat` for each listed function. It calls `NAME` in `$soname` if that library is loaded, and
+/// otherwise `NAME` in this library. Arguments other than the handle are forwarded as machine words, because their C
+/// types differ between the two libraries.
 #[macro_export]
 macro_rules! forward {
     ($soname:literal: $($name:ident($first:ident: $type:ty $(, $word:ident)*);)*) => {

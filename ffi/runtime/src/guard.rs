@@ -1,23 +1,24 @@
-//! The fence between C and Rust: no panic and no cancellation goes through.
+//! The guard at the boundary between C and Rust: no panic unwinds into C, and no thread cancellation unwinds through
+//! Rust.
 //!
-//! A forced unwind (pthread_cancel) that meets `catch_unwind` or a live destructor aborts the
-//! process. So cancellation is held off while Rust code runs; calls that may block for long
-//! wait outside, in the entry point itself, where nothing needs to be destroyed.
+//! A forced unwind (`pthread_cancel`) that meets `catch_unwind` or a live destructor aborts the process. So
+//! cancellation is disabled while Rust code runs. Calls that may block for long wait outside the guard, in a frame that
+//! has no destructors.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
 use evensong_proto::Status;
 
-use crate::sys::CancelHeld;
+use crate::sys::CancelDisabled;
 
-/// Runs `body` with cancellation held off; a panic becomes `CS_ERR_LIBRARY`.
+/// Runs `body` with thread cancellation disabled. A panic becomes `CS_ERR_LIBRARY`.
 pub fn guard(body: impl FnOnce() -> Status) -> Status {
-    let _held = CancelHeld::new();
+    let _disabled = CancelDisabled::new();
     guard_quick(body)
 }
 
-/// As [`guard`], for bodies that contain no cancellation point (see pthreads(7)): memory,
-/// atomics, futexes and raw system calls only.
+/// Like [`guard`], but leaves cancellation enabled. `body` must contain no cancellation point (see pthreads(7)): only
+/// memory accesses, atomics, futexes and raw system calls.
 pub fn guard_quick(body: impl FnOnce() -> Status) -> Status {
     catch_unwind(AssertUnwindSafe(body)).unwrap_or(Status::Library)
 }

@@ -1,8 +1,11 @@
-//! Handle tables: what C programs hold are numbers, never pointers.
+//! Handle tables, which map the integer handles of C clients to Rust objects.
 //!
-//! A handle is a slot's index with a check value above it, so a stale or invented one is
-//! refused (`CS_ERR_BAD_HANDLE`) and 0 is never valid. The table is lock-free, so it works in signal handlers and after
-//! a fork. A call pins its slot, and the last one to leave a removed slot drops the item.
+//! A handle has a slot index in its low 32 bits and a nonzero check value in its high 32 bits. So a stale or invented
+//! handle is rejected (`CS_ERR_BAD_HANDLE`), and 0 is never valid. The table is lock-free, so it works in signal
+//! handlers and after a fork.
+//!
+//! A call pins the slot while it uses the item, which means that it increments a reference count in the slot. After the
+//! handle is removed, the last call to unpin the slot drops the item.
 
 use std::cell::UnsafeCell;
 use std::ops::Deref;
@@ -19,7 +22,7 @@ static NEXT_CHECK: Lazy<AtomicU32> = Lazy::new(|| AtomicU32::new(crate::sys::ent
 const CHUNKS: usize = 24;
 /// The bits of the check value, in a handle and in a slot's state.
 const CHECK: u64 = !0 << 32;
-/// The handle has not been removed.
+/// State bit: the slot holds an item whose handle has not been removed.
 const LIVE: u64 = 1 << 31;
 
 /// Aligned so that threads with different handles share no cache line.
@@ -30,8 +33,8 @@ struct Slot<T> {
     item: UnsafeCell<Option<Arc<T>>>,
 }
 
-// SAFETY: `item` is read only while pinned, and written only by the one thread that has made the slot neither free,
-// live nor pinned.
+// SAFETY: `item` is read only while the slot is pinned. It is written only while the slot is reserved (not free, not
+// live and not pinned), and only by the one thread that put the slot in that state.
 unsafe impl<T: Send + Sync> Sync for Slot<T> {}
 
 /// Keeps an item alive, even if its handle is removed.
@@ -79,7 +82,7 @@ impl<T> Default for Handles<T> {
 }
 
 impl<T> Handles<T> {
-    /// An empty table; fit for a `static`.
+    /// Creates an empty table. It is `const` so that the table can be a `static`.
     pub const fn new() -> Handles<T> {
         Handles { chunks: [const { OnceBox::new() }; CHUNKS] }
     }
@@ -109,7 +112,7 @@ impl<T> Handles<T> {
         Err(Status::NoMemory)
     }
 
-    /// Borrows the item of a handle, with half the locked instructions of [`Handles::get`].
+    /// Borrows the item of a handle. This takes half as many atomic read-modify-write operations as [`Handles::get`].
     #[inline]
     pub fn pin(&self, handle: u64) -> Option<Pinned<'_, T>> {
         let number = (handle & !CHECK) + 1;
@@ -125,7 +128,7 @@ impl<T> Handles<T> {
         self.pin(handle).map(|pinned| Arc::clone(pinned.item()))
     }
 
-    /// Takes the item of a handle out; the handle is bad from now on.
+    /// Invalidates a handle and returns its item.
     pub fn remove(&self, handle: u64) -> Option<Arc<T>> {
         let pinned = self.pin(handle)?;
         (pinned.slot.state.fetch_and(!LIVE, Ordering::AcqRel) & LIVE != 0).then(|| Arc::clone(pinned.item()))

@@ -21,7 +21,7 @@ pub unsafe fn with_iovecs(
     send: impl FnOnce(&[IoSlice<'_>], usize) -> Result<(), Status>,
 ) -> Result<(), Status> {
     let filtered;
-    // SAFETY: this function's contract.
+    // SAFETY: the caller guarantees that the pointers are valid.
     let (entries, total) = match unsafe { array(start, count) }? {
         entries @ [one] if !one.iov_base.is_null() && one.iov_len <= TOTAL_MAX => (entries, one.iov_len),
         entries => match validate(entries)? {
@@ -36,10 +36,10 @@ pub unsafe fn with_iovecs(
     send(unsafe { std::slice::from_raw_parts(entries.as_ptr().cast(), entries.len()) }, total)
 }
 
-/// The longest slice on any platform.
+/// The longest slice that is valid on every platform, including 32-bit ones.
 const TOTAL_MAX: usize = i32::MAX as usize;
 
-/// The total length, and whether an empty entry is NULL.
+/// Returns the total length, and whether any entry is both empty and NULL.
 #[inline]
 fn validate(entries: &[iovec]) -> Result<(usize, bool), Status> {
     let (mut total, mut has_null) = (0usize, false);
@@ -55,7 +55,7 @@ fn validate(entries: &[iovec]) -> Result<(usize, bool), Status> {
     (total <= TOTAL_MAX).then_some((total, has_null)).ok_or(Status::TooBig)
 }
 
-/// A slice cannot be NULL, even if it is empty.
+/// Drops the NULL entries, because a Rust slice cannot be NULL even if it is empty.
 #[cold]
 fn without_null(entries: &[iovec]) -> Vec<iovec> {
     entries.iter().filter(|entry| !entry.iov_base.is_null()).copied().collect()

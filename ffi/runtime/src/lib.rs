@@ -12,11 +12,11 @@ mod handles;
 mod iovecs;
 mod numbering;
 mod sys;
-mod turns;
+mod slots;
 
 pub use forward::Successor;
 pub use guard::{guard, guard_quick};
 pub use handles::{Handles, Pinned};
 pub use iovecs::with_iovecs;
 pub use numbering::DispatchNumbering;
-pub use turns::Turns;
+pub use slots::DispatchSlots;

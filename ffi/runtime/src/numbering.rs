@@ -16,7 +16,7 @@ pub struct DispatchNumbering {
 }
 
 impl DispatchNumbering {
-    /// `variable` names the release that the program was built for.
+    /// `variable` is the environment variable that names the release that the program was built for.
     pub const fn new(variable: &'static CStr) -> DispatchNumbering {
         DispatchNumbering { variable, first: AtomicU32::new(0) }
     }

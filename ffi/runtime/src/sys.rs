@@ -1,4 +1,5 @@
-//! Thread state and randomness from the C library. None of these calls is a cancellation point.
+//! Wrappers for the C library: thread cancellation state, stack bounds and randomness. None of these calls is a
+//! cancellation point.
 
 extern "C" {
     fn pthread_setcancelstate(state: libc::c_int, old: *mut libc::c_int) -> libc::c_int;
@@ -6,21 +7,21 @@ extern "C" {
 
 const CANCEL_DISABLE: libc::c_int = 1;
 
-/// While it lives, this thread is not cancelled.
-pub struct CancelHeld(libc::c_int);
+/// Keeps thread cancellation disabled until it is dropped.
+pub struct CancelDisabled(libc::c_int);
 
-impl CancelHeld {
-    /// Holds cancellation off.
+impl CancelDisabled {
+    /// Disables cancellation and saves the previous state.
     #[inline]
-    pub fn new() -> CancelHeld {
+    pub fn new() -> CancelDisabled {
         let mut old = 0;
         // SAFETY: sets a flag of this thread and writes the old one to our stack.
         unsafe { pthread_setcancelstate(CANCEL_DISABLE, &raw mut old) };
-        CancelHeld(old)
+        CancelDisabled(old)
     }
 }
 
-impl Drop for CancelHeld {
+impl Drop for CancelDisabled {
     #[inline]
     fn drop(&mut self) {
         let mut old = 0;
@@ -29,12 +30,12 @@ impl Drop for CancelHeld {
     }
 }
 
-/// The addresses of this thread's own stack; none when they cannot be told.
+/// Returns the address range of the calling thread's stack, or an empty range if it cannot be determined.
 pub fn stack() -> std::ops::Range<usize> {
     let mut attributes = std::mem::MaybeUninit::uninit();
     let (mut start, mut size) = (std::ptr::null_mut(), 0);
-    // SAFETY: the attributes are set up by the first call, read by the second, freed by the third; the
-    // others are written to our stack.
+    // SAFETY: the first call initializes the attributes, the second reads them, and the third frees them. All outputs
+    // are local variables.
     unsafe {
         if libc::pthread_getattr_np(libc::pthread_self(), attributes.as_mut_ptr()) != 0 {
             return 0..0;
@@ -48,7 +49,7 @@ pub fn stack() -> std::ops::Range<usize> {
     start.addr()..start.addr() + size
 }
 
-/// Some bits that differ from process to process.
+/// Returns random bits, or bits derived from the process id if getrandom(2) fails.
 pub fn entropy() -> u32 {
     let mut bits = 0u32;
     // SAFETY: at most four bytes of our stack are written.

@@ -1,5 +1,7 @@
-// The functions of `saAmf.h`, apart from `saAmfInitialize`. AMF is not served: they exist so that programs load.
-// They ignore their arguments, so `.so.1` can share them with AMF A.01.01, whose prototypes differ.
+// The functions of `saAmf.h`, apart from `saAmfInitialize`. evensong does not implement the Availability Management
+// Framework (AMF); these stubs exist so that programs load.
+//
+// They ignore their arguments, so `libSaAmf.so.1` can also export them for AMF A.01.01, whose prototypes differ.
 
 use evensong_saf::amf::types::*;
 

@@ -1,4 +1,4 @@
-// `saAmfInitialize` of every soname but `.so.1`.
+// The stub of `saAmfInitialize` for `.so.2` and `.so.3`. The one for `.so.1` is in `so1/entries.rs`.
 
 /// Connects to AMF (not served).
 ///

@@ -1,4 +1,7 @@
-//! `libSaAmf.so.2`, `.so.3`: availability management, not served.
+//! `libSaAmf.so.2`, `.so.3`: stubs of the SA Forum availability management API (AMF), which evensong does not
+//! implement.
+//!
+//! The C entry points come from the included files.
 
 #![allow(non_snake_case)]
 

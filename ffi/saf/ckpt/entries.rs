@@ -16,7 +16,7 @@ pub unsafe extern "C" fn saCkptInitialize(
     version: *mut SaVersionT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(ckptHandle, || ckpt::initialize(callbacks.as_ref(), version.as_mut())) })
+    call(&|| unsafe { output(ckptHandle, || ckpt::initialize(callbacks.as_ref(), version.as_mut())) })
 }
 
 /// Gets the descriptor to poll for callbacks.
@@ -28,7 +28,7 @@ pub unsafe extern "C" fn saCkptSelectionObjectGet(
     selectionObject: *mut SaSelectionObjectT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(selectionObject, || session::selection_object(ckpt::API, ckptHandle)) })
+    call(&|| unsafe { output(selectionObject, || session::selection_object(ckpt::API, ckptHandle)) })
 }
 
 /// Runs pending callbacks.
@@ -75,7 +75,7 @@ pub unsafe extern "C" fn saCkptCheckpointOpen(
     // SAFETY: the C caller passes NULL or valid pointers.
     call(&|| unsafe {
         let (name, attributes) = (name(checkpointName)?, checkpointCreationAttributes.as_ref());
-        answer(checkpointHandle, || ckpt::open(ckptHandle, name, attributes, checkpointOpenFlags, None, RULES))
+        output(checkpointHandle, || ckpt::open(ckptHandle, name, attributes, checkpointOpenFlags, None, RULES))
     })
 }
 
@@ -140,8 +140,8 @@ pub extern "C" fn saCkptCheckpointRetentionDurationSet(
 
 /// Makes the local replica of a collocated checkpoint the active one.
 ///
-/// Until then, calls on its status and sections, and synchronization, return `SA_AIS_ERR_NOT_EXIST`. Writes still
-/// update the replicas of all nodes.
+/// While a collocated checkpoint has no active replica, the status, section and synchronize calls return
+/// `SA_AIS_ERR_NOT_EXIST`. Whichever replica is active, writes update the replicas of all nodes.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.
@@ -160,12 +160,12 @@ pub unsafe extern "C" fn saCkptCheckpointStatusGet(
     checkpointStatus: *mut SaCkptCheckpointDescriptorT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(checkpointStatus, || ckpt::status(checkpointHandle)) })
+    call(&|| unsafe { output(checkpointStatus, || ckpt::status(checkpointHandle)) })
 }
 
 /// Creates a section.
 ///
-/// `initialData` may be NULL if the size is 0. Only the low 32 bits of the size count.
+/// `initialData` may be NULL if the size is 0. Only the low 32 bits of the size are used.
 ///
 /// An id of `SA_CKPT_GENERATED_SECTION_ID` is replaced with a generated one; release its bytes with free(3).
 ///
@@ -235,7 +235,7 @@ pub unsafe extern "C" fn saCkptSectionIterationInitialize(
     // SAFETY: the C caller passes NULL or valid pointers.
     call(&|| unsafe {
         let chosen = number(sectionsChosen);
-        answer(sectionIterationHandle, || ckpt::iteration::begin(checkpointHandle, chosen, expirationTime))
+        output(sectionIterationHandle, || ckpt::iteration::begin(checkpointHandle, chosen, expirationTime))
     })
 }
 
@@ -251,7 +251,7 @@ pub unsafe extern "C" fn saCkptSectionIterationNext(
     sectionDescriptor: *mut SaCkptSectionDescriptorT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(sectionDescriptor, || ckpt::iteration::next(sectionIterationHandle)) })
+    call(&|| unsafe { output(sectionDescriptor, || ckpt::iteration::next(sectionIterationHandle)) })
 }
 
 /// Ends an iteration.
@@ -328,7 +328,7 @@ pub unsafe extern "C" fn saCkptCheckpointRead(
 
 /// Waits until earlier writes are ordered for all replicas.
 ///
-/// Each `saCkptCheckpointWrite` already does, so clients need not call this.
+/// Each `saCkptCheckpointWrite` already waits for that, so clients need not call this function.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.

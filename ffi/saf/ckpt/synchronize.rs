@@ -1,4 +1,4 @@
-// The function of `saCkpt.h` that `.so.1` replaces.
+// `saCkptCheckpointSynchronizeAsync` for `.so.2` and `.so.3`. The one for `.so.1` is in `so1/entries.rs`.
 
 /// Synchronizes a checkpoint without waiting.
 ///

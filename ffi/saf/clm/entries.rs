@@ -16,7 +16,7 @@ pub unsafe extern "C" fn saClmInitialize(
     version: *mut SaVersionT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(clmHandle, || clm::initialize(callbacks.as_ref(), version.as_mut())) })
+    call(&|| unsafe { output(clmHandle, || clm::initialize(callbacks.as_ref(), version.as_mut())) })
 }
 
 /// Gets the descriptor to poll for callbacks.
@@ -28,7 +28,7 @@ pub unsafe extern "C" fn saClmSelectionObjectGet(
     selectionObject: *mut SaSelectionObjectT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(selectionObject, || session::selection_object(clm::API, clmHandle)) })
+    call(&|| unsafe { output(selectionObject, || session::selection_object(clm::API, clmHandle)) })
 }
 
 /// Runs pending callbacks.
@@ -101,7 +101,7 @@ pub unsafe extern "C" fn saClmClusterNodeGet(
     clusterNode: *mut SaClmClusterNodeT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(clusterNode, || clm::node(clmHandle, nodeId, timeout)) })
+    call(&|| unsafe { output(clusterNode, || clm::node(clmHandle, nodeId, timeout)) })
 }
 
 /// Looks up a member without waiting.

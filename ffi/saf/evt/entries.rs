@@ -16,7 +16,7 @@ pub unsafe extern "C" fn saEvtInitialize(
     version: *mut SaVersionT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(evtHandle, || evt::initialize(callbacks.as_ref(), version.as_mut())) })
+    call(&|| unsafe { output(evtHandle, || evt::initialize(callbacks.as_ref(), version.as_mut())) })
 }
 
 /// Gets the descriptor to poll for callbacks.
@@ -28,7 +28,7 @@ pub unsafe extern "C" fn saEvtSelectionObjectGet(
     selectionObject: *mut SaSelectionObjectT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(selectionObject, || session::selection_object(evt::API, evtHandle)) })
+    call(&|| unsafe { output(selectionObject, || session::selection_object(evt::API, evtHandle)) })
 }
 
 /// Runs pending callbacks.
@@ -71,7 +71,7 @@ pub unsafe extern "C" fn saEvtChannelOpen(
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
     call(&|| unsafe {
-        answer(channelHandle, || evt::open(evtHandle, name(channelName)?, channelOpenFlags, timeout, None))
+        output(channelHandle, || evt::open(evtHandle, name(channelName)?, channelOpenFlags, timeout, None))
     })
 }
 
@@ -125,7 +125,7 @@ pub unsafe extern "C" fn saEvtEventAllocate(
     eventHandle: *mut SaEvtEventHandleT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(eventHandle, || evt::event::allocate(channelHandle)) })
+    call(&|| unsafe { output(eventHandle, || evt::event::allocate(channelHandle)) })
 }
 
 /// Frees an allocated or delivered event.
@@ -217,7 +217,7 @@ pub unsafe extern "C" fn saEvtEventPublish(
     eventId: *mut SaEvtEventIdT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(eventId, || evt::event::publish(eventHandle, eventData, eventDataSize)) })
+    call(&|| unsafe { output(eventId, || evt::event::publish(eventHandle, eventData, eventDataSize)) })
 }
 
 /// Subscribes to the events that match all filters.
@@ -243,8 +243,8 @@ pub unsafe extern "C" fn saEvtEventSubscribe(
 
 /// Cancels a subscription.
 ///
-/// Queued events that match no other subscription are discarded. If there are too many to compare, the remainder is
-/// reported as lost.
+/// Queued events that match no other subscription are discarded. If too many events are queued to check them all
+/// against the remaining filters, the unchecked ones are reported as lost.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_NOT_EXIST`: there is no such subscription.

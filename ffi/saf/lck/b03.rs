@@ -1,4 +1,4 @@
-// What version B.03 adds to `saLck.h`.
+// The function that version B.03 of the SA Forum specification adds to `saLck.h`.
 
 /// Gets a limit of the lock service.
 ///
@@ -10,5 +10,5 @@ pub unsafe extern "C" fn saLckLimitGet(
     limitValue: *mut SaLimitValueT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(limitValue, || lck::limit(lckHandle, number(limitId))) })
+    call(&|| unsafe { output(limitValue, || lck::limit(lckHandle, number(limitId))) })
 }

@@ -17,7 +17,7 @@ pub unsafe extern "C" fn saLckInitialize(
     version: *mut SaVersionT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(lckHandle, || lck::initialize(callbacks.as_ref(), version.as_mut(), VERSION)) })
+    call(&|| unsafe { output(lckHandle, || lck::initialize(callbacks.as_ref(), version.as_mut(), VERSION)) })
 }
 
 /// Gets the descriptor to poll for callbacks.
@@ -29,7 +29,7 @@ pub unsafe extern "C" fn saLckSelectionObjectGet(
     selectionObject: *mut SaSelectionObjectT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(selectionObject, || session::selection_object(lck::API, lckHandle)) })
+    call(&|| unsafe { output(selectionObject, || session::selection_object(lck::API, lckHandle)) })
 }
 
 /// Runs pending callbacks.
@@ -59,7 +59,7 @@ pub extern "C" fn saLckFinalize(lckHandle: SaLckHandleT) -> SaAisErrorT {
 #[no_mangle]
 pub unsafe extern "C" fn saLckOptionCheck(lckHandle: SaLckHandleT, lckOptions: *mut SaLckOptionsT) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(lckOptions, || session::check(lck::API, lckHandle).map(|()| SA_LCK_OPT_ORPHAN_LOCKS)) })
+    call(&|| unsafe { output(lckOptions, || session::check(lck::API, lckHandle).map(|()| SA_LCK_OPT_ORPHAN_LOCKS)) })
 }
 
 /// Opens or creates a lock resource.
@@ -80,7 +80,7 @@ pub unsafe extern "C" fn saLckResourceOpen(
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
     call(&|| unsafe {
-        answer(lockResourceHandle, || lck::open(lckHandle, name(lockResourceName)?, resourceFlags, None))
+        output(lockResourceHandle, || lck::open(lckHandle, name(lockResourceName)?, resourceFlags, None))
     })
 }
 
@@ -118,7 +118,7 @@ pub extern "C" fn saLckResourceClose(lockResourceHandle: SaLckResourceHandleT) -
 ///
 /// A request that an orphan lock blocks, at once or later, ends with the status `SA_LCK_LOCK_ORPHANED`. Recover the
 /// protected data, call `saLckLockPurge`, and repeat the request. With `SA_LCK_LOCK_NO_QUEUE`, the status is
-/// `SA_LCK_LOCK_NOT_QUEUED` for any holder.
+/// `SA_LCK_LOCK_NOT_QUEUED` whether or not the blocking lock is an orphan.
 ///
 /// While the request waits, the holders' waiter callbacks receive `waiterSignal`, and other threads can use the
 /// handle.
@@ -142,7 +142,7 @@ pub unsafe extern "C" fn saLckResourceLock(
     call(&|| unsafe {
         let (resource, mode) = (lockResourceHandle, number(lockMode));
         let request = lck::LockRequest { resource, id: lockId, mode, flags: lockFlags, signal: waiterSignal };
-        answer(lockStatus, || request.wait(timeout))
+        output(lockStatus, || request.wait(timeout))
     })
 }
 

@@ -1,4 +1,5 @@
-// What version B.03 adds to `saMsg.h`, apart from the thresholds.
+// The functions that version B.03 of the SA Forum specification adds to `saMsg.h`. Those for capacity thresholds have
+// different names in `.so.3` and `.so.4`, so they are in `so3/entries.rs` and `so4/entries.rs`.
 
 /// Sets how long a queue outlives its close.
 ///
@@ -42,7 +43,7 @@ pub unsafe extern "C" fn saMsgMessageDataFree(msgHandle: SaMsgHandleT, data: *mu
 #[no_mangle]
 pub unsafe extern "C" fn saMsgMetadataSizeGet(msgHandle: SaMsgHandleT, metadataSize: *mut SaUint32T) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(metadataSize, || session::check(msg::API, msgHandle).map(|()| 0)) })
+    call(&|| unsafe { output(metadataSize, || session::check(msg::API, msgHandle).map(|()| 0)) })
 }
 
 /// Gets a limit of the message service.
@@ -55,5 +56,5 @@ pub unsafe extern "C" fn saMsgLimitGet(
     limitValue: *mut SaLimitValueT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(limitValue, || msg::limit(msgHandle, number(limitId))) })
+    call(&|| unsafe { output(limitValue, || msg::limit(msgHandle, number(limitId))) })
 }

@@ -17,7 +17,7 @@ pub unsafe extern "C" fn saMsgInitialize(
     version: *mut SaVersionT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(msgHandle, || msg::initialize(callbacks.as_ref(), version.as_mut(), VERSION)) })
+    call(&|| unsafe { output(msgHandle, || msg::initialize(callbacks.as_ref(), version.as_mut(), VERSION)) })
 }
 
 /// Gets the descriptor to poll for callbacks.
@@ -29,7 +29,7 @@ pub unsafe extern "C" fn saMsgSelectionObjectGet(
     selectionObject: *mut SaSelectionObjectT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(selectionObject, || session::selection_object(msg::API, msgHandle)) })
+    call(&|| unsafe { output(selectionObject, || session::selection_object(msg::API, msgHandle)) })
 }
 
 /// Runs pending callbacks.
@@ -76,7 +76,7 @@ pub unsafe extern "C" fn saMsgQueueOpen(
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
     call(&|| unsafe {
-        answer(queueHandle, || msg::open(msgHandle, name(queueName)?, creationAttributes.as_ref(), openFlags, None))
+        output(queueHandle, || msg::open(msgHandle, name(queueName)?, creationAttributes.as_ref(), openFlags, None))
     })
 }
 
@@ -122,7 +122,7 @@ pub unsafe extern "C" fn saMsgQueueStatusGet(
     queueStatus: *mut SaMsgQueueStatusT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(queueStatus, || msg::status(msgHandle, name(queueName)?)) })
+    call(&|| unsafe { output(queueStatus, || msg::status(msgHandle, name(queueName)?)) })
 }
 
 /// Removes a queue's name.
@@ -263,7 +263,7 @@ pub unsafe extern "C" fn saMsgMessageSend(
 /// Sends a message without waiting.
 ///
 /// If the local node can foresee an error of `saMsgMessageSend`, the call waits for the result and returns it.
-/// An error that is returned has no callback.
+/// No callback follows a call that returns an error.
 ///
 /// With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
 /// `saMsgMessageSend`. Without it, a later failure is not reported.
@@ -305,7 +305,9 @@ pub unsafe extern "C" fn saMsgMessageGet(
     timeout: SaTimeT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(senderId, || msg::message::get(queueHandle, &mut *needed(message)?, sendTime, timeout)) })
+    call(&|| unsafe {
+        output(senderId, || msg::message::get(queueHandle, &mut *required(message)?, sendTime, timeout))
+    })
 }
 
 /// Interrupts the threads that wait for a message.
@@ -363,7 +365,7 @@ pub unsafe extern "C" fn saMsgMessageReply(
 /// Replies without waiting.
 ///
 /// If the local node can foresee an error of `saMsgMessageReply`, the call waits for the result and returns it.
-/// An error that is returned has no callback.
+/// No callback follows a call that returns an error.
 ///
 /// With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
 /// `saMsgMessageReply`.

@@ -17,7 +17,7 @@ pub unsafe extern "C" fn saTmrInitialize(
     version: *mut SaVersionT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(tmrHandle, || tmr::initialize(timerCallbacks.as_ref(), version.as_mut())) })
+    call(&|| unsafe { output(tmrHandle, || tmr::initialize(timerCallbacks.as_ref(), version.as_mut())) })
 }
 
 /// Stores a descriptor that is readable while an expiration is due.
@@ -29,7 +29,7 @@ pub unsafe extern "C" fn saTmrSelectionObjectGet(
     selectionObject: *mut SaSelectionObjectT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(selectionObject, || tmr::selection_object(tmrHandle)) })
+    call(&|| unsafe { output(selectionObject, || tmr::selection_object(tmrHandle)) })
 }
 
 /// Runs the callback for expired timers, oldest first.
@@ -71,8 +71,8 @@ pub unsafe extern "C" fn saTmrTimerStart(
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
     call(&|| unsafe {
-        answer(callTime, || tmr::now(tmrHandle))?;
-        answer(timerId, || tmr::start(tmrHandle, input(timerAttributes)?, timerData))
+        output(callTime, || tmr::now(tmrHandle))?;
+        output(timerId, || tmr::start(tmrHandle, input(timerAttributes)?, timerData))
     })
 }
 
@@ -92,7 +92,7 @@ pub unsafe extern "C" fn saTmrTimerReschedule(
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
     call(&|| unsafe {
-        answer(callTime, || tmr::now(tmrHandle))?;
+        output(callTime, || tmr::now(tmrHandle))?;
         tmr::reschedule(tmrHandle, timerId, input(timerAttributes)?)
     })
 }
@@ -111,7 +111,7 @@ pub unsafe extern "C" fn saTmrTimerCancel(
     timerData: *mut *mut c_void,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(timerData, || tmr::cancel(tmrHandle, timerId)) })
+    call(&|| unsafe { output(timerData, || tmr::cancel(tmrHandle, timerId)) })
 }
 
 /// Suppresses the callback for the next expiration of a periodic timer.
@@ -138,7 +138,7 @@ pub unsafe extern "C" fn saTmrTimerRemainingTimeGet(
     remainingTime: *mut SaTimeT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(remainingTime, || tmr::remaining(tmrHandle, timerId)) })
+    call(&|| unsafe { output(remainingTime, || tmr::remaining(tmrHandle, timerId)) })
 }
 
 /// Stores the attributes with which a timer was started or last rescheduled.
@@ -154,7 +154,7 @@ pub unsafe extern "C" fn saTmrTimerAttributesGet(
     timerAttributes: *mut SaTmrTimerAttributesT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(timerAttributes, || tmr::attributes(tmrHandle, timerId)) })
+    call(&|| unsafe { output(timerAttributes, || tmr::attributes(tmrHandle, timerId)) })
 }
 
 /// Stores the wall-clock time, in nanoseconds since the epoch.
@@ -163,7 +163,7 @@ pub unsafe extern "C" fn saTmrTimerAttributesGet(
 #[no_mangle]
 pub unsafe extern "C" fn saTmrTimeGet(tmrHandle: SaTmrHandleT, currentTime: *mut SaTimeT) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(currentTime, || tmr::now(tmrHandle)) })
+    call(&|| unsafe { output(currentTime, || tmr::now(tmrHandle)) })
 }
 
 /// Stores the resolution of the clock, in nanoseconds.
@@ -172,5 +172,5 @@ pub unsafe extern "C" fn saTmrTimeGet(tmrHandle: SaTmrHandleT, currentTime: *mut
 #[no_mangle]
 pub unsafe extern "C" fn saTmrClockTickGet(tmrHandle: SaTmrHandleT, clockTick: *mut SaTimeT) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(clockTick, || tmr::tick(tmrHandle)) })
+    call(&|| unsafe { output(clockTick, || tmr::tick(tmrHandle)) })
 }

@@ -1,4 +1,4 @@
-//! Types of `corosync/corodefs.h`: numbers of the services, size of a cluster.
+//! The service ids of `corosync/corodefs.h`.
 
 /// Service ids.
 #[repr(C)]

@@ -1,4 +1,4 @@
-//! Numbers of the services as `corosync/corodefs.h` of corosync 1 had them.
+//! The service ids of `corosync/corodefs.h` in corosync 1.
 
 /// Service ids.
 #[repr(C)]

@@ -127,7 +127,7 @@ impl cs_error_t {
         cs_error_t::from_number(status.code())
     }
 
-    /// The code with this number; numbers that no code has become `CS_ERR_LIBRARY`.
+    /// Converts a number to its error code. Unassigned numbers become `CS_ERR_LIBRARY`.
     #[inline]
     pub fn from_number(number: u32) -> cs_error_t {
         match number {

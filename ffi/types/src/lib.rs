@@ -1,8 +1,7 @@
-//! C types that several libraries share: error codes, dispatch flags, service numbers.
+//! C types that several libraries share: error codes, dispatch flags and service ids.
 //!
-//! The files are also what the headers `corosync/corotypes.h` and `corosync/corodefs.h` are
-//! generated from, so names and order are the C side's. Types of one library alone live with
-//! that library.
+//! Headers such as `corosync/corotypes.h` and `corosync/corodefs.h` are generated from these files, so the names and
+//! their order follow the C API. Types that only one library uses are in that library's crate.
 
 #![allow(non_camel_case_types)]
 
@@ -18,8 +17,8 @@ use std::mem::MaybeUninit;
 pub use corotypes::{cs_dispatch_flags_t, cs_error_t};
 
 /// Exports an `*_initialize` function under a second name that identifies its ABI. Legacy headers redirect calls to
-/// that name, so linking them with a library of another generation fails. `$form` is an extra argument for
-/// libraries that serve several ABIs.
+/// that name, so linking their clients with a library of another ABI fails. `$form` is an extra argument for libraries
+/// that implement several ABIs.
 #[macro_export]
 macro_rules! abi_alias {
     ($alias:ident = $initialize:ident $(, $form:path)?) => {
@@ -31,11 +30,11 @@ macro_rules! abi_alias {
     };
 }
 
-/// An enum of C as wide as an `int`.
+/// A C enum that has the size of an `int`.
 ///
 /// # Safety
 ///
-/// The type must be an enum with `repr(C)` and have four bytes.
+/// The type must be a `repr(C)` enum of four bytes.
 pub unsafe trait CEnum: Copy {}
 
 // SAFETY: a `repr(C)` enum of four bytes, checked below.
@@ -44,7 +43,8 @@ unsafe impl CEnum for cs_error_t {}
 unsafe impl CEnum for cs_dispatch_flags_t {}
 const _: () = assert!(size_of::<cs_error_t>() == 4 && size_of::<cs_dispatch_flags_t>() == 4);
 
-/// The number that C passed as an enum. Any number can come, so it never becomes a Rust enum.
+/// Returns the integer that a C caller passed as an enum. C may pass any value, and an invalid one would be undefined
+/// behaviour in a Rust enum, so entry points take `MaybeUninit<T>` and call this function.
 ///
 /// # Safety
 ///

@@ -1,4 +1,4 @@
-//! Types of `openais/saAis.h`: what the interfaces of the SA Forum have in common.
+//! Types of `openais/saAis.h`, which all SA Forum APIs share.
 
 #![allow(non_snake_case)]
 
@@ -167,7 +167,7 @@ pub enum SaAisErrorT {
 }
 
 impl SaAisErrorT {
-    /// The code for a status: they are the same as far as a call of ours returns any of them.
+    /// Converts a status to the SA Forum code of the same name, or to `SA_AIS_ERR_LIBRARY` if there is none.
     #[inline(never)]
     pub fn from_status(status: Status) -> SaAisErrorT {
         match status.code() {

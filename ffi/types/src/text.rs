@@ -1,8 +1,8 @@
-//! Texts of the error codes: the code's own name, but for success and unknown numbers.
+//! The strings of `cs_strerror`. Each is the name of the error constant, except for `CS_OK` and unknown numbers.
 
 use std::ffi::CStr;
 
-/// The text of an error number, as the original has it: tools print it.
+/// Returns the string for an error number. It must match corosync's, because tools print it.
 pub fn text(number: u32) -> &'static CStr {
     match number {
         1 => c"success",

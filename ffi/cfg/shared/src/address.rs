@@ -1,4 +1,4 @@
-//! Addresses as C has them.
+//! Converts IP addresses to the C form that `corosync_cfg_get_node_addrs` returns.
 
 use std::ffi::c_char;
 use std::net::IpAddr;
@@ -7,7 +7,7 @@ use crate::types::corosync_cfg_node_address_t;
 
 /// An address as a `struct sockaddr_in` or `struct sockaddr_in6`.
 pub fn socket_address(address: IpAddr) -> corosync_cfg_node_address_t {
-    // Family, port, for IPv6 the flow information, then the address.
+    // The address follows the family and the port and, for IPv6, the flow information.
     let (family, at, octets) = match address {
         IpAddr::V4(address) => (libc::AF_INET, 4, address.octets().to_vec()),
         IpAddr::V6(address) => (libc::AF_INET6, 8, address.octets().to_vec()),
@@ -18,11 +18,11 @@ pub fn socket_address(address: IpAddr) -> corosync_cfg_node_address_t {
     };
     let mut out = corosync_cfg_node_address_t { address_length: length as i32, address: [0; 28] };
     let family = (family as libc::sa_family_t).to_ne_bytes();
-    for (place, byte) in out.address.iter_mut().zip(family) {
-        *place = byte as c_char;
+    for (target, byte) in out.address.iter_mut().zip(family) {
+        *target = byte as c_char;
     }
-    for (place, byte) in out.address[at..].iter_mut().zip(octets) {
-        *place = byte as c_char;
+    for (target, byte) in out.address[at..].iter_mut().zip(octets) {
+        *target = byte as c_char;
     }
     out
 }
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_what_inet_functions_read() {
+    fn addresses_have_the_layout_of_sockaddr() {
         let bytes = |address: &str| {
             let made = socket_address(address.parse().expect("an address"));
             (made.address_length, made.address.map(|byte| byte as u8))

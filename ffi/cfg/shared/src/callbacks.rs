@@ -1,4 +1,4 @@
-//! Callbacks as corosync has them since 2.0.
+//! The libcfg callbacks of corosync 2.0 and later.
 
 use crate::types::corosync_cfg_shutdown_callback_t;
 

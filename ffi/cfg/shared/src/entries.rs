@@ -1,5 +1,7 @@
-// Entry points that every libcfg of corosync has. A library includes this file in its `lib.rs`, with
-// the callbacks, `WAYS`, `NodeNumber` (what node ids are here) and `FINALIZED` in scope. What pointers may be is said in `ffi/cfg/shared/src/lib.rs`.
+// The C entry points that every corosync version of libcfg has. Each library includes this file in its `lib.rs`, and
+// defines `corosync_cfg_callbacks_t`, `QUIRKS` (the results that differ between versions), `NodeNumber` (its C type for
+// node ids) and `FINALIZED` (the result of a dispatch call whose handle is finalized). The pointer rules are in
+// `ffi/cfg/shared/src/lib.rs`.
 
 /// Connects to the cluster control service.
 ///
@@ -17,11 +19,11 @@ pub unsafe extern "C" fn corosync_cfg_initialize(
     cfg_handle: *mut corosync_cfg_handle_t,
     cfg_callbacks: *const corosync_cfg_callbacks_t,
 ) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { cfg_callbacks.as_ref() };
     let call = callbacks.and_then(|callbacks| callbacks.corosync_cfg_shutdown_callback);
-    // SAFETY: the program's pointer.
-    cs_error_t::from_status(unsafe { evensong_cfg::initialize(cfg_handle, call, &WAYS) })
+    // SAFETY: the client passes NULL or a valid pointer.
+    cs_error_t::from_status(unsafe { evensong_cfg::initialize(cfg_handle, call, &QUIRKS) })
 }
 
 /// Closes a connection to the cluster control service.
@@ -40,7 +42,7 @@ pub extern "C" fn corosync_cfg_finalize(cfg_handle: corosync_cfg_handle_t) -> cs
 /// from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn corosync_cfg_fd_get(cfg_handle: corosync_cfg_handle_t, selection_fd: *mut i32) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cfg::fd_get(cfg_handle, selection_fd) })
 }
 
@@ -63,7 +65,7 @@ pub extern "C-unwind" fn corosync_cfg_dispatch(
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
     let flags = unsafe { number(dispatch_flags) };
-    cs_error_t::from_status(dispatch::<evensong_cfg::Cfg>(cfg_handle, flags, FINALIZED, |ask| ask.run(cfg_handle)))
+    cs_error_t::from_status(dispatch::<evensong_cfg::Cfg>(cfg_handle, flags, FINALIZED, |call| call.run(cfg_handle)))
 }
 
 /// Gets the id of the local node.
@@ -74,7 +76,7 @@ pub unsafe extern "C" fn corosync_cfg_local_get(
     handle: corosync_cfg_handle_t,
     local_nodeid: *mut c_uint,
 ) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cfg::local_get(handle, local_nodeid) })
 }
 
@@ -94,9 +96,9 @@ pub unsafe extern "C" fn corosync_cfg_ring_status_get(
     status: *mut *mut *mut c_char,
     interface_count: *mut c_uint,
 ) -> cs_error_t {
-    // SAFETY: the program's pointers.
-    let told = unsafe { evensong_cfg::ring_status(cfg_handle, interface_names, status, interface_count, WAYS.links) };
-    cs_error_t::from_status(told)
+    // SAFETY: the client passes NULL or valid pointers.
+    let code = unsafe { evensong_cfg::ring_status(cfg_handle, interface_names, status, interface_count, QUIRKS.links) };
+    cs_error_t::from_status(code)
 }
 
 /// Gets the network addresses of a node.
@@ -116,9 +118,9 @@ pub unsafe extern "C" fn corosync_cfg_get_node_addrs(
     addrs: *mut corosync_cfg_node_address_t,
 ) -> cs_error_t {
     let node = nodeid as c_uint;
-    // SAFETY: the program's pointers.
-    let told = unsafe { evensong_cfg::node_addresses(cfg_handle, node, max_addrs, num_addrs, addrs, &WAYS) };
-    cs_error_t::from_status(told)
+    // SAFETY: the client passes NULL or valid pointers.
+    let code = unsafe { evensong_cfg::node_addresses(cfg_handle, node, max_addrs, num_addrs, addrs, &QUIRKS) };
+    cs_error_t::from_status(code)
 }
 
 /// Terminates the daemon on a member node.
@@ -137,8 +139,8 @@ pub unsafe extern "C" fn corosync_cfg_kill_node(
     nodeid: c_uint,
     reason: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: the program's text.
-    cs_error_t::from_status(unsafe { evensong_cfg::kill(cfg_handle, nodeid, reason, &WAYS) })
+    // SAFETY: the client passes NULL or a NUL-terminated string.
+    cs_error_t::from_status(unsafe { evensong_cfg::kill(cfg_handle, nodeid, reason, &QUIRKS) })
 }
 
 /// Requests a shutdown of the local daemon.
@@ -158,7 +160,7 @@ pub extern "C" fn corosync_cfg_try_shutdown(
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
     let flags = unsafe { number(flags) };
-    status(|| tell(cfg_handle, Request::TryShutdown { flags }))
+    status(|| execute(cfg_handle, Request::TryShutdown { flags }))
 }
 
 /// Allows or vetoes a shutdown.
@@ -176,7 +178,7 @@ pub extern "C" fn corosync_cfg_replyto_shutdown(
     cs_error_t::from_status(evensong_cfg::reply_to_shutdown(cfg_handle, yes))
 }
 
-/// Runs the body of an entry point inside the guard.
+/// Runs the body of an entry point with panics caught and thread cancellation disabled.
 fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
     cs_error_t::from_status(evensong_runtime::arguments::status(body))
 }

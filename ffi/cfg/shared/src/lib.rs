@@ -1,16 +1,16 @@
-//! Nodes, links and stopping them for C programs: all that the `libcfg` of every generation does alike.
+//! Node and link status, shutdown and reload for C clients: the implementation that all versions of `libcfg` share.
 //!
-//! The generations differ at the edge, in the structure of callbacks and in functions that came and
-//! went. So a library package (`ffi/cfg/so7`, ...) has its types and what is its own, and says through [`Ways`]
-//! where answers differ. The entry points that all of corosync's have are in `entries.rs`, which each
-//! includes: the versions of symbols are given where functions are defined.
+//! The versions differ in their callback structure and their set of functions, which each library package
+//! (`ffi/cfg/so7`, ...) defines. They also differ in some results, which the package describes with [`Quirks`]. The
+//! entry points that all corosync versions have are in `entries.rs`. Each library compiles them through `include!`,
+//! because a symbol's version must be assigned in the module that defines the function.
 //!
-//! Rules for pointers: a pointer is NULL or leads to what its type says, readable and, where the
-//! function answers through it, writable, for the time of the call; text ends with a NUL. NULL is refused
-//! with `CS_ERR_INVALID_PARAM` where an answer or an argument is needed.
+//! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
+//! and output pointers are writable. Strings are NUL-terminated. NULL in place of a required pointer gives
+//! `CS_ERR_INVALID_PARAM`.
 
 #![allow(non_camel_case_types)]
-#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in the head of this file")]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are at the top of this file")]
 
 mod address;
 pub mod callbacks;
@@ -20,6 +20,6 @@ mod text;
 pub mod types;
 
 pub use calls::{
-    ask, fd_get, finalize, initialize, kill, local_get, node_addresses, reply_to_shutdown, tell, Ask, Cfg, Ways,
+    ask, fd_get, finalize, initialize, kill, local_get, node_addresses, reply_to_shutdown, execute, ShutdownCall, Cfg, Quirks,
 };
-pub use links::{ring_status, Words};
+pub use links::{ring_status, StatusFormat};

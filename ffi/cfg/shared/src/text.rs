@@ -1,14 +1,14 @@
-//! Lists of texts that C programs free.
+//! Builds arrays of C strings that the client releases with `free`.
 
 use std::ffi::c_char;
 
-/// A list from `malloc` with texts from `malloc`; freed on drop unless it was handed over.
+/// An array of strings, all from `malloc`. Dropping it frees them, unless it was handed over to the client.
 pub struct List {
     start: *mut *mut c_char,
     len: usize,
 }
 
-/// Makes a list; `None` when there is no memory. A list without texts is a list too.
+/// Copies strings into a new array. Returns `None` if allocation fails. An empty array is allocated too.
 pub fn list<'a>(texts: impl ExactSizeIterator<Item = &'a str>) -> Option<List> {
     // SAFETY: plain allocation; `calloc` checks the product.
     let start = unsafe { libc::calloc(texts.len().max(1), size_of::<*mut c_char>()) }.cast::<*mut c_char>();
@@ -17,12 +17,12 @@ pub fn list<'a>(texts: impl ExactSizeIterator<Item = &'a str>) -> Option<List> {
     }
     let mut list = List { start, len: 0 };
     for text in texts {
-        // SAFETY: the text is readable; at most so many bytes are looked at.
+        // SAFETY: `strndup` reads at most `text.len()` bytes, which are valid.
         let copy = unsafe { libc::strndup(text.as_ptr().cast(), text.len()) };
         if copy.is_null() {
             return None;
         }
-        // SAFETY: there is room for all texts.
+        // SAFETY: the array has an element for each string.
         unsafe { start.add(list.len).write(copy) };
         list.len += 1;
     }
@@ -30,7 +30,7 @@ pub fn list<'a>(texts: impl ExactSizeIterator<Item = &'a str>) -> Option<List> {
 }
 
 impl List {
-    /// The list, to be freed by the program.
+    /// Gives up ownership and returns the array, which the client must free.
     pub fn hand_over(self) -> *mut *mut c_char {
         let start = self.start;
         std::mem::forget(self);

@@ -1,4 +1,4 @@
-//! Types that `cfg.h` has in every generation, as they lie in the memory of C programs.
+//! The C types of `cfg.h` that are the same in every version of the library.
 
 use std::ffi::{c_char, c_int};
 use std::mem::MaybeUninit;

@@ -1,7 +1,9 @@
-// Entry points of the object database, included by `lib.rs`: the versions of symbols are given where functions are
-// defined. Objects go by numbers of 32 bits; 0 is the one that all others are in.
+// The C entry points of the object database (confdb) of openais 0.80.6. Object handles have 32 bits, and 0 is the root
+// object.
+//
+// `lib.rs` includes this file, because a symbol's version must be assigned in the module that defines the function.
 
-/// Runs the body of an entry point inside the guard.
+/// Runs the body of an entry point with panics caught and thread cancellation disabled.
 fn outcome(body: impl FnOnce() -> Result<(), Status>) -> confdb_error_t {
     confdb_error_t::from_status(arguments::status(body))
 }
@@ -17,8 +19,8 @@ pub unsafe extern "C" fn confdb_initialize(
     let _ = callbacks;
     let absent = |error| if error == Status::Library { Status::TryAgain } else { error };
     let connect = || Instance::<evensong_confdb::Confdb>::initialize(Default::default()).map_err(absent);
-    // SAFETY: NULL is refused, else writable.
-    outcome(|| unsafe { arguments::answer(handle, connect) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    outcome(|| unsafe { arguments::output(handle, connect) })
 }
 
 /// Closes the connection and invalidates the handle.
@@ -37,10 +39,10 @@ pub unsafe extern "C" fn confdb_object_create(
     object_name_len: c_int,
     object_handle: *mut c_uint,
 ) -> confdb_error_t {
-    // SAFETY: the program's name and place.
+    // SAFETY: the client passes a valid name and output pointer.
     outcome(|| unsafe {
         let name = evensong_confdb::bytes(object_name, length(object_name_len))?;
-        arguments::answer(object_handle, || evensong_confdb::create(handle, parent_object_handle, name))
+        arguments::output(object_handle, || evensong_confdb::create(handle, parent_object_handle, name))
     })
 }
 
@@ -60,7 +62,7 @@ pub unsafe extern "C" fn confdb_key_create(
     value: *mut c_void,
     value_len: c_int,
 ) -> confdb_error_t {
-    // SAFETY: the program's name and value.
+    // SAFETY: the client passes a valid name and value.
     outcome(|| unsafe {
         let name = evensong_confdb::bytes(key_name, length(key_name_len))?;
         let value = evensong_confdb::bytes(value, length(value_len))?;
@@ -78,13 +80,13 @@ pub unsafe extern "C" fn confdb_key_get(
     value: *mut c_void,
     value_len: *mut c_int,
 ) -> confdb_error_t {
-    // SAFETY: the program's name, and enough room.
+    // SAFETY: the client passes a valid name, and a buffer of 256 bytes, which is the most that `small` accepts.
     outcome(|| unsafe {
         let name = evensong_confdb::bytes(key_name, length(key_name_len))?;
-        let (value, value_len) = (arguments::needed(value)?, arguments::needed(value_len)?);
-        let seen = evensong_confdb::key_get(handle, parent_object_handle, name)?.small()?;
-        value.cast::<u8>().copy_from_nonoverlapping(seen.bytes.as_ptr(), seen.bytes.len());
-        value_len.write(seen.bytes.len() as c_int);
+        let (value, value_len) = (arguments::required(value)?, arguments::required(value_len)?);
+        let found = evensong_confdb::key_get(handle, parent_object_handle, name)?.small()?;
+        value.cast::<u8>().copy_from_nonoverlapping(found.bytes.as_ptr(), found.bytes.len());
+        value_len.write(found.bytes.len() as c_int);
         Ok(())
     })
 }
@@ -107,7 +109,7 @@ pub unsafe extern "C" fn confdb_object_find(
     object_name_len: c_int,
     object_handle: *mut c_uint,
 ) -> confdb_error_t {
-    // SAFETY: the program's name and place.
+    // SAFETY: the client passes a valid name and output pointer.
     outcome(|| unsafe {
         let name = evensong_confdb::bytes(object_name, length(object_name_len))?;
         let start = || evensong_confdb::start_walk(handle, parent_object_handle, evensong_confdb::Which::Find);
@@ -119,7 +121,7 @@ pub unsafe extern "C" fn confdb_object_find(
                 }
                 found => found,
             };
-        arguments::answer(object_handle, || {
+        arguments::output(object_handle, || {
             find().or_else(|error| {
                 start()?;
                 Err(error)

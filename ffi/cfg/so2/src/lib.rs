@@ -1,6 +1,7 @@
-//! `libcfg.so.2` of openais 0.80: this node's links, and the object database, whose library 0.80.6 gave the same
-//! soname (`confdb.rs`); entry points only. What they do, and the rules for pointers, is in `ffi/cfg/shared` and
-//! `ffi/confdb/shared`.
+//! The C entry points of `libcfg.so.2` (openais 0.80), which reports the status of the local node's links.
+//!
+//! openais 0.80.6 gave its libconfdb the same soname, so this library also has those functions (`confdb.rs`). The
+//! implementation and the pointer rules are in `ffi/cfg/shared` and `ffi/confdb/shared`.
 
 #![allow(non_camel_case_types, non_snake_case)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cfg/shared and ffi/confdb/shared")]
@@ -11,7 +12,7 @@ pub mod types;
 use std::ffi::{c_char, c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_cfg::{Cfg, Ways, Words};
+use evensong_cfg::{Cfg, Quirks, StatusFormat};
 use evensong_proto::Status;
 use evensong_runtime::arguments;
 use evensong_runtime::control::{dispatch, Instance};
@@ -23,8 +24,8 @@ use evensong_types::saais::*;
 use objects::*;
 use types::*;
 
-const WAYS: Ways =
-    Ways { links: Words::Rings, no_daemon: Status::TryAgain, killed_stranger: Status::Ok, unknown_node: Status::Ok };
+const QUIRKS: Quirks =
+    Quirks { links: StatusFormat::Rings, no_daemon: Status::TryAgain, kill_non_member: Status::Ok, unknown_node: Status::Ok };
 
 /// Connects to the daemon and stores the new handle. `cfgCallbacks` may be NULL.
 ///
@@ -34,10 +35,10 @@ pub unsafe extern "C" fn openais_cfg_initialize(
     cfg_handle: *mut openais_cfg_handle_t,
     cfgCallbacks: *const OpenaisCfgCallbacksT,
 ) -> SaAisErrorT {
-    // What the only one is for never happens.
+    // The only callback reports state changes, which never occur.
     let _ = cfgCallbacks;
-    // SAFETY: the program's pointer.
-    SaAisErrorT::from_status(unsafe { evensong_cfg::initialize(cfg_handle, None, &WAYS) })
+    // SAFETY: the client passes NULL or a valid pointer.
+    SaAisErrorT::from_status(unsafe { evensong_cfg::initialize(cfg_handle, None, &QUIRKS) })
 }
 
 /// Gets a descriptor for `poll`, which is readable while events are pending for
@@ -47,7 +48,7 @@ pub unsafe extern "C" fn openais_cfg_fd_get(
     cfg_handle: openais_cfg_handle_t,
     selectionObject: *mut SaSelectionObjectT,
 ) -> SaAisErrorT {
-    // SAFETY: the program's pointer; a descriptor is not negative.
+    // SAFETY: the client passes NULL or a valid pointer. A descriptor is never negative, so `i64` and `u64` agree.
     SaAisErrorT::from_status(unsafe { evensong_cfg::fd_get(cfg_handle, selectionObject.cast::<i64>()) })
 }
 
@@ -59,8 +60,8 @@ pub extern "C-unwind" fn openais_cfg_dispatch(
 ) -> SaAisErrorT {
     // SAFETY: arguments of a C call are initialized.
     let flags = unsafe { number(dispatchFlags) };
-    SaAisErrorT::from_status(dispatch::<Cfg>(cfg_handle, flags, Finalized::always(Status::Ok), |ask| {
-        ask.run(cfg_handle)
+    SaAisErrorT::from_status(dispatch::<Cfg>(cfg_handle, flags, Finalized::always(Status::Ok), |call| {
+        call.run(cfg_handle)
     }))
 }
 
@@ -79,15 +80,15 @@ pub unsafe extern "C" fn openais_cfg_ring_status_get(
     status: *mut *mut *mut c_char,
     interface_count: *mut c_uint,
 ) -> SaAisErrorT {
-    // SAFETY: the program's pointers.
-    let told = unsafe { evensong_cfg::ring_status(cfg_handle, interface_names, status, interface_count, WAYS.links) };
-    SaAisErrorT::from_status(told)
+    // SAFETY: the client passes NULL or valid pointers.
+    let code = unsafe { evensong_cfg::ring_status(cfg_handle, interface_names, status, interface_count, QUIRKS.links) };
+    SaAisErrorT::from_status(code)
 }
 
 /// Succeeds without effect: faulty links are re-enabled automatically.
 #[no_mangle]
 pub extern "C" fn openais_cfg_ring_reenable(cfg_handle: openais_cfg_handle_t) -> SaAisErrorT {
-    known(cfg_handle, Status::Ok)
+    stub(cfg_handle, Status::Ok)
 }
 
 /// Returns `SA_AIS_ERR_NOT_SUPPORTED`: there are no administrative states.
@@ -98,7 +99,7 @@ pub unsafe extern "C" fn openais_cfg_administrative_state_get(
     administrativeState: *mut OpenaisCfgAdministrativeStateT,
 ) -> SaAisErrorT {
     let _ = (administrativeTarget, administrativeState);
-    known(cfg_handle, Status::NotSupported)
+    stub(cfg_handle, Status::NotSupported)
 }
 
 /// Returns `SA_AIS_ERR_NOT_SUPPORTED`: there are no administrative states.
@@ -109,10 +110,10 @@ pub extern "C" fn openais_cfg_administrative_state_set(
     administrativeState: MaybeUninit<OpenaisCfgAdministrativeStateT>,
 ) -> SaAisErrorT {
     let _ = (administrativeTarget, administrativeState);
-    known(cfg_handle, Status::NotSupported)
+    stub(cfg_handle, Status::NotSupported)
 }
 
-/// `openais_cfg_administrative_state_get`, as the library called it.
+/// The name under which openais exported `openais_cfg_administrative_state_get`.
 #[no_mangle]
 pub unsafe extern "C" fn openais_cfg_admin_state_get(
     cfg_handle: openais_cfg_handle_t,
@@ -120,10 +121,10 @@ pub unsafe extern "C" fn openais_cfg_admin_state_get(
     administrativeState: *mut OpenaisCfgAdministrativeStateT,
 ) -> SaAisErrorT {
     let _ = (administrativeTarget, administrativeState);
-    known(cfg_handle, Status::NotSupported)
+    stub(cfg_handle, Status::NotSupported)
 }
 
-/// `openais_cfg_administrative_state_set`, as the library called it.
+/// The name under which openais exported `openais_cfg_administrative_state_set`.
 #[no_mangle]
 pub extern "C" fn openais_cfg_admin_state_set(
     cfg_handle: openais_cfg_handle_t,
@@ -131,7 +132,7 @@ pub extern "C" fn openais_cfg_admin_state_set(
     administrativeState: MaybeUninit<OpenaisCfgAdministrativeStateT>,
 ) -> SaAisErrorT {
     let _ = (administrativeTarget, administrativeState);
-    known(cfg_handle, Status::NotSupported)
+    stub(cfg_handle, Status::NotSupported)
 }
 
 /// Succeeds without effect: there are no states to track.
@@ -142,19 +143,19 @@ pub unsafe extern "C" fn openais_cfg_state_track(
     notificationBuffer: *const OpenaisCfgStateNotificationT,
 ) -> SaAisErrorT {
     let _ = (trackFlags, notificationBuffer);
-    known(cfg_handle, Status::Ok)
+    stub(cfg_handle, Status::Ok)
 }
 
 /// Succeeds without effect; see `openais_cfg_state_track`.
 #[no_mangle]
 pub extern "C" fn openais_cfg_state_track_stop(cfg_handle: openais_cfg_handle_t) -> SaAisErrorT {
-    known(cfg_handle, Status::Ok)
+    stub(cfg_handle, Status::Ok)
 }
 
-/// The answer to a call that does nothing but look at its handle.
-fn known(handle: openais_cfg_handle_t, answer: Status) -> SaAisErrorT {
-    let look = || Instance::<Cfg>::get(handle).and_then(|_| arguments::done(answer));
-    SaAisErrorT::from_status(arguments::status(look))
+/// Implements a call that has no effect: validates the handle and returns `answer`.
+fn stub(handle: openais_cfg_handle_t, answer: Status) -> SaAisErrorT {
+    let check = || Instance::<Cfg>::get(handle).and_then(|_| arguments::to_result(answer));
+    SaAisErrorT::from_status(arguments::status(check))
 }
 
 include!("confdb.rs");

@@ -1,4 +1,4 @@
-//! Types of `openais/confdb.h` of openais 0.80.6, as they lie in the memory of C programs.
+//! The C types of `openais/confdb.h` in openais 0.80.6.
 
 use std::ffi::{c_int, c_uint, c_void};
 
@@ -53,7 +53,7 @@ pub enum confdb_error_t {
 }
 
 impl confdb_error_t {
-    /// The code for a status.
+    /// Converts a status to the closest code in this enum.
     pub fn from_status(status: Status) -> confdb_error_t {
         match openais::error_number(status.code()) {
             1 => confdb_error_t::CONFDB_OK,

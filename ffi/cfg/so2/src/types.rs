@@ -1,6 +1,7 @@
-//! Types that only `openais/cfg.h` of openais 0.80 has, as they lie in the memory of C programs.
+//! The C types of `openais/cfg.h` in openais 0.80.
 //!
-//! They describe components of an availability framework, which this interface never told of.
+//! Most of them describe the states of availability management (AMF) components. This API never reported such states,
+//! so the types exist only to let clients compile.
 
 #![allow(non_snake_case, non_camel_case_types)]
 

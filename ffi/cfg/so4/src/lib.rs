@@ -1,5 +1,5 @@
-//! `libcfg.so.4` of corosync 1: nodes, links, and stopping them; entry points only. What they do, and
-//! the rules for pointers, is in `ffi/cfg/shared`.
+//! The C entry points of `libcfg.so.4` (corosync 1): ring status and node shutdown. The implementation and the pointer
+//! rules are in `ffi/cfg/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cfg/shared")]
@@ -10,10 +10,10 @@ use std::ffi::{c_char, c_int, c_uint};
 use std::mem::MaybeUninit;
 
 use evensong_cfg::types::*;
-use evensong_cfg::{tell, Cfg, Ways, Words};
+use evensong_cfg::{execute, Cfg, Quirks, StatusFormat};
 use evensong_proto::cfg::Request;
 use evensong_proto::Status;
-use evensong_runtime::arguments::needed;
+use evensong_runtime::arguments::required;
 use evensong_runtime::control::{dispatch, Instance, FINALIZED_1 as FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
@@ -21,8 +21,8 @@ use types::*;
 
 type NodeNumber = c_int;
 
-const WAYS: Ways =
-    Ways { links: Words::Rings, no_daemon: Status::TryAgain, killed_stranger: Status::Ok, unknown_node: Status::Ok };
+const QUIRKS: Quirks =
+    Quirks { links: StatusFormat::Rings, no_daemon: Status::TryAgain, kill_non_member: Status::Ok, unknown_node: Status::Ok };
 
 include!("../../shared/src/entries.rs");
 
@@ -40,7 +40,7 @@ pub unsafe extern "C" fn corosync_cfg_service_load(
     service_ver: c_uint,
 ) -> cs_error_t {
     let _ = service_ver;
-    status(|| needed(service_name.cast_mut()).and_then(|_| Instance::<Cfg>::get(cfg_handle)).map(|_| ()))
+    status(|| required(service_name.cast_mut()).and_then(|_| Instance::<Cfg>::get(cfg_handle)).map(|_| ()))
 }
 
 /// Returns `CS_OK` without effect: services cannot be unloaded.
@@ -51,7 +51,7 @@ pub unsafe extern "C" fn corosync_cfg_service_unload(
     service_ver: c_uint,
 ) -> cs_error_t {
     let _ = service_ver;
-    status(|| needed(service_name.cast_mut()).and_then(|_| Instance::<Cfg>::get(cfg_handle)).map(|_| ()))
+    status(|| required(service_name.cast_mut()).and_then(|_| Instance::<Cfg>::get(cfg_handle)).map(|_| ()))
 }
 
 /// Subscribes to shutdown requests for the local node. All arguments except the handle are ignored.
@@ -62,13 +62,13 @@ pub unsafe extern "C" fn corosync_cfg_state_track(
     notification_buffer: *const corosync_cfg_state_notification_t,
 ) -> cs_error_t {
     let _ = (track_flags, notification_buffer);
-    status(|| tell(cfg_handle, Request::TrackStart))
+    status(|| execute(cfg_handle, Request::TrackStart))
 }
 
 /// Unsubscribes from shutdown requests.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_state_track_stop(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
-    status(|| tell(cfg_handle, Request::TrackStop))
+    status(|| execute(cfg_handle, Request::TrackStop))
 }
 
 /// Returns `CS_ERR_INVALID_PARAM`: this call cannot change the cipher.

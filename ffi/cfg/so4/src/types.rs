@@ -1,7 +1,7 @@
-//! Types that only `corosync/cfg.h` of corosync 1 has, as they lie in the memory of C programs.
+//! The C types that only `corosync/cfg.h` of corosync 1 has.
 //!
-//! They describe components of an availability framework that corosync never had: nothing in here is
-//! ever told or asked.
+//! Most of them describe the states of availability management (AMF) components, which corosync never had. The library
+//! neither reports nor reads such states.
 
 use std::mem::MaybeUninit;
 

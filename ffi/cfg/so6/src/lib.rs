@@ -1,8 +1,8 @@
-//! `libcfg.so.6` of corosync 2: nodes, links, and stopping them; entry points only. What they do, and
-//! the rules for pointers, is in `ffi/cfg/shared`.
+//! The C entry points of `libcfg.so.6` (corosync 2): ring status, node shutdown and reload. The implementation and the
+//! pointer rules are in `ffi/cfg/shared`.
 //!
-//! This generation has a callback for shutdowns, but no function by which a program says that it wants to
-//! be asked: nobody is.
+//! This version has a shutdown callback, but no function that subscribes to shutdown requests, so the callback never
+//! runs.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cfg/shared")]
@@ -12,7 +12,7 @@ use std::mem::MaybeUninit;
 
 use evensong_cfg::callbacks::corosync_cfg_callbacks_t;
 use evensong_cfg::types::*;
-use evensong_cfg::{tell, Cfg, Ways, Words};
+use evensong_cfg::{execute, Cfg, Quirks, StatusFormat};
 use evensong_proto::cfg::Request;
 use evensong_proto::Status;
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
@@ -20,10 +20,10 @@ use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
 type NodeNumber = c_uint;
 
-const WAYS: Ways = Ways {
-    links: Words::Rings,
+const QUIRKS: Quirks = Quirks {
+    links: StatusFormat::Rings,
     no_daemon: Status::Library,
-    killed_stranger: Status::Ok,
+    kill_non_member: Status::Ok,
     unknown_node: Status::NotExist,
 };
 
@@ -42,7 +42,7 @@ pub extern "C" fn corosync_cfg_ring_reenable(cfg_handle: corosync_cfg_handle_t) 
 #[no_mangle]
 pub extern "C" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> cs_error_t {
     status(|| {
-        tell(handle, Request::Reload)
+        execute(handle, Request::Reload)
             .map_err(|error| if error == Status::InvalidParam { Status::Library } else { error })
     })
 }

@@ -1,5 +1,5 @@
-//! `libcfg.so.7` of corosync 3: nodes, links, and stopping them; entry points only. What they do, and
-//! the rules for pointers, is in `ffi/cfg/shared`.
+//! The C entry points of `libcfg.so.7` (corosync 3): node and link status, shutdown and reload. The implementation and
+//! the pointer rules are in `ffi/cfg/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cfg/shared")]
@@ -12,10 +12,10 @@ use std::mem::MaybeUninit;
 
 use evensong_cfg::callbacks::corosync_cfg_callbacks_t;
 use evensong_cfg::types::*;
-use evensong_cfg::{tell, Ways, Words};
+use evensong_cfg::{execute, Quirks, StatusFormat};
 use evensong_proto::cfg::Request;
 use evensong_proto::Status;
-use evensong_runtime::arguments::needed;
+use evensong_runtime::arguments::required;
 use evensong_runtime::control::{dispatch, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
@@ -23,10 +23,10 @@ use types::*;
 
 type NodeNumber = c_uint;
 
-const WAYS: Ways = Ways {
-    links: Words::Links,
+const QUIRKS: Quirks = Quirks {
+    links: StatusFormat::Links,
     no_daemon: Status::Library,
-    killed_stranger: Status::NotExist,
+    kill_non_member: Status::NotExist,
     unknown_node: Status::NotExist,
 };
 
@@ -50,13 +50,13 @@ pub unsafe extern "C" fn corosync_cfg_node_status_get(
     node_status: *mut std::ffi::c_void,
 ) -> cs_error_t {
     status(|| {
-        let place = needed(node_status)?.cast::<corosync_cfg_node_status_v1>();
+        let out = required(node_status)?.cast::<corosync_cfg_node_status_v1>();
         // SAFETY: arguments of a C call are initialized.
         if unsafe { number(version) } != corosync_cfg_node_status_version_t::CFG_NODE_STATUS_V1 as u32 {
             return Err(Status::InvalidParam);
         }
-        // SAFETY: not NULL, so writable, and the structure of this version.
-        unsafe { place.write(node::status(cfg_handle, nodeid)?) };
+        // SAFETY: the pointer is not NULL, so it points to a writable structure of the version checked above.
+        unsafe { out.write(node::status(cfg_handle, nodeid)?) };
         Ok(())
     })
 }
@@ -69,7 +69,7 @@ pub unsafe extern "C" fn corosync_cfg_node_status_get(
 #[no_mangle]
 pub extern "C" fn corosync_cfg_trackstart(cfg_handle: corosync_cfg_handle_t, track_flags: u8) -> cs_error_t {
     let _ = track_flags;
-    status(|| tell(cfg_handle, Request::TrackStart))
+    status(|| execute(cfg_handle, Request::TrackStart))
 }
 
 /// Unsubscribes from shutdown requests.
@@ -78,7 +78,7 @@ pub extern "C" fn corosync_cfg_trackstart(cfg_handle: corosync_cfg_handle_t, tra
 /// shutdown.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_trackstop(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
-    status(|| tell(cfg_handle, Request::TrackStop))
+    status(|| execute(cfg_handle, Request::TrackStop))
 }
 
 /// Reloads the configuration file on all nodes.
@@ -92,7 +92,7 @@ pub extern "C" fn corosync_cfg_trackstop(cfg_handle: corosync_cfg_handle_t) -> c
 ///   configuration.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> cs_error_t {
-    status(|| tell(handle, Request::Reload))
+    status(|| execute(handle, Request::Reload))
 }
 
 /// Makes the local daemon reopen its log files.
@@ -105,7 +105,7 @@ pub extern "C" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> c
 /// - `CS_ERR_LIBRARY`: A log file could not be opened.
 #[no_mangle]
 pub extern "C" fn corosync_cfg_reopen_log_files(handle: corosync_cfg_handle_t) -> cs_error_t {
-    status(|| tell(handle, Request::ReopenLogs))
+    status(|| execute(handle, Request::ReopenLogs))
 }
 
 #[cfg(not(test))]

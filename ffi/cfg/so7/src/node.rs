@@ -1,4 +1,4 @@
-//! The state of a node.
+//! Builds the C structure that `corosync_cfg_node_status_get` returns.
 
 use std::ffi::{c_char, c_uint};
 
@@ -8,10 +8,10 @@ use evensong_proto::Status;
 
 use crate::types::*;
 
-/// Text into a field of fixed size, cut so that its NUL is in it.
+/// Copies a string into a zeroed array, truncating it so that a terminating NUL remains.
 fn put(text: &str, into: &mut [c_char; CFG_MAX_HOST_LEN]) {
-    for (place, byte) in into.iter_mut().zip(text.bytes().take(CFG_MAX_HOST_LEN - 1)) {
-        *place = byte as c_char;
+    for (target, byte) in into.iter_mut().zip(text.bytes().take(CFG_MAX_HOST_LEN - 1)) {
+        *target = byte as c_char;
     }
 }
 
@@ -29,7 +29,7 @@ fn link(status: &LinkStatus) -> corosync_knet_link_status_v1 {
     link
 }
 
-/// The state of a node. Links without a status are all zero.
+/// Fetches the status of a node. The entries of links that the daemon does not report are all zero.
 pub fn status(handle: u64, node: c_uint) -> Result<corosync_cfg_node_status_v1, Status> {
     let Answer::NodeStatus { reachable, versions, links } =
         evensong_cfg::ask(handle, Request::NodeStatus { node: NodeId(node) })?
@@ -49,8 +49,8 @@ pub fn status(handle: u64, node: c_uint) -> Result<corosync_cfg_node_status_v1, 
         link_status: [link(&LinkStatus::default()); CFG_MAX_LINKS],
     };
     for status in &links {
-        if let Some(place) = out.link_status.get_mut(usize::from(status.number.0)) {
-            *place = link(status);
+        if let Some(target) = out.link_status.get_mut(usize::from(status.number.0)) {
+            *target = link(status);
         }
     }
     Ok(out)

@@ -1,4 +1,4 @@
-//! Types that only today's `corosync/cfg.h` has, as they lie in the memory of C programs.
+//! The C types for node status, which only `corosync/cfg.h` of corosync 3 has.
 
 use std::ffi::{c_char, c_uint};
 

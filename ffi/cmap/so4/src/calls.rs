@@ -1,4 +1,4 @@
-//! What the entry points do once their arguments are safe values.
+//! The implementation of the libcmap calls, after the entry points have converted the C arguments to Rust values.
 
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
@@ -7,16 +7,16 @@ use evensong_runtime::control::Instance;
 
 use crate::notice::{Cmap, Trackers};
 
-/// Longer names are refused here, others by the daemon.
+/// The library rejects names of this length or more. The daemon checks the other rules for names.
 const NAME_END: usize = 256;
-/// From this length on a value is too big for a request of the original.
+/// A value of this size or more does not fit in a request of corosync's libcmap, which returns `CS_ERR_TOO_BIG`.
 const REQUEST_MAX: usize = 1024 * 1024 - 512;
 
-/// Connects for a map.
+/// Connects to the daemon and selects a map (a `cmap_map_t` value).
 pub fn initialize(map: u32) -> Result<u64, Status> {
     let handle = Instance::<Cmap>::initialize(Trackers::default())?;
     if map != 0 {
-        let error = Instance::<Cmap>::with(handle, |instance| instance.tell(Request::UseMap { map }));
+        let error = Instance::<Cmap>::with(handle, |instance| instance.execute(Request::UseMap { map }));
         if error != Status::Ok {
             Instance::<Cmap>::finalize(handle);
             return Err(error);
@@ -25,7 +25,8 @@ pub fn initialize(map: u32) -> Result<u64, Status> {
     Ok(handle)
 }
 
-/// A name as the daemon gets it. One that is no text is no key either way.
+/// Converts a key name for a request. Invalid UTF-8 is replaced, which is harmless because such a name is invalid
+/// either way.
 pub fn name(bytes: &[u8]) -> Result<String, Status> {
     match bytes.len() {
         NAME_END.. => Err(Status::NameTooLong),
@@ -33,7 +34,7 @@ pub fn name(bytes: &[u8]) -> Result<String, Status> {
     }
 }
 
-/// A value out of a program's bytes. A text may, but need not, come with its final NUL.
+/// Builds a value of type `kind` from the client's bytes. A string may include its terminating NUL, but no other.
 pub fn value(kind: u32, bytes: &[u8]) -> Result<Value, Status> {
     match bytes.len() {
         REQUEST_MAX.. => return Err(Status::TooBig),
@@ -47,7 +48,7 @@ pub fn value(kind: u32, bytes: &[u8]) -> Result<Value, Status> {
     }
 }
 
-/// Asks for something that is answered.
+/// Sends a request and returns the value in the reply.
 fn ask(handle: u64, request: Request) -> Result<Answer, Status> {
     match Instance::<Cmap>::get(handle)?.ask(request)? {
         Some(ControlAnswer::Cmap(answer)) => Ok(answer),
@@ -55,9 +56,9 @@ fn ask(handle: u64, request: Request) -> Result<Answer, Status> {
     }
 }
 
-/// Asks for something that is done or refused.
-pub fn tell(handle: u64, request: Request) -> Status {
-    Instance::<Cmap>::with(handle, |instance| instance.tell(request))
+/// Sends a request whose reply carries only a status.
+pub fn execute(handle: u64, request: Request) -> Status {
+    Instance::<Cmap>::with(handle, |instance| instance.execute(request))
 }
 
 /// The value of a key.
@@ -68,7 +69,7 @@ pub fn get(handle: u64, key: String) -> Result<Value, Status> {
     }
 }
 
-/// The value of a key, as the bytes of one type; the wrong type is an error.
+/// Returns the bytes of a key's value, or `CS_ERR_INVALID_PARAM` if its type is not `kind`.
 pub fn get_as(handle: u64, key: String, kind: u8) -> Result<Vec<u8>, Status> {
     let value = get(handle, key)?;
     match value.kind() == kind {
@@ -77,9 +78,9 @@ pub fn get_as(handle: u64, key: String, kind: u8) -> Result<Vec<u8>, Status> {
     }
 }
 
-/// Begins an iteration.
+/// Starts an iteration and returns its handle.
 pub fn iterate(handle: u64, prefix: &[u8]) -> Result<u64, Status> {
-    // The handle is looked at first, as in the original.
+    // Report an invalid handle before an invalid prefix, as corosync does.
     Instance::<Cmap>::get(handle)?;
     match ask(handle, Request::IterationStart { prefix: name(prefix)? })? {
         Answer::Iteration { iteration } => Ok(iteration),
@@ -87,7 +88,7 @@ pub fn iterate(handle: u64, prefix: &[u8]) -> Result<u64, Status> {
     }
 }
 
-/// The next step of an iteration.
+/// Returns the next key of an iteration, with its value.
 pub fn next(handle: u64, iteration: u64) -> Result<(String, Value), Status> {
     match ask(handle, Request::IterationNext { iteration })? {
         Answer::Item { key, value } => Ok((key, value)),

@@ -1,16 +1,14 @@
-//! `libcmap.so.4`: the configuration map, entry points only.
+//! The C entry points of `libcmap.so.4`, the configuration map library.
 //!
-//! Rules for pointers, which a function repeats only where it differs: a pointer is NULL or leads
-//! to what its type says, readable and, where the function answers through it, writable, for
-//! the time of the call; names end with a NUL. NULL is refused with `CS_ERR_INVALID_PARAM` where an
-//! answer or an argument is needed. Nothing is kept after the call returns but contexts and the
-//! functions of trackers.
+//! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
+//! and output pointers are writable. Names are NUL-terminated. NULL in place of a required pointer gives
+//! `CS_ERR_INVALID_PARAM`. The library keeps only context pointers and tracker callbacks after a call returns.
 //!
-//! Functions check, convert and call one safe function, all inside the guard; `cmap_dispatch` is
-//! the exception, see `evensong_runtime::dispatch`.
+//! Each function validates and converts its arguments and calls a safe function, with panics caught and thread
+//! cancellation disabled. `cmap_dispatch` is the exception; see `evensong_runtime::dispatch`.
 
 #![allow(non_camel_case_types)]
-#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in the head of this file")]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are at the top of this file")]
 
 mod arguments;
 mod calls;
@@ -23,7 +21,7 @@ use std::sync::atomic::Ordering;
 
 use evensong_proto::cmap::Request;
 use evensong_proto::{Status, Value};
-use evensong_runtime::arguments::{answer, done, needed, store};
+use evensong_runtime::arguments::{output, to_result, required, store};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
@@ -44,8 +42,8 @@ use types::*;
 /// - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_initialize(handle: *mut cmap_handle_t) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(handle, || calls::initialize(0)) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(handle, || calls::initialize(0)) })
 }
 
 /// Connects to the configuration map or the statistics map.
@@ -61,8 +59,8 @@ pub unsafe extern "C" fn cmap_initialize(handle: *mut cmap_handle_t) -> cs_error
 /// - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_initialize_map(handle: *mut cmap_handle_t, map: MaybeUninit<cmap_map_t>) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable; arguments of a C call are initialized.
-    status(|| unsafe { answer(handle, || calls::initialize(number(map))) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable. C arguments are always initialized.
+    status(|| unsafe { output(handle, || calls::initialize(number(map))) })
 }
 
 /// Closes a connection to a map.
@@ -71,7 +69,7 @@ pub unsafe extern "C" fn cmap_initialize_map(handle: *mut cmap_handle_t, map: Ma
 /// remain in the map.
 #[no_mangle]
 pub extern "C" fn cmap_finalize(handle: cmap_handle_t) -> cs_error_t {
-    status(|| done(Instance::<Cmap>::finalize(handle)))
+    status(|| to_result(Instance::<Cmap>::finalize(handle)))
 }
 
 /// Gets a file descriptor to poll for events.
@@ -81,8 +79,8 @@ pub extern "C" fn cmap_finalize(handle: cmap_handle_t) -> cs_error_t {
 /// close it.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_fd_get(handle: cmap_handle_t, fd: *mut c_int) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(fd, || Ok(Instance::<Cmap>::get(handle)?.connection.fd())) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(fd, || Ok(Instance::<Cmap>::get(handle)?.connection.fd())) })
 }
 
 /// Delivers pending events to their callbacks.
@@ -104,7 +102,7 @@ pub extern "C-unwind" fn cmap_dispatch(
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
     let flags = unsafe { number(dispatch_types) };
-    // SAFETY: the pointers in a call are valid until the closure returns.
+    // SAFETY: the dispatch loop keeps the callback's arguments valid until the closure returns.
     cs_error_t::from_status(dispatch::<Cmap>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
@@ -114,9 +112,9 @@ pub extern "C-unwind" fn cmap_dispatch(
 /// `cmap_context_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_context_get(handle: cmap_handle_t, context: *mut *const c_void) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
     status(|| unsafe {
-        answer(context, || Ok(Instance::<Cmap>::get(handle)?.context.load(Ordering::Relaxed).cast_const()))
+        output(context, || Ok(Instance::<Cmap>::get(handle)?.context.load(Ordering::Relaxed).cast_const()))
     })
 }
 
@@ -160,22 +158,22 @@ pub unsafe extern "C" fn cmap_set(
         if value.is_null() {
             return Err(Status::InvalidParam);
         }
-        // SAFETY: NULL is refused inside.
+        // SAFETY: `key` rejects NULL, and any other name is NUL-terminated.
         let key = unsafe { key(key_name) }?;
         Instance::<Cmap>::get(handle)?;
-        // SAFETY: readable memory of that length; arguments of a C call are initialized.
+        // SAFETY: the client guarantees `value_len` readable bytes at `value`. C arguments are always initialized.
         let value = unsafe { calls::value(number(r#type), std::slice::from_raw_parts(value.cast(), value_len)) }?;
-        done(calls::tell(handle, Request::Set { key, value }))
+        to_result(calls::execute(handle, Request::Set { key, value }))
     })
 }
 
-/// Sets a key to a value that needs no check.
+/// Sets a key to a value that needs no validation.
 ///
 /// # Safety
-/// A name.
+/// `key_name` is NULL or a NUL-terminated string.
 unsafe fn set(handle: cmap_handle_t, key_name: *const c_char, value: Value) -> cs_error_t {
-    // SAFETY: NULL is refused inside.
-    status(|| unsafe { done(calls::tell(handle, Request::Set { key: key(key_name)?, value })) })
+    // SAFETY: `key` rejects NULL, and any other name is NUL-terminated.
+    status(|| unsafe { to_result(calls::execute(handle, Request::Set { key: key(key_name)?, value })) })
 }
 
 /// Stores a signed 8-bit integer in a key.
@@ -190,7 +188,7 @@ unsafe fn set(handle: cmap_handle_t, key_name: *const c_char, value: Value) -> c
 /// - `CS_ERR_NO_MEMORY`: The map is full.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_int8(handle: cmap_handle_t, key_name: *const c_char, value: i8) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { set(handle, key_name, Value::I8(value)) }
 }
 
@@ -206,7 +204,7 @@ pub unsafe extern "C" fn cmap_set_int8(handle: cmap_handle_t, key_name: *const c
 /// - `CS_ERR_NO_MEMORY`: The map is full.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_uint8(handle: cmap_handle_t, key_name: *const c_char, value: u8) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { set(handle, key_name, Value::U8(value)) }
 }
 
@@ -222,7 +220,7 @@ pub unsafe extern "C" fn cmap_set_uint8(handle: cmap_handle_t, key_name: *const 
 /// - `CS_ERR_NO_MEMORY`: The map is full.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_int16(handle: cmap_handle_t, key_name: *const c_char, value: i16) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { set(handle, key_name, Value::I16(value)) }
 }
 
@@ -238,7 +236,7 @@ pub unsafe extern "C" fn cmap_set_int16(handle: cmap_handle_t, key_name: *const 
 /// - `CS_ERR_NO_MEMORY`: The map is full.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_uint16(handle: cmap_handle_t, key_name: *const c_char, value: u16) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { set(handle, key_name, Value::U16(value)) }
 }
 
@@ -254,7 +252,7 @@ pub unsafe extern "C" fn cmap_set_uint16(handle: cmap_handle_t, key_name: *const
 /// - `CS_ERR_NO_MEMORY`: The map is full.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_int32(handle: cmap_handle_t, key_name: *const c_char, value: i32) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { set(handle, key_name, Value::I32(value)) }
 }
 
@@ -270,7 +268,7 @@ pub unsafe extern "C" fn cmap_set_int32(handle: cmap_handle_t, key_name: *const 
 /// - `CS_ERR_NO_MEMORY`: The map is full.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_uint32(handle: cmap_handle_t, key_name: *const c_char, value: u32) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { set(handle, key_name, Value::U32(value)) }
 }
 
@@ -286,7 +284,7 @@ pub unsafe extern "C" fn cmap_set_uint32(handle: cmap_handle_t, key_name: *const
 /// - `CS_ERR_NO_MEMORY`: The map is full.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_int64(handle: cmap_handle_t, key_name: *const c_char, value: i64) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { set(handle, key_name, Value::I64(value)) }
 }
 
@@ -302,7 +300,7 @@ pub unsafe extern "C" fn cmap_set_int64(handle: cmap_handle_t, key_name: *const 
 /// - `CS_ERR_NO_MEMORY`: The map is full.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_uint64(handle: cmap_handle_t, key_name: *const c_char, value: u64) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { set(handle, key_name, Value::U64(value)) }
 }
 
@@ -318,7 +316,7 @@ pub unsafe extern "C" fn cmap_set_uint64(handle: cmap_handle_t, key_name: *const
 /// - `CS_ERR_NO_MEMORY`: The map is full.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_float(handle: cmap_handle_t, key_name: *const c_char, value: f32) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { set(handle, key_name, Value::Float(value.to_bits())) }
 }
 
@@ -334,7 +332,7 @@ pub unsafe extern "C" fn cmap_set_float(handle: cmap_handle_t, key_name: *const 
 /// - `CS_ERR_NO_MEMORY`: The map is full.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_set_double(handle: cmap_handle_t, key_name: *const c_char, value: f64) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { set(handle, key_name, Value::Double(value.to_bits())) }
 }
 
@@ -358,9 +356,9 @@ pub unsafe extern "C" fn cmap_set_string(
     if value.is_null() {
         return cs_error_t::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: a text that ends with a NUL.
+    // SAFETY: the pointer is not NULL, so it is a NUL-terminated string.
     let len = unsafe { libc::strlen(value) };
-    // SAFETY: readable memory of that length; the caller's promise.
+    // SAFETY: `value` has `len` readable bytes, and the client passes a valid key name.
     unsafe {
         cmap_set(handle, key_name, value.cast(), len, MaybeUninit::new(cmap_value_types_t::CMAP_VALUETYPE_STRING))
     }
@@ -377,8 +375,8 @@ pub unsafe extern "C" fn cmap_set_string(
 /// - `CS_ERR_ACCESS`: The key is read-only.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_delete(handle: cmap_handle_t, key_name: *const c_char) -> cs_error_t {
-    // SAFETY: NULL is refused inside.
-    status(|| unsafe { done(calls::tell(handle, Request::Delete { key: key(key_name)? })) })
+    // SAFETY: `key` rejects NULL, and any other name is NUL-terminated.
+    status(|| unsafe { to_result(calls::execute(handle, Request::Delete { key: key(key_name)? })) })
 }
 
 /// Gets the value, length and type of a key.
@@ -403,16 +401,16 @@ pub unsafe extern "C" fn cmap_get(
     r#type: *mut cmap_value_types_t,
 ) -> cs_error_t {
     status(|| {
-        // SAFETY: NULL is refused inside.
+        // SAFETY: `key` rejects NULL, and any other name is NUL-terminated.
         let key = unsafe { key(key_name) }?;
         if !value.is_null() && value_len.is_null() {
             return Err(Status::InvalidParam);
         }
         let found = calls::get(handle, key)?;
         let bytes = found.c_bytes();
-        // SAFETY: each place is NULL or as large as the program says.
+        // SAFETY: each output pointer is NULL or writable, and `value` has the size that the client stated.
         unsafe {
-            // No room at all is the same as no place.
+            // A buffer of size 0 is treated like a NULL buffer.
             if !value.is_null() && *value_len != 0 {
                 if *value_len < bytes.len() {
                     return Err(Status::InvalidParam);
@@ -426,18 +424,18 @@ pub unsafe extern "C" fn cmap_get(
     })
 }
 
-/// A number of one type.
+/// Reads a numeric key that must have the type `kind`.
 ///
 /// # Safety
-/// A name, and a place for a number of that type.
-unsafe fn get<T>(handle: cmap_handle_t, name: *const c_char, place: *mut T, kind: cmap_value_types_t) -> cs_error_t {
+/// `name` is NULL or a NUL-terminated string. `out` is NULL or writable.
+unsafe fn get<T>(handle: cmap_handle_t, name: *const c_char, out: *mut T, kind: cmap_value_types_t) -> cs_error_t {
     status(|| {
-        // SAFETY: NULL is refused inside.
-        let (key, place) = (unsafe { key(name) }?, needed(place)?);
+        // SAFETY: `key` rejects NULL, and any other name is NUL-terminated.
+        let (key, out) = (unsafe { key(name) }?, required(out)?);
         let bytes = calls::get_as(handle, key, kind as u8)?;
-        assert_eq!(bytes.len(), size_of::<T>(), "each caller names its own type");
-        // SAFETY: the place has this length.
-        unsafe { place.cast::<u8>().copy_from_nonoverlapping(bytes.as_ptr(), bytes.len()) };
+        assert_eq!(bytes.len(), size_of::<T>(), "the C type must match the key type");
+        // SAFETY: `out` is writable, and the assertion above has checked the size.
+        unsafe { out.cast::<u8>().copy_from_nonoverlapping(bytes.as_ptr(), bytes.len()) };
         Ok(())
     })
 }
@@ -453,7 +451,7 @@ unsafe fn get<T>(handle: cmap_handle_t, name: *const c_char, place: *mut T, kind
 /// - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_INT8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_int8(handle: cmap_handle_t, key_name: *const c_char, i8: *mut i8) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { get(handle, key_name, i8, cmap_value_types_t::CMAP_VALUETYPE_INT8) }
 }
 
@@ -468,7 +466,7 @@ pub unsafe extern "C" fn cmap_get_int8(handle: cmap_handle_t, key_name: *const c
 /// - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_UINT8`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_uint8(handle: cmap_handle_t, key_name: *const c_char, u8: *mut u8) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { get(handle, key_name, u8, cmap_value_types_t::CMAP_VALUETYPE_UINT8) }
 }
 
@@ -483,7 +481,7 @@ pub unsafe extern "C" fn cmap_get_uint8(handle: cmap_handle_t, key_name: *const 
 /// - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_INT16`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_int16(handle: cmap_handle_t, key_name: *const c_char, i16: *mut i16) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { get(handle, key_name, i16, cmap_value_types_t::CMAP_VALUETYPE_INT16) }
 }
 
@@ -498,7 +496,7 @@ pub unsafe extern "C" fn cmap_get_int16(handle: cmap_handle_t, key_name: *const 
 /// - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_UINT16`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_uint16(handle: cmap_handle_t, key_name: *const c_char, u16: *mut u16) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { get(handle, key_name, u16, cmap_value_types_t::CMAP_VALUETYPE_UINT16) }
 }
 
@@ -513,7 +511,7 @@ pub unsafe extern "C" fn cmap_get_uint16(handle: cmap_handle_t, key_name: *const
 /// - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_INT32`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_int32(handle: cmap_handle_t, key_name: *const c_char, i32: *mut i32) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { get(handle, key_name, i32, cmap_value_types_t::CMAP_VALUETYPE_INT32) }
 }
 
@@ -528,7 +526,7 @@ pub unsafe extern "C" fn cmap_get_int32(handle: cmap_handle_t, key_name: *const 
 /// - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_UINT32`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_uint32(handle: cmap_handle_t, key_name: *const c_char, u32: *mut u32) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { get(handle, key_name, u32, cmap_value_types_t::CMAP_VALUETYPE_UINT32) }
 }
 
@@ -543,7 +541,7 @@ pub unsafe extern "C" fn cmap_get_uint32(handle: cmap_handle_t, key_name: *const
 /// - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_INT64`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_int64(handle: cmap_handle_t, key_name: *const c_char, i64: *mut i64) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { get(handle, key_name, i64, cmap_value_types_t::CMAP_VALUETYPE_INT64) }
 }
 
@@ -558,7 +556,7 @@ pub unsafe extern "C" fn cmap_get_int64(handle: cmap_handle_t, key_name: *const 
 /// - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_UINT64`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_uint64(handle: cmap_handle_t, key_name: *const c_char, u64: *mut u64) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { get(handle, key_name, u64, cmap_value_types_t::CMAP_VALUETYPE_UINT64) }
 }
 
@@ -573,7 +571,7 @@ pub unsafe extern "C" fn cmap_get_uint64(handle: cmap_handle_t, key_name: *const
 /// - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_FLOAT`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_float(handle: cmap_handle_t, key_name: *const c_char, flt: *mut f32) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { get(handle, key_name, flt, cmap_value_types_t::CMAP_VALUETYPE_FLOAT) }
 }
 
@@ -588,7 +586,7 @@ pub unsafe extern "C" fn cmap_get_float(handle: cmap_handle_t, key_name: *const 
 /// - `CS_ERR_INVALID_PARAM`: The key's type is not `CMAP_VALUETYPE_DOUBLE`.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_get_double(handle: cmap_handle_t, key_name: *const c_char, dbl: *mut f64) -> cs_error_t {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { get(handle, key_name, dbl, cmap_value_types_t::CMAP_VALUETYPE_DOUBLE) }
 }
 
@@ -609,17 +607,17 @@ pub unsafe extern "C" fn cmap_get_string(
     str: *mut *mut c_char,
 ) -> cs_error_t {
     status(|| {
-        // SAFETY: NULL is refused inside.
-        let (key, place) = (unsafe { key(key_name) }?, needed(str)?);
+        // SAFETY: `key` rejects NULL, and any other name is NUL-terminated.
+        let (key, out) = (unsafe { key(key_name) }?, required(str)?);
         let text = calls::get_as(handle, key, cmap_value_types_t::CMAP_VALUETYPE_STRING as u8)?;
-        // SAFETY: memory of this length, filled before anybody sees it.
+        // SAFETY: the allocation has the size of the string, and is filled before the client receives it.
         unsafe {
             let memory = libc::malloc(text.len());
             if memory.is_null() {
                 return Err(Status::NoMemory);
             }
             memory.cast::<u8>().copy_from_nonoverlapping(text.as_ptr(), text.len());
-            place.write(memory.cast());
+            out.write(memory.cast());
         }
         Ok(())
     })
@@ -637,8 +635,8 @@ pub unsafe extern "C" fn cmap_get_string(
 /// - `CS_ERR_ACCESS`: The key is read-only.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_inc(handle: cmap_handle_t, key_name: *const c_char) -> cs_error_t {
-    // SAFETY: NULL is refused inside.
-    status(|| unsafe { done(calls::tell(handle, Request::Adjust { key: key(key_name)?, step: 1 })) })
+    // SAFETY: `key` rejects NULL, and any other name is NUL-terminated.
+    status(|| unsafe { to_result(calls::execute(handle, Request::Adjust { key: key(key_name)?, step: 1 })) })
 }
 
 /// Decrements an integer key.
@@ -653,8 +651,8 @@ pub unsafe extern "C" fn cmap_inc(handle: cmap_handle_t, key_name: *const c_char
 /// - `CS_ERR_ACCESS`: The key is read-only.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_dec(handle: cmap_handle_t, key_name: *const c_char) -> cs_error_t {
-    // SAFETY: NULL is refused inside.
-    status(|| unsafe { done(calls::tell(handle, Request::Adjust { key: key(key_name)?, step: -1 })) })
+    // SAFETY: `key` rejects NULL, and any other name is NUL-terminated.
+    status(|| unsafe { to_result(calls::execute(handle, Request::Adjust { key: key(key_name)?, step: -1 })) })
 }
 
 /// Starts an iteration over keys.
@@ -675,14 +673,14 @@ pub unsafe extern "C" fn cmap_iter_init(
     cmap_iter_handle: *mut cmap_iter_handle_t,
 ) -> cs_error_t {
     status(|| {
-        let place = needed(cmap_iter_handle)?;
+        let out = required(cmap_iter_handle)?;
         let prefix = match prefix.is_null() {
             true => &[],
-            // SAFETY: a text that ends with a NUL.
+            // SAFETY: the pointer is not NULL, so it is a NUL-terminated string.
             false => unsafe { CStr::from_ptr(prefix) }.to_bytes(),
         };
-        // SAFETY: writable.
-        unsafe { answer(place, || calls::iterate(handle, prefix)) }
+        // SAFETY: checked for NULL above.
+        unsafe { output(out, || calls::iterate(handle, prefix)) }
     })
 }
 
@@ -704,13 +702,13 @@ pub unsafe extern "C" fn cmap_iter_next(
     r#type: *mut cmap_value_types_t,
 ) -> cs_error_t {
     status(|| {
-        let place = needed(key_name)?.cast::<u8>();
+        let out = required(key_name)?.cast::<u8>();
         let (key, value) = calls::next(handle, iter_handle)?;
-        // SAFETY: names of keys are no longer than what there is room for; the others are NULL or
+        // SAFETY: the client's buffer must hold the longest key name and its NUL. The other outputs are NULL or
         // writable.
         unsafe {
-            place.copy_from_nonoverlapping(key.as_ptr(), key.len());
-            place.add(key.len()).write(0);
+            out.copy_from_nonoverlapping(key.as_ptr(), key.len());
+            out.add(key.len()).write(0);
             store(value_len, value.c_bytes().len());
             store(r#type.cast(), notice::kind(value.kind()));
         }
@@ -723,7 +721,7 @@ pub unsafe extern "C" fn cmap_iter_next(
 /// Releases `iter_handle`, an iterator from `cmap_iter_init`. It need not have reached its end.
 #[no_mangle]
 pub extern "C" fn cmap_iter_finalize(handle: cmap_handle_t, iter_handle: cmap_iter_handle_t) -> cs_error_t {
-    status(|| done(calls::tell(handle, Request::IterationEnd { iteration: iter_handle })))
+    status(|| to_result(calls::execute(handle, Request::IterationEnd { iteration: iter_handle })))
 }
 
 /// Subscribes to changes of a key or prefix.
@@ -750,18 +748,18 @@ pub unsafe extern "C" fn cmap_track_add(
     cmap_track_handle: *mut cmap_track_handle_t,
 ) -> cs_error_t {
     status(|| {
-        let place = needed(cmap_track_handle)?;
+        let out = required(cmap_track_handle)?;
         if notify_fn.is_none() {
             return Err(Status::InvalidParam);
         }
         let key = match key_name.is_null() {
             true => String::new(),
-            // SAFETY: not NULL.
+            // SAFETY: the pointer is not NULL, so it is a NUL-terminated string.
             false => unsafe { key(key_name) }?,
         };
         let tracker = Tracker { notify: notify_fn, user_data };
-        // SAFETY: writable.
-        unsafe { answer(place, || notice::track(handle, key, track_type as u32, tracker)) }
+        // SAFETY: checked for NULL above.
+        unsafe { output(out, || notice::track(handle, key, track_type as u32, tracker)) }
     })
 }
 
@@ -770,7 +768,7 @@ pub unsafe extern "C" fn cmap_track_add(
 /// Removes `track_handle`, a tracker from `cmap_track_add`, and discards its pending notifications.
 #[no_mangle]
 pub extern "C" fn cmap_track_delete(handle: cmap_handle_t, track_handle: cmap_track_handle_t) -> cs_error_t {
-    status(|| done(notice::untrack(handle, track_handle)))
+    status(|| to_result(notice::untrack(handle, track_handle)))
 }
 
 #[cfg(not(test))]

@@ -1,4 +1,8 @@
-//! Trackers, and what a dispatch does for an event: the program's function with key and values.
+//! The trackers of `cmap_track_add`, and the conversion of change events to notices for the dispatch loop. A notice is
+//! a tracker's callback together with its arguments.
+//!
+//! The library chooses the id of each tracker, called `mark` in the protocol. The daemon repeats it in every event, and
+//! the client uses it as the `cmap_track_handle_t`.
 
 use std::collections::BTreeMap;
 use std::ffi::{c_char, c_void};
@@ -11,40 +15,40 @@ use evensong_proto::cmap::{Event, Request};
 use evensong_proto::control::ControlEvent;
 use evensong_proto::{Status, Value};
 use evensong_runtime::arguments::aligned;
-use evensong_runtime::control::{Instance, Library, Turn};
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::control::{Instance, Library, DispatchState};
+use evensong_runtime::{Handles, DispatchSlots};
 use parking_lot::Mutex;
 
 use crate::types::{cmap_handle_t, cmap_notify_fn_t, cmap_notify_value, cmap_value_types_t};
 
 static HANDLES: Handles<Instance<Cmap>> = Handles::new();
-/// Number of the tracker made last, over all handles: that of one is none of another.
+/// The last tracker id assigned. It is shared by all handles, so an id from one handle is invalid on any other.
 static LAST_MARK: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    static TURNS: Turns<Turn<Cmap>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<Cmap>> = const { DispatchSlots::new() };
 }
 
-/// This library.
+/// The marker type that specializes `Instance` for libcmap.
 pub struct Cmap;
 
-/// A function of the program and what it wants to have with it.
+/// A tracker's callback and its user data.
 #[derive(Clone, Copy)]
 pub struct Tracker {
-    /// The function.
+    /// The client's callback.
     pub notify: cmap_notify_fn_t,
-    /// The program's pointer.
+    /// The pointer that is passed to the callback.
     pub user_data: *mut c_void,
 }
 
-// SAFETY: the pointer is the program's and only handed back to it.
+// SAFETY: the library never dereferences the pointer; it only passes it back to the client.
 unsafe impl Send for Tracker {}
 
-/// Trackers of a handle by number.
+/// The trackers of a handle, by id.
 #[derive(Default)]
 pub struct Trackers(Mutex<BTreeMap<u64, Tracker>>);
 
-/// A call of a tracker's function.
+/// A tracker's callback with its arguments.
 #[derive(Clone, Copy)]
 pub struct Notice {
     tracker: Tracker,
@@ -55,7 +59,7 @@ pub struct Notice {
     old: cmap_notify_value,
 }
 
-/// What a notice points to.
+/// The storage that a notice points into.
 pub struct Held {
     key: Vec<u8>,
     new: Vec<u64>,
@@ -72,13 +76,13 @@ impl Library for Cmap {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Cmap>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Cmap>>> {
+        &SLOTS
     }
 
     fn call(instance: &Instance<Cmap>, event: ControlEvent) -> Option<(Notice, Box<Held>)> {
         let ControlEvent::Cmap(Event::Changed { mark, event, key, old, new }) = event else { return None };
-        // Events that were due when their tracker was deleted are passed over.
+        // Skip an event that was still pending when its tracker was deleted.
         let tracker = *instance.connection.lock(&instance.state.0)?.get(&mark)?;
         let mut key = key.into_bytes();
         key.push(0);
@@ -97,7 +101,7 @@ fn words(value: Option<&Value>) -> Vec<u64> {
     aligned(&value.map(Value::c_bytes).unwrap_or_default())
 }
 
-/// The number of a type as an enum of C; 0, which is no type, can be among them.
+/// Converts a type number to the C enum. It is `MaybeUninit` because 0, which means "no value", is not an enumerator.
 pub fn kind(kind: u8) -> MaybeUninit<cmap_value_types_t> {
     let mut number = MaybeUninit::<cmap_value_types_t>::uninit();
     // SAFETY: the enum has the size and alignment of this number.
@@ -106,27 +110,27 @@ pub fn kind(kind: u8) -> MaybeUninit<cmap_value_types_t> {
 }
 
 impl Notice {
-    /// Calls the program.
+    /// Runs the client's callback.
     ///
     /// # Safety
-    /// The event that this came of has not been let go.
+    /// The storage that `Library::call` returned with this value has not been dropped.
     pub unsafe fn run(self, handle: cmap_handle_t) {
         let Notice { tracker, mark, event, key, new, old } = self;
         if let Some(notify) = tracker.notify {
-            // SAFETY: the program's function; the pointers hold, as the caller says.
+            // SAFETY: the client supplied the callback, and the caller guarantees that the pointers are still valid.
             unsafe { notify(handle, mark, event, key, new, old, tracker.user_data) }
         }
     }
 }
 
-/// Begins to track a key, or all that begin with it; returns the tracker's number.
+/// Starts tracking a key or a prefix, and returns the tracker's id.
 pub fn track(handle: u64, key: String, events: u32, tracker: Tracker) -> Result<u64, Status> {
     let instance = Instance::<Cmap>::get(handle)?;
     let trackers = &instance.state.0;
     let mark = LAST_MARK.fetch_add(1, Ordering::Relaxed) + 1;
-    // Before the daemon knows of it: events may come at once, to another thread.
+    // Register the tracker before sending the request, because another thread may dispatch its first event at once.
     instance.connection.lock(trackers).ok_or(Status::TryAgain)?.insert(mark, tracker);
-    match instance.tell(Request::TrackAdd { key, events, mark }) {
+    match instance.execute(Request::TrackAdd { key, events, mark }) {
         Status::Ok => Ok(mark),
         error => {
             if let Some(mut trackers) = instance.connection.lock(trackers) {
@@ -137,7 +141,7 @@ pub fn track(handle: u64, key: String, events: u32, tracker: Tracker) -> Result<
     }
 }
 
-/// Ends a tracker; what is due for it is dropped.
+/// Deletes a tracker. Its pending events are dropped.
 pub fn untrack(handle: u64, mark: u64) -> Status {
     Instance::<Cmap>::with(handle, |instance| {
         let Some(mut trackers) = instance.connection.lock(&instance.state.0) else { return Status::TryAgain };
@@ -145,6 +149,6 @@ pub fn untrack(handle: u64, mark: u64) -> Status {
             return Status::BadHandle;
         }
         drop(trackers);
-        instance.tell(Request::TrackDelete { mark })
+        instance.execute(Request::TrackDelete { mark })
     })
 }

@@ -1,4 +1,4 @@
-//! Types of `corosync/cmap.h`, as they lie in the memory of C programs.
+//! The C types of `corosync/cmap.h`.
 
 use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
@@ -58,7 +58,7 @@ pub enum cmap_value_types_t {
     CMAP_VALUETYPE_BINARY = 12,
 }
 
-/// The maps; the header has two names for the first one.
+/// The maps. The header declares this enum by hand, because it has two names for the first map.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum cmap_map_t {

@@ -1,5 +1,7 @@
-//! What the calls do with objects and keys. Errors are values of `cs_error_t`; what the database had
-//! against something was always `CS_ERR_ACCESS`.
+//! The confdb operations on objects and keys, implemented with cmap requests. An object's path is its cmap key prefix;
+//! see `view.rs`.
+//!
+//! Corosync 1 reported every failure of its object database as `CS_ERR_ACCESS`, so these functions do too.
 
 use std::ffi::c_void;
 use std::sync::Arc;
@@ -9,28 +11,28 @@ use evensong_proto::{cfg, Status, Value, VALUE_MAX};
 use evensong_runtime::control::Instance;
 
 use crate::notice::Confdb;
-use crate::view::{self, Type, MARK};
+use crate::view::{self, Type, MARKER};
 use crate::{objects, store};
 
-/// Most bytes of a value that the older functions carry (`CS_MAX_NAME_LENGTH`).
+/// The largest value that fits the fixed buffers of the older confdb calls (`CS_MAX_NAME_LENGTH`).
 pub const OLD_MAX: usize = 256;
 
-/// What a program sees of a value.
-pub struct Seen {
+/// A value in the form that a confdb client receives.
+pub struct ClientValue {
     /// Its type.
     pub kind: Type,
-    /// Its bytes; a text's include its final NUL.
+    /// Its bytes. Those of a string include the terminating NUL.
     pub bytes: Vec<u8>,
 }
 
-impl Seen {
-    pub(crate) fn of(place: &str, value: &Value) -> Seen {
-        let (kind, bytes) = view::seen(place, value);
-        Seen { kind, bytes }
+impl ClientValue {
+    pub(crate) fn of(path: &str, value: &Value) -> ClientValue {
+        let (kind, bytes) = view::to_client(path, value);
+        ClientValue { kind, bytes }
     }
 
-    /// This value, if a function that carries little can carry it.
-    pub fn small(self) -> Result<Seen, Status> {
+    /// Returns the value if it fits a buffer of `OLD_MAX` bytes, and otherwise `CS_ERR_TOO_BIG`.
+    pub fn small(self) -> Result<ClientValue, Status> {
         if self.bytes.len() > OLD_MAX {
             return Err(Status::TooBig);
         }
@@ -38,150 +40,151 @@ impl Seen {
     }
 }
 
-/// Bytes that a program passes.
+/// Converts a name or value that a client passes as a pointer and a length.
 ///
 /// # Safety
-/// NULL, or readable memory of that length.
+/// `start` is NULL or points to `len` readable bytes.
 pub unsafe fn bytes<'a>(start: *const c_void, len: usize) -> Result<&'a [u8], Status> {
     match len {
         0 => Ok(&[]),
         _ if start.is_null() || isize::try_from(len).is_err() => Err(Status::InvalidParam),
-        // Longer than anything can be, so it is not looked at.
+        // No valid name or value is this long, so reject it without reading it.
         len if len > VALUE_MAX + 1 => Err(Status::Access),
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller guarantees that the pointers are valid.
         len => Ok(unsafe { std::slice::from_raw_parts(start.cast(), len) }),
     }
 }
 
-/// A name of a program's; a NUL at its end is none of it.
+/// Validates the name of an object or key, ignoring a terminating NUL.
 fn name(bytes: &[u8]) -> Result<&str, Status> {
     let bytes = bytes.strip_suffix(&[0]).unwrap_or(bytes);
     std::str::from_utf8(bytes).ok().filter(|name| view::is_name(name)).ok_or(Status::Access)
 }
 
-/// The place of an object that is there.
-fn place_of(instance: &Instance<Confdb>, object: u32) -> Result<Arc<str>, Status> {
-    let place = objects::place(&instance.connection, object)?;
-    match store::is_there(instance, &place)? {
-        true => Ok(place),
+/// Returns the path of an object, or `CS_ERR_ACCESS` if the object does not exist.
+fn path_of(instance: &Instance<Confdb>, object: u32) -> Result<Arc<str>, Status> {
+    let path = objects::path(&instance.connection, object)?;
+    match store::exists(instance, &path)? {
+        true => Ok(path),
         false => Err(Status::Access),
     }
 }
 
-/// Makes an object, also where others have the same name.
-pub fn create(handle: u64, parent: u32, called: &[u8]) -> Result<u32, Status> {
+/// Creates an object, even if its parent already has a child with that name.
+pub fn create(handle: u64, parent: u32, object_name: &[u8]) -> Result<u32, Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let (name, parent) = (name(called)?, place_of(&instance, parent)?);
-    for place in view::candidates(&parent, name) {
-        if !store::is_there(&instance, &place)? {
-            store::set(&instance, &place, MARK, Value::U8(1))?;
-            return objects::number(&instance.connection, &place);
+    let (name, parent) = (name(object_name)?, path_of(&instance, parent)?);
+    for path in view::candidates(&parent, name) {
+        if !store::exists(&instance, &path)? {
+            store::set(&instance, &path, MARKER, Value::U8(1))?;
+            return objects::number(&instance.connection, &path);
         }
     }
     Err(Status::Access)
 }
 
-/// Destroys an object with its keys and parts.
+/// Destroys an object with its keys and descendants.
 pub fn destroy(handle: u64, object: u32) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let place = place_of(&instance, object)?;
-    if view::is_fixed(&place) {
+    let path = path_of(&instance, object)?;
+    if view::is_fixed(&path) {
         return Err(Status::Access);
     }
-    // Who tracks the object learns that it goes by its mark, which goes first.
-    store::set(&instance, &place, MARK, Value::U8(1))?;
-    let mut keys = store::keys(&instance, &place)?;
-    let own = format!("{place}.{MARK}");
-    keys.sort_by_key(|key| (*key != own, !key.ends_with(&format!(".{MARK}"))));
+    // Trackers report an object as destroyed when its marker key is deleted. So make sure that it has one, and delete
+    // that first, then the markers of its descendants, then the other keys.
+    store::set(&instance, &path, MARKER, Value::U8(1))?;
+    let mut keys = store::keys(&instance, &path)?;
+    let own = format!("{path}.{MARKER}");
+    keys.sort_by_key(|key| (*key != own, !key.ends_with(&format!(".{MARKER}"))));
     for key in keys {
         match store::delete(&instance, "", &key) {
-            // Somebody else was faster.
+            // CS_ERR_ACCESS: another client deleted the key first, or it is read-only, which the check below detects.
             Ok(()) | Err(Status::Access) => {}
             Err(error) => return Err(error),
         }
     }
-    // Parts that nobody may delete are still there.
-    if store::is_there(&instance, &place)? {
+    // Read-only keys remain, and keep the object in existence.
+    if store::exists(&instance, &path)? {
         return Err(Status::Access);
     }
-    objects::forget(&instance.connection, &place);
+    objects::forget(&instance.connection, &path);
     Ok(())
 }
 
-/// The object that an object is part of; `None` for the root.
+/// Returns the parent of an object, or `None` for the root.
 pub fn parent_of(handle: u64, object: u32) -> Result<Option<u32>, Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let place = place_of(&instance, object)?;
-    view::parent(&place).map(|parent| objects::number(&instance.connection, parent)).transpose()
+    let path = path_of(&instance, object)?;
+    view::parent(&path).map(|parent| objects::number(&instance.connection, parent)).transpose()
 }
 
-/// What an object is called.
+/// Returns the name of an object.
 pub fn name_of(handle: u64, object: u32) -> Result<String, Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    Ok(view::name(&place_of(&instance, object)?).into_owned())
+    Ok(view::name(&path_of(&instance, object)?).into_owned())
 }
 
-/// Sets a key, which may be new, to a value of a type.
+/// Creates or replaces a key. `kind` is a `confdb_value_types_t` value.
 pub fn key_create(handle: u64, object: u32, key: &[u8], value: &[u8], kind: u32) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let (key, place) = (name(key)?, place_of(&instance, object)?);
-    let there = |place: &str| match store::get(&instance, place, key) {
-        Ok(there) => Ok(Some(there)),
+    let (key, path) = (name(key)?, path_of(&instance, object)?);
+    let existing = |path: &str| match store::get(&instance, path, key) {
+        Ok(existing) => Ok(Some(existing)),
         Err(Status::Access) => Ok(None),
         Err(error) => Err(error),
     };
-    let there = match there(&place)? {
-        Some(there) => Some(there),
-        // What the file does not say is in use all the same, and has a type there.
-        None => there(&format!("runtime.config.{place}"))?,
+    let existing = match existing(&path)? {
+        Some(existing) => Some(existing),
+        // A setting that corosync.conf omits still has an active value under `runtime.config`, which gives its type.
+        None => existing(&format!("runtime.config.{path}"))?,
     };
-    let value = view::created(&place, there.as_ref(), value, kind).ok_or(Status::Access)?;
-    store::set(&instance, &place, key, value)
+    let value = view::created(&path, existing.as_ref(), value, kind).ok_or(Status::Access)?;
+    store::set(&instance, &path, key, value)
 }
 
-/// Sets a key that is there; its type stays.
+/// Replaces the value of an existing key, keeping its type.
 pub fn key_replace(handle: u64, object: u32, key: &[u8], value: &[u8]) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let (key, place) = (name(key)?, objects::place(&instance.connection, object)?);
-    let there = store::get(&instance, &place, key)?;
-    let value = view::set(&place, Some(&there), value).ok_or(Status::Access)?;
-    store::set(&instance, &place, key, value)
+    let (key, path) = (name(key)?, objects::path(&instance.connection, object)?);
+    let existing = store::get(&instance, &path, key)?;
+    let value = view::set(&path, Some(&existing), value).ok_or(Status::Access)?;
+    store::set(&instance, &path, key, value)
 }
 
 /// Deletes a key.
 pub fn key_delete(handle: u64, object: u32, key: &[u8]) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let (key, place) = (name(key)?, place_of(&instance, object)?);
-    store::get(&instance, &place, key)?;
-    if store::keys(&instance, &place)?.len() == 1 {
-        // An object stays without its last key.
-        store::set(&instance, &place, MARK, Value::U8(1))?;
+    let (key, path) = (name(key)?, path_of(&instance, object)?);
+    store::get(&instance, &path, key)?;
+    if store::keys(&instance, &path)?.len() == 1 {
+        // This is the object's last key. Add the marker key so that the object continues to exist.
+        store::set(&instance, &path, MARKER, Value::U8(1))?;
     }
-    store::delete(&instance, &place, key)
+    store::delete(&instance, &path, key)
 }
 
 /// The value of a key.
-pub fn key_get(handle: u64, object: u32, key: &[u8]) -> Result<Seen, Status> {
+pub fn key_get(handle: u64, object: u32, key: &[u8]) -> Result<ClientValue, Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let (key, place) = (name(key)?, objects::place(&instance.connection, object)?);
-    Ok(Seen::of(&place, &store::get(&instance, &place, key)?))
+    let (key, path) = (name(key)?, objects::path(&instance.connection, object)?);
+    Ok(ClientValue::of(&path, &store::get(&instance, &path, key)?))
 }
 
-/// Adds to a key that is a whole number; returns the lower half of what it is then.
+/// Adds `step` to an integer key, and returns the low 32 bits of the result.
 pub fn adjust(handle: u64, object: u32, key: &[u8], step: i32) -> Result<u32, Status> {
     let instance = Instance::<Confdb>::get(handle)?;
-    let (key, place) = (name(key)?, objects::place(&instance.connection, object)?);
-    let there = store::get(&instance, &place, key)?;
-    if let Value::Binary(bytes) = &there {
-        // A number without a type, as programs had them before there were types.
+    let (key, path) = (name(key)?, objects::path(&instance.connection, object)?);
+    let existing = store::get(&instance, &path, key)?;
+    if let Value::Binary(bytes) = &existing {
+        // Treat an untyped value as a 32-bit integer, which is how clients stored numbers before confdb had types.
         let number = i32::from_ne_bytes(bytes.as_slice().try_into().map_err(|_| Status::Access)?).wrapping_add(step);
-        store::set(&instance, &place, key, Value::Binary(number.to_ne_bytes().to_vec()))?;
+        store::set(&instance, &path, key, Value::Binary(number.to_ne_bytes().to_vec()))?;
         return Ok(number as u32);
     }
-    if view::seen(&place, &there).0 == Type::String {
+    if view::to_client(&path, &existing).0 == Type::String {
         return Err(Status::Access);
     }
-    Ok(match store::adjust(&instance, &place, key, step)? {
+    Ok(match store::adjust(&instance, &path, key, step)? {
         Value::I8(value) => value as u32,
         Value::U8(value) => value.into(),
         Value::I16(value) => value as u32,
@@ -194,9 +197,9 @@ pub fn adjust(handle: u64, object: u32, key: &[u8], step: i32) -> Result<u32, St
     })
 }
 
-/// Has the configuration file read again, by all nodes.
+/// Makes all nodes reload their configuration files.
 pub fn reload(handle: u64) -> Result<(), Status> {
     Instance::<Confdb>::get(handle)?;
-    let done = Session::open(Service::Cfg)?.ask(cfg::Request::Reload);
-    done.map(|_| ()).map_err(|error| if error == Status::InvalidParam { Status::Access } else { error })
+    let result = Session::open(Service::Cfg)?.ask(cfg::Request::Reload);
+    result.map(|_| ()).map_err(|error| if error == Status::InvalidParam { Status::Access } else { error })
 }

@@ -1,16 +1,15 @@
-//! The object database of corosync 1 for C programs, as a view of today's configuration map: all that the
-//! libraries with `confdb_*` do alike.
+//! The object database (confdb) of corosync 1 for C clients, emulated on top of cmap. All libraries that export
+//! `confdb_*` functions share this implementation.
 //!
-//! Corosync 1 kept its configuration, and what it had to say of itself, in objects with keys, parts and
-//! parents. All of that is in the map now, by names with dots (`view.rs` says where). So a library package
-//! (`ffi/confdb/so4`, `ffi/cfg/so2`) has its widths and types, and the daemon knows nothing of objects.
+//! Corosync 1 kept its configuration and statistics in a tree of objects with keys. The daemon has only cmap's dotted
+//! key names and knows nothing of objects; `view.rs` describes the mapping. The library packages (`ffi/confdb/so4`,
+//! `ffi/cfg/so2`) add the C entry points and types.
 //!
-//! Objects go by numbers that mean the same on all connections of a process; 0 is the root. They are no
-//! good in another process.
+//! Objects are identified by numbers, and 0 is the root. A number is valid on all connections of the process, but not
+//! in another process.
 //!
-//! Rules for pointers: a pointer is NULL or leads to what its type says, readable and, where the
-//! function answers through it, writable, for the time of the call. NULL is refused with
-//! `CS_ERR_INVALID_PARAM` where an answer or an argument is needed.
+//! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
+//! and output pointers are writable. NULL in place of a required pointer gives `CS_ERR_INVALID_PARAM`.
 
 #![allow(non_camel_case_types)]
 
@@ -25,7 +24,7 @@ mod view;
 mod walks;
 
 pub use calls::{
-    adjust, bytes, create, destroy, key_create, key_delete, key_get, key_replace, name_of, parent_of, reload, Seen,
+    adjust, bytes, create, destroy, key_create, key_delete, key_get, key_replace, name_of, parent_of, reload, ClientValue,
     OLD_MAX,
 };
 pub use changes::{track, untrack};

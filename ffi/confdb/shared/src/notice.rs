@@ -1,5 +1,5 @@
-//! What stands behind a handle, and what a dispatch does for a change of the map: calls of the program's
-//! functions.
+//! The state of a confdb handle, and the conversion of cmap change events to notices for the dispatch loop. A notice
+//! holds the arguments for one call of a client's callback. One cmap event can produce several.
 
 use std::collections::BTreeMap;
 use std::mem::MaybeUninit;
@@ -10,13 +10,13 @@ use evensong_proto::cmap::Event;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::Status;
 use evensong_runtime::arguments::aligned;
-use evensong_runtime::control::{Instance, Library, Turn};
-use evensong_runtime::{guard, Handles, Turns};
+use evensong_runtime::control::{Instance, Library, DispatchState};
+use evensong_runtime::{guard, Handles, DispatchSlots};
 use once_cell::sync::OnceCell;
 use parking_lot::Mutex;
 
-use crate::calls::Seen;
-use crate::changes::{Tracker, What};
+use crate::calls::ClientValue;
+use crate::changes::{Tracker, ObjectEvent};
 use crate::connections::Connection;
 use crate::types::{confdb_callbacks_t, confdb_handle_t};
 use crate::walks::Walks;
@@ -25,19 +25,19 @@ use crate::{objects, view};
 static HANDLES: Handles<Instance<Confdb>> = Handles::new();
 
 thread_local! {
-    static TURNS: Turns<Turn<Confdb>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<Confdb>> = const { DispatchSlots::new() };
 }
 
-/// This library.
+/// The marker type that specializes `Instance` for libconfdb.
 pub struct Confdb;
 
-/// What a handle has besides its connection.
+/// The confdb-specific state of a handle.
 #[derive(Default)]
 pub struct State {
     callbacks: confdb_callbacks_t,
     pub(crate) walks: Mutex<Walks>,
     pub(crate) trackers: Mutex<BTreeMap<u64, Tracker>>,
-    /// The connection for the map of statistics, once it was needed.
+    /// A second connection, for the statistics map. It is opened on first use.
     pub(crate) statistics: OnceCell<Session>,
 }
 
@@ -47,10 +47,10 @@ impl From<confdb_callbacks_t> for State {
     }
 }
 
-/// One call of a function of the program.
+/// The arguments for one call of a client's callback.
 pub struct Notice {
-    what: Kind,
-    /// The two objects, as the function gets them.
+    kind: Kind,
+    /// The two object handles, in the order of the callback's parameters.
     objects: [u64; 2],
     name: String,
     key: String,
@@ -66,7 +66,7 @@ enum Kind {
     Reload(u32),
 }
 
-/// The calls that come of one change.
+/// The notices that result from one cmap event.
 #[derive(Clone, Copy)]
 pub struct Notices {
     first: *const Notice,
@@ -84,20 +84,20 @@ impl Library for Confdb {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Confdb>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Confdb>>> {
+        &SLOTS
     }
 
     fn call(instance: &Instance<Confdb>, event: ControlEvent) -> Option<(Notices, Box<Self::Held>)> {
         let ControlEvent::Cmap(Event::Changed { mark, event, key, new, .. }) = event else { return None };
-        let (seen, tracked) = {
+        let (events, tracked) = {
             let mut trackers = instance.connection.lock(&instance.state.trackers)?;
-            // Events that were due when tracking was ended are passed over.
+            // Skip an event that was still pending when tracking stopped.
             let tracker = trackers.get_mut(&mark)?;
-            let place = if let Tracker::Object(tracked) = &*tracker { tracked.place.clone() } else { String::new() };
-            (tracker.see(event, &key, new.as_ref()), place)
+            let path = if let Tracker::Object(tracked) = &*tracker { tracked.path.clone() } else { String::new() };
+            (tracker.on_change(event, &key, new.as_ref()), path)
         };
-        let held = Box::new(seen.into_iter().filter_map(|what| notice(instance, what, &tracked)).collect::<Vec<_>>());
+        let held = Box::new(events.into_iter().filter_map(|object_event| notice(instance, object_event, &tracked)).collect::<Vec<_>>());
         if held.is_empty() {
             return None;
         }
@@ -105,47 +105,48 @@ impl Library for Confdb {
     }
 }
 
-/// The call for what happened to objects, if the program has a function for it.
-fn notice(instance: &Instance<Confdb>, what: What, tracked: &str) -> Option<Notice> {
+/// Builds the notice for an event. Returns `None` if the client has no callback for it.
+fn notice(instance: &Instance<Confdb>, object_event: ObjectEvent, tracked: &str) -> Option<Notice> {
     let callbacks = &instance.state.callbacks;
-    let number = |place: &str| objects::number(&instance.connection, place).map(handle_of).ok();
-    let around = |place: &str| number(view::parent(place).unwrap_or_default());
-    let notice = |what, objects, name: &str, key: String, value: &[u8]| {
+    let number = |path: &str| objects::number(&instance.connection, path).map(handle_of).ok();
+    let parent_handle = |path: &str| number(view::parent(path).unwrap_or_default());
+    let notice = |kind, objects, name: &str, key: String, value: &[u8]| {
         let (value, value_len) = (aligned(value), value.len());
-        // The lengths are told, but a NUL behind it helps who prints it.
-        Notice { what, objects, name: format!("{name}\0"), key: key + "\0", value, value_len }
+        // The callback receives the lengths, but a terminating NUL protects clients that print the names as strings.
+        Notice { kind, objects, name: format!("{name}\0"), key: key + "\0", value, value_len }
     };
-    Some(match what {
-        What::Created(place) => {
+    Some(match object_event {
+        ObjectEvent::Created(path) => {
             callbacks.confdb_object_create_change_notify_fn?;
-            notice(Kind::Created, [number(&place)?, around(&place)?], &view::name(&place), String::new(), &[])
+            notice(Kind::Created, [number(&path)?, parent_handle(&path)?], &view::name(&path), String::new(), &[])
         }
-        What::Destroyed(place) => {
+        ObjectEvent::Destroyed(path) => {
             callbacks.confdb_object_delete_change_notify_fn?;
-            if Connection::at(&place).is_some() {
-                // They come and go without end.
-                objects::forget(&instance.connection, &place);
+            if Connection::at(&path).is_some() {
+                // Release the object's number, or the table would grow with every connection that the daemon ever had.
+                objects::forget(&instance.connection, &path);
             }
-            notice(Kind::Destroyed, [around(&place)?, 0], &view::name(&place), String::new(), &[])
+            notice(Kind::Destroyed, [parent_handle(&path)?, 0], &view::name(&path), String::new(), &[])
         }
-        What::Key { object, key, change, value } => {
+        ObjectEvent::Key { object, key, change, value } => {
             callbacks.confdb_key_change_notify_fn?;
-            let value = value.map(|value| Seen::of(&object, &value).bytes).unwrap_or_default();
-            notice(Kind::Key(change), [number(&object)?, around(tracked)?], &view::name(&object), key, &value)
+            let value = value.map(|value| ClientValue::of(&object, &value).bytes).unwrap_or_default();
+            notice(Kind::Key(change), [number(&object)?, parent_handle(tracked)?], &view::name(&object), key, &value)
         }
-        What::Reload(kind) => {
+        ObjectEvent::Reload(kind) => {
             callbacks.confdb_reload_notify_fn?;
             notice(Kind::Reload(kind), [0; 2], "", String::new(), &[])
         }
     })
 }
 
-/// A number of an object as corosync 1 has it: the root's was all ones in the upper half.
+/// Converts an object number to a handle. The high half is the complement of the number, so that the root (0) gets
+/// corosync 1's `OBJECT_PARENT_HANDLE`, 0xFFFFFFFF00000000.
 pub fn handle_of(number: u32) -> u64 {
     u64::from(!number) << 32 | u64::from(number)
 }
 
-/// The number of an object; `CS_ERR_ACCESS` for what was never a handle.
+/// Converts an object handle to its number. Fails with `CS_ERR_ACCESS` if the handle is malformed.
 pub fn number_of(handle: u64) -> Result<u32, Status> {
     let number = handle as u32;
     if handle_of(number) == handle {
@@ -156,19 +157,19 @@ pub fn number_of(handle: u64) -> Result<u32, Status> {
 }
 
 impl Notices {
-    /// Calls the program.
+    /// Runs the client's callback.
     ///
     /// # Safety
-    /// The event that this came of has not been let go.
+    /// The storage that `Library::call` returned with this value has not been dropped.
     pub unsafe fn run(self, handle: confdb_handle_t) {
         for at in 0..self.count {
-            // A function may have ended the handle; the rest is for nobody then.
+            // Stop if an earlier callback has finalized the handle.
             if at > 0 && guard(|| Instance::<Confdb>::with(handle, |_| Status::Ok)) != Status::Ok {
                 return;
             }
-            // SAFETY: within the list, which holds, as the caller says.
+            // SAFETY: the index is within the list, and the caller guarantees that the list is still valid.
             let notice = unsafe { &*self.first.add(at) };
-            // SAFETY: the pointers in it hold as long as itself.
+            // SAFETY: the callbacks are the client's, and the notice outlives the call.
             unsafe { notice.run(handle, &self.callbacks) }
         }
     }
@@ -179,9 +180,9 @@ impl Notice {
         let [first, second] = self.objects;
         let (name, name_len) = (self.name.as_ptr().cast(), self.name.len() - 1);
         let (key, key_len) = (self.key.as_ptr().cast(), self.key.len() - 1);
-        // SAFETY: the program's functions; the pointers lead into this.
+        // SAFETY: the client supplied the callbacks, and the pointers point into `self`.
         unsafe {
-            match self.what {
+            match self.kind {
                 Kind::Created => {
                     if let Some(call) = callbacks.confdb_object_create_change_notify_fn {
                         call(handle, first, second, name, name_len);
@@ -208,7 +209,7 @@ impl Notice {
     }
 }
 
-/// A number as an enum of C.
+/// Converts an integer to a C enum without assuming that it is a valid enumerator.
 fn number<T>(number: u32) -> MaybeUninit<T> {
     const { assert!(size_of::<T>() == 4) };
     let mut value = MaybeUninit::<T>::uninit();

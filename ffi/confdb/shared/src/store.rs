@@ -1,4 +1,8 @@
-//! What is asked of the maps.
+//! Reads and writes confdb objects with requests to the configuration map and the statistics map.
+//!
+//! An object is identified by its path, which is its key prefix without the final dot. A key has a confdb name (its
+//! object's path, a dot and its own name) and a cmap name, which differ only for the prefixes that `view.rs` lists as
+//! moved.
 
 use evensong_connection::{Service, Session};
 use evensong_proto::cmap::{Answer, Request};
@@ -11,11 +15,11 @@ use crate::notice::Confdb;
 use crate::objects;
 use crate::view::{self, CONFIG, STATS};
 
-/// Asks for something of a map. Whatever a map has against it was `CS_ERR_ACCESS` with objects.
+/// Sends a request to one of the maps. If the map rejects it, the error becomes `CS_ERR_ACCESS`, as in corosync 1.
 fn ask(instance: &Instance<Confdb>, map: u32, request: Request) -> Result<Option<Answer>, Status> {
     let answer = match map {
         CONFIG => instance.ask(request),
-        // The only one that can be besides it; its connection is made when it is first needed.
+        // The only other map is the statistics map. Its connection is opened on first use.
         _ => instance.state.statistics.get_or_try_init(statistics)?.ask(request),
     };
     match answer {
@@ -33,20 +37,20 @@ fn statistics() -> Result<Session, Status> {
     Ok(session)
 }
 
-/// Name of a key for the one who has the object.
-fn key_name(place: &str, key: &str) -> String {
-    format!("{}{key}", view::beginning(place))
+/// Returns the full confdb name of an object's key.
+fn key_name(path: &str, key: &str) -> String {
+    format!("{}{key}", view::key_prefix(path))
 }
 
 /// The value of an object's key.
-pub fn get(instance: &Instance<Confdb>, place: &str, key: &str) -> Result<Value, Status> {
-    if let Some(connection) = Connection::at(place) {
+pub fn get(instance: &Instance<Confdb>, path: &str, key: &str) -> Result<Value, Status> {
+    if let Some(connection) = Connection::at(path) {
         return match connection.find(key).ok_or(Status::Access)? {
-            Found::Fixed(value) => is_there(instance, place)?.then_some(value).ok_or(Status::Access),
-            Found::There(figure) => Ok(connections::then(key, &value_of(instance, STATS, figure)?)),
+            Found::Fixed(value) => exists(instance, path)?.then_some(value).ok_or(Status::Access),
+            Found::Statistics(counter) => Ok(connections::legacy_value(key, &value_of(instance, STATS, counter)?)),
         };
     }
-    let (map, key) = view::in_map(&key_name(place, key));
+    let (map, key) = view::in_map(&key_name(path, key));
     value_of(instance, map, key)
 }
 
@@ -58,27 +62,27 @@ fn value_of(instance: &Instance<Confdb>, map: u32, key: String) -> Result<Value,
 }
 
 /// Sets an object's key.
-pub fn set(instance: &Instance<Confdb>, place: &str, key: &str, value: Value) -> Result<(), Status> {
-    let (map, key) = view::in_map(&key_name(place, key));
+pub fn set(instance: &Instance<Confdb>, path: &str, key: &str, value: Value) -> Result<(), Status> {
+    let (map, key) = view::in_map(&key_name(path, key));
     ask(instance, map, Request::Set { key, value }).map(|_| ())
 }
 
 /// Deletes an object's key.
-pub fn delete(instance: &Instance<Confdb>, place: &str, key: &str) -> Result<(), Status> {
-    let (map, key) = view::in_map(&key_name(place, key));
+pub fn delete(instance: &Instance<Confdb>, path: &str, key: &str) -> Result<(), Status> {
+    let (map, key) = view::in_map(&key_name(path, key));
     ask(instance, map, Request::Delete { key }).map(|_| ())
 }
 
-/// Adds to a number; returns what it is then.
-pub fn adjust(instance: &Instance<Confdb>, place: &str, key: &str, step: i32) -> Result<Value, Status> {
-    let (map, key) = view::in_map(&key_name(place, key));
+/// Adds `step` to an integer key and returns the new value.
+pub fn adjust(instance: &Instance<Confdb>, path: &str, key: &str, step: i32) -> Result<Value, Status> {
+    let (map, key) = view::in_map(&key_name(path, key));
     match ask(instance, map, Request::Adjust { key, step })? {
         Some(Answer::Value { value }) => Ok(value),
         _ => Err(Status::Library),
     }
 }
 
-/// Hands out keys of a map that begin alike, until `wanted` has enough.
+/// Calls `wanted` for each key of a map that has this prefix, until it returns false.
 fn each(
     instance: &Instance<Confdb>,
     map: u32,
@@ -105,83 +109,84 @@ fn each(
     result
 }
 
-/// Names of all keys that an object and its parts have in the map where the object's own are.
-pub fn keys(instance: &Instance<Confdb>, place: &str) -> Result<Vec<String>, Status> {
-    let start = view::beginning(place);
-    if Connection::at(place).is_some() {
+/// Returns the confdb names of the keys of an object and its descendants. Only the map that holds the object's own keys
+/// is searched.
+pub fn keys(instance: &Instance<Confdb>, path: &str) -> Result<Vec<String>, Status> {
+    let start = view::key_prefix(path);
+    if Connection::at(path).is_some() {
         let keys = Connection::keys().map(|key| start.clone() + key);
-        return Ok(if is_there(instance, place)? { keys.collect() } else { Vec::new() });
+        return Ok(if exists(instance, path)? { keys.collect() } else { Vec::new() });
     }
     let (map, prefix) = view::in_map(&start);
     let mut keys = keys_of(instance, map, prefix)?;
-    // What was moved away from there is no part of it.
+    // Drop the keys that confdb shows under another path.
     keys.retain(|key| key.starts_with(&start));
     Ok(keys)
 }
 
-/// Names here of all keys of a map that begin so there.
+/// Returns the confdb names of all keys of a map that have this cmap prefix.
 pub fn keys_of(instance: &Instance<Confdb>, map: u32, prefix: String) -> Result<Vec<String>, Status> {
     let mut keys = Vec::new();
     each(instance, map, prefix, |key, _| {
-        keys.extend(view::shown_as(map, &key));
+        keys.extend(view::confdb_name(map, &key));
         true
     })?;
     Ok(keys)
 }
 
-/// Places of all connections whose keys begin so in the map of statistics, and what those do.
+/// Lists the IPC connections whose statistics keys have this prefix: for each, its own key prefix and its path.
 pub fn connections(instance: &Instance<Confdb>, prefix: String) -> Result<Vec<(String, String)>, Status> {
     let mut found = Vec::new();
     each(instance, STATS, prefix, |key, value| {
         if let Some((start, connections::PROCESS)) = connections::split(&key) {
-            let place = connections::place(start, value.as_text().unwrap_or_default());
-            found.extend(place.map(|place| (start.to_owned(), place)));
+            let path = connections::path(start, value.as_text().unwrap_or_default());
+            found.extend(path.map(|path| (start.to_owned(), path)));
         }
         true
     })?;
     Ok(found)
 }
 
-/// Whether an object is there.
-pub fn is_there(instance: &Instance<Confdb>, place: &str) -> Result<bool, Status> {
-    if view::is_fixed(place) {
+/// Whether an object exists.
+pub fn exists(instance: &Instance<Confdb>, path: &str) -> Result<bool, Status> {
+    if view::is_fixed(path) {
         return Ok(true);
     }
-    if let Some(connection) = Connection::at(place) {
-        return match value_of(instance, STATS, connection.there() + connections::PROCESS) {
+    if let Some(connection) = Connection::at(path) {
+        return match value_of(instance, STATS, connection.stats_prefix() + connections::PROCESS) {
             Ok(_) => Ok(true),
             Err(Status::Access) => Ok(false),
             Err(error) => Err(error),
         };
     }
-    let (map, prefix) = view::in_map(&view::beginning(place));
+    let (map, prefix) = view::in_map(&view::key_prefix(path));
     let mut found = false;
     each(instance, map, prefix, |key, _| {
-        found = view::shown_as(map, &key).is_some();
+        found = view::confdb_name(map, &key).is_some();
         !found
     })?;
     Ok(found)
 }
 
-/// Places of an object's parts.
-pub fn parts(instance: &Instance<Confdb>, place: &str) -> Result<Vec<String>, Status> {
-    let mut parts: Vec<String> = Vec::new();
-    let start = view::beginning(place);
-    let mut push = |part: &str| {
-        if !parts.iter().any(|other| other == part) {
-            parts.push(part.to_owned());
+/// Returns the paths of an object's children.
+pub fn children(instance: &Instance<Confdb>, path: &str) -> Result<Vec<String>, Status> {
+    let mut children: Vec<String> = Vec::new();
+    let start = view::key_prefix(path);
+    let mut push = |child: &str| {
+        if !children.iter().any(|other| other == child) {
+            children.push(child.to_owned());
         }
     };
-    for key in keys(instance, place)? {
-        if let Some(Ok(part)) = view::part_of(place, &key) {
-            push(part);
+    for key in keys(instance, path)? {
+        if let Some(Ok(child)) = view::child_of(path, &key) {
+            push(child);
         }
     }
-    view::moved_here(place).for_each(|part| push(&format!("{start}{part}")));
-    if place == connections::AROUND {
-        parts.extend(connections(instance, connections::THERE.to_owned())?.into_iter().map(|(_, place)| place));
-        // Others come and go without end; their numbers do not stay.
-        objects::keep(&instance.connection, place, &parts);
+    view::moved_children(path).for_each(|child| push(&format!("{start}{child}")));
+    if path == connections::PARENT_PATH {
+        children.extend(connections(instance, connections::STATS_PREFIX.to_owned())?.into_iter().map(|(_, path)| path));
+        // Release the numbers of closed connections, or the table would grow without bound.
+        objects::keep(&instance.connection, path, &children);
     }
-    Ok(parts)
+    Ok(children)
 }

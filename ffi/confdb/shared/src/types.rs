@@ -1,4 +1,4 @@
-//! Types of `corosync/confdb.h` of corosync 1, as they lie in the memory of C programs.
+//! The C types of `corosync/confdb.h` in corosync 1.
 
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
@@ -8,7 +8,7 @@ use evensong_types::CEnum;
 /// Connection handle from `confdb_initialize`. 0 is never valid.
 pub type confdb_handle_t = u64;
 
-/// Handle of an object. It is good on all connections of the process.
+/// Handle of an object. It is valid on all connections of the process.
 pub type hdb_handle_t = u64;
 
 /// Types of values.

@@ -1,27 +1,31 @@
-//! How objects and keys lie in the configuration map.
+//! The mapping between confdb's tree of objects and cmap's dotted key names, and between their value types.
 //!
-//! An object is a place: what the names of its keys begin with, without the last dot; the root has no
-//! letters. Most places are called the same in the map. What corosync 1 had elsewhere is moved, and what it
-//! had several of under one name (`interface`) is found under that name.
+//! A confdb object is a key prefix without its final dot, called its path here: the key `totem.token` is the key
+//! `token` of the object with the path `totem`. The root object has the empty path. There are three complications:
+//!
+//! - Some keys have other names in cmap than they had in corosync 1 (`MOVED`).
+//! - Sibling objects can share a name, so their paths are numbered (`LISTS` and `candidates`).
+//! - An object can exist without keys, so the library gives it a hidden marker key (`MARKER`).
 
 use std::borrow::Cow;
 
 use evensong_proto::Value;
 
-use crate::connections::{self, Connection, AROUND};
+use crate::connections::{self, Connection, PARENT_PATH};
 
 /// The configuration map.
 pub const CONFIG: u32 = 0;
-/// The map of statistics.
+/// The statistics map.
 pub const STATS: u32 = 1;
 
-/// The key that an object has so that it is there without any other.
-pub const MARK: &str = "/";
+/// The name of the marker key, which keeps an object in existence while it has no other key. Clients never see it.
+pub const MARKER: &str = "/";
 
-/// Places whose parts are objects of one name: `totem.interface.0` is an `interface` of `totem`.
+/// Prefixes whose numbered entries are sibling objects with one name: `totem.interface.0` is a child of `totem` named
+/// `interface`.
 const LISTS: [&str; 3] = ["totem.interface", "nodelist.node", "logging.logger_subsys"];
 
-/// What begins otherwise now: as objects, in which map, and there.
+/// Prefixes that moved since corosync 1: (confdb prefix, map, cmap prefix).
 const MOVED: [(&str, u32, &str); 4] = [
     ("runtime.totem.pg.mrp.srp.members.", CONFIG, "runtime.members."),
     ("runtime.totem.pg.mrp.srp.", STATS, "stats.srp."),
@@ -29,108 +33,110 @@ const MOVED: [(&str, u32, &str); 4] = [
     ("runtime.connections.", STATS, "stats.ipcs.global."),
 ];
 
-/// Objects that came out of the configuration file, where all values were texts.
-const OF_FILE: [&str; 6] = ["totem", "logging", "quorum", "nodelist", "system", "uidgid"];
+/// The top-level objects that come from corosync.conf. In corosync 1, all their values were strings.
+const FROM_FILE: [&str; 6] = ["totem", "logging", "quorum", "nodelist", "system", "uidgid"];
 
-/// What the names of an object's keys and parts begin with.
-pub fn beginning(place: &str) -> String {
-    if place.is_empty() {
+/// Returns the prefix of all keys of an object and its descendants.
+pub fn key_prefix(path: &str) -> String {
+    if path.is_empty() {
         String::new()
     } else {
-        format!("{place}.")
+        format!("{path}.")
     }
 }
 
-/// Where a key, or a beginning of keys, of an object is in the maps.
+/// Converts a confdb key name or prefix to its map and its name in that map.
 pub fn in_map(name: &str) -> (u32, String) {
     let moved =
-        MOVED.iter().find_map(|(here, map, there)| Some((*map, format!("{there}{}", name.strip_prefix(here)?))));
+        MOVED.iter().find_map(|(old, map, new)| Some((*map, format!("{new}{}", name.strip_prefix(old)?))));
     moved.unwrap_or((CONFIG, name.to_owned()))
 }
 
-/// The name that a key of a map has here; `None`: it is not shown.
-pub fn shown_as(map: u32, key: &str) -> Option<String> {
+/// Converts a key of a map to its confdb name. Returns `None` if confdb does not show the key.
+pub fn confdb_name(map: u32, key: &str) -> Option<String> {
     let moved = MOVED.iter().filter(|(_, of, _)| *of == map);
-    let moved = moved.filter_map(|(here, _, there)| Some(format!("{here}{}", key.strip_prefix(there)?))).next();
+    let moved = moved.filter_map(|(old, _, new)| Some(format!("{old}{}", key.strip_prefix(new)?))).next();
     moved.or_else(|| (map == CONFIG).then(|| key.to_owned()))
 }
 
-/// Beginnings, and in which map, of all keys that are shown in a place, and in those below it if they are wanted.
-pub fn beginnings(place: &str, below: bool) -> Vec<(u32, String)> {
-    if let Some(connection) = Connection::at(place) {
-        return vec![(STATS, connection.there())];
+/// Returns the maps and cmap prefixes to track for an object. With `below`, they cover its descendants too.
+pub fn tracked_prefixes(path: &str, below: bool) -> Vec<(u32, String)> {
+    if let Some(connection) = Connection::at(path) {
+        return vec![(STATS, connection.stats_prefix())];
     }
-    let start = beginning(place);
+    let start = key_prefix(path);
     let mut found = vec![in_map(&start)];
-    for (_, map, there) in MOVED.iter().filter(|(here, ..)| here.starts_with(&start) && *here != start) {
-        let is_in = |(of, beginning): &(u32, String)| of == map && there.starts_with(beginning.as_str());
+    for (_, map, new) in MOVED.iter().filter(|(old, ..)| old.starts_with(&start) && *old != start) {
+        let is_in = |(of, key_prefix): &(u32, String)| of == map && new.starts_with(key_prefix.as_str());
         if below && !found.iter().any(is_in) {
-            found.push((*map, (*there).to_owned()));
+            found.push((*map, (*new).to_owned()));
         }
     }
-    if place == AROUND || below && AROUND.starts_with(&start) {
-        found.push((STATS, connections::THERE.to_owned()));
+    if path == PARENT_PATH || below && PARENT_PATH.starts_with(&start) {
+        found.push((STATS, connections::STATS_PREFIX.to_owned()));
     }
     found
 }
 
-/// Names of parts that a place has because something was moved there.
-pub fn moved_here(place: &str) -> impl Iterator<Item = &'static str> {
-    let start = beginning(place);
-    MOVED.iter().filter_map(move |(here, _, _)| here.strip_prefix(start.as_str())?.split_once('.')).map(|part| part.0)
+/// Returns the names of the children that an object has because a prefix in `MOVED` lies below it. Names may repeat.
+pub fn moved_children(path: &str) -> impl Iterator<Item = &'static str> {
+    let start = key_prefix(path);
+    MOVED.iter().filter_map(move |(old, _, _)| old.strip_prefix(start.as_str())?.split_once('.')).map(|child| child.0)
 }
 
-/// Whether this place, and what is moved to it, is there whatever keys there are.
-pub fn is_fixed(place: &str) -> bool {
-    let start = beginning(place);
-    MOVED.iter().any(|(here, _, _)| here.starts_with(start.as_str()))
+/// Whether an object exists even without keys, which is true for the prefixes in `MOVED` and their ancestors.
+pub fn is_fixed(path: &str) -> bool {
+    let start = key_prefix(path);
+    MOVED.iter().any(|(old, _, _)| old.starts_with(start.as_str()))
 }
 
-/// The part of a place that a key is in, or the key itself: `Err` for a key of the place's own.
-pub fn part_of<'a>(place: &str, key: &'a str) -> Option<Result<&'a str, &'a str>> {
+/// Classifies a key relative to the object at `path`. Returns `Ok` with the path of the child that contains the key,
+/// `Err` with the key's short name if it is the object's own key, and `None` if it is neither.
+pub fn child_of<'a>(path: &str, key: &'a str) -> Option<Result<&'a str, &'a str>> {
     let start =
-        if place.is_empty() { 0 } else { key.strip_prefix(place)?.starts_with('.').then_some(place.len() + 1)? };
+        if path.is_empty() { 0 } else { key.strip_prefix(path)?.starts_with('.').then_some(path.len() + 1)? };
     let rest = &key[start..];
     let Some((name, inside)) = rest.split_once('.') else { return Some(Err(rest)) };
-    let part = &key[..start + name.len()];
-    if !LISTS.contains(&part) {
-        return Some(Ok(part));
+    let child = &key[..start + name.len()];
+    if !LISTS.contains(&child) {
+        return Some(Ok(child));
     }
-    // A key that is in the list itself belongs to no object.
+    // A key directly under a list prefix, with no entry number, belongs to no object.
     let (number, _) = inside.split_once('.')?;
-    Some(Ok(&key[..part.len() + 1 + number.len()]))
+    Some(Ok(&key[..child.len() + 1 + number.len()]))
 }
 
-/// The list that a place is an entry of.
-fn list_of(place: &str) -> Option<&str> {
-    place.rsplit_once('.').map(|(list, _)| list).filter(|list| LISTS.contains(list))
+/// If `path` is an entry of one of the `LISTS`, returns that list's prefix.
+fn list_of(path: &str) -> Option<&str> {
+    path.rsplit_once('.').map(|(list, _)| list).filter(|list| LISTS.contains(list))
 }
 
-/// The object that a place is part of; `None` for the root.
-pub fn parent(place: &str) -> Option<&str> {
-    if place.is_empty() {
+/// Returns the path of an object's parent, or `None` for the root.
+pub fn parent(path: &str) -> Option<&str> {
+    if path.is_empty() {
         return None;
     }
-    Some(list_of(place).unwrap_or(place).rsplit_once('.').map_or("", |(parent, _)| parent))
+    Some(list_of(path).unwrap_or(path).rsplit_once('.').map_or("", |(parent, _)| parent))
 }
 
-/// What an object is called. Further ones of the same name have a number behind theirs in the map.
-pub fn name(place: &str) -> Cow<'_, str> {
-    if place.is_empty() {
+/// Returns the name of an object, without the number that distinguishes the paths of siblings with the same name.
+pub fn name(path: &str) -> Cow<'_, str> {
+    if path.is_empty() {
         return "parent".into();
     }
-    let place = list_of(place).unwrap_or(place);
-    let name = place.rsplit_once('.').map_or(place, |(_, name)| name);
+    let path = list_of(path).unwrap_or(path);
+    let name = path.rsplit_once('.').map_or(path, |(_, name)| name);
     match name.rsplit_once(':') {
-        _ if Connection::at(place).is_some() => connections::name(name),
+        _ if Connection::at(path).is_some() => connections::name(name),
         Some((name, number)) if !name.is_empty() && number.parse::<u32>().is_ok() => name.into(),
         _ => name.into(),
     }
 }
 
-/// Where a new part of a place can be, in order of preference.
-pub fn candidates(place: &str, name: &str) -> impl Iterator<Item = String> {
-    let own = format!("{}{name}", beginning(place));
+/// Returns the possible paths for a new child of `path`, in order of preference: `name`, `name:2`, `name:3` and so on,
+/// or `name.0`, `name.1` and so on for one of the `LISTS`.
+pub fn candidates(path: &str, name: &str) -> impl Iterator<Item = String> {
+    let own = format!("{}{name}", key_prefix(path));
     let is_list = LISTS.contains(&own.as_str());
     (0..u32::MAX).map(move |number| match number {
         number if is_list => format!("{own}.{number}"),
@@ -139,13 +145,13 @@ pub fn candidates(place: &str, name: &str) -> impl Iterator<Item = String> {
     })
 }
 
-/// Whether something can be called so here. Dots are what places are made of.
+/// Whether a string is a valid name for an object or key. Dots are not allowed, because they separate path components.
 pub fn is_name(name: &str) -> bool {
-    !name.is_empty() && name != MARK && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-/:".contains(&byte))
+    !name.is_empty() && name != MARKER && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-/:".contains(&byte))
 }
 
-fn is_of_file(place: &str) -> bool {
-    OF_FILE.contains(&place.split('.').next().unwrap_or_default())
+fn is_from_file(path: &str) -> bool {
+    FROM_FILE.contains(&path.split('.').next().unwrap_or_default())
 }
 
 /// Types of values, numbered as in `confdb.h`.
@@ -164,17 +170,17 @@ pub enum Type {
     Any = 9,
 }
 
-/// Type and bytes that a program sees of a value.
-pub fn seen(place: &str, value: &Value) -> (Type, Vec<u8>) {
-    if is_of_file(place) {
+/// Converts a cmap value to the type and bytes that a confdb client receives.
+pub fn to_client(path: &str, value: &Value) -> (Type, Vec<u8>) {
+    if is_from_file(path) {
         if let Some(text) = number_text(value) {
             return (Type::String, Value::text(text).c_bytes().into_owned());
         }
     }
     let kind = match value {
-        // Numbers this small there were none.
+        // confdb has no 8-bit types, so these are widened.
         Value::I8(value) => return (Type::Int16, i16::from(*value).to_ne_bytes().to_vec()),
-        Value::U8(value) if place.starts_with("runtime.totem.") => {
+        Value::U8(value) if path.starts_with("runtime.totem.") => {
             return (Type::Uint32, u32::from(*value).to_ne_bytes().to_vec())
         }
         Value::U8(value) => return (Type::Uint16, u16::from(*value).to_ne_bytes().to_vec()),
@@ -206,59 +212,60 @@ fn number_text(value: &Value) -> Option<String> {
     })
 }
 
-/// The value for a key that a program sets. `there` is what the key has; the type stays, as it did.
-/// `None`: the bytes are none of that type.
-pub fn set(place: &str, there: Option<&Value>, bytes: &[u8]) -> Option<Value> {
-    let of_file = is_of_file(place);
-    match there {
-        None if of_file => as_text(bytes),
+/// Converts the bytes that a client writes to a key. If the key has an `existing` value, its type is kept, as in
+/// corosync 1. Returns `None` if the bytes are invalid for that type.
+pub fn set(path: &str, existing: Option<&Value>, bytes: &[u8]) -> Option<Value> {
+    let from_file = is_from_file(path);
+    match existing {
+        None if from_file => as_text(bytes),
         None => Some(Value::Binary(bytes.to_vec())),
         Some(Value::Text(_)) => as_text(bytes),
         Some(Value::Binary(_)) => Some(Value::Binary(bytes.to_vec())),
-        Some(there) => {
-            let exact = if of_file { None } else { narrowed(there, bytes) };
-            exact.or_else(|| parsed(there.kind(), as_text(bytes)?.as_text()?))
+        Some(existing) => {
+            let exact = if from_file { None } else { narrowed(existing, bytes) };
+            exact.or_else(|| parsed(existing.kind(), as_text(bytes)?.as_text()?))
         }
     }
 }
 
-/// The value for a key that a program makes, or makes anew. What the configuration file sets keeps the type that
-/// it has to have.
-pub fn created(place: &str, there: Option<&Value>, bytes: &[u8], kind: u32) -> Option<Value> {
-    match there {
-        Some(there) if is_of_file(place) => set(place, Some(there), bytes),
-        _ => typed(place, kind, bytes),
+/// Converts the bytes of a key that a client creates with the type `kind`. An existing setting from corosync.conf keeps
+/// its type instead.
+pub fn created(path: &str, existing: Option<&Value>, bytes: &[u8], kind: u32) -> Option<Value> {
+    match existing {
+        Some(existing) if is_from_file(path) => set(path, Some(existing), bytes),
+        _ => typed(path, kind, bytes),
     }
 }
 
-/// The value for a new key whose type a program names; types that there never were are `Type::Any`. `None`: the
-/// bytes are none of that type.
-fn typed(place: &str, kind: u32, bytes: &[u8]) -> Option<Value> {
-    // The numbers of the map, in order of those here.
+/// Converts the bytes of a new key with the confdb type `kind`. An unknown type is treated as `Type::Any`. Returns
+/// `None` if the bytes are invalid for the type.
+fn typed(path: &str, kind: u32, bytes: &[u8]) -> Option<Value> {
+    // The cmap type numbers, indexed by confdb type.
     const KINDS: [u8; 9] = [3, 4, 5, 6, 7, 8, 9, 10, 11];
     match KINDS.get(kind as usize) {
         Some(11) => as_text(bytes),
         Some(kind) => Value::from_bytes(*kind, bytes),
-        None => set(place, None, bytes),
+        None => set(path, None, bytes),
     }
 }
 
-/// A text, with its final NUL or without; bytes that are none stay as they are.
+/// Converts a string, with or without its terminating NUL. Bytes that contain another NUL are stored as binary data.
 fn as_text(bytes: &[u8]) -> Option<Value> {
     let text = bytes.strip_suffix(&[0]).unwrap_or(bytes);
     Some(if text.contains(&0) { Value::Binary(bytes.to_vec()) } else { Value::Text(text.to_vec()) })
 }
 
-/// A number by its bytes; the smallest ones are seen as wider than they are.
-fn narrowed(there: &Value, bytes: &[u8]) -> Option<Value> {
-    match there {
+/// Reads a binary number of the type of `existing`. Clients see 8-bit values as 16-bit ones, so those are narrowed
+/// again.
+fn narrowed(existing: &Value, bytes: &[u8]) -> Option<Value> {
+    match existing {
         Value::I8(_) => i16::from_ne_bytes(bytes.try_into().ok()?).try_into().ok().map(Value::I8),
         Value::U8(_) => u16::from_ne_bytes(bytes.try_into().ok()?).try_into().ok().map(Value::U8),
-        _ => Value::from_bytes(there.kind(), bytes),
+        _ => Value::from_bytes(existing.kind(), bytes),
     }
 }
 
-/// A number of one of the map's types by its digits.
+/// Parses a decimal string as a number of the cmap type `kind`.
 fn parsed(kind: u8, text: &str) -> Option<Value> {
     let text = text.trim();
     Some(match kind {
@@ -282,13 +289,13 @@ mod tests {
 
     #[test]
     fn entries_of_a_list_are_objects_of_its_name() {
-        assert_eq!(part_of("totem", "totem.interface.1.mcastport"), Some(Ok("totem.interface.1")));
+        assert_eq!(child_of("totem", "totem.interface.1.mcastport"), Some(Ok("totem.interface.1")));
         assert_eq!((&*name("totem.interface.1"), parent("totem.interface.1")), ("interface", Some("totem")));
-        assert_eq!(part_of("totem.interface.1", "totem.interface.1.mcastport"), Some(Err("mcastport")));
-        assert_eq!(part_of("totem", "totem.interface.ringnumber"), None);
-        assert_eq!(part_of("totem", "totem.token"), Some(Err("token")));
-        assert_eq!(part_of("totem", "totems.token"), None);
-        assert_eq!(part_of("", "totem.token"), Some(Ok("totem")));
+        assert_eq!(child_of("totem.interface.1", "totem.interface.1.mcastport"), Some(Err("mcastport")));
+        assert_eq!(child_of("totem", "totem.interface.ringnumber"), None);
+        assert_eq!(child_of("totem", "totem.token"), Some(Err("token")));
+        assert_eq!(child_of("totem", "totems.token"), None);
+        assert_eq!(child_of("", "totem.token"), Some(Ok("totem")));
         assert_eq!((&*name("totem"), parent("totem"), parent("")), ("totem", Some(""), None));
         assert_eq!(candidates("totem", "interface").nth(1).as_deref(), Some("totem.interface.1"));
         assert_eq!(candidates("", "mine").take(2).collect::<Vec<_>>(), ["mine", "mine:2"]);
@@ -297,32 +304,32 @@ mod tests {
     }
 
     #[test]
-    fn what_was_moved_is_where_it_was() {
+    fn moved_keys_appear_under_their_corosync_1_names() {
         let key = "runtime.totem.pg.mrp.srp.members.1.ip";
         assert_eq!(in_map(key), (CONFIG, "runtime.members.1.ip".to_owned()));
-        assert_eq!(shown_as(CONFIG, "runtime.members.1.ip").as_deref(), Some(key));
+        assert_eq!(confdb_name(CONFIG, "runtime.members.1.ip").as_deref(), Some(key));
         assert_eq!(in_map("runtime.totem.pg.mrp.srp.mcast_tx"), (STATS, "stats.srp.mcast_tx".to_owned()));
-        assert_eq!(shown_as(STATS, "stats.knet.node1"), None);
+        assert_eq!(confdb_name(STATS, "stats.knet.node1"), None);
         let config = |name: &str| (CONFIG, name.to_owned());
         let [srp, pg, all, each] =
             ["srp.", "pg.", "ipcs.global.", "ipcs.service"].map(|end| (STATS, format!("stats.{end}")));
-        assert_eq!(beginnings("runtime.totem", false), [config("runtime.totem.")]);
+        assert_eq!(tracked_prefixes("runtime.totem", false), [config("runtime.totem.")]);
         let below = [config("runtime.totem."), config("runtime.members."), srp.clone(), pg.clone()];
-        assert_eq!(beginnings("runtime.totem", true), below);
-        assert_eq!(beginnings("runtime", true), [config("runtime."), srp, pg, all.clone(), each.clone()]);
-        assert_eq!(beginnings("runtime.connections", false), [all, each]);
-        assert_eq!(beginnings("runtime.totem.pg.mrp.srp.members", true), [config("runtime.members.")]);
-        let one = beginnings("runtime.connections.chat:CPG:4711:2", true);
+        assert_eq!(tracked_prefixes("runtime.totem", true), below);
+        assert_eq!(tracked_prefixes("runtime", true), [config("runtime."), srp, pg, all.clone(), each.clone()]);
+        assert_eq!(tracked_prefixes("runtime.connections", false), [all, each]);
+        assert_eq!(tracked_prefixes("runtime.totem.pg.mrp.srp.members", true), [config("runtime.members.")]);
+        let one = tracked_prefixes("runtime.connections.chat:CPG:4711:2", true);
         assert_eq!(one, [(STATS, "stats.ipcs.service2.4711.0x2.".to_owned())]);
-        assert_eq!(moved_here("runtime.totem.pg").collect::<Vec<_>>(), ["mrp", "mrp"]);
+        assert_eq!(moved_children("runtime.totem.pg").collect::<Vec<_>>(), ["mrp", "mrp"]);
         assert!(is_fixed("runtime.connections") && is_fixed("") && !is_fixed("totem"));
     }
 
     #[test]
-    fn numbers_of_the_file_are_texts() {
-        assert_eq!(seen("totem", &Value::U32(1000)), (Type::String, b"1000\0".to_vec()));
-        assert_eq!(seen("mine", &Value::U32(1000)), (Type::Uint32, 1000u32.to_ne_bytes().to_vec()));
-        assert_eq!(seen("mine", &Value::U8(7)), (Type::Uint16, 7u16.to_ne_bytes().to_vec()));
+    fn numbers_from_the_configuration_file_appear_as_strings() {
+        assert_eq!(to_client("totem", &Value::U32(1000)), (Type::String, b"1000\0".to_vec()));
+        assert_eq!(to_client("mine", &Value::U32(1000)), (Type::Uint32, 1000u32.to_ne_bytes().to_vec()));
+        assert_eq!(to_client("mine", &Value::U8(7)), (Type::Uint16, 7u16.to_ne_bytes().to_vec()));
         assert_eq!(set("totem", Some(&Value::U32(1000)), b"2000\0"), Some(Value::U32(2000)));
         assert_eq!(set("totem", Some(&Value::U32(1000)), b"many"), None);
         assert_eq!(set("mine", Some(&Value::U8(1)), &7u16.to_ne_bytes()), Some(Value::U8(7)));
@@ -332,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn a_named_type_has_its_length() {
+    fn a_typed_value_must_have_the_size_of_its_type() {
         assert_eq!(typed("mine", Type::Int16 as u32, &[1, 0, 0]), None);
         assert_eq!(typed("mine", Type::Double as u32, &[0; 8]), Some(Value::Double(0)));
         assert_eq!(typed("mine", Type::String as u32, b"x\0"), Some(Value::text("x")));

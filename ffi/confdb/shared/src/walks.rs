@@ -1,51 +1,54 @@
-//! Going through objects and keys. A handle remembers for each object where it is, for searches by name, for
-//! steps through parts, and for keys.
+//! Iteration over the children and keys of confdb objects.
+//!
+//! As in corosync 1, the client holds no iterator. Instead, a handle keeps three cursors for each object: one for the
+//! search by name, one for the iteration over all children, and one for the iteration over keys. A cursor over children
+//! is called a walk. Children are identified by their paths; see `view.rs`.
 
 use std::collections::BTreeMap;
 
 use evensong_proto::Status;
 use evensong_runtime::control::Instance;
 
-use crate::calls::Seen;
+use crate::calls::ClientValue;
 use crate::notice::Confdb;
-use crate::view::{self, MARK};
+use crate::view::{self, MARKER};
 use crate::{objects, store};
 
-/// `CS_ERR_CONTEXT_NOT_FOUND`: it was not begun.
+/// The error for an iteration that was not started: `CS_ERR_CONTEXT_NOT_FOUND`.
 pub const NOT_BEGUN: Status = Status::ContextNotFound;
 
-/// What is under way on a handle, by the number of the object.
+/// The cursors of a handle, by object number.
 #[derive(Default)]
 pub struct Walks {
     finds: BTreeMap<u32, Walk>,
-    parts: BTreeMap<u32, Walk>,
+    children: BTreeMap<u32, Walk>,
     keys: BTreeMap<u32, Keys>,
 }
 
-/// Which of the two ways through an object's parts.
+/// The kind of iteration over an object's children.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Which {
-    /// By name.
+    /// Search by name.
     Find,
-    /// By name, the latest first, as openais had them.
+    /// Search by name, newest first, as in openais. It shares the cursor of `Find`.
     FindLatest,
-    /// All of them.
+    /// Iteration over all children.
     Iterate,
 }
 
-/// A way through an object's parts.
+/// A cursor over an object's children.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 enum Walk {
-    /// Nothing was asked for yet.
+    /// Started, but the children have not been listed yet.
     #[default]
     Begun,
-    /// Places that are still to come, the next one last.
-    Under(Vec<String>),
-    /// There are no more.
-    Over,
+    /// The paths that remain, in reverse order.
+    Remaining(Vec<String>),
+    /// All children have been returned.
+    Exhausted,
 }
 
-/// A way through an object's keys: those that are still to come, the next one last.
+/// A cursor over an object's keys: the names that remain, in reverse order, or `None` before the first step.
 #[derive(Default)]
 struct Keys(Option<Vec<String>>);
 
@@ -53,25 +56,25 @@ impl Walks {
     fn of(&mut self, which: Which) -> &mut BTreeMap<u32, Walk> {
         match which {
             Which::Find | Which::FindLatest => &mut self.finds,
-            Which::Iterate => &mut self.parts,
+            Which::Iterate => &mut self.children,
         }
     }
 }
 
-/// Begins, or begins anew. The object need not be there.
+/// Starts or restarts an iteration over children. The object need not exist.
 pub fn start_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?.of(which).insert(object, Walk::Begun);
     Ok(())
 }
 
-/// Ends a way. One that had come to its end cannot be ended, and stays.
+/// Ends an iteration over children. An exhausted one gives `CS_ERR_ACCESS` and keeps its cursor.
 pub fn end_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let mut walks = instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?;
     match walks.of(which).get(&object) {
         None => Err(Status::Library),
-        Some(Walk::Over) => Err(Status::Access),
+        Some(Walk::Exhausted) => Err(Status::Access),
         Some(_) => {
             walks.of(which).remove(&object);
             Ok(())
@@ -79,19 +82,19 @@ pub fn end_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> {
     }
 }
 
-/// The next part of an object that is called so.
+/// Returns the next child of an object that has this name. An empty name matches every child.
 pub fn find(handle: u64, object: u32, which: Which, name: &[u8]) -> Result<u32, Status> {
     let name = name.strip_suffix(&[0]).unwrap_or(name);
-    next_part(handle, object, which, |place| name.is_empty() || view::name(place).as_bytes() == name)
+    next_child(handle, object, which, |path| name.is_empty() || view::name(path).as_bytes() == name)
         .map(|(number, _)| number)
 }
 
-/// The next part of an object, and what it is called.
+/// Returns the next child of an object, with its name.
 pub fn iterate(handle: u64, object: u32) -> Result<(u32, String), Status> {
-    next_part(handle, object, Which::Iterate, |_| true)
+    next_child(handle, object, Which::Iterate, |_| true)
 }
 
-fn next_part(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> bool) -> Result<(u32, String), Status> {
+fn next_child(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> bool) -> Result<(u32, String), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let walk = {
         let mut walks = instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?;
@@ -99,35 +102,36 @@ fn next_part(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> bo
     };
     let (mut rest, is_first) = match walk {
         Walk::Begun => {
-            let place = objects::place(&instance.connection, object)?;
-            let mut parts = store::parts(&instance, &place)?;
-            parts.retain(|part| wanted(part));
+            let path = objects::path(&instance.connection, object)?;
+            let mut children = store::children(&instance, &path)?;
+            children.retain(|child| wanted(child));
             if which != Which::FindLatest {
-                parts.reverse();
+                children.reverse();
             }
-            (parts, true)
+            (children, true)
         }
-        Walk::Under(rest) => (rest, false),
-        Walk::Over => return Err(Status::Access),
+        Walk::Remaining(rest) => (rest, false),
+        Walk::Exhausted => return Err(Status::Access),
     };
     let mut found = None;
-    while let Some(part) = rest.pop() {
-        // Others may have destroyed it since; and the name may be another now.
-        if wanted(&part) && store::is_there(&instance, &part)? {
-            found = Some((objects::number(&instance.connection, &part)?, view::name(&part).into_owned()));
+    while let Some(child) = rest.pop() {
+        // The child may have been destroyed since it was listed, and the client may search for another name in this
+        // call.
+        if wanted(&child) && store::exists(&instance, &child)? {
+            found = Some((objects::number(&instance.connection, &child)?, view::name(&child).into_owned()));
             break;
         }
     }
     let next = match &found {
-        Some(_) => Walk::Under(rest),
+        Some(_) => Walk::Remaining(rest),
         None if is_first && which == Which::Iterate => Walk::Begun,
-        None => Walk::Over,
+        None => Walk::Exhausted,
     };
     instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?.of(which).insert(object, next);
     found.ok_or(Status::Access)
 }
 
-/// Begins to go through an object's keys.
+/// Starts or restarts an iteration over an object's keys.
 pub fn start_keys(handle: u64, object: u32) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?.keys.insert(object, Keys::default());
@@ -135,29 +139,29 @@ pub fn start_keys(handle: u64, object: u32) -> Result<(), Status> {
 }
 
 /// The next key of an object, and its value.
-pub fn next_key(handle: u64, object: u32) -> Result<(String, Seen), Status> {
+pub fn next_key(handle: u64, object: u32) -> Result<(String, ClientValue), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let lock = || instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain);
     let begun = lock()?.keys.get(&object).ok_or(NOT_BEGUN)?.0.clone();
-    let place = objects::place(&instance.connection, object)?;
+    let path = objects::path(&instance.connection, object)?;
     let mut rest = match begun {
         Some(rest) => rest,
         None => {
-            let own = |key: &String| match view::part_of(&place, key) {
-                Some(Err(name)) if name != MARK => Some(name.to_owned()),
+            let own = |key: &String| match view::child_of(&path, key) {
+                Some(Err(name)) if name != MARKER => Some(name.to_owned()),
                 _ => None,
             };
-            store::keys(&instance, &place)?.iter().rev().filter_map(own).collect()
+            store::keys(&instance, &path)?.iter().rev().filter_map(own).collect()
         }
     };
     let mut found = Err(Status::Access);
     while let Some(key) = rest.pop() {
-        match store::get(&instance, &place, &key) {
+        match store::get(&instance, &path, &key) {
             Ok(value) => {
-                found = Ok((key, Seen::of(&place, &value)));
+                found = Ok((key, ClientValue::of(&path, &value)));
                 break;
             }
-            // Somebody has deleted it since.
+            // The key was deleted after it was listed.
             Err(Status::Access) => {}
             Err(error) => return Err(error),
         }

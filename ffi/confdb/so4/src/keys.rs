@@ -1,5 +1,6 @@
-// Entry points for the keys of objects, included by `lib.rs`: the versions of symbols are given where functions are
-// defined.
+// The C entry points of `libconfdb.so.4` for the keys of objects.
+//
+// `lib.rs` includes this file, because a symbol's version must be assigned in the module that defines the function.
 
 /// Creates or updates a key with an untyped value.
 #[no_mangle]
@@ -12,7 +13,7 @@ pub unsafe extern "C" fn confdb_key_create(
     value_len: usize,
 ) -> cs_error_t {
     status(|| {
-        // SAFETY: the program's name and value.
+        // SAFETY: the client passes a valid name and value.
         let (name, value) = unsafe { (bytes(key_name, key_name_len)?, bytes(value, value_len)?) };
         Instance::<Confdb>::get(handle)?;
         evensong_confdb::key_create(handle, number_of(parent_object_handle)?, name, value, Type::Any as u32)
@@ -30,7 +31,7 @@ pub unsafe extern "C" fn confdb_key_create_typed(
     r#type: MaybeUninit<confdb_value_types_t>,
 ) -> cs_error_t {
     status(|| {
-        // SAFETY: the program's name and value; arguments of a C call are initialized.
+        // SAFETY: the client passes a valid name and value. C arguments are always initialized.
         let (name, value, kind) = unsafe { (text(key_name)?, bytes(value, value_len)?, number(r#type)) };
         Instance::<Confdb>::get(handle)?;
         evensong_confdb::key_create(handle, number_of(parent_object_handle)?, name, value, kind)
@@ -49,7 +50,7 @@ pub unsafe extern "C" fn confdb_key_delete(
 ) -> cs_error_t {
     let _ = (value, value_len);
     status(|| {
-        // SAFETY: the program's name.
+        // SAFETY: the client passes a valid name.
         let name = unsafe { bytes(key_name, key_name_len) }?;
         Instance::<Confdb>::get(handle)?;
         evensong_confdb::key_delete(handle, number_of(parent_object_handle)?, name)
@@ -69,11 +70,11 @@ pub unsafe extern "C" fn confdb_key_get(
     value_len: *mut usize,
 ) -> cs_error_t {
     status(|| {
-        // SAFETY: the program's name, and enough room.
+        // SAFETY: the client passes a valid name, and a buffer of the documented size.
         unsafe {
             let name = bytes(key_name, key_name_len)?;
-            let seen = value_of(handle, parent_object_handle, name)?.small()?;
-            put(value, value_len, &seen.bytes)
+            let found = value_of(handle, parent_object_handle, name)?.small()?;
+            put(value, value_len, &found.bytes)
         }
     })
 }
@@ -91,11 +92,11 @@ pub unsafe extern "C" fn confdb_key_get_typed(
     r#type: *mut confdb_value_types_t,
 ) -> cs_error_t {
     status(|| {
-        // SAFETY: the program's name, and enough room.
+        // SAFETY: the client passes a valid name, and a buffer of the documented size.
         unsafe {
-            let seen = value_of(handle, parent_object_handle, text(key_name)?)?.small()?;
-            put_type(r#type, seen.kind)?;
-            put(value, value_len, &seen.bytes)
+            let found = value_of(handle, parent_object_handle, text(key_name)?)?.small()?;
+            put_type(r#type, found.kind)?;
+            put(value, value_len, &found.bytes)
         }
     })
 }
@@ -112,23 +113,23 @@ pub unsafe extern "C" fn confdb_key_get_typed2(
     r#type: *mut confdb_value_types_t,
 ) -> cs_error_t {
     status(|| {
-        // SAFETY: the program's name, and enough room.
+        // SAFETY: the client passes a valid name, and a buffer of the documented size.
         unsafe {
-            let seen = value_of(handle, parent_object_handle, text(key_name)?)?;
-            put_type(r#type, seen.kind)?;
-            put_anywhere(value, value_len, &seen)
+            let found = value_of(handle, parent_object_handle, text(key_name)?)?;
+            put_type(r#type, found.kind)?;
+            put_or_allocate(value, value_len, &found)
         }
     })
 }
 
-fn value_of(handle: confdb_handle_t, object: hdb_handle_t, key: &[u8]) -> Result<Seen, Status> {
+fn value_of(handle: confdb_handle_t, object: hdb_handle_t, key: &[u8]) -> Result<ClientValue, Status> {
     Instance::<Confdb>::get(handle)?;
     evensong_confdb::key_get(handle, number_of(object)?, key)
 }
 
 /// Replaces the value of an existing key, keeping its type. The old value argument is ignored.
 #[no_mangle]
-#[allow(clippy::too_many_arguments, reason = "it is the C side's function")]
+#[allow(clippy::too_many_arguments, reason = "the C API defines the signature")]
 pub unsafe extern "C" fn confdb_key_replace(
     handle: confdb_handle_t,
     parent_object_handle: hdb_handle_t,
@@ -141,7 +142,7 @@ pub unsafe extern "C" fn confdb_key_replace(
 ) -> cs_error_t {
     let _ = (old_value, old_value_len);
     status(|| {
-        // SAFETY: the program's name and value.
+        // SAFETY: the client passes a valid name and value.
         let (name, value) = unsafe { (bytes(key_name, key_name_len)?, bytes(new_value, new_value_len)?) };
         Instance::<Confdb>::get(handle)?;
         evensong_confdb::key_replace(handle, number_of(parent_object_handle)?, name, value)
@@ -157,7 +158,7 @@ pub unsafe extern "C" fn confdb_key_increment(
     key_name_len: usize,
     value: *mut c_uint,
 ) -> cs_error_t {
-    // SAFETY: the program's name and place.
+    // SAFETY: the client passes a valid name and output pointer.
     unsafe { adjust(handle, parent_object_handle, key_name, key_name_len, value, 1) }
 }
 
@@ -170,7 +171,7 @@ pub unsafe extern "C" fn confdb_key_decrement(
     key_name_len: usize,
     value: *mut c_uint,
 ) -> cs_error_t {
-    // SAFETY: the program's name and place.
+    // SAFETY: the client passes a valid name and output pointer.
     unsafe { adjust(handle, parent_object_handle, key_name, key_name_len, value, -1) }
 }
 
@@ -182,10 +183,10 @@ unsafe fn adjust(
     value: *mut c_uint,
     step: i32,
 ) -> cs_error_t {
-    // SAFETY: the caller's promises.
+    // SAFETY: the caller guarantees that the pointers are valid.
     status(|| unsafe {
         let name = bytes(name, name_len)?;
-        answer(value, || {
+        output(value, || {
             Instance::<Confdb>::get(handle)?;
             evensong_confdb::adjust(handle, number_of(object)?, name, step)
         })
@@ -201,7 +202,7 @@ pub extern "C" fn confdb_key_iter_start(handle: confdb_handle_t, object_handle: 
     })
 }
 
-fn next_key(handle: confdb_handle_t, object: hdb_handle_t) -> Result<(String, Seen), Status> {
+fn next_key(handle: confdb_handle_t, object: hdb_handle_t) -> Result<(String, ClientValue), Status> {
     Instance::<Confdb>::get(handle)?;
     evensong_confdb::next_key(handle, number_of(object)?)
 }
@@ -220,14 +221,14 @@ pub unsafe extern "C" fn confdb_key_iter(
     value_len: *mut usize,
 ) -> cs_error_t {
     status(|| {
-        let len = needed(key_name_len)?;
-        let (name, seen) = next_key(handle, parent_object_handle)?;
-        let seen = seen.small()?;
-        // SAFETY: not NULL, so writable; there is enough room.
+        let len = required(key_name_len)?;
+        let (name, found) = next_key(handle, parent_object_handle)?;
+        let found = found.small()?;
+        // SAFETY: `len` was checked for NULL, and the client's buffers have the documented sizes.
         unsafe {
             put_name(key_name, &name)?;
             len.write(name.len());
-            put(value, value_len, &seen.bytes)
+            put(value, value_len, &found.bytes)
         }
     })
 }
@@ -243,13 +244,13 @@ pub unsafe extern "C" fn confdb_key_iter_typed(
     r#type: *mut confdb_value_types_t,
 ) -> cs_error_t {
     status(|| {
-        let (name, seen) = next_key(handle, parent_object_handle)?;
-        let seen = seen.small()?;
-        // SAFETY: there is enough room.
+        let (name, found) = next_key(handle, parent_object_handle)?;
+        let found = found.small()?;
+        // SAFETY: the client's buffers have the documented sizes.
         unsafe {
             put_name(key_name.cast(), &name)?;
-            put_type(r#type, seen.kind)?;
-            put(value, value_len, &seen.bytes)
+            put_type(r#type, found.kind)?;
+            put(value, value_len, &found.bytes)
         }
     })
 }
@@ -265,12 +266,12 @@ pub unsafe extern "C" fn confdb_key_iter_typed2(
     r#type: *mut confdb_value_types_t,
 ) -> cs_error_t {
     status(|| {
-        let (name, seen) = next_key(handle, parent_object_handle)?;
-        // SAFETY: there is enough room.
+        let (name, found) = next_key(handle, parent_object_handle)?;
+        // SAFETY: the client's buffers have the documented sizes.
         unsafe {
             put_name(key_name.cast(), &name)?;
-            put_type(r#type, seen.kind)?;
-            put_anywhere(value, value_len, &seen)
+            put_type(r#type, found.kind)?;
+            put_or_allocate(value, value_len, &found)
         }
     })
 }

@@ -1,28 +1,28 @@
-//! `libconfdb.so.4` of corosync 1: the object database; entry points only, those for keys in `keys.rs`. What they
-//! do, and the rules for pointers, is in `ffi/confdb/shared`.
+//! The C entry points of `libconfdb.so.4`, the object database library of corosync 1. Those for keys are in `keys.rs`.
+//! The implementation and the pointer rules are in `ffi/confdb/shared`.
 //!
-//! Whatever the database has against something is `CS_ERR_ACCESS`: an object or a key that is not there, a name
-//! that cannot be, a value that does not fit its type.
+//! As in corosync 1, every failure of the database is `CS_ERR_ACCESS`: a missing object or key, an invalid name, or a
+//! value that does not match its type.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/confdb/shared")]
 
-mod places;
+mod arguments;
 
 use std::ffi::{c_char, c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
 use evensong_confdb::types::*;
-use evensong_confdb::{bytes, handle_of, number_of, Confdb, Seen, State, Type, Which};
+use evensong_confdb::{bytes, handle_of, number_of, Confdb, ClientValue, State, Type, Which};
 use evensong_proto::Status;
-use evensong_runtime::arguments::{answer, needed};
+use evensong_runtime::arguments::{output, required};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED_1};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
-use places::{put, put_anywhere, put_name, put_type, text};
+use arguments::{put, put_or_allocate, put_name, put_type, text};
 
-/// Runs the body of an entry point inside the guard.
+/// Runs the body of an entry point with panics caught and thread cancellation disabled.
 fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
     cs_error_t::from_status(evensong_runtime::arguments::status(body))
 }
@@ -35,14 +35,14 @@ pub unsafe extern "C" fn confdb_initialize(
     handle: *mut confdb_handle_t,
     callbacks: *mut confdb_callbacks_t,
 ) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let state = State::from(unsafe { callbacks.as_ref() }.copied().unwrap_or_default());
     let connect = || {
         let absent = |error| if error == Status::Library { Status::TryAgain } else { error };
         Instance::<Confdb>::initialize(state).map_err(absent)
     };
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(handle, connect) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(handle, connect) })
 }
 
 /// Closes the connection and invalidates the handle.
@@ -74,17 +74,17 @@ pub unsafe extern "C" fn confdb_reload(
 ) -> cs_error_t {
     let _ = flush;
     status(|| {
-        let done = evensong_confdb::reload(handle);
-        if done == Err(Status::Access) && !error_text.is_null() && errbuf_len > 0 {
+        let result = evensong_confdb::reload(handle);
+        if result == Err(Status::Access) && !error_text.is_null() && errbuf_len > 0 {
             let text = b"The configuration was not taken on; the daemon's log says why";
             let len = text.len().min(errbuf_len - 1);
-            // SAFETY: the program's buffer has this length.
+            // SAFETY: the client's buffer has `errbuf_len` bytes, and `len` is smaller.
             unsafe {
                 error_text.cast::<u8>().copy_from_nonoverlapping(text.as_ptr(), len);
                 error_text.add(len).write(0);
             }
         }
-        done
+        result
     })
 }
 
@@ -92,8 +92,8 @@ pub unsafe extern "C" fn confdb_reload(
 /// or the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_fd_get(handle: confdb_handle_t, fd: *mut c_int) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(fd, || Ok(Instance::<Confdb>::get(handle)?.connection.fd())) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(fd, || Ok(Instance::<Confdb>::get(handle)?.connection.fd())) })
 }
 
 /// Runs the callbacks for pending events in the calling thread. `dispatch_types` selects how many
@@ -106,7 +106,7 @@ pub extern "C-unwind" fn confdb_dispatch(
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
     let flags = unsafe { number(dispatch_types) };
-    // SAFETY: the pointers in a call are valid until the closure returns.
+    // SAFETY: the dispatch loop keeps the callback's arguments valid until the closure returns.
     cs_error_t::from_status(dispatch::<Confdb>(handle, flags, FINALIZED_1, |notices| unsafe { notices.run(handle) }))
 }
 
@@ -120,7 +120,7 @@ pub extern "C" fn confdb_track_changes(
 ) -> cs_error_t {
     status(|| {
         Instance::<Confdb>::get(handle)?;
-        // What is no object is tracked in vain, as it always was.
+        // Tracking an invalid object handle succeeds and reports nothing, as in corosync 1.
         number_of(object_handle).map_or(Ok(()), |object| evensong_confdb::track(handle, object, flags))
     })
 }
@@ -140,14 +140,14 @@ pub unsafe extern "C" fn confdb_object_create(
     object_name_len: usize,
     object_handle: *mut hdb_handle_t,
 ) -> cs_error_t {
-    // SAFETY: the program's name and place.
+    // SAFETY: the client passes a valid name and output pointer.
     status(|| unsafe {
         let name = bytes(object_name, object_name_len)?;
         let create = || {
             Instance::<Confdb>::get(handle)?;
             evensong_confdb::create(handle, number_of(parent_object_handle)?, name)
         };
-        answer(object_handle, || create().map(handle_of))
+        output(object_handle, || create().map(handle_of))
     })
 }
 
@@ -171,8 +171,8 @@ pub unsafe extern "C" fn confdb_object_parent_get(
         Instance::<Confdb>::get(handle)?;
         Ok(evensong_confdb::parent_of(handle, number_of(object_handle)?)?.map_or(0, handle_of))
     };
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(parent_object_handle, parent) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(parent_object_handle, parent) })
 }
 
 /// Gets the name of an object, not NUL-terminated. The buffer must hold 256 bytes.
@@ -186,7 +186,7 @@ pub unsafe extern "C" fn confdb_object_name_get(
     status(|| {
         Instance::<Confdb>::get(handle)?;
         let name = evensong_confdb::name_of(handle, number_of(object_handle)?)?;
-        // SAFETY: names are shorter than what there is room for.
+        // SAFETY: the client's buffer must hold 256 bytes, and names are shorter.
         unsafe { put(object_name.cast(), object_name_len, name.as_bytes()) }
     })
 }
@@ -208,10 +208,10 @@ pub unsafe extern "C" fn confdb_object_find(
     object_name_len: usize,
     object_handle: *mut hdb_handle_t,
 ) -> cs_error_t {
-    // SAFETY: the program's name and place.
+    // SAFETY: the client passes a valid name and output pointer.
     status(|| unsafe {
         let name = bytes(object_name, object_name_len)?;
-        answer(object_handle, || {
+        output(object_handle, || {
             Instance::<Confdb>::get(handle)?;
             evensong_confdb::find(handle, number_of(parent_object_handle)?, Which::Find, name).map(handle_of)
         })
@@ -247,12 +247,12 @@ pub unsafe extern "C" fn confdb_object_iter(
     object_name_len: *mut usize,
 ) -> cs_error_t {
     status(|| {
-        let place = needed(object_handle)?;
+        let out = required(object_handle)?;
         Instance::<Confdb>::get(handle)?;
         let (object, name) = evensong_confdb::iterate(handle, number_of(parent_object_handle)?)?;
-        // SAFETY: not NULL, so writable; names are shorter than what there is room for.
+        // SAFETY: `out` was checked for NULL. The client's buffer must hold 256 bytes, and names are shorter.
         unsafe {
-            place.write(handle_of(object));
+            out.write(handle_of(object));
             put(object_name, object_name_len, name.as_bytes())
         }
     })
@@ -271,7 +271,7 @@ pub extern "C" fn confdb_object_iter_destroy(
 
 fn start_walk(handle: confdb_handle_t, object: hdb_handle_t, which: Which) -> Result<(), Status> {
     Instance::<Confdb>::get(handle)?;
-    // What is no object has nothing in it, which shows at the first step.
+    // Starting on an invalid object handle succeeds. The first step then fails.
     number_of(object).map_or(Ok(()), |object| evensong_confdb::start_walk(handle, object, which))
 }
 
@@ -284,8 +284,8 @@ fn end_walk(handle: confdb_handle_t, object: hdb_handle_t, which: Which) -> Resu
 #[no_mangle]
 pub unsafe extern "C" fn confdb_context_get(handle: confdb_handle_t, context: *mut *const c_void) -> cs_error_t {
     let kept = || Ok(Instance::<Confdb>::get(handle)?.context.load(Ordering::Relaxed).cast_const());
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(context, kept) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(context, kept) })
 }
 
 /// Sets the handle's context pointer. The library never dereferences it.

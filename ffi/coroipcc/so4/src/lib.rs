@@ -1,29 +1,29 @@
-//! `libcoroipcc.so.4` of corosync 1: raw connections to its services.
+//! A stub of `libcoroipcc.so.4`, the raw IPC client library of corosync 1.
 //!
-//! Every library of corosync 1 was linked with this one, so programs ask for it without calling it. Those that
-//! did call it spoke to services of their own inside the daemon, with plug-ins that there are no more. They are told
-//! what corosync 1 told them when the plug-in was not loaded: there is no such service.
+//! Every library of corosync 1 was linked with this one, so many programs need it to load although they never call it.
+//! The programs that did call it talked to their own service plug-ins in the daemon, and evensong has no plug-ins. They
+//! get the error that corosync 1 returned when a plug-in was not loaded, `CS_ERR_NOT_EXIST`.
 //!
-//! No handle is ever given, so nothing is read or written through the pointers of the other functions.
+//! Connecting never yields a handle, so the other functions never dereference their pointer arguments.
 
 #![allow(non_camel_case_types, non_snake_case)]
 #![allow(
     clippy::missing_safety_doc,
-    reason = "only the socket's name is looked at: NULL, or a text that ends with a NUL"
+    reason = "only the socket name is read; it is NULL or a NUL-terminated string"
 )]
 
 use std::ffi::{c_char, c_int, c_uint, c_void, CStr};
 
 use evensong_connection::{Connection, Service};
 use evensong_proto::Status;
-use evensong_runtime::arguments::{needed, status};
+use evensong_runtime::arguments::{required, status};
 use evensong_types::cs_error_t;
 use libc::iovec;
 
 /// Handle of a connection.
 pub type hdb_handle_t = u64;
 
-/// Where the services of corosync 1 were.
+/// The name of the IPC socket of corosync 1.
 const SOCKET: &CStr = c"corosync.ipc";
 
 /// Always fails: no service accepts raw connections.
@@ -41,9 +41,9 @@ pub unsafe extern "C" fn coroipcc_service_connect(
 ) -> cs_error_t {
     let _ = (service, request_size, respnse__size, dispatch_size);
     cs_error_t::from_status(status(|| {
-        needed(handle)?;
-        // SAFETY: not NULL, so a text.
-        if unsafe { CStr::from_ptr(needed(socket_name.cast_mut())?) } != SOCKET {
+        required(handle)?;
+        // SAFETY: the pointer is checked for NULL, and is otherwise a NUL-terminated string.
+        if unsafe { CStr::from_ptr(required(socket_name.cast_mut())?) } != SOCKET {
             return Err(Status::TryAgain);
         }
         match Connection::connect(Service::Cmap) {

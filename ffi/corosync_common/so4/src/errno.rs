@@ -1,10 +1,10 @@
-//! Error codes of errno numbers: one table per function of the original, each line its choice.
+//! Maps errno values to `cs_error_t`, exactly as corosync's `qb_to_cs_error` and `hdb_error_to_cs` do.
 
 use std::ffi::c_int;
 
 use evensong_types::cs_error_t;
 
-/// Code of a libqb result: zero and more is success.
+/// Converts a libqb result. Zero and positive values mean success.
 pub fn from_qb(result: c_int) -> cs_error_t {
     if result >= 0 {
         return cs_error_t::CS_OK;
@@ -30,7 +30,7 @@ pub fn from_qb(result: c_int) -> cs_error_t {
     }
 }
 
-/// Code of a handle database result: only zero is success.
+/// Converts a handle database result. Only zero means success.
 pub fn from_hdb(res: c_int) -> cs_error_t {
     match res.checked_neg().unwrap_or(1) {
         0 => cs_error_t::CS_OK,
@@ -47,10 +47,10 @@ mod tests {
     use super::*;
     use evensong_types::text::text;
 
-    /// Observed on the original for every number from -200 to 200: the rows that differ from
-    /// the rest (`from_qb` 1 from zero on and else 2, `from_hdb` 2).
+    /// The tables were measured with corosync's library for every input from -200 to 200. They omit the default
+    /// results: `CS_OK` for a non-negative libqb result, and otherwise `CS_ERR_LIBRARY`.
     #[test]
-    fn every_number_as_the_original() {
+    fn every_errno_maps_as_in_corosync() {
         let qb = [
             (-2, 12),
             (-4, 16),
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_the_name_of_the_code() {
+    fn the_error_string_is_the_name_of_the_code() {
         for number in 0..=200 {
             let code = cs_error_t::from_number(number);
             let expected = match number {

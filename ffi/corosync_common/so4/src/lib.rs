@@ -1,6 +1,6 @@
-//! `libcorosync_common.so.4`: error codes and their texts, entry points only.
+//! The C entry points of `libcorosync_common.so.4`: error code conversions and `cs_strerror`.
 //!
-//! Nothing here can fail or take a pointer, so there is no guard.
+//! These functions cannot fail and take no pointers, so they need no guard against panics.
 
 mod errno;
 

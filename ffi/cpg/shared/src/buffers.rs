@@ -1,7 +1,8 @@
-//! Buffers of `cpg_zcb_alloc`: memory shared with the daemon or, when that is exhausted, private pages.
+//! The zero-copy buffers of `cpg_zcb_alloc`. A buffer is memory shared with the daemon or, when that is exhausted,
+//! private pages.
 //!
-//! The bytes of a message are taken when `cpg_zcb_mcast_joined` returns, so that programs may
-//! write the next one at once, as they do.
+//! The contents of a message have been consumed by the time `cpg_zcb_mcast_joined` returns, because clients write the
+//! next message into the buffer immediately.
 
 use std::collections::BTreeMap;
 use std::ffi::c_void;
@@ -14,15 +15,15 @@ use evensong_proto::{Guarantee, Status};
 use evensong_runtime::{guard, guard_quick};
 use parking_lot::Mutex;
 
-use crate::calls::answer;
+use crate::calls::output;
 use crate::instance::{with, Generation, Instance};
 
-/// Largest message of `cpg_zcb_mcast_joined`, the original's.
+/// The largest message that `cpg_zcb_mcast_joined` accepts, as in corosync.
 const ZCB_MAX: usize = 1024 * 1024;
 
-/// A generation that has the zero-copy calls.
+/// An ABI version of libcpg that has the zero-copy calls.
 pub trait ZeroCopy: Generation {
-    /// The buffers of a handle.
+    /// The private buffers of a handle.
     fn buffers(instance: &Instance<Self>) -> &Buffers;
 }
 
@@ -40,7 +41,7 @@ pub unsafe fn zcb_alloc<G: ZeroCopy>(handle: u64, size: usize, buffer: *mut *mut
             let start = SharedBuffer::allocate(&instance.connection, size).map(NonNull::cast);
             let start = start.map_or_else(|| G::buffers(instance).alloc(size), Ok).map(NonNull::as_ptr);
             // SAFETY: checked for NULL above.
-            unsafe { answer(buffer, start) }
+            unsafe { output(buffer, start) }
         })
     })
 }
@@ -76,7 +77,7 @@ fn mcast<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *const c_vo
     let part = libc::iovec { iov_base: start.cast_mut(), iov_len: len };
     match message.send_in_place(Guarantee::from_c(guarantee)) {
         Ok(true) => Status::Ok,
-        // SAFETY: the buffer has `len` bytes, and is mapped as long as the connection.
+        // SAFETY: the buffer has `len` bytes, and stays mapped as long as the connection exists.
         Ok(false) => unsafe { crate::send::mcast(&instance.connection, guarantee, &raw const part, 1) },
         Err(error) => error,
     }
@@ -95,13 +96,13 @@ fn mcast_private<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *co
     unsafe { crate::send::mcast(&instance.connection, guarantee, &raw const part, 1) }
 }
 
-/// Pages of memory.
+/// An anonymous private mapping.
 struct Pages {
     start: NonNull<c_void>,
     len: usize,
 }
 
-// SAFETY: the address and the length never change; what is in the pages is the program's affair.
+// SAFETY: the address and the length never change, and the client synchronizes access to the contents.
 unsafe impl Send for Pages {}
 // SAFETY: as above.
 unsafe impl Sync for Pages {}
@@ -111,7 +112,7 @@ impl Pages {
         let len = len.max(1);
         let protection = libc::PROT_READ | libc::PROT_WRITE;
         let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
-        // SAFETY: new memory wherever there is room; nothing that exists is touched.
+        // SAFETY: the kernel chooses the address, so no existing mapping is affected.
         let start = unsafe { libc::mmap(std::ptr::null_mut(), len, protection, flags, -1, 0) };
         if start == libc::MAP_FAILED {
             return None;
@@ -119,7 +120,7 @@ impl Pages {
         Some(Pages { start: NonNull::new(start)?, len })
     }
 
-    /// The first `len` bytes, for sending; `None` when there are fewer.
+    /// Returns the first `len` bytes as an `iovec`, or `None` if the buffer is shorter.
     fn part(&self, len: usize) -> Option<libc::iovec> {
         (len <= self.len).then_some(libc::iovec { iov_base: self.start.as_ptr(), iov_len: len })
     }
@@ -127,7 +128,7 @@ impl Pages {
 
 impl Drop for Pages {
     fn drop(&mut self) {
-        // SAFETY: mapped by `map` with this length, and nobody has a reference any more.
+        // SAFETY: `map` created the mapping with this length, and no reference to it remains.
         unsafe { libc::munmap(self.start.as_ptr(), self.len) };
     }
 }
@@ -137,7 +138,7 @@ impl Drop for Pages {
 pub struct Buffers(Mutex<BTreeMap<usize, Arc<Pages>>>);
 
 impl Buffers {
-    /// A new buffer. Errors are `cs_error_t` values here.
+    /// Allocates a buffer and returns its address.
     fn alloc(&self, len: usize) -> Result<NonNull<c_void>, Status> {
         let pages = Pages::map(len).ok_or(Status::NoMemory)?;
         let start = pages.start;
@@ -145,14 +146,14 @@ impl Buffers {
         Ok(start)
     }
 
-    /// The buffer that starts at an address; a send under way keeps it while another thread
-    /// frees it.
+    /// Looks up a buffer by its start address. The `Arc` keeps it mapped during a send, even if another thread frees
+    /// it.
     fn get(&self, start: *const c_void) -> Result<Arc<Pages>, Status> {
         let all = lock_with_timeout(&self.0).ok_or(Status::TryAgain)?;
         all.get(&(start as usize)).cloned().ok_or(Status::InvalidParam)
     }
 
-    /// Gives a buffer back.
+    /// Frees the buffer that starts at this address.
     fn free(&self, start: *const c_void) -> Result<(), Status> {
         let pages = lock_with_timeout(&self.0).ok_or(Status::TryAgain)?.remove(&(start as usize));
         pages.map(drop).ok_or(Status::InvalidParam)
@@ -164,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn buffers_are_known_by_their_start_alone() {
+    fn buffers_are_found_only_by_their_start_address() {
         let buffers = Buffers::default();
         let start = buffers.alloc(0).expect("memory").as_ptr();
         assert_eq!(start as usize % 4096, 0);

@@ -1,4 +1,5 @@
-//! The calls that ask the daemon and wait for its answer.
+//! The libcpg calls other than sending and dispatch: connecting, handle properties, joining, leaving and membership
+//! queries. `G` selects the ABI version of the library.
 
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
@@ -12,27 +13,28 @@ use crate::instance::{with, Generation, Instance};
 use crate::names;
 use crate::types::{cpg_address, cpg_flow_control_state_t, cpg_name, CPG_MEMBERS_MAX};
 
-/// The group of a C name, or the error it deserves.
+/// Converts a C group name. Fails with `CS_ERR_INVALID_PARAM` if it is NULL, and `CS_ERR_NAME_TOO_LONG` if it is too
+/// long.
 pub unsafe fn group_of(name: *const cpg_name) -> Result<GroupName, Status> {
-    // SAFETY: the caller's pointer.
+    // SAFETY: the caller passes NULL or a valid pointer.
     let name = unsafe { name.as_ref() }.ok_or(Status::InvalidParam)?;
     names::group_name(name).ok_or(Status::NameTooLong)
 }
 
-/// Stores an answer; `place` is not NULL.
-pub unsafe fn answer<T>(place: *mut T, result: Result<T, Status>) -> Status {
+/// Stores a successful result through `out`, which must not be NULL, and returns the status.
+pub unsafe fn output<T>(out: *mut T, result: Result<T, Status>) -> Status {
     match result {
         Ok(value) => {
-            // SAFETY: the caller's promise.
-            unsafe { place.write(value) };
+            // SAFETY: the caller guarantees that the pointers are valid.
+            unsafe { out.write(value) };
             Status::Ok
         }
         Err(error) => error,
     }
 }
 
-/// Connects and makes a handle. Flags other than `known_flags` are refused after connecting, as in
-/// the original: without a daemon that is the error.
+/// Connects to the daemon and stores a new handle. Flags outside `known_flags` are rejected only after connecting, so a
+/// missing daemon is reported first, as in corosync.
 pub unsafe fn initialize<G: Generation>(
     handle: *mut u64,
     callbacks: G,
@@ -49,11 +51,11 @@ pub unsafe fn initialize<G: Generation>(
             _ => Err(Status::InvalidParam),
         });
         // SAFETY: checked for NULL above.
-        unsafe { answer(handle, new) }
+        unsafe { output(handle, new) }
     })
 }
 
-/// Ends a handle and its connection, whatever the daemon says.
+/// Invalidates a handle and closes its connection, regardless of the daemon's reply.
 pub fn finalize<G: Generation>(handle: u64) -> Status {
     guard(|| {
         let Some(instance) = G::handles().get(handle) else { return Status::BadHandle };
@@ -65,39 +67,39 @@ pub fn finalize<G: Generation>(handle: u64) -> Status {
         G::handles().remove(handle);
         instance.connection.shut_down();
         match answer {
-            // Who could not be asked sees the connection closed.
+            // If the request could not be sent, the daemon cleans up when it sees the connection close.
             Ok(_) | Err(Status::TryAgain) => Status::Ok,
             Err(error) => error,
         }
     })
 }
 
-/// Something of a handle, stored where the program wants it.
-pub unsafe fn get<G: Generation, T>(handle: u64, place: *mut T, what: impl FnOnce(&Instance<G>) -> T) -> Status {
+/// Reads a property of a handle and stores it through `out`.
+pub unsafe fn get<G: Generation, T>(handle: u64, out: *mut T, property: impl FnOnce(&Instance<G>) -> T) -> Status {
     guard(|| {
         with(handle, |instance| {
-            if place.is_null() {
+            if out.is_null() {
                 return Status::InvalidParam;
             }
             // SAFETY: checked for NULL above.
-            unsafe { answer(place, Ok(what(instance))) }
+            unsafe { output(out, Ok(property(instance))) }
         })
     })
 }
 
-/// The descriptor to poll.
+/// Stores the descriptor to poll.
 pub unsafe fn fd_get<G: Generation>(handle: u64, fd: *mut c_int) -> Status {
-    // SAFETY: the caller's pointer.
+    // SAFETY: the caller passes NULL or a valid pointer.
     unsafe { get::<G, _>(handle, fd, |instance| instance.connection.fd()) }
 }
 
-/// The pointer that the program keeps with the handle.
+/// Stores the handle's context pointer.
 pub unsafe fn context_get<G: Generation>(handle: u64, context: *mut *mut c_void) -> Status {
-    // SAFETY: the caller's pointer.
+    // SAFETY: the caller passes NULL or a valid pointer.
     unsafe { get::<G, _>(handle, context, |instance| instance.context.load(Ordering::Relaxed)) }
 }
 
-/// Sets that pointer.
+/// Sets the handle's context pointer.
 pub fn context_set<G: Generation>(handle: u64, context: *mut c_void) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
@@ -107,20 +109,20 @@ pub fn context_set<G: Generation>(handle: u64, context: *mut c_void) -> Status {
     })
 }
 
-/// Whether messages should be held back for a member that lags behind.
+/// Stores the flow control state: enabled while a slow member blocks the senders.
 pub unsafe fn flow_control<G: Generation>(handle: u64, state: *mut cpg_flow_control_state_t) -> Status {
-    let now = |instance: &Instance<G>| match instance.connection.flow_control() {
+    let current = |instance: &Instance<G>| match instance.connection.flow_control() {
         false => cpg_flow_control_state_t::CPG_FLOW_CONTROL_DISABLED,
         true => cpg_flow_control_state_t::CPG_FLOW_CONTROL_ENABLED,
     };
-    // SAFETY: the caller's pointer.
-    unsafe { get(handle, state, now) }
+    // SAFETY: the caller passes NULL or a valid pointer.
+    unsafe { get(handle, state, current) }
 }
 
-/// Joins a group. The process id is that of now: after a fork it is the child's.
+/// Joins a group. The request carries the current process id, which after a fork is the child's.
 pub unsafe fn join<G: Generation>(handle: u64, group: *const cpg_name) -> Status {
     guard(|| {
-        // SAFETY: the caller's pointer.
+        // SAFETY: the caller passes NULL or a valid pointer.
         let group = match unsafe { group_of(group) } {
             Ok(group) => group,
             Err(error) => return error,
@@ -138,7 +140,7 @@ pub unsafe fn join<G: Generation>(handle: u64, group: *const cpg_name) -> Status
 /// Leaves a group.
 pub unsafe fn leave<G: Generation>(handle: u64, group: *const cpg_name) -> Status {
     guard(|| {
-        // SAFETY: the caller's pointer.
+        // SAFETY: the caller passes NULL or a valid pointer.
         let group = match unsafe { group_of(group) } {
             Ok(group) => group,
             Err(error) => return error,
@@ -153,17 +155,17 @@ pub unsafe fn leave<G: Generation>(handle: u64, group: *const cpg_name) -> Statu
     })
 }
 
-/// Members of a group. `list` has room for `CPG_MEMBERS_MAX` entries. `outside` is as in
-/// [`crate::mcast_joined`].
+/// Stores the members of a group. `list` must hold `CPG_MEMBERS_MAX` entries. `not_joined` is the error for a handle
+/// that is in no group; with `None`, such a handle may ask too.
 pub unsafe fn membership<G: Generation>(
     handle: u64,
     group: *const cpg_name,
     list: *mut cpg_address,
     entries: *mut c_int,
-    outside: Option<Status>,
+    not_joined: Option<Status>,
 ) -> Status {
     guard(|| {
-        // SAFETY: the caller's pointer.
+        // SAFETY: the caller passes NULL or a valid pointer.
         let group = match unsafe { group_of(group) } {
             Ok(group) => group,
             Err(error) => return error,
@@ -172,7 +174,7 @@ pub unsafe fn membership<G: Generation>(
             return Status::InvalidParam;
         }
         with::<G>(handle, |instance| {
-            if let Some(error) = outside.filter(|_| !instance.is_joined()) {
+            if let Some(error) = not_joined.filter(|_| !instance.is_joined()) {
                 return error;
             }
             let (error, members) = match members(instance, &group) {
@@ -181,7 +183,7 @@ pub unsafe fn membership<G: Generation>(
             };
             let members = &members[..members.len().min(CPG_MEMBERS_MAX)];
             for (at, member) in members.iter().enumerate() {
-                // SAFETY: the program's list has room for so many.
+                // SAFETY: the client's list holds `CPG_MEMBERS_MAX` entries.
                 unsafe { list.add(at).write(*member) };
             }
             // SAFETY: checked for NULL above.
@@ -191,7 +193,7 @@ pub unsafe fn membership<G: Generation>(
     })
 }
 
-/// The daemon's error and the list, empty when it sent none.
+/// Returns the status of the daemon's reply and its member list, which is empty if the reply has none.
 fn members<G: Generation>(instance: &Instance<G>, group: &GroupName) -> Result<(Status, Vec<cpg_address>), Status> {
     let (error, body) = instance.call(request::kind::CPG_MEMBERSHIP, &request::cpg_membership(group))?;
     if error != Status::Ok && body.is_empty() {
@@ -206,13 +208,13 @@ fn members<G: Generation>(instance: &Instance<G>, group: &GroupName) -> Result<(
     Ok((error, members.iter().map(address).collect()))
 }
 
-/// Node id of the local node.
+/// Stores the id of the local node.
 pub unsafe fn local_get<G: Generation>(handle: u64, node: *mut u32) -> Status {
     guard(|| {
         with::<G>(handle, |instance| match node.is_null() {
             true => Status::InvalidParam,
             // SAFETY: checked for NULL.
-            false => unsafe { answer(node, local(instance)) },
+            false => unsafe { output(node, local(instance)) },
         })
     })
 }

@@ -1,4 +1,4 @@
-//! Turns cpg events into callbacks for the common dispatcher.
+//! Converts cpg events to callback arguments for the dispatch loop in `evensong_runtime`.
 
 use std::ffi::c_void;
 use std::sync::atomic::Ordering;
@@ -9,7 +9,7 @@ use evensong_connection::{Connection, Mode, RingChange};
 use evensong_proto::ids::RingId;
 use evensong_proto::{CpgMember, Status};
 use evensong_runtime::dispatch::{Dispatch, Finalized, Source};
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 
 use crate::instance::{Generation, Instance};
 use crate::types::{cpg_address, cpg_name};
@@ -23,13 +23,13 @@ pub struct Message {
     pub node: u32,
     /// The process that sent it.
     pub pid: u32,
-    /// Its first byte; the program may write to it.
+    /// Its first byte. The client may modify the message.
     pub start: *mut c_void,
     /// Its length.
     pub len: usize,
 }
 
-/// A list in the ring buffer; the program may write to it.
+/// A member list in the connection's shared-memory ring buffer. The client may modify it.
 #[derive(Clone, Copy, Debug)]
 pub struct List {
     /// Its first entry.
@@ -45,27 +45,27 @@ impl List {
     }
 }
 
-/// A change of the group.
+/// A change of the group's membership.
 #[derive(Clone, Copy, Debug)]
 pub struct Change {
     /// The group.
     pub group: *const cpg_name,
-    /// All members after it.
+    /// The members after the change.
     pub members: List,
-    /// Who left.
+    /// The processes that left.
     pub left: List,
-    /// Who joined.
+    /// The processes that joined.
     pub joined: List,
 }
 
-/// A change of the ring.
+/// A change of the Totem ring's membership.
 #[derive(Clone, Copy, Debug)]
 pub struct TotemChange {
-    /// The new one.
+    /// The id of the new ring.
     pub id: RingId,
-    /// Its members.
+    /// The node ids of its members.
     pub members: *const u32,
-    /// Number of them.
+    /// The number of members.
     pub count: u32,
 }
 
@@ -78,11 +78,11 @@ pub enum Call {
 }
 
 /// The state of one dispatch call.
-pub type Turn<G> = Dispatch<Instance<G>>;
+pub type DispatchState<G> = Dispatch<Instance<G>>;
 
 /// Runs the client's callbacks for pending events.
 pub fn dispatch<G: Generation>(handle: u64, mode: Mode) -> Status {
-    // SAFETY: the pointers in a call are valid until this closure returns.
+    // SAFETY: the dispatch loop keeps the callback's arguments valid until this closure returns.
     let callback = move |instance: &Instance<G>, call| unsafe {
         match call {
             Call::Deliver(message) => instance.callbacks.deliver(handle, message),
@@ -94,7 +94,8 @@ pub fn dispatch<G: Generation>(handle: u64, mode: Mode) -> Status {
 }
 
 impl<G: Generation> Source for Instance<G> {
-    /// A message belongs to the group of the change before it.
+    /// A message event carries no group name. It belongs to the group of the preceding configuration change, so the
+    /// order of events matters.
     const ORDERED: bool = true;
     type Event<'a> = Event<'a>;
     type Call = Call;
@@ -104,8 +105,8 @@ impl<G: Generation> Source for Instance<G> {
         G::handles()
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<G>>> {
-        G::turns()
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<G>>> {
+        G::slots()
     }
 
     fn connection(&self) -> &Connection {

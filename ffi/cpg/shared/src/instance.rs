@@ -1,4 +1,5 @@
-//! What stands behind a handle, and what tells the generations apart.
+//! The object behind a cpg handle, and the `Generation` trait, through which each ABI version of libcpg (a generation)
+//! supplies the parts that differ.
 
 use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
@@ -6,49 +7,49 @@ use std::thread::LocalKey;
 
 use evensong_connection::Connection;
 use evensong_proto::Status;
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 
-use crate::dispatch::{Change, Message, TotemChange, Turn};
+use crate::dispatch::{Change, Message, TotemChange, DispatchState};
 use crate::names::Names;
 
-/// The callbacks of a generation. A generic crate has no statics of its own for each of them, so
-/// the library lends them.
+/// One ABI version of libcpg, implemented on its callback structure. Generic code cannot have a `static` per type, so
+/// the implementation also supplies the handle table and the dispatch slots.
 pub trait Generation: Copy + Send + Sync + 'static {
-    /// What a dispatch answers when its handle was finalized meanwhile.
+    /// The result of a dispatch call whose handle is finalized during the call.
     const FINALIZED: Status = Status::BadHandle;
 
-    /// What a handle has besides in this generation.
+    /// Additional state that a handle has in this ABI version.
     type Extras: Default + Send + Sync;
 
-    /// Handles of `cpg_initialize`.
+    /// The table of handles from `cpg_initialize`.
     fn handles() -> &'static Handles<Instance<Self>>;
 
-    /// Dispatches of the calling thread.
-    fn turns() -> &'static LocalKey<Turns<Turn<Self>>>;
+    /// The thread-local storage for dispatch calls.
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>>;
 
-    /// Calls the program's function for a message, if there is one. The thread may end in there:
-    /// nothing in the frame may need to be destroyed.
+    /// Calls the client's delivery callback, if it has one. The thread may exit inside the callback, so the
+    /// implementation must hold no value with a destructor.
     ///
     /// # Safety
     ///
-    /// The pointers lead into memory that holds until the call returns.
+    /// The pointers in the event are valid until the call returns.
     unsafe fn deliver(self, handle: u64, message: Message);
 
-    /// The same for a change of the group.
+    /// Calls the client's callback for a group membership change.
     ///
     /// # Safety
     ///
     /// As [`Generation::deliver`].
     unsafe fn change(self, handle: u64, change: Change);
 
-    /// The same for a change of the ring, which only the latest generation tells.
+    /// Calls the client's callback for a ring membership change. Only `libcpg.so.4` has one.
     ///
     /// # Safety
     ///
     /// As [`Generation::deliver`].
     unsafe fn ring(self, _handle: u64, _ring: TotemChange) {}
 
-    /// The handle was finalized; its connection still stands.
+    /// Called when the handle is finalized, before its connection is closed.
     fn finalized(_instance: &Instance<Self>) {}
 }
 
@@ -56,22 +57,22 @@ pub trait Generation: Copy + Send + Sync + 'static {
 pub struct Instance<G: Generation> {
     /// The connection.
     pub connection: Connection,
-    /// The program's functions; fixed for the life of a handle.
+    /// The client's callbacks. They never change.
     pub(crate) callbacks: G,
-    /// Flags for cpg_join.
+    /// The flags of `cpg_model_initialize`, which are sent with each join request.
     pub(crate) flags: u32,
-    /// The program's pointer.
+    /// The client's context pointer.
     pub(crate) context: AtomicPtr<c_void>,
     pub(crate) finalized: AtomicBool,
     pub(crate) joined: AtomicBool,
-    /// Group names.
+    /// The group names that callbacks receive.
     pub(crate) names: Names,
-    /// What only this generation has.
+    /// State that only this ABI version has.
     pub extras: G::Extras,
 }
 
 impl<G: Generation> Instance<G> {
-    /// A new one; not yet in a group.
+    /// Creates an instance that is in no group.
     pub(crate) fn new(connection: Connection, callbacks: G, flags: u32, context: *mut c_void) -> Instance<G> {
         Instance {
             connection,
@@ -85,27 +86,27 @@ impl<G: Generation> Instance<G> {
         }
     }
 
-    /// A synchronous request without a message.
+    /// Sends a request and waits for the reply. Returns its status and body.
     pub fn call(&self, kind: u16, arguments: &[u8]) -> Result<(Status, Vec<u8>), Status> {
         self.connection.call(kind, arguments)
     }
 
-    /// In a group: cpg_join said OK and cpg_leave has not yet.
+    /// Whether `cpg_join` has succeeded and `cpg_leave` has not since.
     pub fn is_joined(&self) -> bool {
         self.joined.load(Ordering::Relaxed)
     }
 
-    /// cpg_finalize was called.
+    /// Whether `cpg_finalize` has been called.
     pub fn is_finalized(&self) -> bool {
         self.finalized.load(Ordering::Acquire)
     }
 }
 
-/// Does something with the instance of a handle.
+/// Runs `body` with the instance of a handle.
 pub fn with<G: Generation>(handle: u64, body: impl FnOnce(&Instance<G>) -> Status) -> Status {
     let Some(instance) = G::handles().pin(handle) else { return Status::BadHandle };
     match body(&instance) {
-        // Another thread ended the handle meanwhile; the daemon is well.
+        // The connection failed because another thread finalized the handle, not because the daemon is gone.
         Status::Library if instance.is_finalized() => Status::BadHandle,
         answer => answer,
     }

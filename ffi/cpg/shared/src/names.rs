@@ -1,8 +1,8 @@
-//! Group names as callbacks get them: at a place that stays as long as the handle.
+//! The group names that callbacks receive. Each is stored at an address that stays valid as long as the handle.
 //!
-//! A delivery names no group, since a handle is in one at a time; it belongs to the group of the
-//! configuration change before it. So a callback's name costs no copy, and a program that keeps
-//! the pointer longer than it may reads something harmless.
+//! A message event carries no group name, because a handle is in one group at a time: the message belongs to the group
+//! of the preceding configuration change. So passing the name to a callback needs no copy, and a client that keeps the
+//! pointer after the callback still reads valid memory.
 
 use std::collections::BTreeMap;
 use std::ffi::c_char;
@@ -15,33 +15,33 @@ use crate::types::{cpg_name, CPG_MAX_NAME_LENGTH};
 
 static NONE: cpg_name = cpg_name { length: 0, value: [0; CPG_MAX_NAME_LENGTH] };
 
-/// The names a handle has seen, and the one in force.
+/// The names of all groups that a handle has had events for, and a pointer to the current one.
 pub struct Names {
     seen: Mutex<BTreeMap<GroupName, Box<cpg_name>>>,
     current: AtomicPtr<cpg_name>,
 }
 
 impl Names {
-    /// No group yet.
+    /// Starts with an empty name as the current one.
     pub fn new() -> Names {
         Names { seen: Mutex::new(BTreeMap::new()), current: AtomicPtr::new((&raw const NONE).cast_mut()) }
     }
 
-    /// Puts a name in force.
+    /// Makes `group` the current group.
     pub fn enter(&self, group: &GroupName) {
         let mut seen = self.seen.lock();
         let name: *const cpg_name = &raw const **seen.entry(*group).or_insert_with(|| Box::new(c_name(group)));
         self.current.store(name.cast_mut(), Ordering::Relaxed);
     }
 
-    /// The name in force.
+    /// The name of the current group.
     #[inline]
     pub fn current(&self) -> *const cpg_name {
         self.current.load(Ordering::Relaxed)
     }
 }
 
-/// A name as C has it.
+/// Converts a group name to its C form.
 pub fn c_name(group: &GroupName) -> cpg_name {
     let mut name = NONE;
     name.length = group.bytes().len() as u32;
@@ -51,9 +51,9 @@ pub fn c_name(group: &GroupName) -> cpg_name {
     name
 }
 
-/// A name out of what C has; `None` when its length is beyond the limit.
+/// Converts a C group name. Returns `None` if its length exceeds the limit.
 pub fn group_name(name: &cpg_name) -> Option<GroupName> {
-    // On the stack, because `cpg_leave` may run in a signal handler.
+    // Copy to the stack, not the heap, because `cpg_leave` may run in a signal handler.
     let bytes = name.value.map(|byte| byte as u8);
     GroupName::new(bytes.get(..name.length as usize)?)
 }
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_stays_where_it_was() {
+    fn a_name_keeps_its_address() {
         let names = Names::new();
         let group = |text: &str| GroupName::new(text.as_bytes()).expect("short");
         names.enter(&group("one"));
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn any_bytes_go_through_and_too_many_do_not() {
+    fn names_may_contain_any_bytes_up_to_the_limit() {
         let bytes: Vec<u8> = (0..128).map(|byte| byte * 2).collect();
         let group = GroupName::new(&bytes).expect("128 fit");
         assert_eq!(group_name(&c_name(&group)), Some(group));

@@ -1,14 +1,14 @@
-//! Types of `cpg.h` as openais had them, 0.73 to 0.80, and what its functions do otherwise.
+//! The types of `cpg.h` in openais 0.73 to 0.80, and the behaviour in which openais differs from corosync.
 
 use std::ffi::{c_int, c_void};
 use std::thread::LocalKey;
 
 use evensong_proto::Status;
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 use evensong_types::{openais, CEnum};
 
 use crate::types::{cpg_address, cpg_handle_t, cpg_name};
-use crate::{Change, Generation, Instance, List, Message, Mode, Turn};
+use crate::{Change, Generation, Instance, List, Message, Mode, DispatchState};
 
 /// Dispatch mode: how many events `cpg_dispatch` delivers, and whether it blocks.
 #[repr(C)]
@@ -57,7 +57,7 @@ pub enum cpg_error_t {
 }
 
 impl cpg_error_t {
-    /// The code for a status.
+    /// Converts a status to the closest code in this enum.
     pub fn from_status(status: Status) -> cpg_error_t {
         match openais::error_number(status.code()) {
             1 => cpg_error_t::CPG_OK,
@@ -118,7 +118,7 @@ pub struct cpg_callbacks_t {
 static HANDLES: Handles<Instance<cpg_callbacks_t>> = Handles::new();
 
 thread_local! {
-    static TURNS: Turns<Turn<cpg_callbacks_t>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<cpg_callbacks_t>> = const { DispatchSlots::new() };
 }
 
 impl Generation for cpg_callbacks_t {
@@ -129,16 +129,17 @@ impl Generation for cpg_callbacks_t {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Self>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>> {
+        &SLOTS
     }
 
     unsafe fn deliver(self, handle: u64, message: Message) {
         let Message { group, node, pid, start, len } = message;
-        // A message of 2 GiB, which others can send, has no length here.
+        // Skip a message of 2 GiB or more: clients of other libraries can send one, but its length does not fit an
+        // `int`.
         if let (Some(call), Ok(len)) = (self.cpg_deliver_fn, c_int::try_from(len)) {
-            // SAFETY: the program's function and, by the caller's promise, its arguments. The name
-            // may be written to here, so it is a copy.
+            // SAFETY: the client supplied the callback, and the caller guarantees its arguments. The name is a copy,
+            // because this ABI lets the callback modify it.
             unsafe {
                 let mut group = group.read();
                 call(handle, &raw mut group, node, pid, start, len);
@@ -159,7 +160,7 @@ impl Generation for cpg_callbacks_t {
     }
 }
 
-/// The mode of a C value; values that mean nothing act as blocking, as in the original.
+/// Converts a `cpg_dispatch_t` value. Unknown values act as blocking, as in openais.
 pub fn mode(number: u32) -> Mode {
     match number {
         0 => Mode::One,
@@ -168,12 +169,12 @@ pub fn mode(number: u32) -> Mode {
     }
 }
 
-/// Connects and makes a handle. A daemon that is not there is `CPG_ERR_TRY_AGAIN`, as in every
-/// release of openais: programs wait for it that way.
+/// Connects to the daemon and stores a new handle. If the daemon is not running, returns `CPG_ERR_TRY_AGAIN` like every
+/// release of openais, because clients retry on that code to wait for it.
 pub unsafe fn initialize(handle: *mut cpg_handle_t, callbacks: *const cpg_callbacks_t) -> cpg_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
-    // SAFETY: the caller's pointer.
+    // SAFETY: the caller passes NULL or a valid pointer.
     cpg_error_t::from_status(match unsafe { crate::initialize(handle, callbacks, 0, 0, std::ptr::null_mut()) } {
         Status::Library => Status::TryAgain,
         error => error,

@@ -1,4 +1,4 @@
-//! Types of `cpg.h` that are the same in every generation, as they lie in the memory of C programs.
+//! The C types of `cpg.h` that are the same in every version of the library.
 
 use std::ffi::c_char;
 

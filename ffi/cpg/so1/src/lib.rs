@@ -1,5 +1,5 @@
-//! `libcpg.so.1` of openais 0.73 to 0.78: entry points only. What they do, and the rules for
-//! pointers, is in `ffi/cpg/shared`.
+//! The C entry points of `libcpg.so.1` (openais 0.73 to 0.78). The implementation and the pointer rules are in
+//! `ffi/cpg/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cpg/shared")]
@@ -16,11 +16,12 @@ use libc::iovec;
 
 type Callbacks = cpg_callbacks_t;
 
-/// What a handle outside of a group is told: `CPG_ERR_ACCESS`.
-const OUTSIDE: Option<Status> = Some(Status::Access);
+/// The error for a handle that has joined no group: `CPG_ERR_ACCESS`.
+const NOT_JOINED: Option<Status> = Some(Status::Access);
 
-/// What joining twice, or leaving without having joined, is called here.
-fn wrong_time(error: Status) -> cpg_error_t {
+/// Converts the status of a join or leave. This version reports joining twice, and leaving without a join, as
+/// `CPG_ERR_INVALID_PARAM`.
+fn join_leave_error(error: Status) -> cpg_error_t {
     match cpg_error_t::from_status(error) {
         cpg_error_t::CPG_ERR_EXIST | cpg_error_t::CPG_ERR_NOT_EXIST => cpg_error_t::CPG_ERR_INVALID_PARAM,
         error => error,
@@ -32,7 +33,7 @@ fn wrong_time(error: Status) -> cpg_error_t {
 /// Returns `CPG_ERR_TRY_AGAIN` if the daemon is not running.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_initialize(handle: *mut cpg_handle_t, callbacks: *mut cpg_callbacks_t) -> cpg_error_t {
-    // SAFETY: the program's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     unsafe { openais::initialize(handle, callbacks) }
 }
 
@@ -46,7 +47,7 @@ pub extern "C" fn cpg_finalize(handle: cpg_handle_t) -> cpg_error_t {
 /// the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cpg_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cpg_error_t::from_status(unsafe { evensong_cpg::fd_get::<Callbacks>(handle, fd) })
 }
 
@@ -66,15 +67,15 @@ pub extern "C-unwind" fn cpg_dispatch(
 /// Joins a group. A handle can be a member of one group at a time.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_join(handle: cpg_handle_t, group: *mut cpg_name) -> cpg_error_t {
-    // SAFETY: the program's pointer.
-    wrong_time(unsafe { evensong_cpg::join::<Callbacks>(handle, group) })
+    // SAFETY: the client passes NULL or a valid pointer.
+    join_leave_error(unsafe { evensong_cpg::join::<Callbacks>(handle, group) })
 }
 
 /// Leaves a group.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_leave(handle: cpg_handle_t, group: *mut cpg_name) -> cpg_error_t {
-    // SAFETY: the program's pointer.
-    wrong_time(unsafe { evensong_cpg::leave::<Callbacks>(handle, group) })
+    // SAFETY: the client passes NULL or a valid pointer.
+    join_leave_error(unsafe { evensong_cpg::leave::<Callbacks>(handle, group) })
 }
 
 /// Multicasts a message to all members of the joined group, including the sender.
@@ -87,9 +88,9 @@ pub unsafe extern "C" fn cpg_mcast_joined(
     iovec: *mut iovec,
     iov_len: c_int,
 ) -> cpg_error_t {
-    // SAFETY: arguments of a C call are initialized; the program's pointer.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or a valid pointer.
     cpg_error_t::from_status(unsafe {
-        evensong_cpg::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len), OUTSIDE)
+        evensong_cpg::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len), NOT_JOINED)
     })
 }
 
@@ -102,9 +103,9 @@ pub unsafe extern "C" fn cpg_membership_get(
     member_list: *mut cpg_address,
     member_list_entries: *mut c_int,
 ) -> cpg_error_t {
-    // SAFETY: the program's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     cpg_error_t::from_status(unsafe {
-        evensong_cpg::membership::<Callbacks>(handle, groupName, member_list, member_list_entries, OUTSIDE)
+        evensong_cpg::membership::<Callbacks>(handle, groupName, member_list, member_list_entries, NOT_JOINED)
     })
 }
 

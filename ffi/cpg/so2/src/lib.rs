@@ -1,5 +1,7 @@
-//! `libcpg.so.2` of openais 0.79 to corosync 0.94: entry points only. What they do, and the rules for
-//! pointers, is in `ffi/cpg/shared`. Where releases of this soname differ, 0.80.6 counts.
+//! The C entry points of `libcpg.so.2` (openais 0.79 to corosync 0.94). The implementation and the pointer rules are in
+//! `ffi/cpg/shared`.
+//!
+//! Where the releases with this soname differ, the library follows openais 0.80.6.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cpg/shared")]
@@ -19,8 +21,8 @@ type Callbacks = cpg_callbacks_t;
 
 static NUMBERING: DispatchNumbering = DispatchNumbering::new(c"EVENSONG_CPG2_RELEASE");
 
-/// What a handle outside of a group is told: `CPG_ERR_NOT_EXIST`.
-const OUTSIDE: Option<Status> = Some(Status::NotExist);
+/// The error for a handle that has joined no group: `CPG_ERR_NOT_EXIST`.
+const NOT_JOINED: Option<Status> = Some(Status::NotExist);
 
 /// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
 ///
@@ -31,7 +33,7 @@ pub unsafe extern "C" fn cpg_initialize(handle: *mut cpg_handle_t, callbacks: *m
     if let Err(status) = NUMBERING.select() {
         return cpg_error_t::from_status(status);
     }
-    // SAFETY: the program's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     unsafe { openais::initialize(handle, callbacks) }
 }
 
@@ -45,14 +47,14 @@ pub extern "C" fn cpg_finalize(handle: cpg_handle_t) -> cpg_error_t {
 /// the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cpg_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cpg_error_t::from_status(unsafe { evensong_cpg::fd_get::<Callbacks>(handle, fd) })
 }
 
 /// Gets the handle's context pointer.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_context_get(handle: cpg_handle_t, context: *mut *mut c_void) -> cpg_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cpg_error_t::from_status(unsafe { evensong_cpg::context_get::<Callbacks>(handle, context) })
 }
 
@@ -78,14 +80,14 @@ pub extern "C-unwind" fn cpg_dispatch(
 /// Joins a group. A handle can be a member of one group at a time.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_join(handle: cpg_handle_t, group: *mut cpg_name) -> cpg_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cpg_error_t::from_status(unsafe { evensong_cpg::join::<Callbacks>(handle, group) })
 }
 
 /// Leaves a group.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_leave(handle: cpg_handle_t, group: *mut cpg_name) -> cpg_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cpg_error_t::from_status(unsafe { evensong_cpg::leave::<Callbacks>(handle, group) })
 }
 
@@ -99,9 +101,9 @@ pub unsafe extern "C" fn cpg_mcast_joined(
     iovec: *mut iovec,
     iov_len: c_int,
 ) -> cpg_error_t {
-    // SAFETY: arguments of a C call are initialized; the program's pointer.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or a valid pointer.
     cpg_error_t::from_status(unsafe {
-        evensong_cpg::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len), OUTSIDE)
+        evensong_cpg::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len), NOT_JOINED)
     })
 }
 
@@ -114,16 +116,16 @@ pub unsafe extern "C" fn cpg_membership_get(
     member_list: *mut cpg_address,
     member_list_entries: *mut c_int,
 ) -> cpg_error_t {
-    // SAFETY: the program's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     cpg_error_t::from_status(unsafe {
-        evensong_cpg::membership::<Callbacks>(handle, groupName, member_list, member_list_entries, OUTSIDE)
+        evensong_cpg::membership::<Callbacks>(handle, groupName, member_list, member_list_entries, NOT_JOINED)
     })
 }
 
 /// Gets the id of the local node.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_local_get(handle: cpg_handle_t, local_nodeid: *mut c_uint) -> cpg_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cpg_error_t::from_status(unsafe { evensong_cpg::local_get::<Callbacks>(handle, local_nodeid) })
 }
 
@@ -133,7 +135,7 @@ pub unsafe extern "C" fn cpg_flow_control_state_get(
     handle: cpg_handle_t,
     flow_control_enabled: *mut cpg_flow_control_state_t,
 ) -> cpg_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cpg_error_t::from_status(unsafe { evensong_cpg::flow_control::<Callbacks>(handle, flow_control_enabled) })
 }
 

@@ -1,14 +1,15 @@
 //! The callbacks of `libcpg.so.3`.
 //!
-//! Until 22 April 2009 the structure had a third member, which no library of this soname called. It is not read.
+//! Until 22 April 2009, upstream's `cpg_callbacks_t` had a third member. No library with this soname called it, so this
+//! one does not read it.
 
 use std::ffi::{c_int, c_void};
 use std::thread::LocalKey;
 
 use evensong_cpg::types::{cpg_address, cpg_handle_t, cpg_name};
-use evensong_cpg::{Buffers, Change, Generation, Instance, Message, Turn, ZeroCopy};
+use evensong_cpg::{Buffers, Change, Generation, Instance, Message, DispatchState, ZeroCopy};
 use evensong_proto::Status;
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 
 /// Called for each delivered message. `msg` is valid until the callback returns.
 pub type cpg_deliver_fn_t = Option<
@@ -50,7 +51,7 @@ pub struct cpg_callbacks_t {
 static HANDLES: Handles<Instance<cpg_callbacks_t>> = Handles::new();
 
 thread_local! {
-    static TURNS: Turns<Turn<cpg_callbacks_t>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<cpg_callbacks_t>> = const { DispatchSlots::new() };
 }
 
 impl Generation for cpg_callbacks_t {
@@ -61,16 +62,16 @@ impl Generation for cpg_callbacks_t {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Self>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>> {
+        &SLOTS
     }
 
     unsafe fn deliver(self, handle: u64, message: Message) {
         let Message { group, node, pid, start, len } = message;
-        // Clients of 0.95 read the length as an `int`.
+        // Clients of corosync 0.95 read the length as an `int`, so skip a message that is too long for that.
         if let Some(call) = self.cpg_deliver_fn.filter(|_| c_int::try_from(len).is_ok()) {
-            // SAFETY: the program's function and, by the caller's promise, its arguments. The name
-            // is a copy, because clients of 0.95 may write to it.
+            // SAFETY: the client supplied the callback, and the caller guarantees its arguments. The name is a copy,
+            // because clients of corosync 0.95 may modify it.
             unsafe {
                 let mut group = group.read();
                 call(handle, &raw mut group, node, pid, start, len);

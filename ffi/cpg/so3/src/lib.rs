@@ -1,8 +1,8 @@
-//! `libcpg.so.3` of corosync 0.95 and April 2009: entry points only. The implementation and the rules for pointers
-//! are in `ffi/cpg/shared`.
+//! The C entry points of `libcpg.so.3` (corosync 0.95 and the development version of April 2009). The implementation
+//! and the pointer rules are in `ffi/cpg/shared`.
 //!
-//! Lengths and counts changed from `int` to `size_t` under this soname. Both forms work: callbacks get `size_t`
-//! values that fit an `int`, and only the low 32 bits of a client's counts are used.
+//! Lengths and counts changed from `int` to `size_t` under this soname. Both forms work: callbacks get `size_t` values
+//! that fit an `int`, and only the low 32 bits of a client's counts are used.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cpg/shared")]
@@ -24,16 +24,16 @@ use callbacks::cpg_callbacks_t;
 type Callbacks = cpg_callbacks_t;
 
 /// The error for a handle that has joined no group, as in corosync 0.95.
-const OUTSIDE: Option<Status> = Some(Status::Access);
+const NOT_JOINED: Option<Status> = Some(Status::Access);
 
 /// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
 ///
 /// Returns `CS_ERR_TRY_AGAIN` if the daemon is not running.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_initialize(handle: *mut cpg_handle_t, callbacks: *mut cpg_callbacks_t) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     match unsafe { evensong_cpg::initialize(handle, callbacks, 0, 0, std::ptr::null_mut()) } {
         Status::Library => cs_error_t::CS_ERR_TRY_AGAIN,
         status => cs_error_t::from_status(status),
@@ -50,14 +50,14 @@ pub extern "C" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
 /// the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::fd_get::<Callbacks>(handle, fd) })
 }
 
 /// Gets the handle's context pointer.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_context_get(handle: cpg_handle_t, context: *mut *mut c_void) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::context_get::<Callbacks>(handle, context) })
 }
 
@@ -77,7 +77,7 @@ pub extern "C-unwind" fn cpg_dispatch(
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
     let flag = unsafe { number(dispatch_types) };
-    // The modes are those of openais, numbered from 1.
+    // This version has the dispatch modes of openais, but numbers them from 1 instead of 0.
     let mode = openais::mode(flag.wrapping_sub(1));
     cs_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, mode))
 }
@@ -85,14 +85,14 @@ pub extern "C-unwind" fn cpg_dispatch(
 /// Joins a group. A handle can be a member of one group at a time.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_join(handle: cpg_handle_t, group: *const cpg_name) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::join::<Callbacks>(handle, group) })
 }
 
 /// Leaves a group.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_leave(handle: cpg_handle_t, group: *const cpg_name) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::leave::<Callbacks>(handle, group) })
 }
 
@@ -106,9 +106,9 @@ pub unsafe extern "C" fn cpg_mcast_joined(
     iovec: *const iovec,
     iov_len: c_int,
 ) -> cs_error_t {
-    // SAFETY: arguments of a C call are initialized; the program's pointer.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe {
-        evensong_cpg::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len), OUTSIDE)
+        evensong_cpg::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len), NOT_JOINED)
     })
 }
 
@@ -121,16 +121,16 @@ pub unsafe extern "C" fn cpg_membership_get(
     member_list: *mut cpg_address,
     member_list_entries: *mut c_int,
 ) -> cs_error_t {
-    // SAFETY: the program's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     cs_error_t::from_status(unsafe {
-        evensong_cpg::membership::<Callbacks>(handle, groupName, member_list, member_list_entries, OUTSIDE)
+        evensong_cpg::membership::<Callbacks>(handle, groupName, member_list, member_list_entries, NOT_JOINED)
     })
 }
 
 /// Gets the id of the local node.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_local_get(handle: cpg_handle_t, local_nodeid: *mut c_uint) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::local_get::<Callbacks>(handle, local_nodeid) })
 }
 
@@ -140,14 +140,14 @@ pub unsafe extern "C" fn cpg_flow_control_state_get(
     handle: cpg_handle_t,
     flow_control_enabled: *mut cpg_flow_control_state_t,
 ) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::flow_control::<Callbacks>(handle, flow_control_enabled) })
 }
 
 /// Allocates a page-aligned buffer for `cpg_zcb_mcast_joined`.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_zcb_alloc(handle: cpg_handle_t, size: usize, buffer: *mut *mut c_void) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::zcb_alloc::<Callbacks>(handle, size, buffer) })
 }
 

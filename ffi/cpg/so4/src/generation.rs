@@ -1,38 +1,39 @@
-//! How the callbacks of this generation are called, and what its handles have besides.
+//! Adapts the shared libcpg implementation to `libcpg.so.4`: calls its callbacks, and holds its additional state per
+//! handle. `Generation` is the trait for one ABI version of the library.
 
 use std::thread::LocalKey;
 
-use evensong_cpg::{Buffers, Change, Generation, Instance, Message, TotemChange, Turn, ZeroCopy};
-use evensong_runtime::{Handles, Turns};
+use evensong_cpg::{Buffers, Change, Generation, Instance, Message, TotemChange, DispatchState, ZeroCopy};
+use evensong_runtime::{Handles, DispatchSlots};
 use parking_lot::Mutex;
 
 use crate::iteration;
 use crate::types::{cpg_confchg_fn_t, cpg_deliver_fn_t, cpg_ring_id, cpg_totem_confchg_fn_t};
 
-/// The program's functions.
+/// The client's callbacks.
 #[derive(Clone, Copy, Default)]
 pub struct Callbacks {
-    /// For messages.
+    /// Message delivery callback.
     pub deliver: cpg_deliver_fn_t,
-    /// For changes of the group.
+    /// Group membership callback.
     pub confchg: cpg_confchg_fn_t,
-    /// For changes of the ring.
+    /// Ring membership callback.
     pub totem_confchg: cpg_totem_confchg_fn_t,
 }
 
-/// What a handle has besides.
+/// The state of a handle that is specific to this library.
 #[derive(Default)]
 pub struct Extras {
-    /// Buffers of cpg_zcb_alloc.
+    /// The private buffers from `cpg_zcb_alloc`.
     pub buffers: Buffers,
-    /// Iterations begun on this handle.
+    /// The iterator handles that are open on this connection.
     pub iterations: Mutex<Vec<u64>>,
 }
 
 static HANDLES: Handles<Instance<Callbacks>> = Handles::new();
 
 thread_local! {
-    static TURNS: Turns<Turn<Callbacks>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<Callbacks>> = const { DispatchSlots::new() };
 }
 
 impl Generation for Callbacks {
@@ -42,14 +43,14 @@ impl Generation for Callbacks {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Self>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>> {
+        &SLOTS
     }
 
     unsafe fn deliver(self, handle: u64, message: Message) {
         if let Some(call) = self.deliver {
             let Message { group, node, pid, start, len } = message;
-            // SAFETY: the program's function and, by the caller's promise, its arguments.
+            // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
             unsafe { call(handle, group, node, pid, start, len) }
         }
     }

@@ -1,4 +1,5 @@
-//! Iterations over groups and members: handles of their own, which end with the connection's.
+//! Iterators over groups and their members. Each has its own handle, which becomes invalid when the connection's handle
+//! is finalized.
 
 use std::sync::Arc;
 
@@ -15,18 +16,18 @@ static ITERATIONS: Handles<Iteration> = Handles::new();
 
 struct Iteration {
     instance: Arc<Instance<Callbacks>>,
-    /// The daemon's number.
+    /// The daemon's id for the iterator.
     number: u64,
 }
 
-/// The kind with a C number.
+/// Converts a `cpg_iteration_type_t` value. Returns `None` if it is unknown.
 pub fn kind(number: u32) -> Option<IterationKind> {
     [IterationKind::NameOnly, IterationKind::OneGroup, IterationKind::All]
         .into_iter()
         .find(|kind| *kind as u32 == number)
 }
 
-/// Begins an iteration.
+/// Starts an iteration and returns its handle.
 pub fn begin(handle: u64, kind: IterationKind, group: &GroupName) -> Result<u64, Status> {
     let instance = Callbacks::handles().get(handle).ok_or(Status::BadHandle)?;
     let arguments = request::cpg_iteration_start(kind, group);
@@ -43,14 +44,14 @@ pub fn begin(handle: u64, kind: IterationKind, group: &GroupName) -> Result<u64,
         }
     }
     if instance.is_finalized() {
-        // Finalized meanwhile; its clean-up may have run before the push.
+        // Another thread finalized the connection, and its cleanup may have run before the push above.
         end_all(&instance);
         return Err(Status::BadHandle);
     }
     Ok(iteration)
 }
 
-/// The next step; `CS_ERR_NO_SECTIONS` from the daemon at the end.
+/// Returns the next entry, or `CS_ERR_NO_SECTIONS` after the last one.
 pub fn next(handle: u64) -> Result<cpg_iteration_description_t, Status> {
     let iteration = ITERATIONS.get(handle).ok_or(Status::BadHandle)?;
     let arguments = request::cpg_iteration(iteration.number);
@@ -63,7 +64,7 @@ pub fn next(handle: u64) -> Result<cpg_iteration_description_t, Status> {
     }
 }
 
-/// Ends an iteration. Its handle stays when the daemon could not be asked, as in the original.
+/// Ends an iteration. If the request does not reach the daemon, the handle stays valid, as in corosync.
 pub fn end(handle: u64) -> Status {
     let Some(iteration) = ITERATIONS.get(handle) else { return Status::BadHandle };
     let arguments = request::cpg_iteration(iteration.number);

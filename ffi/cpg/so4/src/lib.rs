@@ -1,5 +1,5 @@
-//! `libcpg.so.4`: closed process groups, entry points only. What they do, and the rules for
-//! pointers, is in `ffi/cpg/shared`; what only this generation has is here.
+//! The C entry points of `libcpg.so.4`, the current closed process group library. This package also has the features
+//! that only this version offers. The shared implementation and the pointer rules are in `ffi/cpg/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cpg/shared")]
@@ -11,7 +11,7 @@ pub mod types;
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_cpg::{answer, group_of, Mode};
+use evensong_cpg::{output, group_of, Mode};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{IterationKind, Status};
 use evensong_runtime::guard;
@@ -41,13 +41,13 @@ fn status(body: impl FnOnce() -> Status) -> cs_error_t {
 /// - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_initialize(handle: *mut cpg_handle_t, callbacks: *mut cpg_callbacks_t) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.map_or(Callbacks::default(), |given| Callbacks {
         deliver: given.cpg_deliver_fn,
         confchg: given.cpg_confchg_fn,
         totem_confchg: None,
     });
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::initialize(handle, callbacks, 0, 0, std::ptr::null_mut()) })
 }
 
@@ -74,7 +74,7 @@ pub unsafe extern "C" fn cpg_model_initialize(
     if unsafe { number(model) } != cpg_model_t::CPG_MODEL_V1 as u32 {
         return cs_error_t::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: NULL or, for this model, a struct of this type.
+    // SAFETY: the client passes NULL or the structure that this model selects.
     let data = unsafe { model_data.cast::<cpg_model_v1_data_t>().as_ref() };
     let callbacks = data.map_or(Callbacks::default(), |data| Callbacks {
         deliver: data.cpg_deliver_fn,
@@ -82,7 +82,7 @@ pub unsafe extern "C" fn cpg_model_initialize(
         totem_confchg: data.cpg_totem_confchg_fn,
     });
     let flags = data.map_or(0, |data| data.flags);
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe {
         evensong_cpg::initialize(handle, callbacks, flags, CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF, context)
     })
@@ -105,7 +105,7 @@ pub extern "C" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
 /// it.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::fd_get::<Callbacks>(handle, fd) })
 }
 
@@ -116,7 +116,7 @@ pub unsafe extern "C" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cs_
 /// limit where all members need identical state.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_max_atomic_msgsize_get(handle: cpg_handle_t, size: *mut u32) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe {
         evensong_cpg::get::<Callbacks, _>(handle, size, |instance| instance.connection.max_atomic())
     })
@@ -128,7 +128,7 @@ pub unsafe extern "C" fn cpg_max_atomic_msgsize_get(handle: cpg_handle_t, size: 
 /// `cpg_context_set`.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_context_get(handle: cpg_handle_t, context: *mut *mut c_void) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::context_get::<Callbacks>(handle, context) })
 }
 
@@ -164,7 +164,7 @@ pub extern "C-unwind" fn cpg_dispatch(
         1 => Mode::One,
         2 => Mode::All,
         4 => Mode::OneNonblocking,
-        // Any other acts as blocking, as in the original.
+        // Any other value acts as blocking, as in corosync.
         _ => Mode::Blocking,
     };
     cs_error_t::from_status(evensong_cpg::dispatch::<Callbacks>(handle, mode))
@@ -187,7 +187,7 @@ pub extern "C-unwind" fn cpg_dispatch(
 /// - `CS_ERR_NAME_TOO_LONG`: The group name is longer than `CPG_MAX_NAME_LENGTH`.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_join(handle: cpg_handle_t, group: *const cpg_name) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::join::<Callbacks>(handle, group) })
 }
 
@@ -202,7 +202,7 @@ pub unsafe extern "C" fn cpg_join(handle: cpg_handle_t, group: *const cpg_name) 
 /// - `CS_ERR_NAME_TOO_LONG`: The group name is longer than `CPG_MAX_NAME_LENGTH`.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_leave(handle: cpg_handle_t, group: *const cpg_name) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::leave::<Callbacks>(handle, group) })
 }
 
@@ -221,7 +221,7 @@ pub unsafe extern "C" fn cpg_leave(handle: cpg_handle_t, group: *const cpg_name)
 /// - `CS_ERR_TRY_AGAIN`: The sender is under backpressure and the message was not sent. Dispatch
 ///   pending events and retry.
 /// - `CS_ERR_INTERRUPT`: The ring membership changed between two fragments. Send the message again.
-/// - `CS_ERR_TOO_BIG`: The message is 4 GiB or larger, or exceeds the daemon's reassembly limit.
+/// - `CS_ERR_TOO_BIG`: The message is 2 GiB or larger, or exceeds the daemon's reassembly limit.
 /// - `CS_ERR_NOT_EXIST`: The message needs fragmentation and the handle is not in a group.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_mcast_joined(
@@ -230,7 +230,7 @@ pub unsafe extern "C" fn cpg_mcast_joined(
     iovec: *const iovec,
     iov_len: c_uint,
 ) -> cs_error_t {
-    // SAFETY: arguments of a C call are initialized; the program's pointer.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe {
         evensong_cpg::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, iov_len as usize, None)
     })
@@ -255,7 +255,7 @@ pub unsafe extern "C" fn cpg_membership_get(
     member_list: *mut cpg_address,
     member_list_entries: *mut c_int,
 ) -> cs_error_t {
-    // SAFETY: the program's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     cs_error_t::from_status(unsafe {
         evensong_cpg::membership::<Callbacks>(handle, groupName, member_list, member_list_entries, None)
     })
@@ -267,7 +267,7 @@ pub unsafe extern "C" fn cpg_membership_get(
 /// messages and membership entries in the callbacks of `cpg_dispatch`.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_local_get(handle: cpg_handle_t, local_nodeid: *mut c_uint) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::local_get::<Callbacks>(handle, local_nodeid) })
 }
 
@@ -281,7 +281,7 @@ pub unsafe extern "C" fn cpg_flow_control_state_get(
     handle: cpg_handle_t,
     flow_control_enabled: *mut cpg_flow_control_state_t,
 ) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::flow_control::<Callbacks>(handle, flow_control_enabled) })
 }
 
@@ -296,7 +296,7 @@ pub unsafe extern "C" fn cpg_flow_control_state_get(
 /// - `CS_ERR_NO_MEMORY`: The memory could not be allocated.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_zcb_alloc(handle: cpg_handle_t, size: usize, buffer: *mut *mut c_void) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_cpg::zcb_alloc::<Callbacks>(handle, size, buffer) })
 }
 
@@ -360,7 +360,7 @@ pub unsafe extern "C" fn cpg_iteration_initialize(
     cpg_iteration_handle: *mut cpg_iteration_handle_t,
 ) -> cs_error_t {
     status(|| {
-        // SAFETY: NULL or a name.
+        // SAFETY: the client passes NULL or a valid group name.
         let name = match unsafe { group_of(group) } {
             Err(Status::NameTooLong) => return Status::NameTooLong,
             other => other.ok(),
@@ -377,7 +377,7 @@ pub unsafe extern "C" fn cpg_iteration_initialize(
             },
         };
         // SAFETY: checked for NULL above.
-        unsafe { answer(cpg_iteration_handle, begun) }
+        unsafe { output(cpg_iteration_handle, begun) }
     })
 }
 
@@ -397,7 +397,7 @@ pub unsafe extern "C" fn cpg_iteration_next(
     status(|| match description.is_null() {
         true => Status::InvalidParam,
         // SAFETY: checked for NULL.
-        false => unsafe { answer(description, iteration::next(handle)) },
+        false => unsafe { output(description, iteration::next(handle)) },
     })
 }
 

@@ -1,4 +1,4 @@
-//! Types of `corosync/cpg.h` that other generations do not have, or have otherwise.
+//! The C types of `corosync/cpg.h` that are new or different in `libcpg.so.4`.
 
 use std::ffi::{c_uint, c_void};
 use std::mem::MaybeUninit;

@@ -1,4 +1,5 @@
-//! The calls that ask the daemon and wait for its answer.
+//! The libevs calls other than sending and dispatch: connecting, handle properties, joining, leaving and membership
+//! queries. `G` selects the ABI version of the library.
 
 use std::ffi::{c_int, c_void};
 use std::sync::atomic::Ordering;
@@ -12,22 +13,22 @@ use evensong_runtime::{guard, guard_quick};
 use crate::instance::{with, Generation, Instance};
 use crate::types::evs_group;
 
-/// Most groups that one request can name at all.
+/// The largest number of groups that fits in one request.
 const GROUPS_MAX: usize = MAX_BODY as usize / size_of::<EvsGroup>();
 
-/// Groups as the core has them; no more than a message could name, whose surplus the daemon
-/// or the caller refuses.
+/// Converts a C array of groups. At most `GROUPS_MAX + 1` are read, which is enough for the caller or the daemon to see
+/// that there are too many.
 ///
 /// # Safety
 /// As [`array()`].
 pub(crate) unsafe fn groups_of(start: *const evs_group, len: usize) -> Result<Vec<EvsGroup>, Status> {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     let groups = unsafe { array(start, len) }?;
     Ok(groups.iter().take(GROUPS_MAX + 1).map(|group| EvsGroup(group.key.map(|byte| byte as u8))).collect())
 }
 
-/// Connects and makes a handle; without callbacks all events are skipped. A daemon that is not
-/// there is `CS_ERR_TRY_AGAIN`, as in every release that had evs: programs wait for it that way.
+/// Connects to the daemon and stores a new handle. If the daemon is not running, returns `CS_ERR_TRY_AGAIN` like every
+/// upstream libevs, because clients retry on that code to wait for it.
 pub unsafe fn initialize<G: Generation>(handle: *mut u64, callbacks: G) -> Status {
     guard(|| {
         if handle.is_null() {
@@ -53,7 +54,7 @@ pub unsafe fn initialize<G: Generation>(handle: *mut u64, callbacks: G) -> Statu
     })
 }
 
-/// Ends a handle and its connection. The daemon is not asked, as in the original.
+/// Invalidates a handle and closes its connection. Like corosync, it sends no request to the daemon.
 pub fn finalize<G: Generation>(handle: u64) -> Status {
     guard(|| {
         let Some(instance) = G::handles().get(handle) else { return Status::BadHandle };
@@ -78,36 +79,36 @@ pub fn callbacks<G: Generation>(handle: u64) -> Result<G, Status> {
     callbacks.map_err(|_| error)
 }
 
-/// Something of a handle, stored where the program wants it.
+/// Reads a property of a handle and stores it through `out`.
 ///
 /// # Safety
-/// `place` is NULL or writable.
-unsafe fn get<G: Generation, T>(handle: u64, place: *mut T, what: impl FnOnce(&Instance<G>) -> T) -> Status {
+/// `out` is NULL or writable.
+unsafe fn get<G: Generation, T>(handle: u64, out: *mut T, property: impl FnOnce(&Instance<G>) -> T) -> Status {
     guard(|| {
         with(handle, |instance| {
-            if place.is_null() {
+            if out.is_null() {
                 return Status::InvalidParam;
             }
             // SAFETY: checked for NULL above.
-            unsafe { place.write(what(instance)) };
+            unsafe { out.write(property(instance)) };
             Status::Ok
         })
     })
 }
 
-/// The descriptor to poll.
+/// Stores the descriptor to poll.
 pub unsafe fn fd_get<G: Generation>(handle: u64, fd: *mut c_int) -> Status {
-    // SAFETY: the caller's pointer.
+    // SAFETY: the caller passes NULL or a valid pointer.
     unsafe { get::<G, _>(handle, fd, |instance| instance.connection.fd()) }
 }
 
-/// The pointer that the program keeps with the handle.
+/// Stores the handle's context pointer.
 pub unsafe fn context_get<G: Generation>(handle: u64, context: *mut *mut c_void) -> Status {
-    // SAFETY: the caller's pointer.
+    // SAFETY: the caller passes NULL or a valid pointer.
     unsafe { get::<G, _>(handle, context, |instance| instance.context.load(Ordering::Relaxed)) }
 }
 
-/// Sets that pointer.
+/// Sets the handle's context pointer.
 pub fn context_set<G: Generation>(handle: u64, context: *mut c_void) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
@@ -117,18 +118,19 @@ pub fn context_set<G: Generation>(handle: u64, context: *mut c_void) -> Status {
     })
 }
 
-/// Joins groups; too many are for the daemon to refuse, which needs to see one too many.
+/// Joins groups. The daemon enforces the limit per call, so an oversized list is sent truncated to one group more than
+/// the limit.
 pub unsafe fn join<G: Generation>(handle: u64, groups: *const evs_group, count: usize) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
-            // SAFETY: the caller's pointer.
+            // SAFETY: the caller passes NULL or a valid pointer.
             let groups = match unsafe { groups_of(groups, count) } {
                 Ok(groups) => groups,
                 Err(error) => return error,
             };
-            let shown = &groups[..groups.len().min(request::EVS_JOIN_GROUPS_MAX + 1)];
+            let sent = &groups[..groups.len().min(request::EVS_JOIN_GROUPS_MAX + 1)];
             let Some(mut joined) = instance.connection.lock_checked(&instance.joined) else { return Status::TryAgain };
-            let error = answer(instance.call(request::kind::EVS_JOIN, &request::evs_groups(shown)));
+            let error = reply_status(instance.call(request::kind::EVS_JOIN, &request::evs_groups(sent)));
             if error == Status::Ok {
                 joined.join(&groups);
                 instance.groups.store(joined.count(), Ordering::Relaxed);
@@ -138,18 +140,18 @@ pub unsafe fn join<G: Generation>(handle: u64, groups: *const evs_group, count: 
     })
 }
 
-/// Leaves groups. At the first that was not joined it stops.
+/// Leaves groups, stopping at the first one that the handle has not joined.
 pub unsafe fn leave<G: Generation>(handle: u64, groups: *const evs_group, count: usize) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
-            // SAFETY: the caller's pointer.
+            // SAFETY: the caller passes NULL or a valid pointer.
             let groups = match unsafe { groups_of(groups, count) } {
                 Ok(groups) if groups.len() <= GROUPS_MAX => groups,
                 Ok(_) => return Status::InvalidParam,
                 Err(error) => return error,
             };
             let Some(mut joined) = instance.connection.lock_checked(&instance.joined) else { return Status::TryAgain };
-            let error = answer(instance.call(request::kind::EVS_LEAVE, &request::evs_groups(&groups)));
+            let error = reply_status(instance.call(request::kind::EVS_LEAVE, &request::evs_groups(&groups)));
             if matches!(error, Status::Ok | Status::NotExist) {
                 joined.leave(&groups);
                 instance.groups.store(joined.count(), Ordering::Relaxed);
@@ -159,28 +161,30 @@ pub unsafe fn leave<G: Generation>(handle: u64, groups: *const evs_group, count:
     })
 }
 
-fn answer(result: Result<(Status, Vec<u8>), Status>) -> Status {
+fn reply_status(result: Result<(Status, Vec<u8>), Status>) -> Status {
     result.map_or_else(|error| error, |(error, _)| error)
 }
 
-/// Local node and members of the configuration told last, as many as fit, in the generation's own
-/// type of a node. `room` says how many fit into `members` and gets how many are in it, in the
-/// generation's own type of a count; the other two may be NULL.
+/// Stores the local node and as many members of the last reported configuration as fit in `members`.
+///
+/// `capacity` holds the size of `members` on entry, and the number of members on return, limited to that size. `local`
+/// and `members` may be NULL. `N` and `C` are the library's C types for a node and a count, and `node` converts a node
+/// id to `N`.
 pub unsafe fn membership<G: Generation, N, C: Copy + TryInto<usize> + TryFrom<usize>>(
     handle: u64,
     local: *mut N,
     members: *mut N,
-    room: *mut C,
+    capacity: *mut C,
     node: impl Fn(&Instance<G>, u32) -> N,
 ) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
-            if room.is_null() {
+            if capacity.is_null() {
                 return Status::InvalidParam;
             }
             // SAFETY: checked for NULL above.
-            let Ok(fits) = unsafe { room.read() }.try_into() else { return Status::InvalidParam };
-            let (own, all) = match told_last(instance) {
+            let Ok(fits) = unsafe { capacity.read() }.try_into() else { return Status::InvalidParam };
+            let (own, all) = match query_membership(instance) {
                 Ok(answer) => answer,
                 Err(error) => return error,
             };
@@ -191,19 +195,19 @@ pub unsafe fn membership<G: Generation, N, C: Copy + TryInto<usize> + TryFrom<us
             }
             if !members.is_null() {
                 for (at, member) in all.iter().take(fits).enumerate() {
-                    // SAFETY: the program's list has room for so many.
+                    // SAFETY: the client's list holds at least `fits` entries.
                     unsafe { members.add(at).write(node(instance, member.0)) };
                 }
             }
             let Ok(fits) = fits.try_into() else { return Status::Library };
             // SAFETY: checked for NULL above.
-            unsafe { room.write(fits) };
+            unsafe { capacity.write(fits) };
             Status::Ok
         })
     })
 }
 
-fn told_last<G: Generation>(instance: &Instance<G>) -> Result<(NodeId, Vec<NodeId>), Status> {
+fn query_membership<G: Generation>(instance: &Instance<G>) -> Result<(NodeId, Vec<NodeId>), Status> {
     match instance.call(request::kind::EVS_MEMBERSHIP, &[])? {
         (Status::Ok, body) => reply::decode_evs_membership(&body).map_err(|_| Status::Library),
         (error, _) => Err(error),

@@ -1,4 +1,4 @@
-//! Turns evs events into callbacks for the common dispatcher.
+//! Converts evs events to callback arguments for the dispatch loop in `evensong_runtime`.
 
 use std::ffi::c_void;
 use std::sync::atomic::Ordering;
@@ -9,22 +9,22 @@ use evensong_connection::{Connection, Mode, RingChange};
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::Status;
 use evensong_runtime::dispatch::{Dispatch, Finalized, Source};
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 
 use crate::instance::{Generation, Instance};
 
-/// A message in the ring buffer.
+/// A message in the connection's shared-memory ring buffer.
 #[derive(Clone, Copy, Debug)]
 pub struct Message {
     /// The node that sent it.
     pub node: u32,
-    /// Its first byte; the program may write to it.
+    /// Its first byte. The client may modify the message.
     pub start: *mut c_void,
     /// Its length.
     pub len: usize,
 }
 
-/// A list of node ids in the ring buffer; the program may write to it.
+/// A list of node ids in the connection's ring buffer. The client may modify it.
 #[derive(Clone, Copy, Debug)]
 pub struct List {
     /// Its first entry.
@@ -33,16 +33,16 @@ pub struct List {
     pub len: usize,
 }
 
-/// A configuration in the ring buffer.
+/// A configuration change. Its lists are in the connection's ring buffer.
 #[derive(Clone, Copy, Debug)]
 pub struct Configuration {
-    /// Its ring.
+    /// The id of the Totem ring.
     pub ring: RingId,
     /// All members.
     pub members: List,
-    /// Who was in the one before.
+    /// The nodes that left since the previous configuration.
     pub left: List,
-    /// Who was not.
+    /// The nodes that joined since the previous configuration.
     pub joined: List,
 }
 
@@ -54,11 +54,11 @@ pub enum Call {
 }
 
 /// The state of one dispatch call.
-pub type Turn<G> = Dispatch<Instance<G>>;
+pub type DispatchState<G> = Dispatch<Instance<G>>;
 
 /// Runs the client's callbacks for pending events.
 pub fn dispatch<G: Generation>(handle: u64, mode: Mode) -> Status {
-    // SAFETY: the pointers in a call are valid until this closure returns.
+    // SAFETY: the dispatch loop keeps the callback's arguments valid until this closure returns.
     let callback = move |instance: &Instance<G>, call| unsafe {
         match call {
             Call::Deliver(message) => instance.callbacks.deliver(instance, handle, message),
@@ -82,8 +82,8 @@ impl<G: Generation> Source for Instance<G> {
         G::handles()
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<G>>> {
-        G::turns()
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<G>>> {
+        G::slots()
     }
 
     fn connection(&self) -> &Connection {

@@ -1,12 +1,12 @@
-//! The callbacks of corosync 0.95 to 0.99: `size_t` lengths, but no handle or ring id.
+//! The libevs callbacks of corosync 0.95 to 0.99. They take `size_t` lengths, but no handle or ring id.
 
 use std::ffi::{c_uint, c_void};
 use std::thread::LocalKey;
 
 use evensong_proto::Status;
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 
-use crate::{Configuration, Generation, Instance, Message, Turn};
+use crate::{Configuration, Generation, Instance, Message, DispatchState};
 
 /// Called for each delivered message. `msg` is valid until the callback returns.
 pub type evs_deliver_fn_t = Option<unsafe extern "C-unwind" fn(nodeid: c_uint, msg: *const c_void, msg_len: usize)>;
@@ -34,19 +34,19 @@ pub struct evs_callbacks_t {
 }
 
 impl evs_callbacks_t {
-    /// Calls the function for a message.
+    /// Calls the client's delivery callback, if it has one.
     ///
     /// # Safety
     ///
     /// As [`Generation::deliver`].
     pub unsafe fn on_message(self, message: Message) {
         if let Some(call) = self.evs_deliver_fn {
-            // SAFETY: the program's function and, by the caller's promise, its arguments.
+            // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
             unsafe { call(message.node, message.start, message.len) }
         }
     }
 
-    /// Calls the function for a configuration.
+    /// Calls the client's configuration change callback, if it has one.
     ///
     /// # Safety
     ///
@@ -54,7 +54,7 @@ impl evs_callbacks_t {
     pub unsafe fn on_configuration(self, change: Configuration) {
         let Some(call) = self.evs_confchg_fn else { return };
         let Configuration { members, left, joined, .. } = change;
-        // SAFETY: the program's function and, by the caller's promise, its arguments.
+        // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
         unsafe {
             call(members.start, members.len, left.start, left.len, joined.start, joined.len);
         }
@@ -64,7 +64,7 @@ impl evs_callbacks_t {
 static HANDLES: Handles<Instance<evs_callbacks_t>> = Handles::new();
 
 thread_local! {
-    static TURNS: Turns<Turn<evs_callbacks_t>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<evs_callbacks_t>> = const { DispatchSlots::new() };
 }
 
 impl Generation for evs_callbacks_t {
@@ -75,17 +75,17 @@ impl Generation for evs_callbacks_t {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Self>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>> {
+        &SLOTS
     }
 
     unsafe fn deliver(self, _: &Instance<Self>, _: u64, message: Message) {
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller guarantees that the pointers are valid.
         unsafe { self.on_message(message) }
     }
 
     unsafe fn configuration(self, _: &Instance<Self>, _: u64, change: Configuration) {
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller guarantees that the pointers are valid.
         unsafe { self.on_configuration(change) }
     }
 }

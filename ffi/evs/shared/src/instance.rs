@@ -1,4 +1,5 @@
-//! What stands behind a handle, and what tells the generations apart.
+//! The object behind an evs handle, and the `Generation` trait, through which each ABI version of libevs (a generation)
+//! supplies the parts that differ.
 
 use std::ffi::c_void;
 use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicUsize, Ordering};
@@ -6,44 +7,44 @@ use std::thread::LocalKey;
 
 use evensong_connection::{CheckedMutex, Connection};
 use evensong_proto::Status;
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 
-use crate::dispatch::{Configuration, Message, Turn};
+use crate::dispatch::{Configuration, Message, DispatchState};
 use crate::joined::Joined;
 
-/// The callbacks of a generation. A generic crate has no statics of its own for each of them, so
-/// the library lends them.
+/// One ABI version of libevs, implemented on its callback structure. Generic code cannot have a `static` per type, so
+/// the implementation also supplies the handle table and the dispatch slots.
 pub trait Generation: Copy + Send + Sync + 'static {
-    /// What a dispatch answers when its handle was finalized meanwhile.
+    /// The result of a dispatch call whose handle is finalized during a callback.
     const FINALIZED: Status = Status::BadHandle;
-    /// The same while it waited.
+    /// The result of a dispatch call whose handle is finalized while it waits for an event.
     const FINALIZED_WAITING: Status = Self::FINALIZED;
 
-    /// What a handle has besides in this generation.
+    /// Additional state that a handle has in this ABI version.
     type Extras: Default + Send + Sync;
 
-    /// Handles of `evs_initialize`.
+    /// The table of handles from `evs_initialize`.
     fn handles() -> &'static Handles<Instance<Self>>;
 
-    /// Dispatches of the calling thread.
-    fn turns() -> &'static LocalKey<Turns<Turn<Self>>>;
+    /// The thread-local storage for dispatch calls.
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>>;
 
-    /// Calls the program's function for a message, if there is one. The thread may end in there:
-    /// nothing in the frame may need to be destroyed.
+    /// Calls the client's delivery callback, if it has one. The thread may exit inside the callback, so the
+    /// implementation must hold no value with a destructor.
     ///
     /// # Safety
     ///
-    /// The pointers lead into memory that holds until the call returns.
+    /// The pointers in the event are valid until the call returns.
     unsafe fn deliver(self, instance: &Instance<Self>, handle: u64, message: Message);
 
-    /// The same for a configuration.
+    /// Calls the client's callback for a configuration change.
     ///
     /// # Safety
     ///
     /// As [`Generation::deliver`].
     unsafe fn configuration(self, instance: &Instance<Self>, handle: u64, change: Configuration);
 
-    /// The handle is about to be told to the program.
+    /// Called before the handle is returned to the client.
     fn initialized(_instance: &Instance<Self>) {}
 }
 
@@ -51,22 +52,22 @@ pub trait Generation: Copy + Send + Sync + 'static {
 pub struct Instance<G: Generation> {
     /// The connection.
     pub connection: Connection,
-    /// The program's functions; fixed for the life of a handle.
+    /// The client's callbacks. They never change.
     pub(crate) callbacks: G,
-    /// The program's pointer.
+    /// The client's context pointer.
     pub(crate) context: AtomicPtr<c_void>,
-    /// evs_finalize was called.
+    /// Whether `evs_finalize` has been called.
     pub(crate) finalized: AtomicBool,
-    /// Groups that the handle is in; locked while the daemon is asked, so that it stays as that has it.
+    /// The joined groups. The lock is held during join and leave requests, so that this copy matches the daemon's.
     pub(crate) joined: CheckedMutex<Joined>,
-    /// How many they are, for senders.
+    /// The number of joined groups, which senders read without taking the lock.
     pub(crate) groups: AtomicUsize,
-    /// What only this generation has.
+    /// State that only this ABI version has.
     pub extras: G::Extras,
 }
 
 impl<G: Generation> Instance<G> {
-    /// A new one; in no group.
+    /// Creates an instance that is in no group.
     pub(crate) fn new(connection: Connection, callbacks: G) -> Instance<G> {
         let (context, finalized) = (AtomicPtr::default(), AtomicBool::new(false));
         Instance {
@@ -80,17 +81,17 @@ impl<G: Generation> Instance<G> {
         }
     }
 
-    /// A synchronous request without a message.
+    /// Sends a request and waits for the reply. Returns its status and body.
     pub fn call(&self, kind: u16, arguments: &[u8]) -> Result<(Status, Vec<u8>), Status> {
         self.connection.call(kind, arguments)
     }
 }
 
-/// Does something with the instance of a handle.
+/// Runs `body` with the instance of a handle.
 pub(crate) fn with<G: Generation>(handle: u64, body: impl FnOnce(&Instance<G>) -> Status) -> Status {
     let Some(instance) = G::handles().pin(handle) else { return Status::BadHandle };
     match body(&instance) {
-        // Another thread ended the handle meanwhile; the daemon is well.
+        // The connection failed because another thread finalized the handle, not because the daemon is gone.
         Status::Library if instance.finalized.load(Ordering::Acquire) => Status::BadHandle,
         answer => answer,
     }

@@ -1,11 +1,13 @@
-//! The groups that a handle is in, as the daemon counts them. A message to all of them carries their
-//! names, so the library has to know how many there are to refuse one that does not fit.
+//! The library's copy of the daemon's list of the groups that a handle has joined.
+//!
+//! A message from `evs_mcast_joined` carries the names of all these groups. The library needs their number to reject a
+//! message that would exceed the size limit together with the names.
 
 use std::collections::BTreeMap;
 
 use evensong_proto::ids::EvsGroup;
 
-/// Each group with how often it was joined.
+/// The joined groups, each with the number of times that it was joined.
 #[derive(Default)]
 pub(crate) struct Joined {
     times: BTreeMap<EvsGroup, usize>,
@@ -25,7 +27,7 @@ impl Joined {
         self.count += groups.len();
     }
 
-    /// Leaves groups up to the first that was not joined, where the daemon stops.
+    /// Leaves groups. Like the daemon, it stops at the first one that was not joined.
     pub(crate) fn leave(&mut self, groups: &[EvsGroup]) {
         for group in groups {
             match self.times.get_mut(group) {

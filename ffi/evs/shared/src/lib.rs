@@ -1,16 +1,14 @@
-//! Extended virtual synchrony for C programs: all that the `libevs` of every generation does alike.
+//! Extended virtual synchrony for C clients: the implementation that all ABI versions (generations) of `libevs` share.
 //!
-//! The generations differ at the edge: types of the callbacks, widths of lengths, numbers of flags
-//! and errors. So a library package (`ffi/evs/so4`, ...) has the entry points and its types, and says
-//! through [`Generation`] how its callbacks are called; everything else is here. Functions answer
-//! with `cs_error_t` numbers, panics and cancellation held off.
+//! The generations differ in their callback types, the types of lengths, and the numbering of flags and errors. Each
+//! library package (`ffi/evs/so4`, ...) has the C entry points and types, and implements [`Generation`] to call its
+//! callbacks. The functions here return a `Status`, and guard against panics and thread cancellation.
 //!
-//! Rules for pointers: a pointer is NULL or leads to what its type says, readable and, where the
-//! function answers through it, writable, for the time of the call. NULL is refused with
-//! `CS_ERR_INVALID_PARAM` where an answer or an argument is needed.
+//! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
+//! and output pointers are writable. NULL in place of a required pointer gives `CS_ERR_INVALID_PARAM`.
 
 #![allow(non_camel_case_types)]
-#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in the head of this file")]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are at the top of this file")]
 
 mod calls;
 mod dispatch;
@@ -22,7 +20,7 @@ mod send;
 pub mod types;
 
 pub use calls::{callbacks, context_get, context_set, fd_get, finalize, initialize, join, leave, membership};
-pub use dispatch::{dispatch, Configuration, List, Message, Turn};
+pub use dispatch::{dispatch, Configuration, List, Message, DispatchState};
 pub use evensong_connection::Mode;
 pub use instance::{Generation, Instance};
 pub use send::{mcast_groups, mcast_joined};

@@ -1,4 +1,5 @@
-//! Sends the messages of C callers. One above the limits gets `CS_ERR_INVALID_PARAM`, as in corosync.
+//! Sends the messages of `evs_mcast_joined` and `evs_mcast_groups`. An oversized message gives `CS_ERR_INVALID_PARAM`,
+//! as in corosync.
 
 use std::io::IoSlice;
 use std::sync::atomic::Ordering;
@@ -13,13 +14,13 @@ use crate::calls::groups_of;
 use crate::instance::{with, Generation, Instance};
 use crate::types::evs_group;
 
-/// Sends to the handle's groups. Entries of the array with an address and a length describe readable memory.
+/// Sends a message to the handle's groups. Each non-empty entry of `iov` must describe readable memory.
 pub unsafe fn mcast_joined<G: Generation>(handle: u64, guarantee: u32, iov: *const iovec, iov_len: usize) -> Status {
-    // SAFETY: this function's contract.
+    // SAFETY: the caller guarantees that the pointers are valid.
     guard_quick(|| with::<G>(handle, |instance| unsafe { send(instance, guarantee, None, iov, iov_len) }))
 }
 
-/// Sends to the given groups, joined or not. The array is as for [`mcast_joined`].
+/// Sends a message to the given groups, which need not be joined. `iov` is as for [`mcast_joined`].
 pub unsafe fn mcast_groups<G: Generation>(
     handle: u64,
     guarantee: u32,
@@ -29,7 +30,7 @@ pub unsafe fn mcast_groups<G: Generation>(
     iov_len: usize,
 ) -> Status {
     guard_quick(|| {
-        // SAFETY: this function's contract.
+        // SAFETY: the caller guarantees that the pointers are valid.
         with::<G>(handle, |instance| unsafe {
             match groups_of(groups, count) {
                 Ok(groups) => send(instance, guarantee, Some(&groups), iov, iov_len),
@@ -50,13 +51,13 @@ unsafe fn send<G: Generation>(
     iov_len: usize,
 ) -> Status {
     let send = |message: &[IoSlice<'_>], len| {
-        // The daemon adds the joined groups to the message.
+        // The daemon adds the names of the joined groups to the message, so they count against the size limit.
         if groups.is_none() && !request::evs_fits(instance.groups.load(Ordering::Relaxed), len) {
             return Err(Status::TooBig);
         }
         evs::send(&instance.connection, Guarantee::from_c(number), groups, message)
     };
-    // SAFETY: this function's contract.
+    // SAFETY: the caller guarantees that the pointers are valid.
     match unsafe { with_iovecs(iov, iov_len, send) } {
         Ok(()) => Status::Ok,
         Err(Status::TooBig) => Status::InvalidParam,

@@ -1,4 +1,4 @@
-//! Callbacks that know nodes by a structure: 0.70 and 0.71 to 0.74.
+//! The libevs callbacks of openais 0.70 to 0.74 (except 0.70.1), which identify nodes by a `struct evs_address`.
 
 use std::ffi::{c_int, c_void};
 use std::mem::MaybeUninit;
@@ -33,46 +33,48 @@ pub struct evs_callbacks_t {
     pub evs_confchg_fn: evs_confchg_fn_t,
 }
 
-/// Room for the longest list there is. It lies in the frame that calls back, which may not have
-/// anything to destroy.
-struct Room([MaybeUninit<evs_address>; NODES_MAX]);
+/// A buffer for the longest possible node list. It is a plain array, because the stack frame that runs a callback must
+/// have no destructors.
+struct AddressList([MaybeUninit<evs_address>; NODES_MAX]);
 
-impl Room {
+impl AddressList {
+    /// Converts a list of node ids to addresses in this buffer. Returns its start and the number of entries.
+    ///
     /// # Safety
     /// The list is readable.
     unsafe fn fill(&mut self, address: &impl Fn(u32) -> evs_address, list: List) -> (*mut evs_address, c_int) {
         let len = list.len.min(NODES_MAX);
-        for (at, place) in self.0.iter_mut().enumerate().take(len) {
-            // SAFETY: the caller's promise.
-            place.write(address(unsafe { list.start.add(at).read() }));
+        for (at, entry) in self.0.iter_mut().enumerate().take(len) {
+            // SAFETY: the caller guarantees that the pointers are valid.
+            entry.write(address(unsafe { list.start.add(at).read() }));
         }
         (self.0.as_mut_ptr().cast(), len as c_int)
     }
 }
 
 impl evs_callbacks_t {
-    /// Calls the function for a message of a node with this address.
+    /// Calls the client's delivery callback, with `source` as the sender.
     ///
     /// # Safety
     ///
     /// As `Generation::deliver`.
     pub unsafe fn on_message(self, mut source: evs_address, message: Message) {
         if let Some(call) = self.evs_deliver_fn {
-            // SAFETY: the program's function and, by the caller's promise, its arguments.
+            // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
             unsafe { call(&raw mut source, message.start, message.len as c_int) }
         }
     }
 
-    /// Calls the function for a configuration.
+    /// Calls the client's configuration change callback. `address` converts the node ids.
     ///
     /// # Safety
     ///
     /// As `Generation::deliver`.
     pub unsafe fn on_configuration(self, address: impl Fn(u32) -> evs_address, change: Configuration) {
         let Some(call) = self.evs_confchg_fn else { return };
-        let mut rooms = [const { Room([MaybeUninit::uninit(); NODES_MAX]) }; 3];
-        let [members, left, joined] = &mut rooms;
-        // SAFETY: by the caller's promise the lists are readable.
+        let mut buffers = [const { AddressList([MaybeUninit::uninit(); NODES_MAX]) }; 3];
+        let [members, left, joined] = &mut buffers;
+        // SAFETY: the caller guarantees that the lists are readable.
         let (members, left, joined) = unsafe {
             (
                 members.fill(&address, change.members),
@@ -80,7 +82,7 @@ impl evs_callbacks_t {
                 joined.fill(&address, change.joined),
             )
         };
-        // SAFETY: the program's function and lists that hold until it returns.
+        // SAFETY: the client supplied the callback, and the lists are valid until it returns.
         unsafe { call(members.0, members.1, left.0, left.1, joined.0, joined.1) }
     }
 }

@@ -1,30 +1,31 @@
-//! The three kinds of callbacks of this soname, and how nodes are named to them.
+//! Adapts the shared libevs implementation to `libevs.so.1`. Upstream used three callback ABIs under this soname, which
+//! differ in how they identify a node; this file converts node ids accordingly.
 
 use std::thread::LocalKey;
 
 use evensong_evs::openais;
-use evensong_evs::{Configuration, Generation, Instance, Message, Turn};
+use evensong_evs::{Configuration, Generation, Instance, Message, DispatchState};
 use evensong_proto::Status;
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 
 use crate::nodes::{self, address_of, in_addr_of, Nodes};
 use crate::{address, ipv4};
 
-/// The program's functions.
+/// The client's callbacks.
 #[derive(Clone, Copy)]
 pub enum Callbacks {
-    /// Nodes are addresses.
+    /// A node is a `struct in_addr`.
     InAddr(ipv4::evs_callbacks_t),
-    /// Nodes are structures.
+    /// A node is a `struct evs_address`.
     Address(address::evs_callbacks_t),
-    /// Nodes are ids.
+    /// A node is a node id.
     NodeId(openais::evs_callbacks_t),
 }
 
 static HANDLES: Handles<Instance<Callbacks>> = Handles::new();
 
 thread_local! {
-    static TURNS: Turns<Turn<Callbacks>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<Callbacks>> = const { DispatchSlots::new() };
 }
 
 impl Generation for Callbacks {
@@ -35,13 +36,13 @@ impl Generation for Callbacks {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Self>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>> {
+        &SLOTS
     }
 
     unsafe fn deliver(self, instance: &Instance<Self>, _: u64, message: Message) {
         match self {
-            // SAFETY: the caller's promise, for all three.
+            // SAFETY: the caller guarantees the pointers in the message.
             Callbacks::InAddr(calls) => unsafe { calls.on_message(in_addr_of(instance, message.node), message) },
             // SAFETY: as above.
             Callbacks::Address(calls) => unsafe { calls.on_message(address_of(instance, message.node), message) },
@@ -52,11 +53,11 @@ impl Generation for Callbacks {
 
     unsafe fn configuration(self, instance: &Instance<Self>, _: u64, change: Configuration) {
         if !matches!(self, Callbacks::NodeId(_)) {
-            // SAFETY: the caller's promise.
-            unsafe { nodes::meet(instance, &change) };
+            // SAFETY: the caller guarantees that the pointers are valid.
+            unsafe { nodes::refresh_if_unknown(instance, &change) };
         }
         match self {
-            // SAFETY: the caller's promise, for all three.
+            // SAFETY: the caller guarantees the pointers in the configuration.
             Callbacks::InAddr(calls) => unsafe { calls.on_configuration(|node| in_addr_of(instance, node), change) },
             // SAFETY: as above.
             Callbacks::Address(calls) => unsafe { calls.on_configuration(|node| address_of(instance, node), change) },
@@ -66,6 +67,6 @@ impl Generation for Callbacks {
     }
 
     fn initialized(instance: &Instance<Self>) {
-        nodes::ask(instance);
+        nodes::refresh(instance);
     }
 }

@@ -1,4 +1,4 @@
-//! Callbacks that know nodes by their IPv4 address: June 2005, 0.68, 0.69 and 0.70.1.
+//! The libevs callbacks of openais of June 2005, 0.68, 0.69 and 0.70.1, which identify nodes by their IPv4 addresses.
 
 use std::ffi::{c_int, c_void};
 
@@ -31,29 +31,29 @@ pub struct evs_callbacks_t {
 }
 
 impl evs_callbacks_t {
-    /// Calls the function for a message of a node with this address.
+    /// Calls the client's delivery callback, with `source` as the sender.
     ///
     /// # Safety
     ///
     /// As `Generation::deliver`.
     pub unsafe fn on_message(self, source: in_addr, message: Message) {
         if let Some(call) = self.evs_deliver_fn {
-            // SAFETY: the program's function and, by the caller's promise, its arguments.
+            // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
             unsafe { call(source, message.start, message.len as c_int) }
         }
     }
 
-    /// Calls the function for a configuration. An address is as wide as a node id, so the lists are
-    /// turned into lists of addresses where they lie.
+    /// Calls the client's configuration change callback. An IPv4 address has the size of a node id, so the lists are
+    /// converted in place.
     ///
     /// # Safety
     ///
     /// As `Generation::deliver`.
     pub unsafe fn on_configuration(self, address: impl Fn(u32) -> in_addr, change: Configuration) {
         let Some(call) = self.evs_confchg_fn else { return };
-        let turned = |list: List| {
+        let convert = |list: List| {
             for at in 0..list.len {
-                // SAFETY: by the caller's promise the list is that long, and ours to write to.
+                // SAFETY: the caller guarantees that the list has this length and is writable.
                 unsafe {
                     let entry = list.start.add(at);
                     entry.write(address(entry.read()).s_addr);
@@ -61,8 +61,8 @@ impl evs_callbacks_t {
             }
             (list.start.cast::<in_addr>(), list.len as c_int)
         };
-        let (members, left, joined) = (turned(change.members), turned(change.left), turned(change.joined));
-        // SAFETY: the program's function and lists that hold until it returns.
+        let (members, left, joined) = (convert(change.members), convert(change.left), convert(change.joined));
+        // SAFETY: the client supplied the callback, and the lists are valid until it returns.
         unsafe { call(members.0, members.1, left.0, left.1, joined.0, joined.1) }
     }
 }

@@ -1,6 +1,8 @@
-//! `libevs.so.1` of openais, June 2005 to 0.78: entry points only. What they do, and the rules for
-//! pointers, is in `ffi/evs/shared`. Three kinds of callbacks share this soname, see `release`; in the
-//! signatures here nodes are addresses, as in the first.
+//! The C entry points of `libevs.so.1` (openais, June 2005 to 0.78). The implementation and the pointer rules are in
+//! `ffi/evs/shared`.
+//!
+//! Upstream used three callback ABIs under this soname; see `release.rs`. The signatures here are those of the first,
+//! in which a node is an IPv4 address.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/evs/shared")]
@@ -12,7 +14,7 @@ mod nodes;
 mod release;
 
 use std::ffi::c_int;
-// A number of nodes: `int`, in the last of the headers `unsigned int`.
+// A count of nodes. The generated headers replace this name with `int`, or `unsigned int` from openais 0.75 on.
 use std::ffi::c_int as evs_count;
 use std::mem::MaybeUninit;
 
@@ -20,7 +22,7 @@ use evensong_evs::openais::{self, evs_dispatch_t, evs_error_t};
 use evensong_evs::types::*;
 use evensong_types::number;
 use evensong_types::openais::length;
-// A node: `struct in_addr`, `struct evs_address` or `unsigned int` in the headers.
+// A node. The generated headers replace this name with `struct in_addr`, `struct evs_address` or `unsigned int`.
 use libc::in_addr as evs_node;
 use libc::iovec;
 
@@ -36,12 +38,12 @@ use release::Naming;
 #[no_mangle]
 pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t) -> evs_error_t {
     let Some(naming) = release::naming() else { return evs_error_t::EVS_ERR_NOT_SUPPORTED };
-    // SAFETY: the program's pointers; its environment declares the type of the callbacks.
+    // SAFETY: the client passes valid pointers, and the environment variable gives the callback type.
     unsafe { initialize(handle, callbacks, naming) }
 }
 
 unsafe fn initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t, naming: Naming) -> evs_error_t {
-    // SAFETY: NULL or the program's callbacks, of the type that `naming` says.
+    // SAFETY: `callbacks` is NULL or points to the callback structure that `naming` selects.
     let callbacks = unsafe {
         match naming {
             Naming::InAddr => Callbacks::InAddr(callbacks.as_ref().copied().unwrap_or_default()),
@@ -55,7 +57,7 @@ unsafe fn initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t,
             }
         }
     };
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     evs_error_t::from_status(unsafe { evensong_evs::initialize(handle, callbacks) })
 }
 
@@ -69,7 +71,7 @@ pub extern "C" fn evs_finalize(handle: evs_handle_t) -> evs_error_t {
 /// the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn evs_fd_get(handle: evs_handle_t, fd: *mut c_int) -> evs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     evs_error_t::from_status(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
 }
 
@@ -89,14 +91,14 @@ pub extern "C-unwind" fn evs_dispatch(
 /// Joins groups, at most 50 per call. A handle can be a member of any number of groups.
 #[no_mangle]
 pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     evs_error_t::from_status(unsafe { evensong_evs::join::<Callbacks>(handle, groups, length(group_cnt)) })
 }
 
 /// Leaves groups, stopping at the first one that the handle has not joined.
 #[no_mangle]
 pub unsafe extern "C" fn evs_leave(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     evs_error_t::from_status(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, length(group_cnt)) })
 }
 
@@ -111,7 +113,7 @@ pub unsafe extern "C" fn evs_mcast_joined(
     iovec: *mut iovec,
     iov_len: c_int,
 ) -> evs_error_t {
-    // SAFETY: arguments of a C call are initialized; the program's pointer.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or a valid pointer.
     evs_error_t::from_status(unsafe {
         evensong_evs::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len))
     })
@@ -131,7 +133,7 @@ pub unsafe extern "C" fn evs_mcast_groups(
     iov_len: c_int,
 ) -> evs_error_t {
     let (group_cnt, iov_len) = (length(group_cnt), length(iov_len));
-    // SAFETY: arguments of a C call are initialized; the program's pointers.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or valid pointers.
     evs_error_t::from_status(unsafe {
         evensong_evs::mcast_groups::<Callbacks>(handle, number(guarantee), groups, group_cnt, iovec, iov_len)
     })
@@ -148,9 +150,9 @@ pub unsafe extern "C" fn evs_membership_get(
     member_list_entries: *mut evs_count,
 ) -> evs_error_t {
     let (list, entries) = (member_list, member_list_entries);
-    // Handles know what their callbacks are; the environment may have changed since.
+    // Take the ABI from the handle, because the environment may have changed since `evs_initialize`.
     evs_error_t::from_status(match evensong_evs::callbacks::<Callbacks>(handle) {
-        // SAFETY: the program's pointers, for all three.
+        // SAFETY: the client passes NULL or valid pointers, of the types that its ABI has.
         Ok(Callbacks::InAddr(_)) => unsafe {
             evensong_evs::membership::<Callbacks, _, _>(handle, local_addr, list, entries, in_addr_of)
         },

@@ -1,8 +1,8 @@
-//! The addresses of the nodes, which programs of the first releases know them by.
+//! A cache of node addresses for clients of early openais, which identify nodes by address instead of by id.
 //!
-//! The daemon tells them when a handle is made, and again when a configuration names a node that
-//! is not among them. A node whose address nobody knows gets its id for one: an id that nobody
-//! chose is the node's IPv4 address as a number.
+//! The library fetches the addresses from the daemon when a handle is created, and again when a configuration change
+//! contains an unknown node. If an address is still unknown, the node id is used as an IPv4 address, because an
+//! automatically generated node id is the node's IPv4 address.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -17,17 +17,17 @@ use parking_lot::Mutex;
 
 use crate::generation::Callbacks;
 
-/// What a handle knows.
+/// The address cache of one handle.
 #[derive(Default)]
 pub struct Nodes {
     known: Mutex<BTreeMap<u32, IpAddr>>,
-    /// The node whose IPv4 address was wanted last, and behind it that address; 0: none. Messages come in runs of
-    /// one sender, and looking each up costs a tenth of a small message.
+    /// The last IPv4 lookup: the node id in the high 32 bits and the address in the low 32 bits, or 0. Consecutive
+    /// messages often have the same sender, and a map lookup for each adds a tenth to the cost of a small message.
     last: AtomicU64,
 }
 
-/// Asks the daemon. Without an answer everything stays as it was.
-pub fn ask(instance: &Instance<Callbacks>) {
+/// Fetches the addresses from the daemon. If the request fails, the cache stays unchanged.
+pub fn refresh(instance: &Instance<Callbacks>) {
     let Ok((Status::Ok, body)) = instance.call(request::kind::EVS_ADDRESSES, &[]) else { return };
     let Ok(addresses) = reply::decode_evs_addresses(&body) else { return };
     if let Some(mut nodes) = instance.connection.lock(&instance.extras.known) {
@@ -36,18 +36,18 @@ pub fn ask(instance: &Instance<Callbacks>) {
     }
 }
 
-/// Makes sure that the nodes of a configuration are known, if they can be.
+/// Refreshes the cache if a configuration change contains a node that is not in it.
 ///
 /// # Safety
-/// Its lists are readable.
-pub unsafe fn meet(instance: &Instance<Callbacks>, change: &Configuration) {
+/// The lists of `change` are readable.
+pub unsafe fn refresh_if_unknown(instance: &Instance<Callbacks>, change: &Configuration) {
     guard(|| {
-        let strangers = [change.members, change.left, change.joined].into_iter().any(|list| {
-            // SAFETY: the caller's promise.
+        let has_unknown = [change.members, change.left, change.joined].into_iter().any(|list| {
+            // SAFETY: the caller guarantees that the pointers are valid.
             (0..list.len).any(|at| known(instance, unsafe { list.start.add(at).read() }).is_none())
         });
-        if strangers {
-            ask(instance);
+        if has_unknown {
+            refresh(instance);
         }
         Status::Ok
     });
@@ -57,7 +57,8 @@ fn known(instance: &Instance<Callbacks>, node: u32) -> Option<IpAddr> {
     instance.connection.lock(&instance.extras.known)?.get(&node).copied()
 }
 
-/// The IPv4 address of a node. IPv6 did not exist for programs that ask for this.
+/// Returns the IPv4 address of a node. These clients do not support IPv6, so a node with an IPv6 address is treated as
+/// unknown.
 pub fn in_addr_of(instance: &Instance<Callbacks>, node: u32) -> in_addr {
     let last = instance.extras.last.load(Ordering::Relaxed);
     if last >> 32 == u64::from(node) && last != 0 {
@@ -74,7 +75,7 @@ pub fn in_addr_of(instance: &Instance<Callbacks>, node: u32) -> in_addr {
     in_addr { s_addr: address.to_be() }
 }
 
-/// Id and address of a node.
+/// Returns the id and address of a node.
 pub fn address_of(instance: &Instance<Callbacks>, node: u32) -> evs_address {
     let mut addr = [0; 16];
     let family = match known(instance, node).unwrap_or_else(|| Ipv4Addr::from(node).into()) {

@@ -1,12 +1,12 @@
-//! The release of openais that a program was built for.
+//! Selects the callback ABI by the openais release that a client was built for.
 //!
-//! Under this one soname the callbacks changed twice, and nothing in a program tells which it has.
-//! Those of the first releases are the default; for the others the environment says it:
-//! `EVENSONG_EVS1_RELEASE=0.74`.
+//! Upstream changed the callbacks twice without changing the soname `libevs.so.1`, and the library cannot detect which
+//! form a client uses. The oldest form is the default. For the others, the user names the release in the environment,
+//! as in `EVENSONG_EVS1_RELEASE=0.74`.
 
 use evensong_connection::secure_env;
 
-/// How callbacks name a node.
+/// How callbacks identify a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Naming {
     /// `struct in_addr`
@@ -17,7 +17,7 @@ pub enum Naming {
     NodeId,
 }
 
-/// What the environment says; `None` when that is no release with this library.
+/// Reads `EVENSONG_EVS1_RELEASE`. Returns `None` if it names no release with this soname.
 pub fn naming() -> Option<Naming> {
     match secure_env(c"EVENSONG_EVS1_RELEASE") {
         None => Some(Naming::InAddr),
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_release_has_one_naming_and_others_none() {
+    fn only_known_releases_select_a_naming() {
         let of = |release: &str| of_release(release.as_bytes());
         assert_eq!([of("2005"), of("0.70.1")], [Some(Naming::InAddr); 2]);
         assert_eq!([of("0.70"), of("0.74")], [Some(Naming::Address); 2]);

@@ -1,5 +1,5 @@
-//! `libevs.so.2` of openais 0.79 to corosync 0.94: entry points only. What they do, and the rules for
-//! pointers, is in `ffi/evs/shared`.
+//! The C entry points of `libevs.so.2` (openais 0.79 to corosync 0.94). The implementation and the pointer rules are in
+//! `ffi/evs/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/evs/shared")]
@@ -27,9 +27,9 @@ pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *m
     if let Err(status) = NUMBERING.select() {
         return evs_error_t::from_status(status);
     }
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     evs_error_t::from_status(unsafe { evensong_evs::initialize(handle, callbacks) })
 }
 
@@ -43,7 +43,7 @@ pub extern "C" fn evs_finalize(handle: evs_handle_t) -> evs_error_t {
 /// the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn evs_fd_get(handle: evs_handle_t, fd: *mut c_int) -> evs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     evs_error_t::from_status(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
 }
 
@@ -63,14 +63,14 @@ pub extern "C-unwind" fn evs_dispatch(
 /// Joins groups, at most 50 per call. A handle can be a member of any number of groups.
 #[no_mangle]
 pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     evs_error_t::from_status(unsafe { evensong_evs::join::<Callbacks>(handle, groups, length(group_cnt)) })
 }
 
 /// Leaves groups, stopping at the first one that the handle has not joined.
 #[no_mangle]
 pub unsafe extern "C" fn evs_leave(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     evs_error_t::from_status(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, length(group_cnt)) })
 }
 
@@ -85,7 +85,7 @@ pub unsafe extern "C" fn evs_mcast_joined(
     iovec: *mut iovec,
     iov_len: c_int,
 ) -> evs_error_t {
-    // SAFETY: arguments of a C call are initialized; the program's pointer.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or a valid pointer.
     evs_error_t::from_status(unsafe {
         evensong_evs::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len))
     })
@@ -105,7 +105,7 @@ pub unsafe extern "C" fn evs_mcast_groups(
     iov_len: c_int,
 ) -> evs_error_t {
     let (group_cnt, iov_len) = (length(group_cnt), length(iov_len));
-    // SAFETY: arguments of a C call are initialized; the program's pointers.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or valid pointers.
     evs_error_t::from_status(unsafe {
         evensong_evs::mcast_groups::<Callbacks>(handle, number(guarantee), groups, group_cnt, iovec, iov_len)
     })
@@ -122,7 +122,7 @@ pub unsafe extern "C" fn evs_membership_get(
     member_list_entries: *mut c_uint,
 ) -> evs_error_t {
     let same = |_: &_, node| node;
-    // SAFETY: the program's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     evs_error_t::from_status(unsafe {
         evensong_evs::membership::<Callbacks, _, _>(handle, local_nodeid, member_list, member_list_entries, same)
     })

@@ -1,14 +1,14 @@
-//! `libevs.so.3` of corosync 0.95 and April 2009: entry points only. The implementation and the rules for pointers
-//! are in `ffi/evs/shared`.
+//! The C entry points of `libevs.so.3` (corosync 0.95 and the development version of April 2009). The implementation
+//! and the pointer rules are in `ffi/evs/shared`.
 //!
-//! Lengths and counts changed from `int` to `size_t` under this soname. Both forms work: callbacks get `size_t`
-//! values that fit an `int`, and only the low 32 bits of a client's counts are used.
+//! Lengths and counts changed from `int` to `size_t` under this soname. Both forms work: callbacks get `size_t` values
+//! that fit an `int`, and only the low 32 bits of a client's counts are used.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/evs/shared")]
 
 use std::ffi::{c_int, c_uint};
-// The headers replace these names with the types of their release.
+// Each generated header replaces these names with the types of its release.
 use std::ffi::{c_int as evs_count, c_uint as evs_capacity};
 use std::mem::MaybeUninit;
 
@@ -26,9 +26,9 @@ type Callbacks = evs_callbacks_t;
 /// Returns `CS_ERR_TRY_AGAIN` if the daemon is not running.
 #[no_mangle]
 pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_evs::initialize(handle, callbacks) })
 }
 
@@ -42,7 +42,7 @@ pub extern "C" fn evs_finalize(handle: evs_handle_t) -> cs_error_t {
 /// the connection is lost. Do not read from it or close it.
 #[no_mangle]
 pub unsafe extern "C" fn evs_fd_get(handle: evs_handle_t, fd: *mut c_int) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
 }
 
@@ -56,7 +56,7 @@ pub extern "C-unwind" fn evs_dispatch(
 ) -> cs_error_t {
     // SAFETY: arguments of a C call are initialized.
     let flag = unsafe { number(dispatch_types) };
-    // The modes are those of openais, numbered from 1.
+    // This version has the dispatch modes of openais, but numbers them from 1 instead of 0.
     let mode = openais::mode(flag.wrapping_sub(1));
     cs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, mode))
 }
@@ -64,14 +64,14 @@ pub extern "C-unwind" fn evs_dispatch(
 /// Joins groups, at most 50 per call. A handle can be a member of any number of groups.
 #[no_mangle]
 pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *const evs_group, group_cnt: evs_count) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_evs::join::<Callbacks>(handle, groups, length(group_cnt)) })
 }
 
 /// Leaves groups, stopping at the first one that the handle has not joined.
 #[no_mangle]
 pub unsafe extern "C" fn evs_leave(handle: evs_handle_t, groups: *const evs_group, group_cnt: evs_count) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, length(group_cnt)) })
 }
 
@@ -86,7 +86,7 @@ pub unsafe extern "C" fn evs_mcast_joined(
     iovec: *const iovec,
     iov_len: c_int,
 ) -> cs_error_t {
-    // SAFETY: arguments of a C call are initialized; the program's pointer.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe {
         evensong_evs::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, length(iov_len))
     })
@@ -106,7 +106,7 @@ pub unsafe extern "C" fn evs_mcast_groups(
     iov_len: c_int,
 ) -> cs_error_t {
     let (group_cnt, iov_len) = (length(group_cnt), length(iov_len));
-    // SAFETY: arguments of a C call are initialized; the program's pointers.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or valid pointers.
     cs_error_t::from_status(unsafe {
         evensong_evs::mcast_groups::<Callbacks>(handle, number(guarantee), groups, group_cnt, iovec, iov_len)
     })
@@ -123,7 +123,7 @@ pub unsafe extern "C" fn evs_membership_get(
     member_list_entries: *mut evs_capacity,
 ) -> cs_error_t {
     let same = |_: &_, node| node;
-    // SAFETY: the program's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     cs_error_t::from_status(unsafe {
         evensong_evs::membership::<Callbacks, _, _>(handle, local_nodeid, member_list, member_list_entries, same)
     })

@@ -1,23 +1,24 @@
-//! How the callbacks of this generation are called.
+//! Adapts the shared libevs implementation to `libevs.so.4`, which has two callback ABIs. `Generation` is the trait for
+//! one ABI version of the library.
 
 use std::thread::LocalKey;
 
 use evensong_connection::secure_env;
-use evensong_evs::{early, Configuration, Generation, Instance, Message, Turn};
+use evensong_evs::{early, Configuration, Generation, Instance, Message, DispatchState};
 use evensong_proto::Status;
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 
 use crate::hint::FirstCall;
 use crate::types::{evs_callbacks_t, evs_ring_id};
 
-/// The callbacks gained a handle and a ring id in corosync 0.100, without a new soname.
+/// The client's callbacks. They gained a handle and a ring id in corosync 0.100, without a new soname.
 #[derive(Clone, Copy)]
 pub enum Callbacks {
     Current(evs_callbacks_t),
     Early(early::evs_callbacks_t),
 }
 
-/// The release that the user has named; empty if none.
+/// The value of `EVENSONG_EVS4_RELEASE`, which names the release that the client was built for; empty if unset.
 pub fn release() -> Vec<u8> {
     secure_env(c"EVENSONG_EVS4_RELEASE").unwrap_or_default()
 }
@@ -36,7 +37,7 @@ static FIRST_MESSAGE: FirstCall = FirstCall::new();
 static FIRST_CONFIGURATION: FirstCall = FirstCall::new();
 
 thread_local! {
-    static TURNS: Turns<Turn<Callbacks>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<Callbacks>> = const { DispatchSlots::new() };
 }
 
 impl Generation for Callbacks {
@@ -48,18 +49,18 @@ impl Generation for Callbacks {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Self>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>> {
+        &SLOTS
     }
 
     unsafe fn deliver(self, _: &Instance<Self>, handle: u64, message: Message) {
         let callbacks = match self {
             Callbacks::Current(callbacks) => callbacks,
-            // SAFETY: the caller's promise.
+            // SAFETY: the caller guarantees that the pointers are valid.
             Callbacks::Early(callbacks) => return unsafe { callbacks.on_message(message) },
         };
         if let Some(call) = callbacks.evs_deliver_fn {
-            // SAFETY: the program's function and, by the caller's promise, its arguments.
+            // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
             FIRST_MESSAGE.run(|| unsafe { call(handle, message.node, message.start, message.len) });
         }
     }
@@ -67,13 +68,13 @@ impl Generation for Callbacks {
     unsafe fn configuration(self, _: &Instance<Self>, handle: u64, change: Configuration) {
         let callbacks = match self {
             Callbacks::Current(callbacks) => callbacks,
-            // SAFETY: the caller's promise.
+            // SAFETY: the caller guarantees that the pointers are valid.
             Callbacks::Early(callbacks) => return unsafe { callbacks.on_configuration(change) },
         };
         let Some(call) = callbacks.evs_confchg_fn else { return };
         let ring = evs_ring_id { nodeid: change.ring.rep.0, seq: change.ring.seq };
         let Configuration { members, left, joined, .. } = change;
-        // SAFETY: the program's function and, by the caller's promise, its arguments.
+        // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
         FIRST_CONFIGURATION.run(|| unsafe {
             call(handle, members.start, members.len, left.start, left.len, joined.start, joined.len, &raw const ring);
         });

@@ -1,7 +1,8 @@
-//! Points to `EVENSONG_EVS4_RELEASE` when a program crashes in its first callback.
+//! Prints a hint about `EVENSONG_EVS4_RELEASE` when a program crashes in its first callback.
 //!
-//! Nothing in a program tells the callbacks of corosync 0.96 to 0.99 from the later ones, so a warning in advance would
-//! also reach correct programs. An early callback takes the handle for a pointer, and crashes at its first call.
+//! The library cannot distinguish the callbacks of corosync 0.96 to 0.99 from the later ones, so a warning in advance
+//! would also reach correct programs. The older callbacks have no handle parameter. When they are called with the later
+//! arguments, they use an integer as a pointer and crash on their first call.
 
 use std::ffi::c_int;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -20,7 +21,8 @@ impl FirstCall {
         FirstCall(AtomicBool::new(true))
     }
 
-    /// Runs a callback, which may leave by `longjmp`. A program's own handler of `SIGSEGV` is left alone.
+    /// Runs a callback, which may leave through `longjmp`. A `SIGSEGV` handler that the program installed is not
+    /// replaced.
     #[inline]
     pub fn run(&self, callback: impl FnOnce()) {
         let is_first = self.0.load(Relaxed) && self.0.swap(false, Relaxed);
@@ -48,7 +50,8 @@ fn replace_handler(old: sighandler_t, new: sighandler_t) -> bool {
     }
 }
 
-/// The signal is delivered again on return, with its default action and the context of the crash.
+/// Prints the hint and raises the signal again. It is delivered when the handler returns, with its default action and
+/// the context of the crash.
 extern "C" fn on_crash(signal: c_int) {
     // SAFETY: both functions are async-signal-safe, and the text is static.
     unsafe {

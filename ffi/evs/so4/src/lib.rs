@@ -1,5 +1,5 @@
-//! `libevs.so.4`: extended virtual synchrony, entry points only. What they do, and the rules for
-//! pointers, is in `ffi/evs/shared`.
+//! The C entry points of `libevs.so.4`, the extended virtual synchrony library of corosync 1. The implementation and
+//! the pointer rules are in `ffi/evs/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/evs/shared")]
@@ -33,20 +33,20 @@ use types::*;
 #[no_mangle]
 pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t) -> cs_error_t {
     let callbacks = match generation::is_early() {
-        // SAFETY: NULL or the callbacks.
+        // SAFETY: the client passes NULL or a valid callback structure.
         Some(false) => Callbacks::Current(unsafe { callbacks.as_ref() }.copied().unwrap_or_default()),
-        // SAFETY: the program's pointers; its environment declares the type of the callbacks.
+        // SAFETY: the client passes valid pointers, and the environment variable gives the callback type.
         Some(true) => return unsafe { initialize_early(handle, callbacks.cast()) },
         None => return cs_error_t::CS_ERR_NOT_SUPPORTED,
     };
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_evs::initialize(handle, callbacks) })
 }
 
 unsafe fn initialize_early(handle: *mut evs_handle_t, callbacks: *mut early::evs_callbacks_t) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = Callbacks::Early(unsafe { callbacks.as_ref() }.copied().unwrap_or_default());
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_evs::initialize(handle, callbacks) })
 }
 
@@ -67,7 +67,7 @@ pub extern "C" fn evs_finalize(handle: evs_handle_t) -> cs_error_t {
 /// it.
 #[no_mangle]
 pub unsafe extern "C" fn evs_fd_get(handle: evs_handle_t, fd: *mut c_int) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_evs::fd_get::<Callbacks>(handle, fd) })
 }
 
@@ -77,7 +77,7 @@ pub unsafe extern "C" fn evs_fd_get(handle: evs_handle_t, fd: *mut c_int) -> cs_
 /// `evs_context_set`.
 #[no_mangle]
 pub unsafe extern "C" fn evs_context_get(handle: evs_handle_t, context: *mut *mut c_void) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_evs::context_get::<Callbacks>(handle, context) })
 }
 
@@ -112,9 +112,9 @@ pub extern "C-unwind" fn evs_dispatch(
     let mode = match unsafe { number(dispatch_types) } {
         1 => Mode::One,
         2 => Mode::All,
-        // The original had no flag 4; programs built with today's headers do.
+        // Corosync's libevs had no CS_DISPATCH_ONE_NONBLOCKING, but clients built with the current headers can pass it.
         4 => Mode::OneNonblocking,
-        // Any other acts as blocking, as in the original.
+        // Any other value acts as blocking, as in corosync.
         _ => Mode::Blocking,
     };
     cs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, mode))
@@ -132,7 +132,7 @@ pub extern "C-unwind" fn evs_dispatch(
 /// - `CS_ERR_NO_RESOURCES`: The handle would be in more than 32766 groups.
 #[no_mangle]
 pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *const evs_group, group_cnt: usize) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_evs::join::<Callbacks>(handle, groups, group_cnt) })
 }
 
@@ -146,7 +146,7 @@ pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *const evs_group
 ///   entry, and none after it.
 #[no_mangle]
 pub unsafe extern "C" fn evs_leave(handle: evs_handle_t, groups: *const evs_group, group_cnt: usize) -> cs_error_t {
-    // SAFETY: the program's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe { evensong_evs::leave::<Callbacks>(handle, groups, group_cnt) })
 }
 
@@ -169,7 +169,7 @@ pub unsafe extern "C" fn evs_mcast_joined(
     iovec: *const iovec,
     iov_len: c_uint,
 ) -> cs_error_t {
-    // SAFETY: arguments of a C call are initialized; the program's pointer.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or a valid pointer.
     cs_error_t::from_status(unsafe {
         evensong_evs::mcast_joined::<Callbacks>(handle, number(guarantee), iovec, iov_len as usize)
     })
@@ -196,7 +196,7 @@ pub unsafe extern "C" fn evs_mcast_groups(
     iov_len: c_uint,
 ) -> cs_error_t {
     let iov_len = iov_len as usize;
-    // SAFETY: arguments of a C call are initialized; the program's pointers.
+    // SAFETY: arguments of a C call are initialized, and the client passes NULL or valid pointers.
     cs_error_t::from_status(unsafe {
         evensong_evs::mcast_groups::<Callbacks>(handle, number(guarantee), groups, group_cnt, iovec, iov_len)
     })
@@ -214,7 +214,7 @@ pub unsafe extern "C" fn evs_membership_get(
     member_list: *mut c_uint,
     member_list_entries: *mut usize,
 ) -> cs_error_t {
-    // SAFETY: the program's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     cs_error_t::from_status(unsafe {
         evensong_evs::membership::<Callbacks, _, _>(
             handle,

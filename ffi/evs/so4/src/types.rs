@@ -1,10 +1,10 @@
-//! Types of `corosync/evs.h` that other generations do not have, or have otherwise.
+//! The C types of `corosync/evs.h` that are new or different in `libevs.so.4`.
 
 use std::ffi::{c_uint, c_ulonglong, c_void};
 
 pub use evensong_evs::types::*;
 
-/// `evs_handle_t` as `corosync/hdb.h` names it; callbacks use that name.
+/// The name that `corosync/hdb.h` has for the type of `evs_handle_t`. The callbacks are declared with it.
 pub type hdb_handle_t = u64;
 
 /// Ring id.

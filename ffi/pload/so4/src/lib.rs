@@ -1,10 +1,11 @@
-//! `libpload.so.4` of corosync 1: the load test. All nodes send, and say in their logs how fast that was.
+//! `libpload.so.4`, the load generator library of corosync 1. It starts a test in which every node sends messages and
+//! logs the throughput.
 //!
-//! Rules for pointers: a pointer is NULL or leads to what its type says, readable and, where the function answers
-//! through it, writable, for the time of the call.
+//! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
+//! and output pointers are writable.
 
 #![allow(non_camel_case_types)]
-#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in the head of this file")]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are at the top of this file")]
 
 use std::ffi::{c_int, c_uint};
 use std::thread::LocalKey;
@@ -13,9 +14,9 @@ use evensong_connection::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::pload::Request;
 use evensong_proto::Status;
-use evensong_runtime::arguments::{answer, done, status};
-use evensong_runtime::control::{Instance, Library, Turn};
-use evensong_runtime::{guard, Handles, Turns};
+use evensong_runtime::arguments::{output, to_result, status};
+use evensong_runtime::control::{Instance, Library, DispatchState};
+use evensong_runtime::{guard, Handles, DispatchSlots};
 use evensong_types::openais;
 
 /// Connection handle from `pload_initialize`. 0 is never valid.
@@ -54,7 +55,7 @@ pub enum pload_error_t {
 }
 
 impl pload_error_t {
-    /// The code for a status.
+    /// Converts a status to the closest code in this enum.
     fn from_status(status: Status) -> pload_error_t {
         match openais::error_number(status.code()) {
             1 => pload_error_t::PLOAD_OK,
@@ -87,7 +88,7 @@ struct Pload;
 static HANDLES: Handles<Instance<Pload>> = Handles::new();
 
 thread_local! {
-    static TURNS: Turns<Turn<Pload>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<Pload>> = const { DispatchSlots::new() };
 }
 
 impl Library for Pload {
@@ -100,8 +101,8 @@ impl Library for Pload {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Pload>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Pload>>> {
+        &SLOTS
     }
 
     fn call(_: &Instance<Pload>, _: ControlEvent) -> Option<((), Box<()>)> {
@@ -120,8 +121,8 @@ pub unsafe extern "C" fn pload_initialize(
     let _ = callbacks;
     let absent = |error| if error == Status::Library { Status::TryAgain } else { error };
     let connect = || Instance::<Pload>::initialize(()).map_err(absent);
-    // SAFETY: NULL is refused, else writable.
-    pload_error_t::from_status(status(|| unsafe { answer(handle, connect) }))
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    pload_error_t::from_status(status(|| unsafe { output(handle, connect) }))
 }
 
 /// Closes the connection and invalidates the handle. A running test continues.
@@ -134,8 +135,8 @@ pub extern "C" fn pload_finalize(handle: pload_handle_t) -> pload_error_t {
 #[no_mangle]
 pub unsafe extern "C" fn pload_fd_get(handle: pload_handle_t, fd: *mut c_int) -> pload_error_t {
     let descriptor = || Ok(Instance::<Pload>::get(handle)?.connection.fd());
-    // SAFETY: NULL is refused, else writable.
-    pload_error_t::from_status(status(|| unsafe { answer(fd, descriptor) }))
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    pload_error_t::from_status(status(|| unsafe { output(fd, descriptor) }))
 }
 
 /// Makes every node send `msg_count` messages of `msg_size` bytes (at most 1000000), and returns
@@ -147,7 +148,7 @@ pub unsafe extern "C" fn pload_fd_get(handle: pload_handle_t, fd: *mut c_int) ->
 pub extern "C" fn pload_start(handle: pload_handle_t, code: c_uint, msg_count: c_uint, msg_size: c_uint) -> c_uint {
     let _ = code;
     let start = Request::Start { count: msg_count, size: msg_size };
-    pload_error_t::from_status(status(|| done(Instance::<Pload>::get(handle)?.tell(start)))) as c_uint
+    pload_error_t::from_status(status(|| to_result(Instance::<Pload>::get(handle)?.execute(start)))) as c_uint
 }
 
 #[cfg(not(test))]

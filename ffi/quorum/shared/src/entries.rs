@@ -1,12 +1,13 @@
-// Entry points that every libquorum has. A library includes this file in its `lib.rs`, with `FLAGS` (the last
-// dispatch flag that it knows) and `FINALIZED` in scope. What pointers may be is said in `ffi/quorum/shared/src/lib.rs`.
+// The C entry points that every version of libquorum has. Each library includes this file in its `lib.rs`, and defines
+// `FLAGS` (the highest dispatch flag that it accepts) and `FINALIZED` (the result of a dispatch call whose handle is
+// finalized). The pointer rules are in `ffi/quorum/shared/src/lib.rs`.
 
 /// Closes a connection to the quorum service.
 ///
 /// Invalidates the handle and its descriptor, and discards pending notifications.
 #[no_mangle]
 pub extern "C" fn quorum_finalize(handle: quorum_handle_t) -> cs_error_t {
-    status(|| done(Instance::<Quorum>::finalize(handle)))
+    status(|| to_result(Instance::<Quorum>::finalize(handle)))
 }
 
 /// Gets a file descriptor to poll for events.
@@ -16,8 +17,8 @@ pub extern "C" fn quorum_finalize(handle: quorum_handle_t) -> cs_error_t {
 /// close it.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_fd_get(handle: quorum_handle_t, fd: *mut c_int) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(fd, || Ok(Instance::<Quorum>::get(handle)?.connection.fd())) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(fd, || Ok(Instance::<Quorum>::get(handle)?.connection.fd())) })
 }
 
 /// Delivers pending events to their callbacks.
@@ -42,7 +43,7 @@ pub extern "C-unwind" fn quorum_dispatch(
     if !(1..=FLAGS as u32).contains(&flags) {
         return cs_error_t::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: the pointers in a call are valid until the closure returns.
+    // SAFETY: the dispatch loop keeps the callback's arguments valid until the closure returns.
     cs_error_t::from_status(dispatch::<Quorum>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
@@ -57,8 +58,8 @@ pub unsafe extern "C" fn quorum_getquorate(handle: quorum_handle_t, quorate: *mu
         Answer::Quorate { quorate } => Ok(c_int::from(quorate)),
         Answer::Provider { .. } => Err(Status::Library),
     };
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(quorate, ask) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(quorate, ask) })
 }
 
 /// Subscribes to quorum notifications.
@@ -72,7 +73,7 @@ pub unsafe extern "C" fn quorum_getquorate(handle: quorum_handle_t, quorate: *mu
 /// - `CS_ERR_EXIST`: The handle is already tracking changes.
 #[no_mangle]
 pub extern "C" fn quorum_trackstart(handle: quorum_handle_t, flags: c_uint) -> cs_error_t {
-    status(|| done(Instance::<Quorum>::get(handle)?.tell(Request::TrackStart { flags })))
+    status(|| to_result(Instance::<Quorum>::get(handle)?.execute(Request::TrackStart { flags })))
 }
 
 /// Unsubscribes from quorum notifications.
@@ -80,7 +81,7 @@ pub extern "C" fn quorum_trackstart(handle: quorum_handle_t, flags: c_uint) -> c
 /// Reverses `quorum_trackstart`. The call succeeds even if the handle is not tracking.
 #[no_mangle]
 pub extern "C" fn quorum_trackstop(handle: quorum_handle_t) -> cs_error_t {
-    status(|| done(Instance::<Quorum>::get(handle)?.tell(Request::TrackStop)))
+    status(|| to_result(Instance::<Quorum>::get(handle)?.execute(Request::TrackStop)))
 }
 
 /// Sets the context pointer of a handle.
@@ -101,13 +102,13 @@ pub extern "C" fn quorum_context_set(handle: quorum_handle_t, context: *const c_
 /// `quorum_context_set`.
 #[no_mangle]
 pub unsafe extern "C" fn quorum_context_get(handle: quorum_handle_t, context: *mut *const c_void) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
     status(|| unsafe {
-        answer(context, || Ok(Instance::<Quorum>::get(handle)?.context.load(Ordering::Relaxed).cast_const()))
+        output(context, || Ok(Instance::<Quorum>::get(handle)?.context.load(Ordering::Relaxed).cast_const()))
     })
 }
 
-/// Runs the body of an entry point inside the guard.
+/// Runs the body of an entry point with panics caught and thread cancellation disabled.
 fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
     cs_error_t::from_status(arguments::status(body))
 }

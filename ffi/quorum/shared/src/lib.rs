@@ -1,12 +1,12 @@
-//! Members and quorum for C programs: all that the `libquorum` of every generation does alike.
+//! Membership and quorum for C clients: the implementation that all versions of `libquorum` share.
 //!
-//! The generations differ in how a program begins. So a library package (`ffi/quorum/so5`, ...) has those
-//! functions; the other entry points are in `entries.rs`, which each includes: the versions of symbols are
-//! given where functions are defined.
+//! The versions differ only in their initialize functions and dispatch flags, which each library package
+//! (`ffi/quorum/so5`, ...) defines. The other entry points are in `entries.rs`. Each library compiles them through
+//! `include!`, because a symbol's version must be assigned in the module that defines the function.
 //!
-//! Rules for pointers: a pointer is NULL or leads to what its type says, readable and, where the function
-//! answers through it, writable, for the time of the call. NULL is refused with `CS_ERR_INVALID_PARAM` where
-//! an answer is needed. Nothing is kept after the call returns but the context and the program's functions.
+//! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
+//! and output pointers are writable. NULL in place of a required pointer gives `CS_ERR_INVALID_PARAM`. The library
+//! keeps only the context pointer and the callbacks after a call returns.
 
 #![allow(non_camel_case_types)]
 
@@ -25,7 +25,7 @@ use evensong_runtime::control::Instance;
 use model::{QUORUM_FREE, QUORUM_SET};
 pub use notice::{Callbacks, Notice, Quorum};
 
-/// Asks for something that is answered.
+/// Sends a request and returns the value in the reply.
 pub fn ask(handle: u64, request: Request) -> Result<Answer, Status> {
     match Instance::<Quorum>::get(handle)?.ask(request)? {
         Some(ControlAnswer::Quorum(answer)) => Ok(answer),
@@ -33,8 +33,7 @@ pub fn ask(handle: u64, request: Request) -> Result<Answer, Status> {
     }
 }
 
-/// Connects, and tells the daemon which events are wanted; returns the handle and whether there
-/// is a quorum provider.
+/// Connects to the daemon and selects the callback model. Returns the handle, and `QUORUM_SET` or `QUORUM_FREE`.
 pub fn connect(callbacks: Callbacks, context: *mut c_void) -> Result<(u64, c_int), Status> {
     let handle = Instance::<Quorum>::initialize(callbacks)?;
     Instance::<Quorum>::get(handle)?.context.store(context, Ordering::Relaxed);

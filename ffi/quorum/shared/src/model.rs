@@ -1,4 +1,4 @@
-//! Types that `corosync/quorum.h` has since corosync 3.1, as they lie in the memory of C programs.
+//! The C types of `corosync/quorum.h` for callback models, which corosync 3.1 introduced.
 
 use std::ffi::c_int;
 use std::mem::MaybeUninit;

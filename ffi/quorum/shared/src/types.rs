@@ -1,4 +1,4 @@
-//! Types that `corosync/quorum.h` has in every generation, as they lie in the memory of C programs.
+//! The C types of `corosync/quorum.h` that are the same in every version of the library.
 
 /// Connection handle from `quorum_initialize`. 0 is never valid.
 pub type quorum_handle_t = u64;

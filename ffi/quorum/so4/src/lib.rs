@@ -1,5 +1,5 @@
-//! `libquorum.so.4` of corosync 1: members and quorum; entry points only. What they do, and the rules for
-//! pointers, is in `ffi/quorum/shared`.
+//! The C entry points of `libquorum.so.4` (corosync 1). The implementation and the pointer rules are in
+//! `ffi/quorum/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/quorum/shared")]
@@ -14,7 +14,7 @@ use evensong_proto::quorum::{Answer, Request};
 use evensong_proto::Status;
 use evensong_quorum::types::*;
 use evensong_quorum::{ask, connect, Callbacks, Quorum};
-use evensong_runtime::arguments::{self, answer, done};
+use evensong_runtime::arguments::{self, output, to_result};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED_1 as FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
@@ -28,15 +28,15 @@ pub unsafe extern "C" fn quorum_initialize(
     handle: *mut quorum_handle_t,
     callbacks: *mut quorum_callbacks_t,
 ) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let call = unsafe { callbacks.as_ref() }.and_then(|callbacks| callbacks.quorum_notify_fn);
     let connect = || match connect(Callbacks::V0(call), std::ptr::null_mut()) {
         Ok((handle, _)) => Ok(handle),
         Err(Status::Library) => Err(Status::TryAgain),
         Err(error) => Err(error),
     };
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(handle, connect) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(handle, connect) })
 }
 
 include!("../../shared/src/entries.rs");

@@ -1,5 +1,5 @@
-//! `libquorum.so.5` of corosync 2 and 3: members and quorum; entry points only. What they do, and the
-//! rules for pointers, is in `ffi/quorum/shared`.
+//! The C entry points of `libquorum.so.5` (corosync 2 and 3). The implementation and the pointer rules are in
+//! `ffi/quorum/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/quorum/shared")]
@@ -13,7 +13,7 @@ use evensong_proto::Status;
 use evensong_quorum::model::*;
 use evensong_quorum::types::*;
 use evensong_quorum::{ask, connect, Callbacks, Quorum};
-use evensong_runtime::arguments::{self, answer, done, needed, store};
+use evensong_runtime::arguments::{self, output, to_result, required, store};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
@@ -38,9 +38,9 @@ pub unsafe extern "C" fn quorum_initialize(
     callbacks: *mut quorum_callbacks_t,
     quorum_type: *mut u32,
 ) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let call = unsafe { callbacks.as_ref() }.and_then(|callbacks| callbacks.quorum_notify_fn);
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { initialize(handle, Callbacks::V0(call), quorum_type, std::ptr::null_mut()) }
 }
 
@@ -70,7 +70,7 @@ pub unsafe extern "C" fn quorum_model_initialize(
     // SAFETY: arguments of a C call are initialized.
     let callbacks = match unsafe { number(model) } {
         V0 => {
-            // SAFETY: NULL or, for this model, a struct of this type.
+            // SAFETY: the client passes NULL or the structure that this model selects.
             let data = unsafe { model_data.cast::<quorum_model_v0_data_t>().as_ref() };
             Callbacks::V0(data.and_then(|data| data.quorum_notify_fn))
         }
@@ -81,12 +81,12 @@ pub unsafe extern "C" fn quorum_model_initialize(
         }
         _ => return cs_error_t::CS_ERR_INVALID_PARAM,
     };
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { initialize(handle, callbacks, quorum_type, context) }
 }
 
 /// # Safety
-/// Places are NULL or writable.
+/// `handle` and `quorum_type` are NULL or writable.
 unsafe fn initialize(
     handle: *mut quorum_handle_t,
     callbacks: Callbacks,
@@ -94,11 +94,11 @@ unsafe fn initialize(
     context: *mut c_void,
 ) -> cs_error_t {
     status(|| {
-        let place = needed(handle)?;
+        let out = required(handle)?;
         let (made, provider) = connect(callbacks, context)?;
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller guarantees that the pointers are valid.
         unsafe {
-            store(place, made);
+            store(out, made);
             store(quorum_type, provider as u32);
         }
         Ok(())

@@ -1,4 +1,7 @@
-//! `libais.so.2`: AMF, CKPT, CLM and EVT in one library.
+//! `libais.so.2`: the SA Forum availability management (stubs only), checkpoint, membership and event APIs in one
+//! library.
+//!
+//! The C entry points come from the included files, and their implementation is in `ffi/saf/shared`.
 
 #![allow(non_snake_case)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/saf/shared")]

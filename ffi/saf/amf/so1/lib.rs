@@ -1,4 +1,6 @@
-//! `libSaAmf.so.1`: availability management, not served.
+//! `libSaAmf.so.1`: stubs of the SA Forum availability management API (AMF), which evensong does not implement.
+//!
+//! The C entry points come from the included files.
 
 #![allow(non_snake_case)]
 

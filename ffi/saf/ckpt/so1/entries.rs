@@ -1,4 +1,5 @@
-// The function that has two signatures in `.so.1`.
+// `saCkptCheckpointSynchronizeAsync` for `.so.1`. Under that soname, openais of June 2005 took the service handle as an
+// additional first argument, and later releases did not. This function accepts both forms.
 
 /// Synchronizes a checkpoint without waiting.
 ///

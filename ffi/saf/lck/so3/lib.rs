@@ -1,4 +1,6 @@
-//! `libSaLck.so.3`: locks.
+//! `libSaLck.so.3`: the SA Forum lock API.
+//!
+//! The C entry points come from the included files, and their implementation is in `ffi/saf/shared`.
 
 #![allow(non_snake_case)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/saf/shared")]

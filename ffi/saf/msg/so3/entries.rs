@@ -1,4 +1,4 @@
-// The threshold functions under their names in `.so.3`.
+// The capacity threshold functions of `libSaMsg.so.3`. `.so.4` spells their names with "Thresholds".
 
 /// Sets the capacity thresholds of a queue.
 #[no_mangle]
@@ -17,5 +17,5 @@ pub unsafe extern "C" fn saMsgQueueCapacityThresholdGet(
     thresholds: *mut SaMsgQueueThresholdsT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(thresholds, || msg::thresholds(queueHandle)) })
+    call(&|| unsafe { output(thresholds, || msg::thresholds(queueHandle)) })
 }

@@ -1,10 +1,10 @@
-// The threshold functions under their names in `.so.4`.
+// The capacity threshold functions of `libSaMsg.so.4`. `.so.3` spells their names with "Threshold".
 
 /// Sets the capacity thresholds of a queue.
 ///
-/// For each priority, `capacityAvailable` may not exceed `capacityReached`, nor that the area's size. The
-/// values are stored for `saMsgQueueCapacityThresholdsGet`; there is no notification service to report a
-/// crossing.
+/// For each priority, `capacityAvailable` must not exceed `capacityReached`, which must not exceed the size of the
+/// priority area. The values are only stored for `saMsgQueueCapacityThresholdsGet`: there is no notification service
+/// to report that a threshold was crossed.
 #[no_mangle]
 pub unsafe extern "C" fn saMsgQueueCapacityThresholdsSet(
     queueHandle: SaMsgQueueHandleT,
@@ -23,5 +23,5 @@ pub unsafe extern "C" fn saMsgQueueCapacityThresholdsGet(
     thresholds: *mut SaMsgQueueThresholdsT,
 ) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
-    call(&|| unsafe { answer(thresholds, || msg::thresholds(queueHandle)) })
+    call(&|| unsafe { output(thresholds, || msg::thresholds(queueHandle)) })
 }

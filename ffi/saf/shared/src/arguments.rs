@@ -1,4 +1,4 @@
-//! Converts the arguments of C calls. NULL and impossible lengths become `SA_AIS_ERR_INVALID_PARAM`.
+//! Converts the arguments of SA Forum calls. NULL pointers and invalid lengths give `SA_AIS_ERR_INVALID_PARAM`.
 
 use std::ffi::{c_char, c_void};
 
@@ -11,7 +11,8 @@ use crate::Result;
 /// The newest version of an API that a library implements: release letter, major and minor number.
 pub type Version = (u8, u8, u8);
 
-/// Runs the body of an entry point inside the guard. Not generic, because each soname compiles its entry points.
+/// Runs the body of an entry point with panics caught and thread cancellation disabled. It is not generic, so that it
+/// is compiled once instead of for each entry point of each soname.
 #[inline(never)]
 pub fn call(body: &dyn Fn() -> Result) -> SaAisErrorT {
     SaAisErrorT::from_status(evensong_runtime::arguments::status(body))
@@ -27,7 +28,7 @@ pub(crate) fn ensure(condition: bool, error: Status) -> Result {
 /// # Safety
 /// `pointer` is NULL or valid for `'a`.
 pub unsafe fn input<'a, T>(pointer: *const T) -> Result<&'a T> {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { pointer.as_ref() }.ok_or(Status::InvalidParam)
 }
 
@@ -40,7 +41,7 @@ pub(crate) unsafe fn array<'a, T>(pointer: *const T, count: u64) -> Result<&'a [
         return Ok(&[]);
     }
     ensure(!pointer.is_null() && count <= (isize::MAX as usize / size_of::<T>()) as u64, Status::InvalidParam)?;
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     Ok(unsafe { std::slice::from_raw_parts(pointer, count as usize) })
 }
 
@@ -49,7 +50,7 @@ pub(crate) unsafe fn array<'a, T>(pointer: *const T, count: u64) -> Result<&'a [
 /// # Safety
 /// `pointer` is NULL or points to `size` bytes that are valid for `'a`.
 pub unsafe fn bytes<'a>(pointer: *const c_void, size: SaSizeT) -> Result<&'a [u8]> {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     unsafe { array(pointer.cast(), size) }
 }
 
@@ -59,12 +60,12 @@ pub unsafe fn bytes<'a>(pointer: *const c_void, size: SaSizeT) -> Result<&'a [u8
 /// As [`input`].
 #[inline(never)]
 pub unsafe fn name<'a>(pointer: *const SaNameT) -> Result<&'a [u8]> {
-    // SAFETY: the caller's promise.
+    // SAFETY: the caller guarantees that the pointers are valid.
     let name = unsafe { input(pointer) }?;
     name.value.get(..name.length.into()).ok_or(Status::InvalidParam)
 }
 
-/// Bytes in a fixed array, padded with NULs, and their number.
+/// Copies bytes into a fixed-size array padded with NULs. Returns the number of bytes copied, and the array.
 pub(crate) fn padded<const N: usize>(bytes: &[u8]) -> (u16, [u8; N]) {
     let (length, mut value) = (bytes.len().min(N), [0; N]);
     value[..length].copy_from_slice(&bytes[..length]);
@@ -95,7 +96,7 @@ pub(crate) unsafe fn fill<T: Copy>(buffer: *mut T, capacity: u64, items: &[T]) -
         return allocate(items);
     }
     ensure(items.len() as u64 <= capacity, Status::NoSpace)?;
-    // SAFETY: the caller's promise, and the check above.
+    // SAFETY: the caller guarantees the capacity, and the check above shows that the items fit.
     unsafe { buffer.copy_from_nonoverlapping(items.as_ptr(), items.len()) };
     Ok(buffer)
 }

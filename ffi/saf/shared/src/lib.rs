@@ -27,20 +27,20 @@ mod tracking;
 
 pub type Result<T = ()> = std::result::Result<T, evensong_proto::Status>;
 
-/// Which checkpoint and event calls a soname accepts.
+/// The rules by which a soname validates checkpoint and event calls. `Strict` applies from `.so.2` on.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Rules {
-    /// `.so.1`: openais up to 0.78.
+    /// The more permissive rules of `.so.1` (openais up to 0.78).
     Lax,
     Strict,
 }
 
-/// What the entry points use.
+/// The names that the `entries.rs` files use.
 pub mod prelude {
     pub use std::ffi::c_void;
     pub use std::mem::MaybeUninit;
 
-    pub use evensong_runtime::arguments::{answer, needed, store};
+    pub use evensong_runtime::arguments::{output, required, store};
     pub use evensong_types::number;
     pub use evensong_types::saais::*;
 

@@ -1,15 +1,15 @@
-//! One connection to the daemon, for requests and answers of any size.
+//! One IPC connection to the daemon's SA Forum service. It fragments large requests and reassembles large replies.
 
 use evensong_connection::{CheckedMutex, Connection};
 use evensong_proto::saf::{exchange, Answer, Request};
 use evensong_proto::{Service, Status};
-use evensong_runtime::arguments::done;
+use evensong_runtime::arguments::to_result;
 
 use crate::Result;
 
 pub struct Link {
     pub connection: Connection,
-    /// Keeps the fragments of one exchange together.
+    /// Held for a whole request and reply, so that the fragments of different threads do not interleave.
     exchange: CheckedMutex<()>,
 }
 
@@ -22,7 +22,7 @@ impl Link {
         let _exclusive = self.connection.lock_checked(&self.exchange).ok_or(Status::TryAgain)?;
         exchange(request, |kind, body| {
             let (status, reply) = self.connection.call(kind, body)?;
-            done(status).map(|()| reply)
+            to_result(status).map(|()| reply)
         })
     }
 }

@@ -1,10 +1,11 @@
-//! Open checkpoints, channels, lock resources and queues.
+//! The handles of open checkpoints, event channels, lock resources and message queues. The four SA Forum services open
+//! and close these in the same way, so they share one type, `Object`.
 
 use std::sync::Arc;
 
 use evensong_proto::saf::Op;
 use evensong_proto::Status;
-use evensong_runtime::arguments::{done, status};
+use evensong_runtime::arguments::{to_result, status};
 use evensong_types::saais::*;
 
 use crate::arguments::ensure;
@@ -19,13 +20,13 @@ type OpenCallback = Option<unsafe extern "C-unwind" fn(SaInvocationT, u64, SaAis
 #[derive(Clone)]
 pub(crate) struct Object {
     pub session: Arc<Session>,
-    /// The same for the client and the daemon.
+    /// The object's id. The client uses it as the handle, and requests to the daemon carry the same number.
     pub handle: u64,
     flags: u32,
 }
 
 impl Object {
-    /// One that is not open yet.
+    /// Creates an object with a new handle. It is not registered or opened yet.
     pub fn new(api: ApiId, session: u64, flags: u32, known_flags: u32) -> Result<Object> {
         ensure(flags & !known_flags == 0, Status::BadFlags)?;
         Ok(Object { session: Session::get(api, session)?, handle: unique(), flags })
@@ -46,7 +47,7 @@ impl Object {
         self.open_then(op, invocation, callback, |_, result| result)
     }
 
-    /// The same, but `finish` may make further calls and replace the result before the client sees it.
+    /// Like `open`, but `finish` may make further calls and replace the result before the client sees it.
     pub fn open_then(
         &self,
         op: Op,
@@ -58,14 +59,14 @@ impl Object {
         let handle = OBJECTS.insert(self.handle, self.clone())?;
         let result = if let Some((invocation, callback)) = invocation.zip(callback) {
             let completion: Completion = Box::new(move |_, event| {
-                let result = done(status_of(&event));
+                let result = to_result(status_of(&event));
                 Some(Box::new(move |_, _| {
                     let error = status(|| {
                         let object = OBJECTS.with(handle, |object| Ok(object.clone()))?;
                         finish(&object, result).inspect_err(|_| OBJECTS.discard(handle))
                     });
                     let opened = if error == Status::Ok { handle } else { 0 };
-                    // SAFETY: the client's function.
+                    // SAFETY: the client supplied the callback.
                     unsafe { callback(invocation, opened, SaAisErrorT::from_status(error)) }
                 }))
             });
@@ -77,7 +78,7 @@ impl Object {
     }
 }
 
-/// Releases the handle even if the daemon no longer knows it.
+/// Closes an object. The handle is released even if the daemon no longer knows it.
 pub fn close(api: ApiId, handle: u64) -> Result {
     let session = Object::get(api, handle)?.session;
     let result = session.run(Op::Close { handle });

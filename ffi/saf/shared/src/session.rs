@@ -1,4 +1,8 @@
-//! What the handle of `sa*Initialize` stands for: connections, pending asynchronous calls, and dispatch.
+//! A session: the object behind the handle of an `sa*Initialize` call. It holds the connections to the daemon and the
+//! pending asynchronous calls, and dispatches events.
+//!
+//! A session has one main connection, which carries its events. A call that may block for long uses an additional side
+//! connection, so that other threads can still use the main one.
 
 use std::any::{Any, TypeId};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,7 +14,7 @@ use evensong_proto::saf::{Answer, Event, Op, Request};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;
 use evensong_runtime::dispatch::{Dispatch, Finalized, Source};
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 use evensong_types::saais::*;
 use parking_lot::Mutex;
 
@@ -20,16 +24,17 @@ use crate::object::{self, Object};
 use crate::table::{unique, Table};
 use crate::Result;
 
-/// Side connections that are kept for reuse.
+/// The maximum number of idle side connections that are kept for reuse.
 const IDLE_MAX: usize = 4;
 
 static HANDLES: Handles<Session> = Handles::new();
 
 thread_local! {
-    static TURNS: Turns<Dispatch<Session>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<Dispatch<Session>> = const { DispatchSlots::new() };
 }
 
-/// Runs client code. It owns the arguments, and its frame must have no destructor (see the runtime's dispatch loop).
+/// A closure that calls the client's callback and owns its arguments. The thread may exit inside the callback, so the
+/// closure's frame must have no destructor (see `evensong_runtime::dispatch`).
 pub(crate) type Callback = Box<Invoke>;
 type Invoke = dyn Fn(&Session, Mode);
 /// Handles the event that completes an asynchronous call.
@@ -53,11 +58,11 @@ pub(crate) trait Api: Any + Send + Sync {
 pub(crate) struct Session {
     pub api: Box<dyn Api>,
     main: Link,
-    /// The daemon's name for the session.
+    /// The daemon's id for the session, with which side connections attach to it.
     key: u64,
     idle: Mutex<Vec<Link>>,
     pending: Table<Completion>,
-    /// Whether the replicated state may refer to the session.
+    /// Whether the session has sent a cluster-wide operation, so that the replicated state may refer to it.
     replicated: AtomicBool,
     finalized: AtomicBool,
 }
@@ -93,10 +98,10 @@ impl Session {
         link.ask(request).map_err(|error| if self.is_finalized() { Status::BadHandle } else { error })
     }
 
-    /// Asks on a side connection if possible, which leaves the main one to other threads.
+    /// Sends a request on a side connection if possible, which leaves the main one free for other threads.
     pub fn ask_aside(&self, request: &Request) -> Result<Option<Answer>> {
         let idle = lock_with_timeout(&self.idle).and_then(|mut idle| idle.pop());
-        // The process may be out of descriptors, or have dropped its privileges.
+        // Fall back to the main connection: the process may be out of descriptors, or have dropped its privileges.
         let Some(link) = idle.or_else(|| self.attach()) else { return self.ask(request) };
         let answer = self.ask_on(&link, request);
         if let Some(mut idle) =
@@ -108,7 +113,8 @@ impl Session {
     }
 
     fn attach(&self) -> Option<Link> {
-        // A restarted daemon could have given the key to another session.
+        // Check that the main connection is still alive, because a restarted daemon could have given the key to another
+        // session.
         let link = Link::connect().ok().filter(|_| self.main.connection.check_alive())?;
         link.ask(&Request::Attach { session: self.key }).is_ok().then_some(link)
     }
@@ -117,7 +123,7 @@ impl Session {
         self.ask(&Request::Call { op: op.into() })
     }
 
-    /// Calls an operation that has no answer.
+    /// Calls an operation whose reply carries only a status.
     pub fn run(&self, op: impl Into<Op>) -> Result {
         self.call(op).map(drop)
     }
@@ -131,7 +137,7 @@ impl Session {
         }
     }
 
-    /// Sends a request whose tag comes back in an event.
+    /// Starts an asynchronous request. It carries a new tag, and `completion` runs when an event with that tag arrives.
     pub fn start(&self, request: impl FnOnce(u64) -> Request, completion: Completion) -> Result {
         let tag = self.pending.insert(unique(), completion)?;
         self.ask(&request(tag)).map(drop).inspect_err(|_| self.pending.discard(tag))
@@ -146,7 +152,7 @@ impl Session {
         let callback = callback.ok_or(Status::Init)?;
         let completion: Completion = Box::new(move |_, event| {
             let error = outcome(&event);
-            // SAFETY: the client's function.
+            // SAFETY: the client supplied the callback.
             Some(Box::new(move |_, _| unsafe { callback(invocation, error) }))
         });
         self.submit(op, completion)
@@ -172,8 +178,8 @@ impl Source for Session {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Dispatch<Session>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<Dispatch<Session>>> {
+        &SLOTS
     }
 
     fn connection(&self) -> &Connection {
@@ -220,7 +226,8 @@ pub fn finalize(api: ApiId, handle: u64) -> Result {
     session.finalized.store(true, Ordering::Release);
     object::release_all(&session);
     if session.replicated.load(Ordering::Relaxed) {
-        // Makes the effects visible on return. If it fails, the disconnect has the same effects later.
+        // Release the session's cluster-wide state before returning. If this fails, the daemon releases it later, when
+        // it sees the disconnect.
         let _ = session.run(Op::Finalize);
     }
     session.connection().shut_down();

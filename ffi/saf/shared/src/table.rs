@@ -1,4 +1,5 @@
-//! Tables of handles that are numerous, and are released together with their parent.
+//! A mutex-protected table for the SA Forum handles that depend on another handle, such as open objects, events and
+//! locks. A process can have many of them, and they are released together when their parent is closed.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,7 +10,8 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::Result;
 
-/// A number that is never reused. Starting from the time keeps the numbers of two libraries in one process apart.
+/// Returns a number that is never reused. The counter starts at the current time, so that two libraries in one process
+/// do not hand out the same numbers.
 pub fn unique() -> u64 {
     static NEXT: LazyLock<AtomicU64> = LazyLock::new(|| AtomicU64::new(crate::time::now() as u64 | 1 << 62));
     NEXT.fetch_add(1, Ordering::Relaxed)
@@ -22,7 +24,7 @@ impl<T> Table<T> {
         Table(Mutex::new(BTreeMap::new()))
     }
 
-    /// Fails in a forked child that inherited the lock.
+    /// Locks the table. This times out in a forked child if another thread held the lock during the fork.
     fn lock(&self) -> Result<MutexGuard<'_, BTreeMap<u64, T>>> {
         evensong_connection::lock_with_timeout(&self.0).ok_or(Status::TryAgain)
     }

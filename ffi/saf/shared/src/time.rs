@@ -1,4 +1,5 @@
-//! Converts between `SaTimeT` and the durations of the daemon, which has no wall clock.
+//! Converts between `SaTimeT` and the daemon's durations. The daemon's SA Forum services do not use the wall clock, so
+//! the library reads it.
 
 use std::time::UNIX_EPOCH;
 
@@ -20,7 +21,7 @@ pub fn duration(time: SaTimeT) -> Result<u64> {
     u64::try_from(time).map_err(|_| Status::InvalidParam)
 }
 
-/// For the calls that openais fails at once if their timeout is 0.
+/// Fails with `SA_AIS_ERR_TIMEOUT` if the timeout is 0, for the calls that do so in openais.
 pub fn nonzero_timeout(timeout: SaTimeT) -> Result {
     ensure(timeout != 0, Status::Timeout)
 }

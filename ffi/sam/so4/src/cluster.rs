@@ -1,5 +1,7 @@
-//! What the watching parent asks the daemon: whether there is quorum, and to keep the state of its
-//! child in the configuration map, in keys `resources.process.PID.`.
+//! The supervisor's connections to the daemon. Depending on the recovery policy, it tracks quorum, and publishes the
+//! state of the supervised child in cmap under `resources.process.PID.`.
+//!
+//! The supervisor is the parent process after `sam_register`; see `supervisor.rs`.
 
 use std::cell::Cell;
 use std::os::fd::RawFd;
@@ -9,97 +11,97 @@ use evensong_connection::Service;
 use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::{quorum, Status, Value};
-use evensong_runtime::arguments::done;
-use evensong_runtime::control::{dispatch, Instance, Library, Turn, FINALIZED};
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::arguments::to_result;
+use evensong_runtime::control::{dispatch, Instance, Library, DispatchState, FINALIZED};
+use evensong_runtime::{Handles, DispatchSlots};
 
-/// `CS_TRACK_CHANGES`: the present state comes first, then each change.
+/// `CS_TRACK_CHANGES`: report the current state, then every change.
 const TRACK_CHANGES: u32 = 2;
 /// Values of `cs_dispatch_flags_t`.
 const DISPATCH_ONE: u32 = 1;
 const DISPATCH_ALL: u32 = 2;
 
-/// States of a child, as the map has them.
+/// The values of the cmap key `state`.
 pub mod child {
-    /// It waits for quorum.
+    /// The child waits for quorum in `sam_start`.
     pub const WAITS: &str = "waiting for quorum";
-    /// No signs are due.
+    /// Health checking is stopped.
     pub const STOPPED: &str = "stopped";
-    /// Signs are due.
+    /// Health checking is running.
     pub const RUNNING: &str = "running";
-    /// It has failed and is not started again.
+    /// The child has failed and will not be restarted.
     pub const FAILED: &str = "failed";
 }
 
-/// Connections to the daemon, as far as the policy needs them.
+/// The connections to the daemon that the recovery policy needs.
 #[derive(Debug)]
 pub struct Cluster {
     quorum: Option<u64>,
     quorate: bool,
     map: Option<u64>,
-    /// What the keys of the child begin with.
+    /// The prefix of the child's cmap keys.
     prefix: String,
 }
 
 impl Cluster {
-    /// Without connections.
+    /// Starts with no connections.
     pub const fn new() -> Cluster {
         Cluster { quorum: None, quorate: false, map: None, prefix: String::new() }
     }
 
-    /// Begins to follow the quorum; it is known when this returns.
-    pub fn follow_quorum(&mut self) -> Result<(), Status> {
+    /// Connects to the quorum service, and waits for the first quorum notification.
+    pub fn track_quorum(&mut self) -> Result<(), Status> {
         let handle = Instance::<Quorum>::initialize(())?;
         self.quorum = Some(handle);
         let tracked = Instance::<Quorum>::with(handle, |instance| {
-            instance.tell(quorum::Request::TrackStart { flags: TRACK_CHANGES })
+            instance.execute(quorum::Request::TrackStart { flags: TRACK_CHANGES })
         });
-        let known = if tracked == Status::Ok { self.hear_quorum(DISPATCH_ONE) } else { Err(tracked) };
+        let known = if tracked == Status::Ok { self.dispatch_quorum(DISPATCH_ONE) } else { Err(tracked) };
         if known.is_err() {
-            self.forget_quorum();
+            self.disconnect_quorum();
         }
         known
     }
 
-    /// Takes what the daemon has to say about quorum; an error: it is gone, and so is quorum.
+    /// Processes pending quorum notifications. If the daemon is gone, it fails, and quorum counts as lost.
     pub fn update_quorum(&mut self) -> Result<(), Status> {
-        let heard = self.hear_quorum(DISPATCH_ALL);
-        if heard.is_err() {
+        let result = self.dispatch_quorum(DISPATCH_ALL);
+        if result.is_err() {
             self.quorate = false;
         }
-        heard
+        result
     }
 
-    fn hear_quorum(&mut self, flags: u32) -> Result<(), Status> {
+    fn dispatch_quorum(&mut self, flags: u32) -> Result<(), Status> {
         let quorate = Cell::from_mut(&mut self.quorate);
-        done(dispatch::<Quorum>(self.quorum.unwrap_or_default(), flags, FINALIZED, |now| quorate.set(now)))
+        to_result(dispatch::<Quorum>(self.quorum.unwrap_or_default(), flags, FINALIZED, |now| quorate.set(now)))
     }
 
-    /// Whether there was quorum when that was last looked at.
+    /// The quorum state of the last notification processed.
     pub fn is_quorate(&self) -> bool {
         self.quorate
     }
 
-    /// Whether the daemon that told of quorum is still there, as far as that was looked at.
-    pub fn hears_of_quorum(&self) -> bool {
+    /// Whether the quorum connection exists and has not been found disconnected.
+    pub fn is_quorum_connected(&self) -> bool {
         let instance = self.quorum.and_then(|handle| Instance::<Quorum>::get(handle).ok());
         instance.is_some_and(|instance| !instance.connection.is_disconnected())
     }
 
-    /// Readable when there is something new about quorum; none where it does not matter.
+    /// The descriptor that is readable while quorum notifications are pending, or `None` if quorum is not tracked.
     pub fn quorum_fd(&self) -> Option<RawFd> {
         Instance::<Quorum>::get(self.quorum?).ok().map(|instance| instance.connection.fd())
     }
 
-    /// Ends that connection.
-    pub fn forget_quorum(&mut self) {
+    /// Closes the quorum connection.
+    pub fn disconnect_quorum(&mut self) {
         if let Some(handle) = self.quorum.take() {
             Instance::<Quorum>::finalize(handle);
         }
     }
 
-    /// Begins to keep the child's state.
-    pub fn keep_state(&mut self, restarts: bool, interval: u32) -> Result<(), Status> {
+    /// Connects to cmap, and publishes the recovery policy and the heartbeat interval.
+    pub fn start_publishing(&mut self, restarts: bool, interval: u32) -> Result<(), Status> {
         self.map = Some(Instance::<Map>::initialize(())?);
         self.prefix = format!("resources.process.{}.", std::process::id());
         let recovery = if restarts { "restart" } else { "quit" };
@@ -116,20 +118,20 @@ impl Cluster {
         self.ask(Request::Set { key, value }).map(|_| ())
     }
 
-    /// The child is in this state; nothing where that is not kept.
+    /// Publishes the child's state. Does nothing without the cmap policy flag.
     pub fn state(&self, state: &str) -> Result<(), Status> {
         self.map.map_or(Ok(()), |_| self.set("state", Value::text(state)))
     }
 
-    /// The child was heard.
-    pub fn heard(&self) {
+    /// Publishes the time of the child's latest message.
+    pub fn record_heartbeat(&self) {
         if self.map.is_some() {
-            // The next sign says it again.
+            // A failure is harmless, because the next heartbeat sets the key again.
             let _missed = self.set("last_updated", Value::U64(timestamp()));
         }
     }
 
-    /// Takes the child's keys out of the map.
+    /// Deletes the child's keys from cmap.
     pub fn clear_state(&self) {
         let prefix = self.prefix.clone();
         let Ok(Some(ControlAnswer::Cmap(Answer::Iteration { iteration }))) =
@@ -150,22 +152,22 @@ impl Cluster {
 /// Nanoseconds on the clock of `cs_timestamp_get`.
 fn timestamp() -> u64 {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the place is writable; this clock is always there.
+    // SAFETY: `time` is writable, and the monotonic clock always exists.
     unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC, &raw mut time) };
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
 
-/// Connections about quorum.
+/// The marker type for the quorum connection.
 struct Quorum;
-/// Connections to the map.
+/// The marker type for the cmap connection.
 struct Map;
 
 static QUORUM_HANDLES: Handles<Instance<Quorum>> = Handles::new();
 static MAP_HANDLES: Handles<Instance<Map>> = Handles::new();
 
 thread_local! {
-    static QUORUM_TURNS: Turns<Turn<Quorum>> = const { Turns::new() };
-    static MAP_TURNS: Turns<Turn<Map>> = const { Turns::new() };
+    static QUORUM_SLOTS: DispatchSlots<DispatchState<Quorum>> = const { DispatchSlots::new() };
+    static MAP_SLOTS: DispatchSlots<DispatchState<Map>> = const { DispatchSlots::new() };
 }
 
 impl Library for Quorum {
@@ -178,8 +180,8 @@ impl Library for Quorum {
         &QUORUM_HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Quorum>>> {
-        &QUORUM_TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Quorum>>> {
+        &QUORUM_SLOTS
     }
 
     fn call(_: &Instance<Quorum>, event: ControlEvent) -> Option<(bool, Box<()>)> {
@@ -200,8 +202,8 @@ impl Library for Map {
         &MAP_HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Map>>> {
-        &MAP_TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Map>>> {
+        &MAP_SLOTS
     }
 
     fn call(_: &Instance<Map>, _: ControlEvent) -> Option<((), Box<()>)> {

@@ -1,6 +1,7 @@
-//! The child's thread that looks after its health: it gives a sign four times in an interval, and
-//! asks the program each fourth time. Once the program says that it is not well, no more signs
-//! come, and the parent does the rest.
+//! The health check thread that `sam_hc_callback_register` starts in the supervised process.
+//!
+//! It sends four heartbeats per interval, and runs the client's callback after every fourth. If the callback reports a
+//! failure, the thread exits. The heartbeats then stop, and the supervisor applies the recovery policy.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -10,17 +11,17 @@ use evensong_proto::Status;
 use crate::state::{self, Phase};
 use crate::types::sam_hc_callback_t;
 
-/// Signs in an interval.
-const SIGNS: u32 = 4;
-/// Stack of the thread; the program's function runs on it.
+/// Heartbeats per interval.
+const HEARTBEATS: u32 = 4;
+/// The stack size of the thread, which runs the client's callback.
 const STACK: usize = 256 * 1024;
 
-/// The program's function; the thread exists once there was one.
+/// The client's callback, and whether the thread has been started.
 static CALLBACK: Mutex<(sam_hc_callback_t, bool)> = Mutex::new((None, false));
-/// Rung when there may be something to do.
-static BELL: Condvar = Condvar::new();
+/// Notified when health checking starts.
+static WAKEUP: Condvar = Condvar::new();
 
-/// `sam_hc_callback_register`.
+/// Implements `sam_hc_callback_register`.
 pub fn register(callback: sam_hc_callback_t) -> Result<(), Status> {
     let interval = state::lock().interval;
     if state::phase() != Phase::Registered {
@@ -31,31 +32,31 @@ pub fn register(callback: sam_hc_callback_t) -> Result<(), Status> {
         return Err(Status::InvalidParam);
     }
     if !current.1 {
-        let pause = Duration::from_millis(u64::from(interval / SIGNS).max(1));
+        let pause = Duration::from_millis(u64::from(interval / HEARTBEATS).max(1));
         let thread = std::thread::Builder::new().name("sam".to_owned()).stack_size(STACK);
-        thread.spawn(move || look_after(pause)).map_err(|_| Status::Library)?;
+        thread.spawn(move || run_checks(pause)).map_err(|_| Status::Library)?;
     }
     *current = (callback, true);
     Ok(())
 }
 
-/// Signs are due again.
+/// Wakes the thread after health checking has started.
 pub fn wake() {
-    // Under the lock: the thread cannot be between its look and its sleep.
+    // Take the lock, so that the notification cannot fall between the thread's check of the phase and its wait.
     let _current = CALLBACK.lock().unwrap_or_else(PoisonError::into_inner);
-    BELL.notify_all();
+    WAKEUP.notify_all();
 }
 
-fn look_after(pause: Duration) {
-    let mut signs = 0;
+fn run_checks(pause: Duration) {
+    let mut heartbeats = 0;
     loop {
         let callback = wait(pause);
-        if state::sign().is_ok() {
-            signs += 1;
+        if state::heartbeat().is_ok() {
+            heartbeats += 1;
         }
-        if signs >= SIGNS {
-            signs = 0;
-            // SAFETY: the program's function, which takes nothing.
+        if heartbeats >= HEARTBEATS {
+            heartbeats = 0;
+            // SAFETY: the client supplied the callback, which takes no arguments.
             if unsafe { callback() } != 0 {
                 return;
             }
@@ -63,7 +64,7 @@ fn look_after(pause: Duration) {
     }
 }
 
-/// Waits until a pause has passed in which signs were due; returns whom to ask.
+/// Sleeps until health checking has run for `pause` with a callback registered, and returns the callback.
 fn wait(pause: Duration) -> unsafe extern "C-unwind" fn() -> std::ffi::c_int {
     let mut current = CALLBACK.lock().unwrap_or_else(PoisonError::into_inner);
     let mut since = Instant::now();
@@ -72,9 +73,9 @@ fn wait(pause: Duration) -> unsafe extern "C-unwind" fn() -> std::ffi::c_int {
         let left = pause.saturating_sub(since.elapsed());
         match due {
             Some(callback) if left.is_zero() => return callback,
-            Some(_) => current = BELL.wait_timeout(current, left).unwrap_or_else(PoisonError::into_inner).0,
+            Some(_) => current = WAKEUP.wait_timeout(current, left).unwrap_or_else(PoisonError::into_inner).0,
             None => {
-                current = BELL.wait(current).unwrap_or_else(PoisonError::into_inner);
+                current = WAKEUP.wait(current).unwrap_or_else(PoisonError::into_inner);
                 since = Instant::now();
             }
         }

@@ -1,21 +1,27 @@
-//! `libsam.so.4`: a process that is watched and started again; entry points only.
+//! The C entry points of `libsam.so.4`, the Simple Availability Manager, which checks the health of a process and
+//! restarts it.
 //!
-//! `sam_register` splits the process: the parent stays inside and watches, the child returns and does
-//! the work. What both know of each other is in `state`, what they say in `line`; `watch` is the parent,
-//! `health` the child's thread for health checks, `cluster` what the daemon is asked.
+//! `sam_register` forks. The parent stays in that call as the supervisor, and the child returns and runs the
+//! application.
 //!
-//! Rules for pointers: a pointer is NULL or leads to what its type says, readable and, where the
-//! function answers through it, writable, for the time of the call.
+//! - `state`: the library's state in either process, and the calls that change it.
+//! - `channel`: the socket and messages between the child and the supervisor.
+//! - `supervisor`: the parent's loop.
+//! - `health`: the child's thread for the health check callback.
+//! - `cluster`: the supervisor's connections to the daemon.
+//!
+//! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
+//! and output pointers are writable.
 
 #![allow(non_camel_case_types)]
-#![allow(clippy::missing_safety_doc, reason = "the pointer rules are in the head of this file")]
+#![allow(clippy::missing_safety_doc, reason = "the pointer rules are at the top of this file")]
 
 mod cluster;
 mod health;
-mod line;
+mod channel;
 mod state;
 pub mod types;
-mod watch;
+mod supervisor;
 
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
@@ -26,7 +32,7 @@ use evensong_types::{cs_error_t, number};
 
 use types::*;
 
-/// Runs the body of an entry point inside the guard.
+/// Runs the body of an entry point with panics caught and thread cancellation disabled.
 fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
     cs_error_t::from_status(guard(|| body().map_or_else(|error| error, |()| Status::Ok)))
 }
@@ -81,9 +87,9 @@ pub extern "C" fn sam_finalize() -> cs_error_t {
 #[no_mangle]
 pub unsafe extern "C" fn sam_register(instance_id: *mut c_uint) -> cs_error_t {
     status(|| {
-        let instance = watch::register()?;
+        let instance = supervisor::register()?;
         if !instance_id.is_null() {
-            // SAFETY: not NULL, so writable.
+            // SAFETY: checked for NULL above, and otherwise writable.
             unsafe { instance_id.write(instance) };
         }
         Ok(())
@@ -128,7 +134,7 @@ pub extern "C" fn sam_stop() -> cs_error_t {
 /// - `CS_ERR_BAD_HANDLE`: Health checking is not running; see `sam_start`.
 #[no_mangle]
 pub extern "C" fn sam_hc_send() -> cs_error_t {
-    cs_error_t::from_status(guard_quick(|| state::sign().map_or_else(|error| error, |()| Status::Ok)))
+    cs_error_t::from_status(guard_quick(|| state::heartbeat().map_or_else(|error| error, |()| Status::Ok)))
 }
 
 /// Registers a health check callback.
@@ -174,7 +180,7 @@ pub unsafe extern "C" fn sam_data_getsize(size: *mut usize) -> cs_error_t {
         if size.is_null() {
             return Err(Status::InvalidParam);
         }
-        // SAFETY: not NULL, so writable.
+        // SAFETY: checked for NULL above, and otherwise writable.
         state::with_data(|data| unsafe { size.write(data.len()) })
     })
 }
@@ -198,7 +204,7 @@ pub unsafe extern "C" fn sam_data_restore(data: *mut c_void, size: usize) -> cs_
             if size < stored.len() {
                 return Err(Status::InvalidParam);
             }
-            // SAFETY: there is room for so many bytes; what is stored is the library's own.
+            // SAFETY: the client's buffer is large enough, as checked above, and cannot overlap the library's copy.
             unsafe { std::ptr::copy_nonoverlapping(stored.as_ptr(), data.cast(), stored.len()) };
             Ok(())
         })?
@@ -222,7 +228,7 @@ pub unsafe extern "C" fn sam_data_store(data: *const c_void, size: usize) -> cs_
         } else if isize::try_from(size).is_err() {
             return Err(Status::NoMemory);
         } else {
-            // SAFETY: not NULL, so so many readable bytes.
+            // SAFETY: the pointer is not NULL, so the client guarantees `size` readable bytes.
             unsafe { std::slice::from_raw_parts(data.cast::<u8>(), size) }
         };
         state::store(data)

@@ -1,8 +1,9 @@
-//! What this process knows about being watched, and the calls that change it.
+//! The process-wide state of libsam, and the calls that change it. After `sam_register`, the supervisor (the parent)
+//! and the supervised child each have a copy, and the child sends its changes to the supervisor.
 //!
-//! Fork: `sam_register` holds the lock while it forks. So no other thread can have it then, and the
-//! child, whose only thread is the one that holds it, goes on with a good lock. What a signal handler
-//! needs is in atomics.
+//! `sam_register` holds the state's lock while it forks. So no other thread holds it at that moment, and the child,
+//! whose only thread is the holder, can release it. The state that `sam_hc_send` needs is in atomics, because that
+//! function may run in a signal handler.
 
 use std::os::fd::{IntoRawFd, OwnedFd, RawFd};
 use std::sync::atomic::{AtomicI32, AtomicU8, Ordering};
@@ -12,55 +13,55 @@ use evensong_proto::Status;
 
 use crate::cluster::Cluster;
 use crate::health;
-use crate::line::{self, Word};
+use crate::channel::{self, Message};
 
-/// Bits of a policy.
+/// The bits of `sam_recovery_policy_t`.
 pub mod policy {
-    /// A failed process ends.
+    /// Terminate a failed process.
     pub(crate) const QUIT: u32 = 1;
-    /// It is started again.
+    /// Restart a failed process.
     pub(crate) const RESTART: u32 = 2;
-    /// It runs only while there is quorum.
+    /// Run the process only while the partition has quorum.
     pub(crate) const QUORUM: u32 = 8;
-    /// Its state stands in the configuration map.
+    /// Publish the process's state in cmap.
     pub(crate) const CMAP: u32 = 16;
 }
 
-/// How far the process has come.
+/// The position of this process in the sequence of libsam calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Phase {
-    /// Nothing was said yet.
+    /// `sam_initialize` has not been called.
     New = 0,
-    /// Ready to be split.
+    /// Initialized, and `sam_register` may fork.
     Initialized = 1,
-    /// This is the child.
+    /// This is the supervised child, and health checking is stopped.
     Registered = 2,
-    /// Signs are due.
+    /// Health checking is running.
     Started = 3,
-    /// Over for good.
+    /// `sam_finalize` has been called. This phase is final.
     Finalized = 4,
 }
 
 static PHASE: AtomicU8 = AtomicU8::new(Phase::New as u8);
-/// The child's end of the line; -1: this is no child.
-static LINE: AtomicI32 = AtomicI32::new(-1);
+/// The child's end of the socket to the supervisor, or -1 if this process is not a supervised child.
+static CHANNEL: AtomicI32 = AtomicI32::new(-1);
 static STATE: Mutex<State> = Mutex::new(State::new());
 
-/// What is not for signal handlers.
+/// The state behind the lock, which signal handlers must not use.
 #[derive(Debug)]
 pub struct State {
-    /// How often signs are due, in milliseconds; 0: never.
+    /// The heartbeat interval in milliseconds; 0 disables the check.
     pub interval: u32,
     /// See [`policy`].
     pub policy: u32,
-    /// The signal before the end.
+    /// The signal that is sent before SIGKILL.
     pub warn_signal: i32,
-    /// Children so far.
+    /// The number of children started so far.
     pub instance: u32,
-    /// What the daemon is asked.
+    /// The connections to the daemon.
     pub cluster: Cluster,
-    /// What was stored last.
+    /// The data of the last `sam_data_store`.
     pub data: Vec<u8>,
 }
 
@@ -71,7 +72,7 @@ impl State {
     }
 }
 
-/// How far this process is.
+/// Returns the phase of this process.
 pub fn phase() -> Phase {
     match PHASE.load(Ordering::Acquire) {
         0 => Phase::New,
@@ -82,28 +83,28 @@ pub fn phase() -> Phase {
     }
 }
 
-/// Changes the phase; the lock is to be held.
+/// Changes the phase. The caller must hold the lock.
 fn enter(phase: Phase) {
     PHASE.store(phase as u8, Ordering::Release);
 }
 
-/// The lock. Nothing that holds it can panic halfway through a change.
+/// Locks the state. Poisoning is ignored, because no holder can panic halfway through a change.
 pub fn lock() -> MutexGuard<'static, State> {
     STATE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// This process has become the child, with this end of the line. It stays open until the process ends.
-pub fn become_child(line: OwnedFd) {
-    LINE.store(line.into_raw_fd(), Ordering::Release);
+/// Records that this process is the supervised child. Its end of the socket stays open until the process exits.
+pub fn become_child(channel: OwnedFd) {
+    CHANNEL.store(channel.into_raw_fd(), Ordering::Release);
     enter(Phase::Registered);
 }
 
-/// The line to the parent, if there is one.
+/// The socket to the supervisor, or `None` if this process is not a supervised child.
 fn to_parent() -> Option<RawFd> {
-    Some(LINE.load(Ordering::Acquire)).filter(|fd| *fd >= 0)
+    Some(CHANNEL.load(Ordering::Acquire)).filter(|fd| *fd >= 0)
 }
 
-fn line_to_parent() -> Result<RawFd, Status> {
+fn require_parent() -> Result<RawFd, Status> {
     to_parent().ok_or(Status::BadHandle)
 }
 
@@ -111,10 +112,10 @@ fn within(phases: &[Phase]) -> Result<(), Status> {
     phases.contains(&phase()).then_some(()).ok_or(Status::BadHandle)
 }
 
-/// Between the first call and the last.
+/// The phases between `sam_initialize` and `sam_finalize`.
 const ALIVE: &[Phase] = &[Phase::Initialized, Phase::Registered, Phase::Started];
 
-/// `sam_initialize`.
+/// Implements `sam_initialize`.
 pub fn initialize(interval: i32, policy: u32) -> Result<(), Status> {
     let mut state = lock();
     within(&[Phase::New])?;
@@ -122,7 +123,7 @@ pub fn initialize(interval: i32, policy: u32) -> Result<(), Status> {
         return Err(Status::InvalidParam);
     }
     if policy & policy::QUORUM != 0 {
-        state.cluster.follow_quorum()?;
+        state.cluster.track_quorum()?;
     }
     state.interval = interval.max(0) as u32;
     state.policy = policy;
@@ -130,36 +131,36 @@ pub fn initialize(interval: i32, policy: u32) -> Result<(), Status> {
     Ok(())
 }
 
-/// `sam_start`. Waits for quorum if the policy wants that.
+/// Implements `sam_start`. With a quorum policy, the supervisor replies only once the partition is quorate.
 pub fn start() -> Result<(), Status> {
     let _state = lock();
     within(&[Phase::Registered])?;
-    let line = line_to_parent()?;
-    line::say_only(line, Word::Start)?;
-    line::hear_answer(line)?;
+    let channel = require_parent()?;
+    channel::send_bare(channel, Message::Start)?;
+    channel::receive_reply(channel)?;
     enter(Phase::Started);
     health::wake();
     Ok(())
 }
 
-/// `sam_stop`.
+/// Implements `sam_stop`.
 pub fn stop() -> Result<(), Status> {
     let _state = lock();
     within(&[Phase::Started])?;
-    let line = line_to_parent()?;
-    line::say_only(line, Word::Stop)?;
-    line::hear_answer(line)?;
+    let channel = require_parent()?;
+    channel::send_bare(channel, Message::Stop)?;
+    channel::receive_reply(channel)?;
     enter(Phase::Registered);
     Ok(())
 }
 
-/// `sam_hc_send`: safe in a signal handler.
-pub fn sign() -> Result<(), Status> {
+/// Implements `sam_hc_send`. This function is async-signal-safe.
+pub fn heartbeat() -> Result<(), Status> {
     within(&[Phase::Started])?;
-    line::say_only(line_to_parent()?, Word::Sign)
+    channel::send_bare(require_parent()?, Message::Heartbeat)
 }
 
-/// `sam_finalize`. A parent that cannot be told does not matter.
+/// Implements `sam_finalize`. It succeeds even if the supervisor is unreachable.
 pub fn finalize() -> Result<(), Status> {
     within(ALIVE)?;
     if phase() == Phase::Started && stop().is_err() {
@@ -171,45 +172,45 @@ pub fn finalize() -> Result<(), Status> {
     Ok(())
 }
 
-/// `sam_mark_failed`.
+/// Implements `sam_mark_failed`.
 pub fn mark_failed() -> Result<(), Status> {
     let state = lock();
     within(&[Phase::Registered, Phase::Started])?;
     if state.policy & policy::CMAP == 0 {
         return Err(Status::InvalidParam);
     }
-    line::say_only(line_to_parent()?, Word::Failed)
+    channel::send_bare(require_parent()?, Message::Failed)
 }
 
-/// `sam_warn_signal_set`.
+/// Implements `sam_warn_signal_set`.
 pub fn set_warn_signal(signal: i32) -> Result<(), Status> {
     let mut state = lock();
     within(ALIVE)?;
-    if let Some(line) = to_parent() {
-        line::say(line, Word::Warn, &signal.to_ne_bytes())?;
-        line::hear_answer(line)?;
+    if let Some(channel) = to_parent() {
+        channel::send_message(channel, Message::Warn, &signal.to_ne_bytes())?;
+        channel::receive_reply(channel)?;
     }
     state.warn_signal = signal;
     Ok(())
 }
 
-/// Reads what was stored.
+/// Runs `read` on the stored data.
 pub fn with_data<T>(read: impl FnOnce(&[u8]) -> T) -> Result<T, Status> {
     let state = lock();
     within(ALIVE)?;
     Ok(read(&state.data))
 }
 
-/// `sam_data_store`: this process has it once the parent has.
+/// Implements `sam_data_store`. The local copy is replaced only after the supervisor has accepted the data.
 pub fn store(data: &[u8]) -> Result<(), Status> {
     let mut state = lock();
     within(ALIVE)?;
-    // A length that cannot be is seen here, before anything is read.
+    // Copy first: an impossibly large size then fails to allocate before the client's memory is read.
     let copy = copy(data)?;
-    if let Some(line) = to_parent() {
-        line::say(line, Word::Store, &(data.len() as u64).to_ne_bytes())?;
-        line::say_data(line, data)?;
-        line::hear_answer(line)?;
+    if let Some(channel) = to_parent() {
+        channel::send_message(channel, Message::Store, &(data.len() as u64).to_ne_bytes())?;
+        channel::send_data(channel, data)?;
+        channel::receive_reply(channel)?;
     }
     state.data = copy;
     Ok(())

@@ -4,7 +4,7 @@ use std::ffi::c_int;
 
 use evensong_types::CEnum;
 
-/// Bits of a policy; the header's enum has more names for them.
+/// The bits of a recovery policy. The header declares this enum by hand, with aliases and combinations.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the header describes them")]

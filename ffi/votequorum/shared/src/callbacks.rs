@@ -1,4 +1,4 @@
-//! Callbacks as corosync has them since 2.4.0.
+//! The libvotequorum callbacks of corosync 2.4.0 and later.
 
 use crate::ring::votequorum_ring_id_t;
 use crate::types::{votequorum_expectedvotes_notification_fn_t, votequorum_handle_t, votequorum_node_t};

@@ -1,4 +1,5 @@
-// Entry points that a libvotequorum has since corosync 2.1. A library includes this file in its `lib.rs`.
+// The C entry points for node information and quorum devices that libvotequorum has had since corosync 2.1. Each of
+// those libraries includes this file in its `lib.rs`.
 
 /// Gets vote and quorum information for a node.
 ///
@@ -14,8 +15,8 @@ pub unsafe extern "C" fn votequorum_getinfo(
     nodeid: c_uint,
     info: *mut votequorum_info,
 ) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(info, || info_of(handle, nodeid).map(votequorum_info::from)) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(info, || info_of(handle, nodeid).map(votequorum_info::from)) })
 }
 
 /// Registers a quorum device on the local node.
@@ -31,8 +32,8 @@ pub unsafe extern "C" fn votequorum_getinfo(
 /// - `CS_ERR_ACCESS`: The quorum options do not allow a device.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_qdevice_register(handle: votequorum_handle_t, name: *const c_char) -> cs_error_t {
-    // SAFETY: the caller's promise.
-    status(|| tell(handle, Request::Register { name: unsafe { device(name) }? }))
+    // SAFETY: the caller guarantees that the pointers are valid.
+    status(|| execute(handle, Request::Register { name: unsafe { device(name) }? }))
 }
 
 /// Unregisters the local node's quorum device.
@@ -46,8 +47,8 @@ pub unsafe extern "C" fn votequorum_qdevice_register(handle: votequorum_handle_t
 /// - `CS_ERR_INVALID_PARAM`: The registered device has another name.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_qdevice_unregister(handle: votequorum_handle_t, name: *const c_char) -> cs_error_t {
-    // SAFETY: the caller's promise.
-    status(|| tell(handle, Request::Unregister { name: unsafe { device(name) }? }))
+    // SAFETY: the caller guarantees that the pointers are valid.
+    status(|| execute(handle, Request::Unregister { name: unsafe { device(name) }? }))
 }
 
 /// Renames the quorum device.
@@ -65,8 +66,8 @@ pub unsafe extern "C" fn votequorum_qdevice_update(
     oldname: *const c_char,
     newname: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: the caller's promise.
-    status(|| unsafe { tell(handle, Request::Rename { old: device(oldname)?, new: device(newname)? }) })
+    // SAFETY: the caller guarantees that the pointers are valid.
+    status(|| unsafe { execute(handle, Request::Rename { old: device(oldname)?, new: device(newname)? }) })
 }
 
 /// Sets whether the quorum device's vote alone gives quorum.
@@ -86,8 +87,8 @@ pub unsafe extern "C" fn votequorum_qdevice_master_wins(
     name: *const c_char,
     allow: c_uint,
 ) -> cs_error_t {
-    // SAFETY: the caller's promise.
-    status(|| tell(handle, Request::MasterWins { name: unsafe { device(name) }?, wins: allow != 0 }))
+    // SAFETY: the caller guarantees that the pointers are valid.
+    status(|| execute(handle, Request::MasterWins { name: unsafe { device(name) }?, wins: allow != 0 }))
 }
 
 /// Sets the votes of a node or the quorum device.
@@ -101,5 +102,5 @@ pub unsafe extern "C" fn votequorum_qdevice_master_wins(
 /// - `CS_ERR_INVALID_PARAM`: The partition would not have quorum with these votes.
 #[no_mangle]
 pub extern "C" fn votequorum_setvotes(handle: votequorum_handle_t, nodeid: c_uint, votes: c_uint) -> cs_error_t {
-    status(|| tell(handle, Request::SetVotes { node: NodeId(nodeid), votes }))
+    status(|| execute(handle, Request::SetVotes { node: NodeId(nodeid), votes }))
 }

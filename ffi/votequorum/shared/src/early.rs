@@ -1,4 +1,4 @@
-//! Callbacks as corosync had them up to 2.3.3.
+//! The libvotequorum callbacks of corosync up to 2.3.3.
 
 use crate::types::{votequorum_expectedvotes_notification_fn_t, votequorum_handle_t, votequorum_node_t};
 

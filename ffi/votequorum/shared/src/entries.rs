@@ -1,5 +1,6 @@
-// Entry points that every libvotequorum has. A library includes this file in its `lib.rs`, with `FLAGS` (the
-// last dispatch flag that it knows) and `FINALIZED` in scope. What pointers may be is said in `ffi/votequorum/shared/src/lib.rs`.
+// The C entry points that every version of libvotequorum has. Each library includes this file in its `lib.rs`, and
+// defines `FLAGS` (the highest dispatch flag that it accepts) and `FINALIZED` (the result of a dispatch call whose
+// handle is finalized). The pointer rules are in `ffi/votequorum/shared/src/lib.rs`.
 
 /// Closes a connection to the votequorum service.
 ///
@@ -7,7 +8,7 @@
 /// until it times out.
 #[no_mangle]
 pub extern "C" fn votequorum_finalize(handle: votequorum_handle_t) -> cs_error_t {
-    status(|| done(Instance::<Votequorum>::finalize(handle)))
+    status(|| to_result(Instance::<Votequorum>::finalize(handle)))
 }
 
 /// Delivers pending events to their callbacks.
@@ -32,7 +33,7 @@ pub extern "C-unwind" fn votequorum_dispatch(
     if !(1..=FLAGS as u32).contains(&flags) {
         return cs_error_t::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: the pointers in a call are valid until the closure returns.
+    // SAFETY: the dispatch loop keeps the callback's arguments valid until the closure returns.
     cs_error_t::from_status(dispatch::<Votequorum>(handle, flags, FINALIZED, |notice| unsafe { notice.run(handle) }))
 }
 
@@ -43,8 +44,8 @@ pub extern "C-unwind" fn votequorum_dispatch(
 /// or close it.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_fd_get(handle: votequorum_handle_t, fd: *mut c_int) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(fd, || Ok(Instance::<Votequorum>::get(handle)?.connection.fd())) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(fd, || Ok(Instance::<Votequorum>::get(handle)?.connection.fd())) })
 }
 
 /// Sets the cluster's expected votes.
@@ -60,7 +61,7 @@ pub unsafe extern "C" fn votequorum_fd_get(handle: votequorum_handle_t, fd: *mut
 ///   lost.
 #[no_mangle]
 pub extern "C" fn votequorum_setexpected(handle: votequorum_handle_t, expected_votes: c_uint) -> cs_error_t {
-    status(|| tell(handle, Request::SetExpected { votes: expected_votes }))
+    status(|| execute(handle, Request::SetExpected { votes: expected_votes }))
 }
 
 /// Subscribes to votequorum notifications.
@@ -76,7 +77,7 @@ pub extern "C" fn votequorum_setexpected(handle: votequorum_handle_t, expected_v
 pub extern "C" fn votequorum_trackstart(handle: votequorum_handle_t, context: u64, flags: c_uint) -> cs_error_t {
     status(|| {
         let lists = Instance::<Votequorum>::get(handle)?.state.lists;
-        tell(handle, Request::TrackStart { context, flags, lists })
+        execute(handle, Request::TrackStart { context, flags, lists })
     })
 }
 
@@ -89,7 +90,7 @@ pub extern "C" fn votequorum_trackstart(handle: votequorum_handle_t, context: u6
 /// - `CS_ERR_NOT_EXIST`: The handle is not tracking.
 #[no_mangle]
 pub extern "C" fn votequorum_trackstop(handle: votequorum_handle_t) -> cs_error_t {
-    status(|| tell(handle, Request::TrackStop))
+    status(|| execute(handle, Request::TrackStop))
 }
 
 /// Gets the context pointer of a handle.
@@ -98,8 +99,8 @@ pub extern "C" fn votequorum_trackstop(handle: votequorum_handle_t) -> cs_error_
 /// `votequorum_context_set`.
 #[no_mangle]
 pub unsafe extern "C" fn votequorum_context_get(handle: votequorum_handle_t, context: *mut *mut c_void) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(context, || Ok(Instance::<Votequorum>::get(handle)?.context.load(Ordering::Relaxed))) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(context, || Ok(Instance::<Votequorum>::get(handle)?.context.load(Ordering::Relaxed))) })
 }
 
 /// Sets the context pointer of a handle.
@@ -114,7 +115,7 @@ pub extern "C" fn votequorum_context_set(handle: votequorum_handle_t, context: *
     })
 }
 
-/// Runs the body of an entry point inside the guard.
+/// Runs the body of an entry point with panics caught and thread cancellation disabled.
 fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
     cs_error_t::from_status(arguments::status(body))
 }

@@ -1,10 +1,10 @@
-//! What is known of a node and of votes, as `corosync/votequorum.h` has it since corosync 2.1.
+//! `struct votequorum_info` and its constants, as in `corosync/votequorum.h` of corosync 2.1 and later.
 
 use std::ffi::{c_char, c_int, c_uint};
 
 use evensong_proto::votequorum::Info;
 
-/// two_node: one of two nodes has quorum.
+/// two_node: one node of a two-node cluster is quorate on its own.
 pub const VOTEQUORUM_INFO_TWONODE: c_int = 1;
 /// This partition has quorum.
 pub const VOTEQUORUM_INFO_QUORATE: c_int = 2;
@@ -70,7 +70,7 @@ pub struct votequorum_info {
 impl From<Info> for votequorum_info {
     fn from(info: Info) -> votequorum_info {
         let mut name = [0; VOTEQUORUM_QDEVICE_MAX_NAME_LEN];
-        // The last byte stays a NUL.
+        // Leave the last byte as the terminating NUL.
         for (place, byte) in name[..VOTEQUORUM_QDEVICE_MAX_NAME_LEN - 1].iter_mut().zip(&info.device) {
             *place = *byte as c_char;
         }

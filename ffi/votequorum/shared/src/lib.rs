@@ -1,14 +1,13 @@
-//! Votes and quorum devices for C programs: all that the `libvotequorum` of every generation does alike.
+//! Votes and quorum devices for C clients: the implementation that all versions of `libvotequorum` share.
 //!
-//! The generations differ in their structures and callbacks, and in how they see devices. So a library
-//! package (`ffi/votequorum/so8`, ...) has its types and what is its own. The entry points that several have are
-//! in `entries.rs`, `devices.rs` and `poll.rs`, which they include: the versions of symbols are given where
-//! functions are defined.
+//! The versions differ in their structures, callbacks and quorum device functions, which each library package
+//! (`ffi/votequorum/so8`, ...) defines. The entry points that several versions have are in `entries.rs`, `devices.rs`
+//! and `poll.rs`. Each library compiles them through `include!`, because a symbol's version must be assigned in the
+//! module that defines the function.
 //!
-//! Rules for pointers: a pointer is NULL or leads to what its type says, readable and, where the function
-//! answers through it, writable, for the time of the call; names end with a NUL. NULL is refused with
-//! `CS_ERR_INVALID_PARAM` where an answer or a name is needed. Nothing is kept after the call returns but the
-//! context and the program's functions.
+//! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
+//! and output pointers are writable. Names are NUL-terminated. NULL in place of a required pointer gives
+//! `CS_ERR_INVALID_PARAM`. The library keeps only the context pointer and the callbacks after a call returns.
 
 #![allow(non_camel_case_types)]
 
@@ -25,17 +24,17 @@ use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::{Answer, Info, Request};
 use evensong_proto::Status;
-use evensong_runtime::arguments::done;
+use evensong_runtime::arguments::to_result;
 use evensong_runtime::control::Instance;
 
-pub use notice::{Callbacks, Notice, OfQuorum, Votequorum};
+pub use notice::{Callbacks, Notice, QuorumCallback, Votequorum};
 
-/// Asks for something that is done or refused.
-pub fn tell(handle: u64, request: Request) -> Result<(), Status> {
-    done(Instance::<Votequorum>::get(handle)?.tell(request))
+/// Sends a request whose reply carries only a status.
+pub fn execute(handle: u64, request: Request) -> Result<(), Status> {
+    to_result(Instance::<Votequorum>::get(handle)?.execute(request))
 }
 
-/// What is known of a node, 0 being the local one, and of votes.
+/// Fetches the vote and quorum information of a node (0: the local node).
 pub fn info_of(handle: u64, node: u32) -> Result<Info, Status> {
     match Instance::<Votequorum>::get(handle)?.ask(Request::Info { node: NodeId(node) })? {
         Some(ControlAnswer::Votequorum(Answer::Info { info })) => Ok(info),
@@ -43,15 +42,15 @@ pub fn info_of(handle: u64, node: u32) -> Result<Info, Status> {
     }
 }
 
-/// The name of a quorum device.
+/// Validates and copies the name of a quorum device.
 ///
 /// # Safety
-/// NULL or a text that ends with a NUL.
+/// `name` is NULL or a NUL-terminated string.
 pub unsafe fn device(name: *const c_char) -> Result<Vec<u8>, Status> {
     if name.is_null() {
         return Err(Status::InvalidParam);
     }
-    // SAFETY: not NULL, and the caller's promise.
+    // SAFETY: the pointer is not NULL, so the caller guarantees that it is valid.
     let name = unsafe { CStr::from_ptr(name) }.to_bytes();
     match name.len() {
         1..info::VOTEQUORUM_QDEVICE_MAX_NAME_LEN => Ok(name.to_vec()),

@@ -1,4 +1,5 @@
-//! What a dispatch does for an event: one of the program's functions with its list.
+//! Converts votequorum events to notices for the dispatch loop. A notice is one of the client's callbacks together with
+//! its arguments.
 
 use std::ffi::c_void;
 use std::thread::LocalKey;
@@ -6,8 +7,8 @@ use std::thread::LocalKey;
 use evensong_connection::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::votequorum::{Event, NodeState};
-use evensong_runtime::control::{Instance, Library, Turn};
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::control::{Instance, Library, DispatchState};
+use evensong_runtime::{Handles, DispatchSlots};
 
 use crate::callbacks::*;
 use crate::ring::votequorum_ring_id_t;
@@ -16,47 +17,47 @@ use crate::types::*;
 static HANDLES: Handles<Instance<Votequorum>> = Handles::new();
 
 thread_local! {
-    static TURNS: Turns<Turn<Votequorum>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<Votequorum>> = const { DispatchSlots::new() };
 }
 
-/// This library.
+/// The marker type that specializes `Instance` for libvotequorum.
 pub struct Votequorum;
 
-/// A function that gets quorum and the ring, as there was in corosync 2.3.4 to 2.3.6.
+/// The quorum callback of corosync 2.3.4 to 2.3.6, which also receives the ring id.
 type WithRing = unsafe extern "C-unwind" fn(u64, u64, u32, votequorum_ring_id_t, u32, *mut votequorum_node_t);
 
-/// A function that gets the extra information of a device.
-type OfExtraInfo = unsafe extern "C-unwind" fn(u64, u64, u32, u32, *mut c_void);
+/// The callback for the extra information of a quorum device.
+type ExtraInfoCallback = unsafe extern "C-unwind" fn(u64, u64, u32, u32, *mut c_void);
 
-/// The function for quorum.
+/// The client's quorum callback, in one of its two signatures.
 #[derive(Clone, Copy)]
-pub enum OfQuorum {
-    /// Without the ring.
+pub enum QuorumCallback {
+    /// Without a ring id.
     Plain(votequorum_quorum_notification_fn_t),
-    /// With it.
+    /// With a ring id.
     WithRing(Option<WithRing>),
 }
 
-/// The functions of a program.
+/// The client's callbacks, in a form that covers every version of the library.
 #[derive(Clone, Copy)]
 pub struct Callbacks {
-    /// For quorum.
-    pub quorum: OfQuorum,
-    /// For expected votes.
+    /// Quorum callback.
+    pub quorum: QuorumCallback,
+    /// Expected votes callback.
     pub expected: votequorum_expectedvotes_notification_fn_t,
-    /// For members.
+    /// Membership callback.
     pub members: votequorum_nodelist_notification_fn_t,
-    /// For the extra information of devices.
-    pub extra: Option<OfExtraInfo>,
-    /// Whether the generation has the callback for members.
+    /// Callback for the extra information of quorum devices.
+    pub extra: Option<ExtraInfoCallback>,
+    /// Whether this version of the library has the membership callback, so that the daemon should send its events.
     pub lists: bool,
-    /// The number that a node's state has in lists.
+    /// Converts a node's state to the value that this version of the library reports in node lists.
     pub state: fn(&NodeState) -> u32,
 }
 
 impl Callbacks {
-    /// Of a program that knows no lists of members.
-    pub fn early(quorum: OfQuorum, expected: votequorum_expectedvotes_notification_fn_t) -> Callbacks {
+    /// The callbacks of a client built for corosync before 2.4, which has no membership callback.
+    pub fn early(quorum: QuorumCallback, expected: votequorum_expectedvotes_notification_fn_t) -> Callbacks {
         Callbacks { quorum, expected, members: None, extra: None, lists: false, state: |node| node.state }
     }
 }
@@ -64,7 +65,7 @@ impl Callbacks {
 impl From<votequorum_callbacks_t> for Callbacks {
     fn from(callbacks: votequorum_callbacks_t) -> Callbacks {
         Callbacks {
-            quorum: OfQuorum::Plain(callbacks.votequorum_quorum_notify_fn),
+            quorum: QuorumCallback::Plain(callbacks.votequorum_quorum_notify_fn),
             expected: callbacks.votequorum_expectedvotes_notify_fn,
             members: callbacks.votequorum_nodelist_notify_fn,
             extra: None,
@@ -76,25 +77,26 @@ impl From<votequorum_callbacks_t> for Callbacks {
 
 impl From<crate::early::votequorum_callbacks_t> for Callbacks {
     fn from(callbacks: crate::early::votequorum_callbacks_t) -> Callbacks {
-        let quorum = OfQuorum::Plain(callbacks.votequorum_notify_fn);
+        let quorum = QuorumCallback::Plain(callbacks.votequorum_notify_fn);
         Callbacks::early(quorum, callbacks.votequorum_expectedvotes_notify_fn)
     }
 }
 
-/// A call of a function of the program; lists hold until the next step.
+/// A callback with its arguments. The second field is always the tracking context. Pointers are valid until the
+/// callback returns.
 #[derive(Clone, Copy)]
 pub enum Notice {
-    /// Quorum: whether, on which ring, how many nodes, which.
-    Quorum(OfQuorum, u64, u32, votequorum_ring_id_t, u32, *mut votequorum_node_t),
-    /// Members: the ring, how many, which.
+    /// Quorum notification: quorate flag, ring id, number of nodes, node list.
+    Quorum(QuorumCallback, u64, u32, votequorum_ring_id_t, u32, *mut votequorum_node_t),
+    /// Membership notification: ring id, number of members, member list.
     Nodes(votequorum_nodelist_notification_fn_t, u64, votequorum_ring_id_t, u32, *mut u32),
-    /// Expected votes.
+    /// New expected votes.
     Expected(votequorum_expectedvotes_notification_fn_t, u64, u32),
-    /// Extra information: the node, how many bytes, which.
-    ExtraInfo(OfExtraInfo, u64, u32, u32, *mut c_void),
+    /// Extra information of a quorum device: node id, size, data.
+    ExtraInfo(ExtraInfoCallback, u64, u32, u32, *mut c_void),
 }
 
-/// The list of a notice.
+/// The storage that a notice points into.
 #[derive(Default)]
 pub struct Held {
     states: Vec<votequorum_node_t>,
@@ -112,8 +114,8 @@ impl Library for Votequorum {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Votequorum>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Votequorum>>> {
+        &SLOTS
     }
 
     fn call(instance: &Instance<Votequorum>, event: ControlEvent) -> Option<(Notice, Box<Held>)> {
@@ -122,7 +124,7 @@ impl Library for Votequorum {
         let callbacks = &instance.state;
         let notice = match event {
             Event::Quorum { context, quorate, ring, nodes } => {
-                if matches!(callbacks.quorum, OfQuorum::Plain(None) | OfQuorum::WithRing(None)) {
+                if matches!(callbacks.quorum, QuorumCallback::Plain(None) | QuorumCallback::WithRing(None)) {
                     return None;
                 }
                 let node = |node: &NodeState| votequorum_node_t { nodeid: node.node.0, state: (callbacks.state)(node) };
@@ -157,17 +159,17 @@ impl Library for Votequorum {
 }
 
 impl Notice {
-    /// Calls the program.
+    /// Runs the client's callback.
     ///
     /// # Safety
-    /// The event that this came of has not been let go.
+    /// The storage that `Library::call` returned with this value has not been dropped.
     pub unsafe fn run(self, handle: votequorum_handle_t) {
         match self {
-            Notice::Quorum(OfQuorum::Plain(Some(call)), context, quorate, _, count, nodes) => {
-                // SAFETY: the program's function; the list holds, as the caller says.
+            Notice::Quorum(QuorumCallback::Plain(Some(call)), context, quorate, _, count, nodes) => {
+                // SAFETY: the client supplied the callback, and the caller guarantees that the list is still valid.
                 unsafe { call(handle, context, quorate, count, nodes) }
             }
-            Notice::Quorum(OfQuorum::WithRing(Some(call)), context, quorate, ring, count, nodes) => {
+            Notice::Quorum(QuorumCallback::WithRing(Some(call)), context, quorate, ring, count, nodes) => {
                 // SAFETY: as above.
                 unsafe { call(handle, context, quorate, ring, count, nodes) }
             }
@@ -176,11 +178,11 @@ impl Notice {
                 unsafe { call(handle, context, ring, count, nodes) }
             }
             Notice::Expected(Some(call), context, votes) => {
-                // SAFETY: the program's function.
+                // SAFETY: the client supplied the callback.
                 unsafe { call(handle, context, votes) }
             }
             Notice::ExtraInfo(call, context, node, len, info) => {
-                // SAFETY: the program's function; the bytes hold, as the caller says.
+                // SAFETY: the client supplied the callback, and the caller guarantees that the data is still valid.
                 unsafe { call(handle, context, node, len, info) }
             }
             Notice::Quorum(..) | Notice::Nodes(None, ..) | Notice::Expected(None, ..) => {}

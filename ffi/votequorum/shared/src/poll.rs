@@ -1,5 +1,5 @@
-// The entry point by which devices give signs of life since corosync 2.3.4. A library includes this file in
-// its `lib.rs`.
+// The quorum device heartbeat call, with the signature of corosync 2.3.4 and later. Each of those libraries includes
+// this file in its `lib.rs`.
 
 /// Sends a quorum device heartbeat and vote.
 ///
@@ -24,6 +24,8 @@ pub unsafe extern "C" fn votequorum_qdevice_poll(
     ring_id: votequorum_ring_id_t,
 ) -> cs_error_t {
     let ring = RingId { rep: NodeId(ring_id.nodeid), seq: ring_id.seq };
-    // SAFETY: the caller's promise.
-    status(|| tell(handle, Request::Poll { name: unsafe { device(name) }?, votes: cast_vote != 0, ring: Some(ring) }))
+    // SAFETY: the caller guarantees that the pointers are valid.
+    status(|| {
+        execute(handle, Request::Poll { name: unsafe { device(name) }?, votes: cast_vote != 0, ring: Some(ring) })
+    })
 }

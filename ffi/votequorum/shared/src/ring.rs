@@ -1,4 +1,4 @@
-//! The ring, which programs know since corosync 2.3.4.
+//! The ring id type, which `corosync/votequorum.h` has had since corosync 2.3.4.
 
 /// Ring id.
 #[repr(C)]

@@ -1,4 +1,4 @@
-//! Types that `corosync/votequorum.h` has in every generation, as they lie in the memory of C programs.
+//! The C types of `corosync/votequorum.h` that are the same in every version of the library.
 
 /// Connection handle from `votequorum_initialize`. 0 is never valid.
 pub type votequorum_handle_t = u64;

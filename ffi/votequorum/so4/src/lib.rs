@@ -1,5 +1,5 @@
-//! `libvotequorum.so.4` of corosync 1: votes, and quorum devices; entry points only. What they do, and the
-//! rules for pointers, is in `ffi/votequorum/shared`.
+//! The C entry points of `libvotequorum.so.4` (corosync 1). The implementation and the pointer rules are in
+//! `ffi/votequorum/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
@@ -13,16 +13,16 @@ use std::sync::atomic::Ordering;
 use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::{Info, Request};
 use evensong_proto::Status;
-use evensong_runtime::arguments::{self, answer, done};
+use evensong_runtime::arguments::{self, output, to_result};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED_1 as FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::early::votequorum_callbacks_t;
 use evensong_votequorum::types::*;
-use evensong_votequorum::{device, info_of, tell, Callbacks, Votequorum};
+use evensong_votequorum::{device, info_of, execute, Callbacks, Votequorum};
 use types::*;
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_BLOCKING;
-/// In the states of lists: this is the device.
+/// The flag in a node list entry's state that marks the quorum device.
 const IS_DEVICE: u32 = 0x80;
 
 /// Connects to the daemon and stores the new handle. `callbacks` may be NULL.
@@ -34,10 +34,10 @@ pub unsafe extern "C" fn votequorum_initialize(
     handle: *mut votequorum_handle_t,
     callbacks: *mut votequorum_callbacks_t,
 ) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
     let callbacks = Callbacks {
-        // There was one state more, the first.
+        // Corosync 1 numbers the node states one higher, because NODESTATE_JOINING comes first.
         state: |node| if node.node == NodeId(0) { node.state | IS_DEVICE } else { node.state + 1 },
         ..callbacks.into()
     };
@@ -50,8 +50,8 @@ pub unsafe extern "C" fn votequorum_initialize(
             }
         })
     };
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(handle, connect) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(handle, connect) })
 }
 
 include!("../../shared/src/entries.rs");
@@ -63,8 +63,8 @@ pub unsafe extern "C" fn votequorum_getinfo(
     nodeid: c_uint,
     info: *mut votequorum_info,
 ) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(info, || info_of(handle, nodeid).map(votequorum_info::from)) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(info, || info_of(handle, nodeid).map(votequorum_info::from)) })
 }
 
 /// Sets the votes of a node; 0 is the local one.
@@ -72,12 +72,12 @@ pub unsafe extern "C" fn votequorum_getinfo(
 pub extern "C" fn votequorum_setvotes(handle: votequorum_handle_t, nodeid: c_uint, votes: c_uint) -> cs_error_t {
     status(|| {
         let node = if nodeid == 0 { info_of(handle, 0)?.node } else { NodeId(nodeid) };
-        tell(handle, Request::SetVotes { node, votes })
+        execute(handle, Request::SetVotes { node, votes })
     })
 }
 
-/// What is known of the node's device; `CS_ERR_NOT_EXIST` when it has none.
-fn of_device(handle: votequorum_handle_t) -> Result<Info, Status> {
+/// Fetches the local node's information. Fails with `CS_ERR_NOT_EXIST` if the node has no quorum device.
+fn device_info(handle: votequorum_handle_t) -> Result<Info, Status> {
     info_of(handle, 0).and_then(|info| if has_device(&info) { Ok(info) } else { Err(Status::NotExist) })
 }
 
@@ -91,15 +91,15 @@ pub unsafe extern "C" fn votequorum_qdisk_register(
     votes: c_uint,
 ) -> cs_error_t {
     status(|| {
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller guarantees that the pointers are valid.
         let name = unsafe { device(name) }?;
-        if of_device(handle).is_ok() {
+        if device_info(handle).is_ok() {
             return Err(Status::Exist);
         }
-        tell(handle, Request::Register { name: name.clone() })?;
-        tell(handle, Request::SetVotes { node: NodeId(0), votes }).inspect_err(|_| {
-            // What was refused is what counts.
-            let _ = tell(handle, Request::Unregister { name });
+        execute(handle, Request::Register { name: name.clone() })?;
+        execute(handle, Request::SetVotes { node: NodeId(0), votes }).inspect_err(|_| {
+            // Roll back the registration, and report the error of setting the votes even if this fails too.
+            let _ = execute(handle, Request::Unregister { name });
         })
     })
 }
@@ -107,13 +107,13 @@ pub unsafe extern "C" fn votequorum_qdisk_register(
 /// Unregisters the node's quorum device.
 #[no_mangle]
 pub extern "C" fn votequorum_qdisk_unregister(handle: votequorum_handle_t) -> cs_error_t {
-    status(|| tell(handle, Request::Unregister { name: of_device(handle)?.device }))
+    status(|| execute(handle, Request::Unregister { name: device_info(handle)?.device }))
 }
 
 /// Sends a quorum device heartbeat, stating whether the device votes for the local partition.
 #[no_mangle]
 pub extern "C" fn votequorum_qdisk_poll(handle: votequorum_handle_t, state: c_uint) -> cs_error_t {
-    status(|| tell(handle, Request::Poll { name: of_device(handle)?.device, votes: state != 0, ring: None }))
+    status(|| execute(handle, Request::Poll { name: device_info(handle)?.device, votes: state != 0, ring: None }))
 }
 
 /// Gets information about the node's quorum device.
@@ -122,8 +122,8 @@ pub unsafe extern "C" fn votequorum_qdisk_getinfo(
     handle: votequorum_handle_t,
     info: *mut votequorum_qdisk_info,
 ) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(info, || of_device(handle).map(votequorum_qdisk_info::from)) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(info, || device_info(handle).map(votequorum_qdisk_info::from)) })
 }
 
 /// Returns `CS_OK` without effect: nodes are never disallowed when partitions merge.

@@ -1,4 +1,4 @@
-//! What is known of nodes, votes and the device, as `corosync/votequorum.h` of corosync 1 has it.
+//! The node and quorum device structures of `corosync/votequorum.h` in corosync 1, with their constants.
 
 use std::ffi::{c_char, c_int, c_uint};
 
@@ -11,7 +11,7 @@ pub const VOTEQUORUM_MAX_QDISK_NAME_LEN: usize = 255;
 pub const VOTEQUORUM_INFO_FLAG_HASSTATE: c_int = 1;
 /// The cluster has disallowed nodes; never set.
 pub const VOTEQUORUM_INFO_FLAG_DISALLOWED: c_int = 2;
-/// two_node: one of two nodes has quorum.
+/// two_node: one node of a two-node cluster is quorate on its own.
 pub const VOTEQUORUM_INFO_FLAG_TWONODE: c_int = 4;
 /// This partition has quorum.
 pub const VOTEQUORUM_INFO_FLAG_QUORATE: c_int = 8;
@@ -64,8 +64,8 @@ pub struct votequorum_qdisk_info {
     pub name: [c_char; VOTEQUORUM_MAX_QDISK_NAME_LEN],
 }
 
-/// Flags of today's `struct votequorum_info`.
-mod today {
+/// The flags that the daemon reports, which are those of the current `struct votequorum_info`.
+mod current {
     pub(super) const TWO_NODE: u32 = 1;
     pub(super) const QUORATE: u32 = 2;
     pub(super) const DEVICE: u32 = 64;
@@ -74,7 +74,7 @@ mod today {
 
 impl From<Info> for votequorum_info {
     fn from(info: Info) -> votequorum_info {
-        let flag = |now: u32, then: c_int| if info.flags & now != 0 { then as c_uint } else { 0 };
+        let flag = |current_flag: u32, legacy_flag: c_int| if info.flags & current_flag != 0 { legacy_flag as c_uint } else { 0 };
         votequorum_info {
             node_id: info.node.0,
             node_votes: info.votes,
@@ -82,25 +82,25 @@ impl From<Info> for votequorum_info {
             highest_expected: info.highest_expected,
             total_votes: info.total,
             quorum: info.quorum,
-            flags: flag(today::TWO_NODE, VOTEQUORUM_INFO_FLAG_TWONODE)
-                | flag(today::QUORATE, VOTEQUORUM_INFO_FLAG_QUORATE),
+            flags: flag(current::TWO_NODE, VOTEQUORUM_INFO_FLAG_TWONODE)
+                | flag(current::QUORATE, VOTEQUORUM_INFO_FLAG_QUORATE),
         }
     }
 }
 
 /// Whether the node has a device.
 pub fn has_device(info: &Info) -> bool {
-    info.flags & today::DEVICE != 0
+    info.flags & current::DEVICE != 0
 }
 
 impl From<Info> for votequorum_qdisk_info {
     fn from(info: Info) -> votequorum_qdisk_info {
         let mut name = [0; VOTEQUORUM_MAX_QDISK_NAME_LEN];
-        // The last byte stays a NUL.
+        // Leave the last byte as the terminating NUL.
         for (place, byte) in name[..VOTEQUORUM_MAX_QDISK_NAME_LEN - 1].iter_mut().zip(&info.device) {
             *place = *byte as c_char;
         }
-        let state = u32::from(info.flags & today::DEVICE_VOTES != 0);
+        let state = u32::from(info.flags & current::DEVICE_VOTES != 0);
         votequorum_qdisk_info { votes: info.device_votes, state, name }
     }
 }

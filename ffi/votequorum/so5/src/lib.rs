@@ -1,5 +1,5 @@
-//! `libvotequorum.so.5` of corosync 2.0: votes, and quorum devices; entry points only. What they do, and the
-//! rules for pointers, is in `ffi/votequorum/shared`.
+//! The C entry points of `libvotequorum.so.5` (corosync 2.0). The implementation and the pointer rules are in
+//! `ffi/votequorum/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
@@ -13,12 +13,12 @@ use std::sync::atomic::Ordering;
 use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::Request;
 use evensong_proto::Status;
-use evensong_runtime::arguments::{self, answer, done};
+use evensong_runtime::arguments::{self, output, to_result};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::early::votequorum_callbacks_t;
 use evensong_votequorum::types::*;
-use evensong_votequorum::{info_of, tell, Votequorum};
+use evensong_votequorum::{info_of, execute, Votequorum};
 use types::votequorum_info;
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
@@ -31,10 +31,10 @@ pub unsafe extern "C" fn votequorum_initialize(
     handle: *mut votequorum_handle_t,
     callbacks: *mut votequorum_callbacks_t,
 ) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(handle, || Instance::<Votequorum>::initialize(callbacks.into())) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(handle, || Instance::<Votequorum>::initialize(callbacks.into())) })
 }
 
 include!("../../shared/src/entries.rs");
@@ -46,14 +46,14 @@ pub unsafe extern "C" fn votequorum_getinfo(
     nodeid: c_uint,
     info: *mut votequorum_info,
 ) -> cs_error_t {
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(info, || info_of(handle, nodeid).map(votequorum_info::from)) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(info, || info_of(handle, nodeid).map(votequorum_info::from)) })
 }
 
 /// Sets the votes of a node; 0 is the quorum device.
 #[no_mangle]
 pub extern "C" fn votequorum_setvotes(handle: votequorum_handle_t, nodeid: c_uint, votes: c_uint) -> cs_error_t {
-    status(|| tell(handle, Request::SetVotes { node: NodeId(nodeid), votes }))
+    status(|| execute(handle, Request::SetVotes { node: NodeId(nodeid), votes }))
 }
 
 evensong_types::abi_alias!(votequorum_initialize_so5 = votequorum_initialize);

@@ -1,10 +1,10 @@
-//! What is known of a node and of votes, as `corosync/votequorum.h` of corosync 2.0 has it.
+//! `struct votequorum_info` and its constants, as in `corosync/votequorum.h` of corosync 2.0.
 
 use std::ffi::{c_int, c_uint};
 
 use evensong_proto::votequorum::Info;
 
-/// two_node: one of two nodes has quorum.
+/// two_node: one node of a two-node cluster is quorate on its own.
 pub const VOTEQUORUM_INFO_FLAG_TWONODE: c_int = 1;
 /// This partition has quorum.
 pub const VOTEQUORUM_INFO_FLAG_QUORATE: c_int = 2;
@@ -63,7 +63,7 @@ impl From<Info> for votequorum_info {
             highest_expected: info.highest_expected,
             total_votes: info.total,
             quorum: info.quorum,
-            // What came later about devices has no name here.
+            // Drop the quorum device flags that corosync 2.0 does not define.
             flags: info.flags & 0x7f,
         }
     }

@@ -1,5 +1,5 @@
-//! `libvotequorum.so.6` of corosync 2.1.0 to 2.3.3: votes, and quorum devices; entry points only. What they do, and the
-//! rules for pointers, is in `ffi/votequorum/shared`.
+//! The C entry points of `libvotequorum.so.6` (corosync 2.1.0 to 2.3.3). The implementation and the pointer rules are
+//! in `ffi/votequorum/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
@@ -11,13 +11,13 @@ use std::sync::atomic::Ordering;
 use evensong_proto::ids::NodeId;
 use evensong_proto::votequorum::Request;
 use evensong_proto::Status;
-use evensong_runtime::arguments::{self, answer, done};
+use evensong_runtime::arguments::{self, output, to_result};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::early::votequorum_callbacks_t;
 use evensong_votequorum::info::votequorum_info;
 use evensong_votequorum::types::*;
-use evensong_votequorum::{device, info_of, tell, Votequorum};
+use evensong_votequorum::{device, info_of, execute, Votequorum};
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
@@ -29,10 +29,10 @@ pub unsafe extern "C" fn votequorum_initialize(
     handle: *mut votequorum_handle_t,
     callbacks: *mut votequorum_callbacks_t,
 ) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(handle, || Instance::<Votequorum>::initialize(callbacks.into())) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(handle, || Instance::<Votequorum>::initialize(callbacks.into())) })
 }
 
 include!("../../shared/src/entries.rs");
@@ -45,8 +45,8 @@ pub unsafe extern "C" fn votequorum_qdevice_poll(
     name: *const c_char,
     cast_vote: c_uint,
 ) -> cs_error_t {
-    // SAFETY: the caller's promise.
-    status(|| tell(handle, Request::Poll { name: unsafe { device(name) }?, votes: cast_vote != 0, ring: None }))
+    // SAFETY: the caller guarantees that the pointers are valid.
+    status(|| execute(handle, Request::Poll { name: unsafe { device(name) }?, votes: cast_vote != 0, ring: None }))
 }
 
 evensong_types::abi_alias!(votequorum_initialize_so6 = votequorum_initialize);

@@ -1,8 +1,8 @@
-//! Callbacks as corosync had them from 2.3.4 to 2.3.6.
+//! The libvotequorum callbacks of corosync 2.3.4 to 2.3.6.
 
 use evensong_votequorum::ring::votequorum_ring_id_t;
 use evensong_votequorum::types::{votequorum_expectedvotes_notification_fn_t, votequorum_handle_t, votequorum_node_t};
-use evensong_votequorum::{Callbacks, OfQuorum};
+use evensong_votequorum::{Callbacks, QuorumCallback};
 
 /// Called with the quorum state and all known nodes after service synchronization, and when quorum
 /// is gained or lost.
@@ -29,7 +29,7 @@ pub struct votequorum_callbacks_t {
 
 impl From<votequorum_callbacks_t> for Callbacks {
     fn from(callbacks: votequorum_callbacks_t) -> Callbacks {
-        let quorum = OfQuorum::WithRing(callbacks.votequorum_notify_fn);
+        let quorum = QuorumCallback::WithRing(callbacks.votequorum_notify_fn);
         Callbacks::early(quorum, callbacks.votequorum_expectedvotes_notify_fn)
     }
 }

@@ -1,7 +1,7 @@
-//! `libvotequorum.so.7` of corosync 2.3.4 to 2.4.1: votes, and quorum devices; entry points only. What they do, and the
-//! rules for pointers, is in `ffi/votequorum/shared`.
+//! The C entry points of `libvotequorum.so.7` (corosync 2.3.4 to 2.4.1). The implementation and the pointer rules are
+//! in `ffi/votequorum/shared`.
 //!
-//! Two kinds of callbacks share this soname, see `release`; in the types those of 2.4 are seen.
+//! Upstream used two callback ABIs under this soname; see `release.rs`. The signatures here are those of corosync 2.4.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
@@ -16,14 +16,14 @@ use std::sync::atomic::Ordering;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::votequorum::Request;
 use evensong_proto::Status;
-use evensong_runtime::arguments::{self, answer, done};
+use evensong_runtime::arguments::{self, output, to_result};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::callbacks::votequorum_callbacks_t;
 use evensong_votequorum::info::votequorum_info;
 use evensong_votequorum::ring::votequorum_ring_id_t;
 use evensong_votequorum::types::*;
-use evensong_votequorum::{device, info_of, tell, Votequorum};
+use evensong_votequorum::{device, info_of, execute, Votequorum};
 use release::Kind;
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
@@ -38,7 +38,7 @@ pub unsafe extern "C" fn votequorum_initialize(
     callbacks: *mut votequorum_callbacks_t,
 ) -> cs_error_t {
     let Some(kind) = release::kind() else { return cs_error_t::CS_ERR_NOT_SUPPORTED };
-    // SAFETY: the program's pointers; its environment declares the type of the callbacks.
+    // SAFETY: the client passes valid pointers, and the environment variable gives the callback type.
     unsafe { initialize(handle, callbacks, kind) }
 }
 
@@ -47,17 +47,17 @@ unsafe fn initialize(
     callbacks: *mut votequorum_callbacks_t,
     kind: Kind,
 ) -> cs_error_t {
-    // SAFETY: NULL or the program's callbacks, of the type that `kind` says.
+    // SAFETY: `callbacks` is NULL or points to the callback structure that `kind` selects.
     let callbacks = unsafe {
         match kind {
             Kind::Early => {
                 callbacks.cast::<early::votequorum_callbacks_t>().as_ref().copied().unwrap_or_default().into()
             }
-            Kind::Today => callbacks.as_ref().copied().unwrap_or_default().into(),
+            Kind::Current => callbacks.as_ref().copied().unwrap_or_default().into(),
         }
     };
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(handle, || Instance::<Votequorum>::initialize(callbacks)) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(handle, || Instance::<Votequorum>::initialize(callbacks)) })
 }
 
 include!("../../shared/src/entries.rs");

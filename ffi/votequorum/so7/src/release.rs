@@ -1,20 +1,21 @@
-//! The release of corosync that a program was built for.
+//! Selects the callback ABI by the corosync release that a client was built for.
 //!
-//! Under this one soname the callbacks changed, and nothing in a program tells which it has. Those of 2.4 are
-//! the default; for the others the environment says it: `EVENSONG_VOTEQUORUM7_RELEASE=2.3.6`.
+//! Upstream changed the callbacks without changing the soname `libvotequorum.so.7`, and the library cannot detect which
+//! form a client uses. The form of corosync 2.4 is the default. For the older one, the user names the release in the
+//! environment, as in `EVENSONG_VOTEQUORUM7_RELEASE=2.3.6`.
 
 use evensong_connection::secure_env;
 
-/// Which callbacks.
+/// The layout of `votequorum_callbacks_t`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Two; the one for quorum gets the ring.
+    /// Corosync 2.3.4 to 2.3.6: two callbacks, and the quorum callback receives the ring id.
     Early,
-    /// Three.
-    Today,
+    /// Corosync 2.4: three callbacks.
+    Current,
 }
 
-/// What the environment says; `None` when that is no release with this library.
+/// Reads `EVENSONG_VOTEQUORUM7_RELEASE`. Returns `None` if it names no release with this soname.
 pub fn kind() -> Option<Kind> {
     of_release(&secure_env(c"EVENSONG_VOTEQUORUM7_RELEASE").unwrap_or_default())
 }
@@ -22,7 +23,7 @@ pub fn kind() -> Option<Kind> {
 fn of_release(release: &[u8]) -> Option<Kind> {
     match release {
         b"2.3.4" | b"2.3.5" | b"2.3.6" => Some(Kind::Early),
-        b"" | b"2.4.0" | b"2.4.1" => Some(Kind::Today),
+        b"" | b"2.4.0" | b"2.4.1" => Some(Kind::Current),
         _ => None,
     }
 }
@@ -32,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_release_has_one_kind_and_others_none() {
+    fn only_known_releases_select_a_kind() {
         let of = |release: &str| of_release(release.as_bytes());
         assert_eq!(
             [of("2.3.4"), of("2.3.6"), of("2.4.0"), of("")].map(|kind| kind == Some(Kind::Early)),

@@ -1,5 +1,5 @@
-//! `libvotequorum.so.8` of corosync 2.4.2 and later: votes, and quorum devices; entry points only. What they do, and the
-//! rules for pointers, is in `ffi/votequorum/shared`.
+//! The C entry points of `libvotequorum.so.8` (corosync 2.4.2 and later). The implementation and the pointer rules are
+//! in `ffi/votequorum/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
@@ -14,14 +14,14 @@ use evensong_proto::control::ControlAnswer;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::votequorum::{Answer, Request};
 use evensong_proto::Status;
-use evensong_runtime::arguments::{self, answer, done};
+use evensong_runtime::arguments::{self, output, to_result};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::callbacks::votequorum_callbacks_t;
 use evensong_votequorum::info::votequorum_info;
 use evensong_votequorum::ring::votequorum_ring_id_t;
 use evensong_votequorum::types::*;
-use evensong_votequorum::{device, info_of, tell, Callbacks, Votequorum};
+use evensong_votequorum::{device, info_of, execute, Callbacks, Votequorum};
 pub use model::*;
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
@@ -41,10 +41,10 @@ pub unsafe extern "C" fn votequorum_initialize(
     handle: *mut votequorum_handle_t,
     callbacks: *mut votequorum_callbacks_t,
 ) -> cs_error_t {
-    // SAFETY: NULL or the callbacks.
+    // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(handle, || Instance::<Votequorum>::initialize(callbacks.into())) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(handle, || Instance::<Votequorum>::initialize(callbacks.into())) })
 }
 
 /// Connects to the votequorum service, with a callback for the extra information of quorum devices.
@@ -64,7 +64,8 @@ pub unsafe extern "C" fn votequorum_model_initialize(
 ) -> cs_error_t {
     let callbacks = match model.is_null() {
         true => votequorum_callbacks_t::default().into(),
-        // SAFETY: the model. As in corosync its first field is not read, so any value there is harmless.
+        // SAFETY: `model` is not NULL, so it points to the structure. As in corosync, its first field is not read, so
+        // an invalid enum value there is harmless.
         false => unsafe {
             let common = votequorum_callbacks_t {
                 votequorum_quorum_notify_fn: (*model).votequorum_quorum_notify_fn,
@@ -76,12 +77,13 @@ pub unsafe extern "C" fn votequorum_model_initialize(
     };
     let connect = || {
         let new = Instance::<Votequorum>::initialize(callbacks)?;
-        // The request tells the daemon that this library knows the event, whatever the answer.
+        // The daemon sends extra information events only to clients that have made this request. The reply is not
+        // needed.
         let _answer = callbacks.extra.map(|_| extra_info_of(new, 0));
         Ok(new)
     };
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(handle, connect) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(handle, connect) })
 }
 
 fn extra_info_of(handle: votequorum_handle_t, node: u32) -> Result<Vec<u8>, Status> {
@@ -115,12 +117,12 @@ pub unsafe extern "C" fn votequorum_get_qdevice_extra_info(
     let copy = || {
         let target = std::ptr::NonNull::new(extra_info).ok_or(Status::InvalidParam)?;
         let info = extra_info_of(handle, nodeid)?;
-        // SAFETY: the buffer holds the largest information, by the caller's promise.
+        // SAFETY: the client's buffer must hold the maximum size, and `extra_info_of` has checked the length.
         unsafe { target.cast::<u8>().as_ptr().copy_from_nonoverlapping(info.as_ptr(), info.len()) };
         Ok(info.len() as u32)
     };
-    // SAFETY: NULL is refused, else writable.
-    status(|| unsafe { answer(ei_size, copy) })
+    // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
+    status(|| unsafe { output(ei_size, copy) })
 }
 
 /// Sets the extra information of the local quorum device.
@@ -143,13 +145,13 @@ pub unsafe extern "C" fn votequorum_set_qdevice_extra_info(
     status(|| {
         let info = match ei_size as usize {
             _ if extra_info.is_null() => Vec::new(),
-            // SAFETY: that many bytes, by the caller's promise.
+            // SAFETY: the client guarantees `len` readable bytes at `extra_info`.
             len @ ..=VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE => unsafe {
                 std::slice::from_raw_parts(extra_info.cast::<u8>(), len).to_vec()
             },
             _ => return Err(Status::InvalidParam),
         };
-        tell(handle, Request::SetExtraInfo { info })
+        execute(handle, Request::SetExtraInfo { info })
     })
 }
 

@@ -1,4 +1,5 @@
-//! The types of the symbol version `COROSYNC_VOTEQUORUM_1.1`.
+//! The C types that the symbol version `COROSYNC_VOTEQUORUM_1.1` adds: the callback model, and the extra information
+//! (opaque bytes) that a quorum device can publish to other nodes.
 
 use std::ffi::{c_int, c_void};
 

@@ -1,4 +1,4 @@
-//! How 0.70 to 0.74 name a node. Later headers still show it.
+//! The structure that identifies a node in libevs of openais 0.70 to 0.74. Later headers still declare it.
 
 use std::ffi::c_uint;
 

@@ -1,12 +1,12 @@
-//! Callbacks that know nodes by their id: 0.75 to 0.80.6.
+//! The libevs callbacks of openais 0.75 to 0.80.6, which identify nodes by their ids.
 
 use std::ffi::{c_int, c_uint, c_void};
 use std::thread::LocalKey;
 
 use evensong_proto::Status;
-use evensong_runtime::{Handles, Turns};
+use evensong_runtime::{Handles, DispatchSlots};
 
-use crate::{Configuration, Generation, Instance, List, Message, Turn};
+use crate::{Configuration, Generation, Instance, List, Message, DispatchState};
 
 /// Called for each delivered message. `msg` is writable, and valid until the callback returns.
 pub type evs_deliver_fn_t = Option<unsafe extern "C-unwind" fn(nodeid: c_uint, msg: *mut c_void, msg_len: c_int)>;
@@ -34,19 +34,19 @@ pub struct evs_callbacks_t {
 }
 
 impl evs_callbacks_t {
-    /// Calls the function for a message.
+    /// Calls the client's delivery callback, if it has one.
     ///
     /// # Safety
     ///
     /// As [`Generation::deliver`].
     pub unsafe fn on_message(self, message: Message) {
         if let Some(call) = self.evs_deliver_fn {
-            // SAFETY: the program's function and, by the caller's promise, its arguments.
+            // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
             unsafe { call(message.node, message.start, message.len as c_int) }
         }
     }
 
-    /// Calls the function for a configuration.
+    /// Calls the client's configuration change callback, if it has one.
     ///
     /// # Safety
     ///
@@ -55,7 +55,7 @@ impl evs_callbacks_t {
         let Some(call) = self.evs_confchg_fn else { return };
         let entries = |list: List| list.len as c_int;
         let Configuration { members, left, joined, .. } = change;
-        // SAFETY: the program's function and, by the caller's promise, its arguments.
+        // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
         unsafe {
             call(members.start, entries(members), left.start, entries(left), joined.start, entries(joined));
         }
@@ -65,7 +65,7 @@ impl evs_callbacks_t {
 static HANDLES: Handles<Instance<evs_callbacks_t>> = Handles::new();
 
 thread_local! {
-    static TURNS: Turns<Turn<evs_callbacks_t>> = const { Turns::new() };
+    static SLOTS: DispatchSlots<DispatchState<evs_callbacks_t>> = const { DispatchSlots::new() };
 }
 
 impl Generation for evs_callbacks_t {
@@ -76,17 +76,17 @@ impl Generation for evs_callbacks_t {
         &HANDLES
     }
 
-    fn turns() -> &'static LocalKey<Turns<Turn<Self>>> {
-        &TURNS
+    fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>> {
+        &SLOTS
     }
 
     unsafe fn deliver(self, _: &Instance<Self>, _: u64, message: Message) {
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller guarantees that the pointers are valid.
         unsafe { self.on_message(message) }
     }
 
     unsafe fn configuration(self, _: &Instance<Self>, _: u64, change: Configuration) {
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller guarantees that the pointers are valid.
         unsafe { self.on_configuration(change) }
     }
 }

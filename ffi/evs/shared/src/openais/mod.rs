@@ -1,4 +1,4 @@
-//! `evs.h` as openais had it, 2005 to 0.80.
+//! The types and dispatch conventions of `evs.h` in openais, from June 2005 to 0.80.
 
 mod address;
 mod callbacks;
@@ -12,10 +12,10 @@ pub use address::evs_address;
 pub use callbacks::{evs_callbacks_t, evs_confchg_fn_t, evs_deliver_fn_t};
 pub use types::{evs_dispatch_t, evs_error_t};
 
-/// What a dispatch answers when its handle was finalized meanwhile.
+/// The result of a dispatch call whose handle is finalized during the call.
 pub const FINALIZED: Status = Status::Ok;
 
-/// The mode of a C value; values that mean nothing act as blocking, as in the original.
+/// Converts an `evs_dispatch_t` value. Unknown values act as blocking, as in openais.
 pub fn mode(number: u32) -> Mode {
     match number {
         0 => Mode::One,

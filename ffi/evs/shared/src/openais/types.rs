@@ -48,7 +48,7 @@ pub enum evs_error_t {
 }
 
 impl evs_error_t {
-    /// The code for a status.
+    /// Converts a status to the closest code in this enum.
     pub fn from_status(status: Status) -> evs_error_t {
         match openais::error_number(status.code()) {
             1 => evs_error_t::EVS_OK,

@@ -1,3 +1,4 @@
-//! Availability management. It is not served, so there are only the types of its header.
+//! The Availability Management Framework (AMF). evensong does not implement it, so this module has only the types of
+//! its header.
 
 pub mod types;

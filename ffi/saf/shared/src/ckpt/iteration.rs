@@ -15,7 +15,7 @@ static ITERATIONS: Table<Iteration> = Table::new();
 
 struct Iteration {
     checkpoint: Object,
-    /// The client holds pointers to the ids of those before `next`.
+    /// The snapshot. The client holds pointers to the ids of the sections before `next`, so those must stay allocated.
     sections: Vec<Section>,
     next: usize,
 }
@@ -27,7 +27,7 @@ pub fn begin(handle: u64, chosen: u32, time: SaTimeT) -> Result<u64> {
         _ if chosen == SA_CKPT_SECTIONS_GEQ_EXPIRATION_TIME as u32 => Some(time..=SaTimeT::MAX),
         _ if chosen == SA_CKPT_SECTIONS_CORRUPTED as u32 => None,
         _ if chosen == SA_CKPT_SECTIONS_ANY as u32 => Some(SaTimeT::MIN..=SaTimeT::MAX),
-        // June 2005 ignores the choice, and its testckpt passes 0.
+        // openais of June 2005 ignores this argument, and its testckpt passes 0.
         0 if lax::attributes(handle).is_some() => Some(SaTimeT::MIN..=SaTimeT::MAX),
         _ => return Err(Status::InvalidParam),
     };
@@ -45,7 +45,7 @@ pub fn next(handle: u64) -> Result<SaCkptSectionDescriptorT> {
         let section = iteration.sections.get_mut(iteration.next).ok_or(Status::NoSections)?;
         iteration.next += 1;
         let idLen = section.id.len() as u16;
-        // cmirrord uses the id as a C string.
+        // Append a NUL, because cmirrord uses the id as a C string.
         section.id.0.push(0);
         Ok(SaCkptSectionDescriptorT {
             sectionId: SaCkptSectionIdT { idLen, id: section.id.0.as_mut_ptr() },

@@ -1,8 +1,12 @@
-//! The checkpoints of `.so.1`: each has a default section, ids have any length, and writes may exceed `maxSectionSize`.
+//! Emulates the more permissive ("lax") checkpoint rules of `libSaCkpt.so.1`: every checkpoint has a default section,
+//! section ids may have any length, and writes may exceed `maxSectionSize`.
 //!
-//! The daemon knows only the later rules. Such a checkpoint is therefore created with wider limits, from which every
-//! soname can restore the client's, and its default section is an ordinary one with a reserved id. Libraries on
-//! different nodes share this encoding, so it must not change.
+//! The daemon implements only the stricter rules of later releases. So the library creates such a checkpoint with
+//! widened attributes: huge size limits, and one more section. The widening is reversible, so that a library of any
+//! soname can report the attributes that the client gave. The default section is stored as an ordinary section with a
+//! reserved id.
+//!
+//! Libraries on different nodes share this encoding, so it must not change.
 
 use evensong_proto::saf::ckpt::{Attributes, Op};
 use evensong_proto::saf::{Answer, Blob};
@@ -16,7 +20,7 @@ use crate::{time, Result};
 
 /// The creation flag that marks widened attributes.
 const WIDENED: u32 = 1 << 31;
-/// Inverting these bits makes any practical size limit unreachable.
+/// XORed into the size limits. That makes any realistic limit too large to reach, and a second XOR restores it.
 const SIZE_MASK: u64 = 0x5555 << 48;
 pub const DEFAULT_ID: &[u8] = b"\0evensong default section";
 
@@ -33,20 +37,20 @@ fn toggle(attributes: &Attributes, max_sections: u32) -> Attributes {
     }
 }
 
-/// Also checks the total size, which the daemon cannot do afterwards.
+/// Widens a client's attributes. It also validates the total size, which the daemon cannot do with widened limits.
 pub fn widen(attributes: &Attributes) -> Result<Attributes> {
     let Attributes { size, max_sections, max_section_size, .. } = *attributes;
     ensure(size <= max_section_size.saturating_mul(max_sections.into()), Status::InvalidParam)?;
     Ok(toggle(attributes, max_sections.saturating_add(has_reserved_section(attributes).into())))
 }
 
-/// The client's attributes, if these are widened.
+/// Returns the attributes that the client gave, or `None` if these attributes are not widened.
 pub fn restore(attributes: &Attributes) -> Option<Attributes> {
     let reserved = has_reserved_section(attributes) && attributes.max_sections != u32::MAX;
     (attributes.flags & WIDENED != 0).then(|| toggle(attributes, attributes.max_sections - u32::from(reserved)))
 }
 
-/// With `maxSections` 1, the daemon provides the default section.
+/// Whether the default section is stored under `DEFAULT_ID`. If `maxSections` is 1, the daemon provides it instead.
 pub fn has_reserved_section(attributes: &Attributes) -> bool {
     attributes.max_sections > 1
 }
@@ -56,7 +60,8 @@ pub fn register(checkpoint: &Object) -> Result {
     let handle = checkpoint.handle;
     let attributes = match checkpoint.session.call(Op::Status { handle }) {
         Ok(Some(Answer::Checkpoint { attributes, .. })) => attributes,
-        // It lacks an active replica, which a widened checkpoint does not need.
+        // The checkpoint has no active replica. So it is not a widened one, because those do not need an active
+        // replica.
         Err(Status::NotExist) => return Ok(()),
         failure => return failure.and(Err(Status::Library)),
     };
@@ -71,12 +76,13 @@ pub fn register(checkpoint: &Object) -> Result {
     HANDLES.insert(handle, (checkpoint.clone(), attributes)).map(drop)
 }
 
-/// The client's attributes, if the handle follows these rules.
+/// Returns the attributes that the client gave, or `None` if the lax rules do not apply to this handle.
 pub fn attributes(handle: u64) -> Option<Attributes> {
     HANDLES.with(handle, |(_, attributes)| Ok(attributes.clone())).ok()
 }
 
-/// Translates an operation for the daemon.
+/// Rewrites an operation for a widened checkpoint: applies the size checks that the daemon no longer makes, and
+/// replaces the empty section id with `DEFAULT_ID`.
 pub fn adapt(op: &mut Op, attributes: &Attributes) -> Result {
     let check_size = |data: &Blob| ensure(data.len() as u64 <= attributes.max_section_size, Status::InvalidParam);
     let translate = |id: &mut Blob| {
@@ -87,7 +93,8 @@ pub fn adapt(op: &mut Op, attributes: &Attributes) -> Result {
     match op {
         Op::Create { expiry, data, .. } => {
             check_size(data)?;
-            // The timer of openais wraps around for a time in the past, and its testckpt goes on to use the section.
+            // Treat an expiration time in the past as "never". The timer of openais wraps around for such a time, and
+            // its testckpt relies on the section still existing.
             if expiry.after == 0 {
                 *expiry = super::expiry(SaTimeT::MAX);
             }

@@ -1,4 +1,5 @@
-//! The checkpoint service: checkpoints and their sections.
+//! The client side of the SA Forum checkpoint service: checkpoints and their sections. `lax.rs` explains the more
+//! permissive rules of `libSaCkpt.so.1`, and the widened attributes that implement them.
 
 pub mod iteration;
 mod lax;
@@ -72,14 +73,16 @@ pub fn open(
     let (handle, is_lax, plain) = (object.handle, rules == Rules::Lax, create.transpose()?);
     let widened = plain.as_ref().map(lax::widen).transpose()?;
     let (own, other) = if is_lax { (widened, plain) } else { (plain, widened) };
-    // Even a reader may have to create the default section. `call` checks the client's access.
+    // Under the lax rules, even a reader may have to create the default section, so it opens the checkpoint for
+    // writing. `call` enforces the access mode that the client requested.
     let (read, write) = (object.has(SA_CKPT_CHECKPOINT_READ), object.has(SA_CKPT_CHECKPOINT_WRITE) || is_lax);
     let name = Blob::from(name);
     let op = move |create| Op::Open { handle, name: name.clone(), read, write, create };
     let callback = object.session.state::<SaCkptCallbacksT>()?.saCkptCheckpointOpenCallback;
     object.open_then(op(own).into(), invocation, callback, move |object, result| {
         match result {
-            // Another soname may have created it with the same attributes.
+            // A library of another soname may have created the checkpoint with the same attributes in the other
+            // encoding (widened or plain), so retry with that.
             Err(Status::Exist) => object.session.run(op(other.clone()))?,
             result => result?,
         }
@@ -133,11 +136,12 @@ pub fn synchronize_async(handle: u64, invocation: SaInvocationT) -> Result {
 }
 
 pub unsafe fn section_id<'a>(id: *const SaCkptSectionIdT) -> Result<&'a [u8]> {
-    // SAFETY: the client's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     unsafe { input(id).and_then(|id| array(id.id, id.idLen.into())) }
 }
 
-/// openais reads the time as unsigned, so a negative one never comes. Its benchmarks pass 0xffffffff for "never".
+/// Converts an expiration time. A negative time means "never", because openais reads it as unsigned. So does
+/// 0xffffffff, which openais's benchmarks pass with that meaning.
 fn expiry(time: SaTimeT) -> Expiry {
     match time {
         ..0 | 0xffff_ffff | SaTimeT::MAX => Expiry { time: SaTimeT::MAX, after: FOREVER },
@@ -150,7 +154,7 @@ fn payload(data: &[u8]) -> Result<Blob> {
 }
 
 pub unsafe fn create_section(handle: u64, attributes: &SaCkptSectionCreationAttributesT, data: &[u8]) -> Result {
-    // SAFETY: the client's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     let (id, generate) = unsafe { (section_id(attributes.sectionId)?, input(attributes.sectionId)?.id.is_null()) };
     let (id, expiry) = ((!generate).then(|| id.into()), expiry(attributes.expirationTime));
     let answer = call(handle, Op::Create { handle, id, expiry, time: time::now(), data: payload(data)? })?;

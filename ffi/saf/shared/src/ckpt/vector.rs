@@ -1,4 +1,5 @@
-//! Vectored reads and writes. A vector is one operation, so it is atomic.
+//! `saCkptCheckpointRead` and `saCkptCheckpointWrite`. The whole I/O vector goes to the daemon as one operation, so it
+//! is atomic.
 
 use evensong_proto::saf::ckpt::{Op, Read, Write, ELEMENTS_MAX};
 use evensong_proto::saf::{Answer, DATA_MAX};
@@ -10,7 +11,8 @@ use super::types::SaCkptIOVectorElementT as Element;
 use crate::arguments::{array, bytes, ensure, fill};
 use crate::{time, Result};
 
-/// Converts the elements and calls `op`. The index of an element that fails, here or in the daemon, goes to `failed`.
+/// Converts the elements and sends the operation that `op` builds from them. If an element fails, in the library or in
+/// the daemon, its index is stored in `failed`.
 unsafe fn call<T>(
     handle: u64,
     (vector, count): (*const Element, u32),
@@ -20,7 +22,7 @@ unsafe fn call<T>(
 ) -> Result<Option<Answer>> {
     ensure(!vector.is_null(), Status::InvalidParam)?;
     ensure(count as usize <= ELEMENTS_MAX, Status::NoResources)?;
-    // SAFETY: the client's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     let (vector, report) = unsafe { (array(vector, count.into())?, |index| store(failed, index)) };
     let mut elements = Vec::with_capacity(vector.len());
     for (index, element) in (0..).zip(vector) {
@@ -36,26 +38,26 @@ unsafe fn call<T>(
 }
 
 pub unsafe fn write(handle: u64, vector: *const Element, count: u32, failed: *mut u32) -> Result {
-    let mut room = DATA_MAX;
+    let mut remaining = DATA_MAX;
     let convert = |element: &Element| {
-        // SAFETY: the client's pointers.
+        // SAFETY: the client passes NULL or valid pointers.
         let (id, data) = unsafe { (section_id(&element.sectionId)?, bytes(element.dataBuffer, element.dataSize)?) };
-        room = room.checked_sub(data.len()).ok_or(Status::NoResources)?;
+        remaining = remaining.checked_sub(data.len()).ok_or(Status::NoResources)?;
         Ok(Write { id: id.into(), offset: element.dataOffset, data: data.into() })
     };
     let op = |elements| Op::Write { handle, time: time::now(), elements };
-    // SAFETY: the client's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     unsafe { call(handle, (vector, count), failed, convert, op) }.map(drop)
 }
 
 pub unsafe fn read(handle: u64, vector: *mut Element, count: u32, failed: *mut u32) -> Result {
     let capacity = |element: &Element| if element.dataBuffer.is_null() { u64::MAX } else { element.dataSize };
     let convert = |element: &Element| {
-        // SAFETY: the client's pointers.
+        // SAFETY: the client passes NULL or valid pointers.
         let id = unsafe { section_id(&element.sectionId) }?;
         Ok(Read { id: id.into(), offset: element.dataOffset, size: capacity(element) })
     };
-    // SAFETY: the client's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     let answer = unsafe { call(handle, (vector, count), failed, convert, |elements| Op::Read { handle, elements }) }?;
     let Some(Answer::Data { elements }) = answer else { return Err(Status::Library) };
     // SAFETY: `call` has checked the array.

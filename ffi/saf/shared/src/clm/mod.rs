@@ -1,4 +1,4 @@
-//! The cluster membership service.
+//! The client side of the SA Forum cluster membership service. A view is one numbered membership of the cluster.
 
 pub mod types;
 
@@ -23,7 +23,8 @@ pub const API: ApiId = TypeId::of::<Membership>;
 struct Membership {
     callbacks: SaClmCallbacksT,
     tracking: Mutex<Option<Listing>>,
-    /// Node, initial view and join time. The daemon reports an age, which would give another time at each call.
+    /// For each node: its id, the view in which it joined, and its join time. The daemon reports only the time since
+    /// the join, so the result is cached to keep `bootTimestamp` the same in every call.
     joins: Mutex<Vec<(u32, u64, SaTimeT)>>,
 }
 
@@ -102,7 +103,7 @@ fn view(session: &Session) -> Result<View> {
     Ok(view)
 }
 
-/// Returns the previous setting.
+/// Starts, changes or stops tracking, and returns the previous setting.
 fn set_tracking(session: &Session, listing: Option<Listing>) -> Result<Option<Listing>> {
     let mut tracking = session.state::<Membership>()?.tracking.lock();
     session.ask(&Request::TrackView { on: listing.is_some() })?;
@@ -151,7 +152,8 @@ pub fn node_async(handle: u64, id: SaClmNodeIdT, invocation: SaInvocationT) -> R
         let Event::View { view, .. } = event else { return None };
         let found = session.state::<Membership>().and_then(|state| state.find(&view, id));
         let error = SaAisErrorT::from_status(found.err().unwrap_or(Status::Ok));
-        // Clients of openais read the node without checking the error.
+        // On an error, pass a zeroed node instead of NULL, because clients of openais read it without checking the
+        // error.
         let node = found.map_or(std::mem::MaybeUninit::zeroed(), std::mem::MaybeUninit::new);
         // SAFETY: the client's function; the node outlives the call.
         Some(Box::new(move |_, _| unsafe { callback(invocation, node.as_ptr(), error) }))

@@ -1,4 +1,4 @@
-//! Event handles. An event is kept in its wire encoding.
+//! The events behind `SaEvtEventHandleT` handles, both allocated and delivered. Each is stored in its wire encoding.
 
 use std::ffi::c_void;
 use std::ops::Range;
@@ -20,7 +20,8 @@ const SA_TIME_UNKNOWN: SaTimeT = SaTimeT::MIN;
 
 static EVENTS: Table<Event> = Table::new();
 
-/// A range of a buffer. Delivered events share the buffer of their batch, which saves a copy of each.
+/// The encoded event, as a range of a buffer. Events that were fetched together share one buffer, which saves a copy of
+/// each.
 type Encoded = (Arc<Vec<u8>>, Range<usize>);
 
 #[derive(Clone)]
@@ -28,7 +29,7 @@ struct Event {
     channel: Object,
     encoded: Encoded,
     is_delivered: bool,
-    /// Whether the client has made a call on it that only the library of June 2005 accepts.
+    /// Whether the client has made a call on this event that only openais of June 2005 accepts; see `data`.
     is_2005: bool,
 }
 
@@ -73,13 +74,13 @@ pub unsafe fn set_attributes(
     ensure(priority <= SA_EVT_LOWEST_PRIORITY, Status::InvalidParam)?;
     EVENTS.with(handle, |event| {
         ensure(!event.is_delivered, Status::Access)?;
-        let (mut encoded, mut room) = (Vec::new(), PATTERNS_MAX);
+        let (mut encoded, mut remaining) = (Vec::new(), PATTERNS_MAX);
         let mut changed = EventRef { priority, retention: time::duration(retention)?, ..event.parse()? };
-        // SAFETY: the client's pointers.
+        // SAFETY: the client passes NULL or valid pointers.
         unsafe {
             if let Some(patterns) = patterns {
                 for pattern in array(patterns.patterns, patterns.patternsNumber)? {
-                    push_item(&mut encoded, super::pattern(pattern, &mut room)?);
+                    push_item(&mut encoded, super::pattern(pattern, &mut remaining)?);
                 }
                 changed.patterns = &encoded;
             }
@@ -103,7 +104,7 @@ pub unsafe fn attributes(
 ) -> Result {
     EVENTS.with(handle, |event| {
         let event = event.parse()?;
-        // SAFETY: the client's pointers.
+        // SAFETY: the client passes NULL or valid pointers.
         unsafe {
             store(priority, event.priority);
             store(retention, event.retention as SaTimeT);
@@ -154,13 +155,16 @@ unsafe fn copy_patterns(out: &mut SaEvtEventPatternArrayT, encoded: &[u8]) -> Re
 /// Copies as much as fits, and fails unless that is everything.
 unsafe fn copy_prefix(buffer: *mut u8, capacity: u64, bytes: &[u8]) -> Result {
     let count = if buffer.is_null() { 0 } else { capacity.min(bytes.len() as u64) as usize };
-    // SAFETY: the client's buffer has the stated capacity; NULL is valid for no bytes.
+    // SAFETY: the client's buffer has the stated capacity. If it is NULL, `count` is 0, which is allowed.
     unsafe { buffer.copy_from_nonoverlapping(bytes.as_ptr(), count) };
     ensure(count == bytes.len(), Status::NoSpace)
 }
 
-/// Reading an allocated event succeeds in June 2005 and fails from 0.70, under one soname. Only the earlier clients
-/// may omit the size, which tells them apart.
+/// Copies the data of an event.
+///
+/// For an event that was allocated, not delivered, the call succeeds in openais of June 2005 and fails from 0.70 on,
+/// although both have the same soname. Only the earlier clients may pass a NULL size, so such a call selects the
+/// earlier behaviour for this event.
 pub unsafe fn data(handle: u64, buffer: *mut c_void, size: Option<&mut SaSizeT>, rules: Rules) -> Result {
     ensure(size.is_some() || rules == Rules::Lax, Status::InvalidParam)?;
     EVENTS.with(handle, |event| {

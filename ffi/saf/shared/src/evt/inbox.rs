@@ -1,4 +1,5 @@
-//! Events that have been fetched from the daemon but not yet delivered.
+//! SA Forum events that the library has fetched from the daemon in a batch, but not yet passed to the client's
+//! callback.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,8 @@ use crate::Result;
 pub struct Inbox {
     records: Arc<Vec<u8>>,
     next: usize,
-    /// By channel handle and id. A callback may cancel a subscription in the middle of a batch.
+    /// The subscriptions, by channel handle and subscription id. The library keeps this copy because a callback may
+    /// cancel a subscription in the middle of a batch.
     subscriptions: BTreeMap<(u64, u32), (Object, Vec<Filter>)>,
 }
 
@@ -41,7 +43,8 @@ impl Inbox {
         self.next = 0;
     }
 
-    /// The subscription id, a new handle and the data size of the next event that still has a subscription.
+    /// Takes the next event that still matches a subscription. Returns the subscription id, a new event handle and the
+    /// size of the event's data.
     pub fn pop(&mut self) -> Option<(u32, u64, u64)> {
         for delivery in Delivery::parse_all(&self.records[self.next..]) {
             self.next += delivery.size();

@@ -1,4 +1,4 @@
-//! The event service: channels and subscriptions.
+//! The client side of the SA Forum event service: channels and subscriptions.
 
 pub mod event;
 mod inbox;
@@ -42,7 +42,8 @@ impl Api for Events {
     }
 
     fn release(&self, is_closed: &dyn Fn(&Object) -> bool) {
-        // A signal handler that finalizes may have interrupted the holder of the lock.
+        // Use a timeout, because a signal handler that finalizes the session may have interrupted the holder of the
+        // lock.
         if let Some(mut inbox) = evensong_connection::lock_with_timeout(&self.inbox) {
             inbox.release(is_closed);
         }
@@ -54,7 +55,7 @@ impl Api for Events {
 fn deliver(session: &Session, mode: Mode) {
     let Ok(state) = session.state::<Events>() else { return };
     let Some(callback) = state.callbacks.saEvtEventDeliverCallback else { return };
-    // This fails only with the connection, which the dispatch loop reports.
+    // The result can be ignored: a fetch fails only if the connection is lost, which the dispatch loop reports.
     status(|| fetch(session, state, if mode == Mode::One { 1 } else { u32::MAX }));
     loop {
         let mut next = None;
@@ -63,14 +64,15 @@ fn deliver(session: &Session, mode: Mode) {
             Status::Ok
         });
         let Some((subscription, event, size)) = next else { return };
-        // SAFETY: the client's function.
+        // SAFETY: the client supplied the callback.
         unsafe { callback(subscription, event, size) };
     }
 }
 
 fn fetch(session: &Session, state: &Events, count: u32) -> Result {
     let request = Request::TakeEvents { count };
-    // On the main connection, the request would queue behind the session's own events.
+    // A publishing session uses a side connection. On the main one, the request would queue behind the events that the
+    // session is publishing.
     let answer = if state.publisher.is_active() { session.ask_aside(&request) } else { session.ask(&request) };
     let Some(Answer::Events { records }) = answer? else {
         return Err(Status::Library);
@@ -102,11 +104,12 @@ pub fn unlink(session: u64, name: &[u8]) -> Result {
     Session::get(API, session)?.run(saf::Op::Unlink { kind: Kind::Channel, name: name.into() })
 }
 
-/// The bytes of a pattern, whose encoded size is taken from `room`.
-unsafe fn pattern<'a>(pattern: &SaEvtEventPatternT, room: &mut usize) -> Result<&'a [u8]> {
-    // SAFETY: the client's pointer.
+/// Returns the bytes of a pattern, and subtracts its encoded size from `remaining`. Fails with `SA_AIS_ERR_TOO_BIG` if
+/// that is too small.
+unsafe fn pattern<'a>(pattern: &SaEvtEventPatternT, remaining: &mut usize) -> Result<&'a [u8]> {
+    // SAFETY: the client passes NULL or a valid pointer.
     let bytes = unsafe { array(pattern.pattern, pattern.patternSize) }?;
-    *room = room.checked_sub(size_of::<u32>() + bytes.len()).ok_or(Status::TooBig)?;
+    *remaining = remaining.checked_sub(size_of::<u32>() + bytes.len()).ok_or(Status::TooBig)?;
     Ok(bytes)
 }
 
@@ -114,15 +117,15 @@ pub unsafe fn subscribe(handle: u64, given: &SaEvtEventFilterArrayT, subscriptio
     let channel = Object::get(API, handle)?;
     let state = channel.session.state::<Events>()?;
     ensure(state.callbacks.saEvtEventDeliverCallback.is_some(), Status::Init)?;
-    let (mut filters, mut room) = (Vec::new(), PATTERNS_MAX);
-    // SAFETY: the client's array, with the types set.
+    let (mut filters, mut remaining) = (Vec::new(), PATTERNS_MAX);
+    // SAFETY: the client passes a valid array, and has initialized the type of each filter.
     unsafe {
         for filter in array(given.filters, given.filtersNumber)? {
             let kind = evensong_types::number(filter.filterType);
-            filters.push(Filter { kind, pattern: pattern(&filter.filter, &mut room)?.into() });
+            filters.push(Filter { kind, pattern: pattern(&filter.filter, &mut remaining)?.into() });
         }
     }
-    // Another thread may dispatch a retained event before the call returns.
+    // Record the subscription first, because another thread may dispatch a retained event before the request returns.
     state.inbox.lock().subscribe(&channel, subscription, &filters)?;
     let result = channel.session.run(Op::Subscribe { handle, subscription, filters });
     result.inspect_err(|_| state.inbox.lock().unsubscribe(handle, subscription))

@@ -1,4 +1,5 @@
-//! Numbers a session's events and sends them.
+//! Publishes the SA Forum events of one session. The library assigns the event ids from a block that it reserves in the
+//! daemon, so most events can be sent without waiting for a reply.
 
 use std::io::IoSlice;
 use std::ops::Range;
@@ -15,12 +16,13 @@ use crate::object::Object;
 use crate::session::Session;
 use crate::{time, Result};
 
-/// How long backpressure blocks a publisher. It outlasts a membership change, because Asterisk never retries.
+/// How long a publish call waits under backpressure. It is longer than a membership change takes, because Asterisk does
+/// not retry after `SA_AIS_ERR_TRY_AGAIN`.
 const BACKPRESSURE_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 pub struct Publisher {
-    /// The unused ids of the current lease, and a buffer for encoding.
+    /// The unused ids of the reserved block, and a buffer for encoding.
     state: Mutex<(Range<u64>, Vec<u8>)>,
     active: AtomicBool,
 }
@@ -50,7 +52,7 @@ impl Publisher {
             event.encode(head);
             session.run(Op::Publish { handle: *handle, event: Blob([head, data].concat()) })?;
         } else {
-            // The fields of `Request::Publish`, without a copy of the data.
+            // Encode `Request::Publish` by hand, so that the data need not be copied into it.
             head.extend_from_slice(&handle.to_ne_bytes());
             let length = head.len()..head.len() + size_of::<u32>();
             head.resize(length.end, 0);

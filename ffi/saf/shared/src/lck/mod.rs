@@ -1,4 +1,4 @@
-//! The lock service.
+//! The client side of the SA Forum lock service.
 
 pub mod types;
 
@@ -7,7 +7,7 @@ use std::any::TypeId;
 use evensong_proto::saf::lck::{LockStatus, Op, LOCKS_MAX};
 use evensong_proto::saf::{Answer, Event, FOREVER};
 use evensong_proto::Status;
-use evensong_runtime::arguments::{answer, done};
+use evensong_runtime::arguments::{output, to_result};
 use evensong_types::saais::*;
 
 use crate::arguments::{ensure, negotiate, Version};
@@ -38,7 +38,7 @@ impl Api for SaLckCallbacksT {
         let Event::LockWaiter { lock, signal, held_exclusive, wants_exclusive } = event else { return None };
         let callback = self.saLckLockWaiterCallback.filter(|_| is_wanted(lock))?;
         let mode = |exclusive| if exclusive { SA_LCK_EX_LOCK_MODE } else { SA_LCK_PR_LOCK_MODE };
-        // SAFETY: the client's function.
+        // SAFETY: the client supplied the callback.
         Some(Box::new(move |_, _| unsafe { callback(signal, lock, mode(held_exclusive), mode(wants_exclusive)) }))
     }
 
@@ -74,15 +74,15 @@ impl LockRequest {
         ensure(exclusive || self.mode == SA_LCK_PR_LOCK_MODE as u32, Status::InvalidParam)?;
         ensure(self.flags & !(SA_LCK_LOCK_NO_QUEUE | SA_LCK_LOCK_ORPHAN) == 0, Status::BadFlags)?;
         let lock = unique();
-        // SAFETY: the client's pointer.
-        unsafe { answer(self.id, || LOCKS.insert(lock, Lock { resource: resource.clone(), unlocks: 0 })) }?;
+        // SAFETY: the client passes NULL or a valid pointer.
+        unsafe { output(self.id, || LOCKS.insert(lock, Lock { resource: resource.clone(), unlocks: 0 })) }?;
         let (no_queue, orphan) = (self.flags & SA_LCK_LOCK_NO_QUEUE != 0, self.flags & SA_LCK_LOCK_ORPHAN != 0);
         Ok((lock, Op::Lock { handle: self.resource, lock, exclusive, no_queue, orphan, signal: self.signal, timeout }))
     }
 
     pub unsafe fn wait(&self, timeout: SaTimeT) -> Result<SaLckLockStatusT> {
         let resource = Object::get(API, self.resource)?;
-        // SAFETY: the client's pointer.
+        // SAFETY: the client passes NULL or a valid pointer.
         let (lock, op) = unsafe { self.register(&resource, time::duration(timeout)?) }?;
         match resource.session.call_waiting(op.into(), timeout != 0 && self.flags & SA_LCK_LOCK_NO_QUEUE == 0) {
             Ok(Some(Answer::Lock { status })) => Ok(settle(lock, status)),
@@ -96,7 +96,7 @@ impl LockRequest {
     pub unsafe fn submit(&self, invocation: SaInvocationT) -> Result {
         let resource = Object::get(API, self.resource)?;
         let callback = resource.session.state::<SaLckCallbacksT>()?.saLckLockGrantCallback.ok_or(Status::Init)?;
-        // SAFETY: the client's pointer.
+        // SAFETY: the client passes NULL or a valid pointer.
         let (lock, op) = unsafe { self.register(&resource, FOREVER) }?;
         let completion: Completion = Box::new(move |_, event| {
             let error = outcome(&event);
@@ -106,7 +106,7 @@ impl LockRequest {
             if is_cancelled {
                 return None;
             }
-            // SAFETY: the client's function.
+            // SAFETY: the client supplied the callback.
             Some(Box::new(move |_, _| unsafe { callback(invocation, status, error) }))
         });
         resource.session.submit(op.into(), completion).inspect_err(|_| LOCKS.discard(lock))
@@ -125,7 +125,7 @@ fn settle(lock: SaLckLockIdT, status: LockStatus) -> SaLckLockStatusT {
     refusal
 }
 
-/// A lock id is not a handle, so an unknown one has an error of its own.
+/// Runs `body` with a lock. A lock id is not a handle in this API, so an unknown one gives `SA_AIS_ERR_NOT_EXIST`.
 fn with_lock<T>(lock: SaLckLockIdT, body: impl FnOnce(&mut Lock) -> T) -> Result<T> {
     let result = LOCKS.with(lock, |lock| Ok(body(lock)));
     result.map_err(|error| if error == Status::BadHandle { Status::NotExist } else { error })
@@ -147,9 +147,9 @@ pub fn unlock(lock: SaLckLockIdT, invocation: Option<SaInvocationT>) -> Result {
         }
     };
     let completion: Completion = Box::new(move |_, event| {
-        finish(done(status_of(&event)));
+        finish(to_result(status_of(&event)));
         let error = outcome(&event);
-        // SAFETY: the client's function.
+        // SAFETY: the client supplied the callback.
         Some(Box::new(move |_, _| unsafe { callback(invocation, error) }))
     });
     count(1)?;
@@ -158,7 +158,7 @@ pub fn unlock(lock: SaLckLockIdT, invocation: Option<SaInvocationT>) -> Result {
 
 /// Releases the id unless the lock may still need unlocking.
 fn settle_unlock(lock: SaLckLockIdT, result: Result) {
-    // NotExist: the unlock has overtaken another thread's request, which may still be granted.
+    // NotExist can mean that the unlock overtook another thread's lock request, which may still be granted.
     if !matches!(result, Err(Status::TryAgain | Status::NotExist)) {
         LOCKS.discard(lock);
     }

@@ -36,7 +36,7 @@ impl Tracked {
         group: Option<GroupView>,
     ) -> Option<Callback> {
         let callback = callback?;
-        // A view without a change answers SA_TRACK_CURRENT.
+        // A member list in which nothing has changed is the reply to SA_TRACK_CURRENT.
         let is_current =
             group.as_ref().is_some_and(|group| group.members.iter().all(|member| member.change == NO_CHANGE));
         let listing = if is_current { Listing::All } else { self.get(name)? };

@@ -1,4 +1,4 @@
-//! Sending, receiving and replying.
+//! The SA Forum message service's calls for sending a message, receiving one, and replying to one.
 
 use evensong_proto::saf::msg::{Message, Op};
 use evensong_proto::saf::{Answer, Request, DATA_MAX};
@@ -17,10 +17,10 @@ use crate::{time, Result};
 type Async = Option<(SaInvocationT, SaMsgAckFlagsT)>;
 
 unsafe fn outgoing(message: *const SaMsgMessageT) -> Result<Message> {
-    // SAFETY: the client's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     let SaMsgMessageT { r#type: kind, version, size, senderName, data, priority } = *unsafe { input(message) }?;
     ensure(size <= DATA_MAX as u64, Status::TooBig)?;
-    // SAFETY: the client's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     let (sender, data) = unsafe { (if senderName.is_null() { &[] } else { name(senderName)? }, bytes(data, size)?) };
     Ok(Message { kind, version, priority, time: time::now(), sender_name: sender.into(), data: data.into() })
 }
@@ -36,7 +36,7 @@ fn capacity(buffer: &SaMsgMessageT) -> u64 {
 unsafe fn incoming(answer: Option<Answer>, buffer: &mut SaMsgMessageT, sent: *mut SaTimeT) -> Result<SaMsgSenderIdT> {
     match answer {
         Some(Answer::Message { message, sender }) => {
-            // SAFETY: the client's pointers.
+            // SAFETY: the client passes NULL or valid pointers.
             unsafe {
                 buffer.data = fill(buffer.data.cast::<u8>(), capacity(buffer), &message.data)?.cast();
                 store(buffer.senderName, c_name(&message.sender_name));
@@ -66,14 +66,14 @@ fn transmit(session: u64, op: Op, how: Async) -> Result {
 }
 
 pub unsafe fn send(session: u64, to: &[u8], message: *const SaMsgMessageT, how: Async) -> Result {
-    // SAFETY: the client's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     let message = unsafe { outgoing(message) }?;
     ensure(message.priority <= SA_MSG_MESSAGE_LOWEST_PRIORITY, Status::InvalidParam)?;
     transmit(session, Op::Send { to: to.into(), message }, how)
 }
 
 pub unsafe fn reply(session: u64, sender: SaMsgSenderIdT, message: *const SaMsgMessageT, how: Async) -> Result {
-    // SAFETY: the client's pointer.
+    // SAFETY: the client passes NULL or a valid pointer.
     transmit(session, Op::Reply { sender, message: unsafe { outgoing(message) }? }, how)
 }
 
@@ -85,7 +85,7 @@ pub unsafe fn get(
 ) -> Result<SaMsgSenderIdT> {
     let op = Op::Get { handle, capacity: capacity(buffer), timeout: time::duration(timeout)? };
     let answer = Object::get(API, handle)?.session.call_waiting(op.into(), timeout != 0)?;
-    // SAFETY: the client's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     unsafe { incoming(answer, buffer, sent) }
 }
 
@@ -93,7 +93,7 @@ pub fn cancel(handle: u64) -> Result {
     Object::get(API, handle)?.session.run(Op::Cancel { handle })
 }
 
-/// `request` and `reply` may be the same structure.
+/// Sends a message and waits for the reply. `request` and `reply` may point to the same structure.
 pub unsafe fn send_receive(
     session: u64,
     to: &[u8],
@@ -102,7 +102,7 @@ pub unsafe fn send_receive(
     sent: *mut SaTimeT,
     timeout: SaTimeT,
 ) -> Result {
-    // SAFETY: the client's pointers.
+    // SAFETY: the client passes NULL or valid pointers.
     let (message, capacity) = unsafe { (outgoing(request)?, capacity(input(reply)?)) };
     let op = Op::SendReceive { to: to.into(), message, capacity, timeout: time::duration(timeout)? };
     let answer = Session::get(API, session)?.call_waiting(op.into(), timeout != 0)?;

@@ -1,4 +1,4 @@
-//! The message service: queues and limits.
+//! The client side of the SA Forum message service: queues and limits.
 
 pub mod group;
 pub mod message;
@@ -10,7 +10,7 @@ use std::ffi::c_void;
 use evensong_proto::saf::msg::{self, Attributes, Op, Thresholds, PRIORITIES};
 use evensong_proto::saf::{self, Answer, Event, Kind, DATA_MAX};
 use evensong_proto::Status;
-use evensong_runtime::arguments::needed;
+use evensong_runtime::arguments::required;
 use evensong_types::saais::*;
 
 use crate::arguments::{ensure, negotiate, Version};
@@ -33,7 +33,7 @@ impl Api for Messages {
             Event::MessageReceived { handle } => {
                 let callback =
                     self.callbacks.saMsgMessageReceivedCallback.filter(|_| Object::get(API, handle).is_ok())?;
-                // SAFETY: the client's function.
+                // SAFETY: the client supplied the callback.
                 Some(Box::new(move |_, _| unsafe { callback(handle) }))
             }
             Event::Group { name, group } => {
@@ -136,6 +136,6 @@ pub fn limit(session: u64, id: u32) -> Result<SaLimitValueT> {
 pub unsafe fn free(session: u64, memory: *mut c_void) -> Result {
     session::check(API, session)?;
     // SAFETY: the client returns what it got from `allocate`.
-    unsafe { libc::free(needed(memory)?) };
+    unsafe { libc::free(required(memory)?) };
     Ok(())
 }

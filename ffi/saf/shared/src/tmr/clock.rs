@@ -1,4 +1,4 @@
-//! The deadlines on one system clock, and a timerfd that is readable while one of them is due.
+//! The deadlines of SA Forum timers on one system clock, with a timerfd that is readable while one of them is due.
 
 use std::collections::BTreeSet;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
@@ -14,11 +14,11 @@ const ZERO: libc::timespec = libc::timespec { tv_sec: 0, tv_nsec: 0 };
 pub struct Clock {
     id: libc::clockid_t,
     fd: OwnedFd,
-    /// Time in nanoseconds, and timer id.
+    /// Pairs of a deadline in nanoseconds and a timer id.
     deadlines: BTreeSet<(i64, u64)>,
 }
 
-/// A descriptor that is readable while a deadline of one of its clocks is due.
+/// Creates an epoll descriptor. Each `Clock` adds its timerfd, so it is readable while any deadline is due.
 pub fn selection_object() -> Result<OwnedFd> {
     // SAFETY: the call returns a new descriptor or -1.
     unsafe { own(libc::epoll_create1(libc::EPOLL_CLOEXEC)) }
@@ -75,7 +75,7 @@ impl Clock {
 
     /// Sets the timerfd to the first deadline, which also clears an earlier expiration.
     pub fn arm(&self) {
-        // Zero disarms.
+        // A time of zero disarms the timerfd, so a real deadline must be at least 1.
         let time = self.first().map_or(0, |(deadline, _)| deadline.max(1));
         let tv_sec = libc::time_t::try_from(time / SECOND).unwrap_or(libc::time_t::MAX);
         let setting =

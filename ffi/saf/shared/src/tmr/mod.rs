@@ -24,7 +24,8 @@ use types::*;
 static HANDLES: Handles<Timers> = Handles::new();
 
 thread_local! {
-    /// Keeps the descriptor open while this thread polls it. The frame cannot, because the thread may be cancelled.
+    /// Keeps the descriptor open while this thread polls it. The reference cannot live on the stack, because the thread
+    /// may be cancelled in poll, and cancellation must not unwind through a destructor.
     static POLLED: Cell<Option<Arc<Timers>>> = const { Cell::new(None) };
 }
 
@@ -131,7 +132,8 @@ fn next_step(handle: SaTmrHandleT, mode: Mode, began: &mut Option<[i64; 2]>) -> 
     let mut schedule = lock_with_timeout(&timers.schedule).ok_or(Status::TryAgain)?;
     let now = schedule.now();
     let began = *began.get_or_insert(now);
-    // Without the cutoff, a period shorter than its callback would keep SA_DISPATCH_ALL from returning.
+    // SA_DISPATCH_ALL handles only the timers that were due when it began. Otherwise, a timer whose period is shorter
+    // than its callback's run time would keep the call from returning.
     Ok(match schedule.expire(if mode == Mode::All { began } else { now }) {
         Some((id, timer)) => Step::Call(timers.callback, id, timer),
         None if mode == Mode::All => Step::Return,

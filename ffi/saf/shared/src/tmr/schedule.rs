@@ -1,4 +1,5 @@
-//! The timers of one handle.
+//! The SA Forum timers of one handle. Timers with an absolute time use the wall clock, and those with a duration use
+//! the monotonic clock.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::os::fd::OwnedFd;
@@ -73,7 +74,7 @@ impl Schedule {
         Ok(())
     }
 
-    /// Returns the timer's data.
+    /// Cancels a timer and returns its data pointer.
     pub fn cancel(&mut self, id: SaTmrTimerIdT) -> Result<usize> {
         self.remove(id).map(|timer| timer.data).or_else(|error| {
             let index = self.fired.iter().position(|(fired, _)| *fired == id);
@@ -102,7 +103,7 @@ impl Schedule {
         loop {
             let overdue = |clock: usize| self.clocks[clock].first().map(|(deadline, id)| (now[clock] - deadline, id));
             let Some((late, id)) = overdue(WALL).max(overdue(MONOTONIC)).filter(|(late, _)| *late >= 0) else {
-                // If the clock was set back after an expiration, the descriptor would stay readable.
+                // Rearm the timerfd. Otherwise it would stay readable if the clock was set back after it expired.
                 self.clocks[WALL].arm();
                 return None;
             };
@@ -125,7 +126,8 @@ impl Schedule {
         }
     }
 
-    /// Makes the selection object readable for good, so that waiting threads see that the handle is gone.
+    /// Makes the selection object permanently readable, so that waiting threads wake up and see that the handle is
+    /// gone.
     pub fn wake(&mut self) {
         self.clocks[MONOTONIC].insert(0, 0);
     }
