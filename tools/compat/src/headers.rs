@@ -1,4 +1,5 @@
-//! The headers of older generations, and those that there are none of.
+//! Writes the "Headers" section of `docs/COMPAT.md`: the legacy headers in `include/legacy`, and the upstream headers
+//! that evensong does not provide.
 
 use std::fmt::Write;
 use std::fs;
@@ -20,24 +21,24 @@ Not provided: the daemon's internal headers (`engine`, `lcr`, `totem` and `servi
 `corosync/coroipcs.h` lets sources that include it compile, but no library implements its functions.
 ";
 
-/// The section about them.
+/// Returns the section as Markdown.
 pub fn section(root: &Path) -> Result<String, String> {
     let mut out = HEAD.to_owned();
-    for folder in entries(&root.join("include/legacy"))? {
+    for directory in entries(&root.join("include/legacy"))? {
         let mut names = Vec::new();
-        for path in entries(&folder)? {
+        for path in entries(&directory)? {
             let inner = if path.is_dir() { entries(&path)? } else { vec![path] };
-            let name = |path: PathBuf| path.strip_prefix(&folder).map(|name| format!("`{}`", name.display())).ok();
+            let name = |path: PathBuf| path.strip_prefix(&directory).map(|name| format!("`{}`", name.display())).ok();
             names.extend(inner.into_iter().filter_map(name));
         }
-        let generation = folder.file_name().unwrap_or_default().to_string_lossy();
+        let generation = directory.file_name().unwrap_or_default().to_string_lossy();
         writeln!(out, "| `{generation}` | {} |", names.join(", ")).map_err(|error| error.to_string())?;
     }
     Ok(out + ABSENT)
 }
 
-fn entries(folder: &Path) -> Result<Vec<PathBuf>, String> {
-    let read = fs::read_dir(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+fn entries(directory: &Path) -> Result<Vec<PathBuf>, String> {
+    let read = fs::read_dir(directory).map_err(|error| format!("{}: {error}", directory.display()))?;
     let mut paths: Vec<PathBuf> = read.flatten().map(|entry| entry.path()).collect();
     paths.sort();
     Ok(paths)

@@ -1,18 +1,17 @@
-//! Writes `docs/COMPAT.md`: every function of every library there ever was, and whether it is served; and the
-//! headers.
+//! Generates `docs/COMPAT.md`, which lists every function of every upstream library, whether evensong implements it,
+//! and the headers.
 //!
-//! What there was is in `ffi/abi/originals.tsv`, what there is in `ffi/abi/libraries.tsv` and in the
-//! `.versions` list of each library. A function that does not simply work has a word on it there, as
-//! a comment behind its name:
+//! `ffi/abi/originals.tsv` lists upstream's exports. `ffi/abi/libraries.tsv` and each library's `.versions` file list
+//! evensong's. In a `.versions` file, a stub has a comment after its name:
 //!
 //! ```text
-//! corosync_cfg_crypto_set;  # answers CS_ERR_NOT_SUPPORTED: the key is in the configuration file
+//! corosync_cfg_crypto_set;  # returns `CS_ERR_INVALID_PARAM`: this call cannot change the cipher
 //! ```
 //!
 //! A comment that starts with "no effect" marks a function that succeeds; any other marks one that always fails.
 //!
-//! Without arguments the file is written; with `--check` nothing is, and the tool fails when it is
-//! not as it would be. A test does the same.
+//! Without arguments, the tool writes the page. With `--check`, it writes nothing and fails if the committed page is
+//! out of date; a test makes the same check.
 
 mod headers;
 mod page;

@@ -1,4 +1,4 @@
-//! The facts as a page.
+//! Renders the tables of libraries and functions in `docs/COMPAT.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -52,7 +52,7 @@ and linked against that release's libraries: openais of June 2005, 0.69, 0.70, 0
 and 1.2.7.
 ";
 
-/// The whole page.
+/// Returns the page as Markdown, without the section about headers.
 pub fn text(families: &Families) -> String {
     let mut out = HEAD.to_owned();
     out += "| library | upstream releases | implemented | no effect | always fail |\n|---|---|---|---|---|\n";
@@ -84,7 +84,7 @@ pub fn text(families: &Families) -> String {
     out
 }
 
-/// The functions of a family, one column for each soname.
+/// Appends the table of one library family, such as `libcpg`: a row per function, and a column per soname.
 fn functions(out: &mut String, family: &str, libraries: &BTreeMap<u32, Library>) {
     push(out, format_args!("\n## {family}\n\n| function |"));
     libraries.keys().for_each(|number| push(out, format_args!(" .so.{number} |")));
@@ -119,7 +119,7 @@ fn functions(out: &mut String, family: &str, libraries: &BTreeMap<u32, Library>)
 }
 
 fn push(out: &mut String, text: std::fmt::Arguments<'_>) {
-    out.write_fmt(text).expect("a string takes everything");
+    out.write_fmt(text).expect("writing to a String cannot fail");
 }
 
 #[cfg(test)]
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_missing_and_what_is_noted_can_be_told() {
+    fn missing_functions_and_stubs_are_distinguished() {
         let states = [("a", State::Works), ("b", State::Missing), ("c", State::Refuses("why".to_owned()))];
         let functions = states.map(|(name, state)| (name.to_owned(), state)).into_iter().collect();
         let library = Library { releases: "x 1".to_owned(), is_served: true, functions };

@@ -1,37 +1,37 @@
-//! The facts: which library has which function, in the originals and here.
+//! Reads which functions each library exports upstream, and which of them evensong implements.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// How a function is served.
+/// The state of a function in evensong.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum State {
-    /// As in the original.
+    /// Implemented.
     Works,
     /// Succeeds without doing anything, for this reason.
     NoEffect(String),
     /// Exported so that programs load, but always fails.
     Refuses(String),
-    /// Not at all.
+    /// Not exported.
     Missing,
 }
 
 /// One library, by its soname.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Library {
-    /// First and last release that had it.
+    /// The first and last upstream release with this soname.
     pub releases: String,
-    /// Whether it is here.
+    /// Whether evensong provides it.
     pub is_served: bool,
     /// Its functions.
     pub functions: BTreeMap<String, State>,
 }
 
-/// `libcpg` to number of the soname to library.
+/// The libraries by family name, such as `libcpg`, and then by the number in the soname.
 pub type Families = BTreeMap<String, BTreeMap<u32, Library>>;
 
-/// Reads everything.
+/// Reads `originals.tsv`, `libraries.tsv` and the `.versions` file of each library.
 pub fn read(root: &Path) -> Result<Families, String> {
     let mut families = Families::new();
     let mut releases = BTreeMap::<String, Vec<String>>::new();
@@ -39,7 +39,7 @@ pub fn read(root: &Path) -> Result<Families, String> {
         let [soname, function, _, first, last] = &columns[..] else {
             return Err(format!("originals.tsv: five columns expected: {}", columns.join(" ")));
         };
-        let library = of(&mut families, soname)?;
+        let library = entry(&mut families, soname)?;
         let releases = releases.entry(soname.clone()).or_default();
         releases.extend([first.clone(), last.clone()]);
         library.releases = span(releases);
@@ -52,16 +52,16 @@ pub fn read(root: &Path) -> Result<Families, String> {
         let stem = soname.split(".so.").next().unwrap_or(soname);
         let path = root.join(directory).join(format!("{stem}.versions"));
         let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-        let library = of(&mut families, soname)?;
+        let library = entry(&mut families, soname)?;
         library.is_served = true;
         library.functions.extend(served(&text));
     }
     Ok(families)
 }
 
-/// The functions of a `.versions` list with what is said of them.
+/// Returns the functions of a `.versions` file, each with the state that its comment gives.
 fn served(text: &str) -> impl Iterator<Item = (String, State)> + '_ {
-    // Our own node comes last, and holds only aliases.
+    // The EVENSONG_ version node comes last, and holds only aliases.
     text.lines().take_while(|line| !line.starts_with("EVENSONG_")).filter_map(|line| {
         let (name, note) = line.split_once(';')?;
         let name = name.trim();
@@ -82,7 +82,7 @@ fn rows(path: &Path) -> Result<Vec<Vec<String>>, String> {
     Ok(rows.map(|row| row.split('\t').map(str::to_owned).collect()).collect())
 }
 
-fn of<'a>(families: &'a mut Families, soname: &str) -> Result<&'a mut Library, String> {
+fn entry<'a>(families: &'a mut Families, soname: &str) -> Result<&'a mut Library, String> {
     let parts = soname.split_once(".so.").and_then(|(family, number)| Some((family, number.parse().ok()?)));
     let (family, number) = parts.ok_or_else(|| format!("{soname}: not a soname"))?;
     Ok(families.entry(family.to_owned()).or_default().entry(number).or_default())
@@ -97,7 +97,7 @@ fn span(releases: &[String]) -> String {
     }
 }
 
-/// "openais 0.73 to 0.78": the project once.
+/// Omits the project name from `last` if `first` has the same one, as in "openais 0.73 to 0.78".
 fn last_part<'a>(first: &str, last: &'a str) -> &'a str {
     match (first.split_once(' '), last.split_once(' ')) {
         (Some((project, _)), Some((same, release))) if project == same => release,
@@ -105,7 +105,7 @@ fn last_part<'a>(first: &str, last: &'a str) -> &'a str {
     }
 }
 
-/// Order of releases: by project, then by the numbers.
+/// The sort key of a release: openais before corosync, then by version number.
 fn key(release: &str) -> (bool, Vec<u32>) {
     let mut words = release.split(' ');
     let is_later = words.next() == Some("corosync");
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn notes_of_a_list_become_states() {
+    fn comments_in_a_versions_file_become_states() {
         let text = "# head; of the file\nX_1.0 {\n  a;\n  b;  # answers 19: gone\n};\n";
         let states: Vec<_> = served(text).collect();
         let noted = State::Refuses("answers 19: gone".to_owned());
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn the_whole_life_of_a_library_is_told() {
+    fn the_release_range_spans_both_projects() {
         let releases = ["openais 0.80.2", "openais 0.79", "openais 0.80.6", "corosync 0.94"].map(str::to_owned);
         assert_eq!(span(&releases[..3]), "openais 0.79 to 0.80.6");
         assert_eq!(span(&releases), "openais 0.79 to corosync 0.94");

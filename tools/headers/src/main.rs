@@ -1,9 +1,12 @@
-//! Writes the C headers of `include` from the sources of the libraries: today's in `corosync`, those of
-//! older generations in `legacy`, one folder each. `manual` then derives the section 3 pages from them.
+//! Generates the C headers in `include` from the libraries' Rust sources, with cbindgen. The current headers go to
+//! `corosync` and `openais`. Those of each older upstream ABI go to their own directory under `legacy`. The `manual`
+//! module then derives the section 3 manual pages from the current headers.
 //!
-//! Without arguments it writes them; with `--check` it writes nothing and fails when a committed
-//! header differs from what it would have written. A test does the same. Not among them are those that
-//! are inline C from end to end, as `hdb.h`, or declare what no library of ours has: they are written by hand.
+//! Without arguments, the tool writes the files. With `--check`, it writes nothing and fails if a committed file is out
+//! of date; a test makes the same check.
+//!
+//! Some headers are written by hand instead: those that consist of inline C, such as `hdb.h`, and those that declare
+//! functions that no evensong library has.
 
 mod manual;
 mod saf;
@@ -13,7 +16,7 @@ use std::process::ExitCode;
 
 const REMEDY: &str = "run cargo run -p evensong-headers";
 
-/// One header: its file below `include`, the configuration, and the sources it shows.
+/// One header: its path below `include`, its cbindgen configuration, and the Rust files that it is generated from.
 struct Header {
     file: &'static str,
     config: &'static str,
@@ -44,7 +47,8 @@ const VOTEQUORUM8: &[&str] = &[
     "ffi/votequorum/shared/src/devices.rs",
     "ffi/votequorum/shared/src/poll.rs",
 ];
-/// With the callbacks that the library has by default left out.
+/// The header of corosync 2.3.4 to 2.3.6 declares the older callbacks, not those that `libvotequorum.so.7` expects by
+/// default.
 const VOTEQUORUM7_EARLY: &[&str] = &[
     "ffi/votequorum/shared/src/info.rs",
     "ffi/votequorum/shared/src/types.rs",
@@ -79,10 +83,10 @@ const VOTEQUORUM4: &[&str] = &[
 ];
 const CFG6: &[&str] = &[CFG_TYPES, CFG_CALLBACKS, CFG_ENTRIES, "ffi/cfg/so6/src/lib.rs"];
 
-/// What `evs.h` of openais always shows.
+/// The sources that every `evs.h` of openais uses.
 const EVS_COMMON: &str = "ffi/evs/shared/src/types.rs";
 const EVS_OPENAIS: &str = "ffi/evs/shared/src/openais/types.rs";
-/// The callbacks with node ids, and the structure that came before them.
+/// The callbacks that take node ids, and the `evs_address` structure that earlier callbacks took.
 const EVS_NODE_ID: &str = "ffi/evs/shared/src/openais/callbacks.rs";
 const EVS_ADDRESS: &str = "ffi/evs/shared/src/openais/address.rs";
 const EVS2: &[&str] = &[EVS_COMMON, EVS_OPENAIS, EVS_ADDRESS, EVS_NODE_ID, "ffi/evs/so2/src/lib.rs"];
@@ -90,7 +94,7 @@ const EVS_EARLY: &[&str] = &[EVS_COMMON, EVS_ADDRESS, "ffi/evs/shared/src/early.
 const CPG1: &[&str] = &["ffi/cpg/shared/src/types.rs", "ffi/cpg/shared/src/openais.rs", "ffi/cpg/so1/src/lib.rs"];
 const CPG2: &[&str] = &["ffi/cpg/shared/src/types.rs", "ffi/cpg/shared/src/openais.rs", "ffi/cpg/so2/src/lib.rs"];
 
-/// Programs of openais include it for its error numbers, whatever else they use.
+/// The sources of `saAis.h`. Clients of openais include it for its error codes, whichever services they use.
 const SAAIS: &[&str] = &["ffi/types/src/saais.rs"];
 const SAAIS_CONFIG: &str = "ffi/types/cbindgen-saais.toml";
 
@@ -264,8 +268,8 @@ fn update_file(path: &Path, text: &str, check: bool) -> Result<(), String> {
     if check {
         return Err(format!("differs from the sources; {REMEDY}"));
     }
-    if let Some(folder) = path.parent() {
-        std::fs::create_dir_all(folder).map_err(|error| error.to_string())?;
+    if let Some(directory) = path.parent() {
+        std::fs::create_dir_all(directory).map_err(|error| error.to_string())?;
     }
     std::fs::write(path, text).map_err(|error| error.to_string())
 }
@@ -290,7 +294,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn committed_headers_are_those_of_the_sources() {
+    fn committed_headers_match_the_sources() {
         for header in HEADERS {
             assert_eq!(bring_up_to_date(&root(), header, true), Ok(()), "{}", header.file);
         }

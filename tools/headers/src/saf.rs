@@ -1,10 +1,11 @@
-//! The SA Forum headers of each openais generation. They share their sources, and differ by a few edits.
+//! Generates the SA Forum headers for each ABI version (generation) of openais. All versions are generated from the
+//! same Rust sources, and their differences are applied afterwards as text replacements.
 
 use std::path::Path;
 
 use crate::{render, update_file, SAAIS, SAAIS_CONFIG};
 
-/// Text, and its replacement.
+/// A string to find in a generated header, and its replacement.
 type Edit = (&'static str, &'static str);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,7 +25,7 @@ const DIRECTORIES: [(&str, Generation); 5] = [
     ("openais", V1),
 ];
 
-/// Name, title and first generation.
+/// For each service: its name, its title, and the first generation that has it.
 const SERVICES: [(&str, &str, Generation); 7] = [
     ("Amf", "Availability management", V0_7),
     ("Ckpt", "Replicated checkpoints", June2005),
@@ -52,7 +53,7 @@ const LOST_EVENT: &str = "
  */
 #define SA_EVT_LOST_EVENT \"SA_EVT_LOST_EVENT_PATTERN\"";
 
-/// The fields of `SaVersionT` have both their names of 2005 and the later ones.
+/// In the header of June 2005, the fields of `SaVersionT` get both their names of that time and their later names.
 const AIS_2005: &[Edit] = &[
     ("unsigned char majorVersion;", "__extension__ union { unsigned char major, majorVersion; };"),
     ("unsigned char minorVersion;", "__extension__ union { unsigned char minor, minorVersion; };"),

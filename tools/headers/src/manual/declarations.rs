@@ -1,4 +1,4 @@
-//! Reads the documented declarations of a header. It relies on cbindgen's layout and is no C parser.
+//! Reads the documented declarations of a generated header. It relies on cbindgen's layout and is not a C parser.
 
 /// What a declaration declares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub struct Declaration {
 }
 
 impl Declaration {
-    /// A function's parameter list; all of any other declaration.
+    /// Returns the parameter list of a function, or the whole code of any other declaration.
     pub fn parameters(&self) -> &str {
         self.code.split_once('(').filter(|_| self.kind == Kind::Function).map_or(&self.code, |(_, list)| list)
     }
@@ -41,7 +41,8 @@ impl Declaration {
         })
     }
 
-    /// Names each type by its typedef in `headers`, if it has one. Corosync's headers have no tags for those.
+    /// Replaces `struct x` and `enum x` with the typedef name `x`, where `headers` defines one. Corosync's headers
+    /// declare those types without tags, so the manual pages should not show any.
     pub fn prefer_typedefs(&mut self, headers: &str) {
         let typedefs =
             headers.lines().filter_map(|line| line.strip_prefix("typedef ")?.strip_suffix(';')?.rsplit_once(' '));

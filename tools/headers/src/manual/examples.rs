@@ -1,4 +1,4 @@
-//! What the pages show beside the headers' comments.
+//! The parts of the manual pages that do not come from the headers: example programs and introductions.
 
 /// Programs in `examples/`, and the pages that show each.
 const EXAMPLES: [(&str, &[&str]); 4] = [
@@ -19,7 +19,8 @@ pub fn file(page: &str) -> Option<&'static str> {
     EXAMPLES.iter().find(|(_, pages)| pages.contains(&page)).map(|(file, _)| *file)
 }
 
-/// What precedes the list of functions in an overview: Markdown, with `# ` before each further section.
+/// Returns the introduction of an overview page, which precedes the list of functions. It is Markdown in which `# `
+/// starts a subsection.
 pub fn introduction(page: &str) -> Option<&'static str> {
     (page == "cpg_overview").then_some(include_str!("cpg_overview.md"))
 }

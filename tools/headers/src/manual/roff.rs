@@ -1,6 +1,6 @@
 //! Writes man(7) source from the Markdown of doc comments: paragraphs, lists and code spans.
 
-/// Columns for code on an 80-column terminal.
+/// The width available for code on an 80-column terminal.
 const CODE_WIDTH: usize = 71;
 
 /// A page being written.
