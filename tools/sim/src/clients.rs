@@ -1,7 +1,8 @@
-//! Programs on the hosts: they connect, join, send, leave, die.
+//! Simulated cpg and evs clients, which connect, join, send, leave and exit at random.
 //!
-//! A program connects once the services of its node have agreed for the first time, as a
-//! daemon lets it. It sends while its node has room, and forgets a request that flow control does not admit.
+//! A client connects after its node's first service synchronization, as the real daemon requires. It sends while its
+//! node's send queue has free space, and drops a request that flow control does not admit. The clients of the
+//! [workload](crate::workload) connect and join here too, but send at set rates.
 
 use evensong_core::input::Input;
 use evensong_core::submit::Burst;
@@ -17,34 +18,34 @@ use crate::workload::Server;
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
-/// Groups that evs clients are in, one bit each; the observer is in all.
+/// The number of evs groups. A set of them is a bit mask, and each host's observer is in all.
 const EVS_GROUPS: u8 = 4;
 
-/// How far a client is.
+/// The state of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     /// Not connected yet.
     New,
     /// Connected, in no group.
     Connected,
-    /// Its join was taken.
+    /// Its join request was accepted.
     Joining,
     /// In its group.
     Member,
-    /// Its leave was taken.
+    /// Its leave request was accepted.
     Leaving,
-    /// Gone.
+    /// Disconnected.
     Gone,
 }
 
-/// A program.
+/// A simulated cpg or evs client.
 #[derive(Clone, Debug)]
 pub struct Client {
     /// Its host.
     pub host: usize,
-    /// Which of the host's lives.
+    /// The incarnation of the daemon that it belongs to.
     pub life: u32,
-    /// Its number on its node; 0 before it connects.
+    /// Its connection id on its node; 0 before it connects.
     pub id: ClientId,
     /// 0: evs, else the number of its cpg group.
     pub channel: usize,
@@ -52,15 +53,15 @@ pub struct Client {
     pub pid: u32,
     /// Groups of an evs client, one bit each.
     pub groups: u8,
-    /// The program of the workload that it belongs to; none: it acts at random.
+    /// The workload program that it belongs to; `None` for a client that acts at random.
     pub program: Option<usize>,
-    /// How far it is.
+    /// Its state.
     pub state: State,
-    /// Pieces of its long message that are still to be sent, and its length.
-    pieces: (u32, u32),
-    /// When it goes.
-    goes: u64,
-    /// The list it asked for last.
+    /// The number of unsent fragments of its large message, and that message's total length.
+    fragments: (u32, u32),
+    /// When it leaves or disconnects.
+    exits_at: u64,
+    /// The reply to its last membership request.
     pub membership: Vec<(NodeId, u32)>,
 }
 
@@ -82,7 +83,7 @@ impl World {
         host.next_pid += 1;
         let number = self.checker.connect(at, pid, channel, groups) as usize;
         let life = self.options.load.life;
-        let goes = if life == 0 { u64::MAX } else { self.now + self.clients_rng.around(life) };
+        let exits_at = if life == 0 { u64::MAX } else { self.now + self.clients_rng.around(life) };
         self.clients.push(Client {
             host: at,
             life: host.life,
@@ -92,8 +93,8 @@ impl World {
             groups,
             program: None,
             state: State::New,
-            pieces: (0, 0),
-            goes,
+            fragments: (0, 0),
+            exits_at,
             membership: Vec::new(),
         });
         debug_assert_eq!(number + 1, self.clients.len());
@@ -111,7 +112,7 @@ impl World {
         self.feed(at, Input::Connect { client: id, service, pid });
     }
 
-    /// The clients of the checkers, connected before the node starts.
+    /// Connects the observers, which are the checkers' quorum, evs and cpg clients. Call it before the node starts.
     pub fn connect_observers(&mut self, at: usize) {
         self.feed(at, Input::Connect { client: OBSERVER, service: Service::Quorum, pid: 1 });
         let request = Request::Control(Box::new(quorum::Request::TrackStart { flags: 4 }.into()));
@@ -127,15 +128,15 @@ impl World {
         self.connect(cpg, Service::Cpg);
     }
 
-    /// The clients that make the load; they come one by one.
+    /// Creates the clients that generate load on a host. They connect at random times.
     pub fn connect_clients(&mut self, at: usize) {
         for _ in 0..self.options.load.cpg {
             let channel = 1 + self.clients_rng.index(self.options.load.groups);
-            self.come(at, channel, 0);
+            self.spawn_client(at, channel, 0);
         }
         for _ in 0..self.options.load.evs {
             let groups = self.clients_rng.between(1, (1 << EVS_GROUPS) - 1) as u8;
-            self.come(at, 0, groups);
+            self.spawn_client(at, 0, groups);
         }
         for program in 0..self.workload.programs.len() {
             if self.workload.programs[program].spec.host == at {
@@ -148,18 +149,18 @@ impl World {
     pub(crate) fn launch(&mut self, program: usize) {
         let (spec, client) = (self.workload.programs[program].spec, self.clients.len());
         let (channel, groups) = if spec.evs { (0, 1 << (spec.group - 1)) } else { (spec.group, 0) };
-        self.come(spec.host, channel, groups);
+        self.spawn_client(spec.host, channel, groups);
         self.clients[client].program = Some(program);
         self.workload.programs[program].attach(client, self.now);
     }
 
-    fn come(&mut self, at: usize, channel: usize, groups: u8) {
+    fn spawn_client(&mut self, at: usize, channel: usize, groups: u8) {
         let client = self.add_client(at, channel, groups);
         let wait = self.clients_rng.below(20 * MILLI);
         self.queue.push(self.now + wait, Event::Client { client });
     }
 
-    /// A client acts.
+    /// Lets a client take its next step.
     pub fn on_client(&mut self, client: usize) {
         let Client { host: at, life, state, program, .. } = self.clients[client];
         let host = &self.hosts[at];
@@ -168,7 +169,7 @@ impl World {
             return;
         }
         if host.busy_until > self.now {
-            self.queue.push(host.next_look(self.now), Event::Client { client });
+            self.queue.push(host.next_poll(self.now), Event::Client { client });
             return;
         }
         match state {
@@ -205,13 +206,13 @@ impl World {
         self.queue.push(self.now + wait, Event::Client { client });
     }
 
-    /// Asks and gets the answer at once, as all synchronous requests are answered.
+    /// Submits a synchronous request and returns its status. The node replies within the same call.
     pub(crate) fn ask(&mut self, client: usize, request: Request) -> Status {
         let Client { host, id, .. } = self.clients[client];
         self.answer = None;
         self.request(host, id, request);
         match self.answer {
-            Some((who, error)) if who as usize == client => error,
+            Some((recipient, error)) if recipient as usize == client => error,
             // The request was not admitted, or the host has died.
             _ => Status::TryAgain,
         }
@@ -221,7 +222,7 @@ impl World {
         let Client { host: at, channel, pid, groups, .. } = self.clients[client];
         if channel == 0 {
             if !self.checker.senders[client].told {
-                self.complain(Property::EvsClients, format!("client {client} was told of no configuration"));
+                self.record_violation(Property::EvsClients, format!("client {client} was told of no configuration"));
                 return;
             }
             self.ask(client, Request::EvsJoin { groups: evs_groups(groups) });
@@ -232,24 +233,24 @@ impl World {
         match self.ask(client, Request::CpgJoin { pid, group: Box::new(group_name(channel)), flags: 0 }) {
             Status::Ok => self.clients[client].state = State::Joining,
             Status::TryAgain => {}
-            error => self.complain(Property::Groups, format!("a join returned {error}")),
+            error => self.record_violation(Property::Groups, format!("a join returned {error}")),
         }
         let wait = self.clients_rng.between(1, 3) * MILLI;
         self.act_later(client, wait);
     }
 
-    fn complain(&mut self, property: Property, text: String) {
+    fn record_violation(&mut self, property: Property, text: String) {
         if self.wrong.is_none() {
             self.wrong = Some(Box::new(Wrong { property, text }));
         }
     }
 
     fn act(&mut self, client: usize) {
-        if self.quiet && self.clients[client].pieces.0 == 0 {
+        if self.quiet && self.clients[client].fragments.0 == 0 {
             return;
         }
-        if self.now >= self.clients[client].goes && !self.quiet {
-            return self.go(client);
+        if self.now >= self.clients[client].exits_at && !self.quiet {
+            return self.replace_client(client);
         }
         if self.send_burst(client, true) {
             let wait = self.clients_rng.around(self.options.load.think) + 1;
@@ -257,8 +258,8 @@ impl World {
         }
     }
 
-    /// Leaves in order, or just goes; another one comes in its place.
-    fn go(&mut self, client: usize) {
+    /// Lets a client leave its group or just disconnect, and creates a replacement.
+    fn replace_client(&mut self, client: usize) {
         let Client { host: at, channel, groups, .. } = self.clients[client];
         if channel != 0 && self.clients_rng.one_in(2) {
             self.leave(client);
@@ -267,11 +268,11 @@ impl World {
             self.disconnect(client);
         }
         if self.clients[client].state != State::Member {
-            self.come(at, channel, groups);
+            self.spawn_client(at, channel, groups);
         }
     }
 
-    /// Leaves its group, if that is possible now.
+    /// Sends a client's leave request. If the node rejects it, the client stays a member.
     pub(crate) fn leave(&mut self, client: usize) {
         let Client { channel, pid, .. } = self.clients[client];
         self.checker.senders[client].leaves = true;
@@ -292,7 +293,8 @@ impl World {
         self.feed(host, Input::Disconnect { client: id });
     }
 
-    /// Sends some messages; false when there is no room, and the client is called when there is.
+    /// Sends a random number of messages. If the node's send queue is full and `waits` is set, returns false and
+    /// schedules the client for when the queue has space.
     fn send_burst(&mut self, client: usize, waits: bool) -> bool {
         let messages = self.clients_rng.between(1, self.options.load.burst);
         for left in (1..=messages).rev() {
@@ -310,7 +312,7 @@ impl World {
             if host.busy_until > self.now {
                 return true;
             }
-            let fragmenting = self.clients[client].pieces.0 > 0;
+            let fragmenting = self.clients[client].fragments.0 > 0;
             if left > 1 && host.is_capable() && !fragmenting && self.clients_rng.one_in(4) {
                 self.send_together(client, left);
                 break;
@@ -323,7 +325,7 @@ impl World {
     /// Submits `count` multicasts to the client's groups as one burst.
     fn send_together(&mut self, client: usize, count: u64) {
         let Client { host, id, channel, groups, .. } = self.clients[client];
-        // The checkers take an evs message without a number for one to the first group.
+        // The checkers assume that an evs message too short for a number is sent to the first group only.
         let least = if groups > 1 { NUMBERED as u32 } else { 0 };
         let lens = (0..count).map(|_| self.length().max(least)).collect();
         let safe = self.clients_rng.chance(self.options.load.safe);
@@ -345,23 +347,23 @@ impl World {
         }
     }
 
-    /// A client sends a message.
+    /// Sends one message from a client.
     pub fn send(&mut self, client: usize) {
         let channel = self.clients[client].channel;
         let len = self.length();
         let safe = self.clients_rng.chance(self.options.load.safe);
         let guarantee = if safe { Guarantee::Safe } else { Guarantee::Agreed };
         if channel != 0 {
-            let (left, _) = self.clients[client].pieces;
+            let (left, _) = self.clients[client].fragments;
             if left > 0 || self.clients_rng.chance(self.options.load.partial) {
-                return self.send_piece(client, guarantee, safe);
+                return self.send_fragment(client, guarantee, safe);
             }
             self.put(client, len, 0, safe, |payload| Request::CpgMcast { guarantee, payload });
             return;
         }
         let own = self.clients[client].groups;
         if self.clients_rng.one_in(2) {
-            // a short message cannot tell its groups: the checkers take it for one to the first
+            // A short message has no number to look up its groups, so the checkers assume the first group.
             let len = if own == 1 { len } else { len.max(NUMBERED as u32) };
             self.put(client, len, own, safe, |payload| Request::EvsMcastJoined { guarantee, payload });
             return;
@@ -372,14 +374,14 @@ impl World {
         self.put(client, len, groups, safe, |payload| Request::EvsMcastGroups { guarantee, groups: list, payload });
     }
 
-    /// A piece of a long message; the next one follows in the next send.
-    fn send_piece(&mut self, client: usize, guarantee: Guarantee, safe: bool) {
-        let (left, total) = self.clients[client].pieces;
+    /// Sends the next fragment of a large cpg message, or starts such a message.
+    fn send_fragment(&mut self, client: usize, guarantee: Guarantee, safe: bool) {
+        let (left, total) = self.clients[client].fragments;
         let (part, left, total) = match left {
             0 => {
-                let pieces = self.clients_rng.between(2, 5) as u32;
+                let fragments = self.clients_rng.between(2, 5) as u32;
                 let each = self.clients_rng.between(NUMBERED as u64, self.options.load.longest / 4) as u32;
-                (Part::First, pieces - 1, each * pieces)
+                (Part::First, fragments - 1, each * fragments)
             }
             1 => (Part::Last, 0, total),
             left => (Part::Continued, left - 1, total),
@@ -388,13 +390,13 @@ impl World {
         self.answer = None;
         self.put(client, len, 0, safe, |payload| Request::CpgPartialMcast { guarantee, part, total, payload });
         match self.answer {
-            Some((_, Status::Ok)) => self.clients[client].pieces = (left, total),
-            Some((_, Status::TryAgain)) => self.checker.take_back(client as u32, len),
+            Some((_, Status::Ok)) => self.clients[client].fragments = (left, total),
+            Some((_, Status::TryAgain)) => self.checker.undo_send(client as u32, len),
             Some((_, Status::Interrupt)) => {
-                self.checker.take_back(client as u32, len);
-                self.clients[client].pieces = (0, 0);
+                self.checker.undo_send(client as u32, len);
+                self.clients[client].fragments = (0, 0);
             }
-            Some((_, error)) => self.complain(Property::Groups, format!("sending a fragment returned {error}")),
+            Some((_, error)) => self.record_violation(Property::Groups, format!("sending a fragment returned {error}")),
             None => {}
         }
     }
@@ -413,16 +415,16 @@ impl World {
         self.submit_alone(host, id, &request, Some(Envelope { sender: client, groups, safe }));
     }
 
-    /// Asks every node for the list of every group and returns who really is there.
+    /// Returns the actual members of each group, and checks every node's reply to a membership request against them.
     pub fn group_lists(&mut self) -> std::collections::BTreeMap<usize, Vec<(NodeId, u32)>> {
-        let mut there: std::collections::BTreeMap<usize, Vec<(NodeId, u32)>> = Default::default();
+        let mut actual: std::collections::BTreeMap<usize, Vec<(NodeId, u32)>> = Default::default();
         for (number, client) in self.clients.iter().enumerate() {
             let runs = self.hosts[client.host].life == client.life && self.hosts[client.host].daemon.is_some();
             if runs && client.channel != 0 && self.checker.views[client.host].members.contains(&(number as u32)) {
-                there.entry(client.channel).or_default().push((self.hosts[client.host].id, client.pid));
+                actual.entry(client.channel).or_default().push((self.hosts[client.host].id, client.pid));
             }
         }
-        there.values_mut().for_each(|members| members.sort_unstable());
+        actual.values_mut().for_each(|members| members.sort_unstable());
         for at in 0..self.hosts.len() {
             if self.hosts[at].daemon.is_none() {
                 continue;
@@ -430,17 +432,17 @@ impl World {
             let observer = self.checker.views[at].cpg_observer as usize;
             for channel in 1..self.checker.channels {
                 self.ask(observer, Request::CpgMembership { group: Box::new(group_name(channel)) });
-                let expected = there.get(&channel).cloned().unwrap_or_default();
+                let expected = actual.get(&channel).cloned().unwrap_or_default();
                 if self.clients[observer].membership != expected {
                     let shown = &self.clients[observer].membership;
                     let text = format!(
                         "node {} lists {shown:?} in group {channel}, there are {expected:?}",
                         self.hosts[at].id.0
                     );
-                    self.complain(Property::Groups, text);
+                    self.record_violation(Property::Groups, text);
                 }
             }
         }
-        there
+        actual
     }
 }

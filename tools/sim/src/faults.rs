@@ -1,8 +1,7 @@
-//! What goes wrong outside of the ring: hosts that die, stand still, cannot reach each other.
+//! Injects faults: crashes, pauses, network cuts and packet loss.
 //!
-//! Faults come at random times, and through traps at the worst ones: a trap waits until a host
-//! does a certain thing (stores a ring number, sends a commit token, sends a recovery copy) and
-//! strikes between two of its outputs.
+//! Most faults begin at random times. A *trap* instead hits a critical moment: it waits until a host produces a certain
+//! output, such as storing a ring sequence number or sending a commit token, and injects its fault between two outputs.
 
 use evensong_core::output::Output;
 use evensong_proto::ids::NodeId;
@@ -14,75 +13,75 @@ use crate::world::World;
 /// Kinds of faults that a run may draw.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// The hosts fall into two or three parts.
+    /// The network splits into two or three partitions.
     Partition,
     /// One direction between two hosts is cut, or all directions out of or into one host.
     OneWay,
     /// Two hosts do not reach each other; others reach both.
     Pair,
-    /// One host reaches nobody.
+    /// One host is cut off from all others.
     Isolate,
     /// A daemon is killed and started again.
     Crash,
-    /// A daemon is stopped in order and started again.
+    /// A daemon is shut down cleanly and started again.
     Stop,
-    /// A daemon stands still.
+    /// A daemon is paused.
     Pause,
-    /// Something happens at a moment that a trap waits for.
+    /// A [`Trap`] is set on a host.
     Trap,
-    /// All links lose a lot for a while.
+    /// All links lose half of their packets for a while.
     Storm,
-    /// A host is taken out of the list of nodes, or put back.
+    /// A host is removed from the nodelist, or added back.
     Relist,
 }
 
 /// Beginning or end of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// A fault of a kind that is drawn now; the next one follows.
+    /// Injects a fault of a random kind, and schedules the next one.
     Random,
-    /// Cuts end, if they are still those of this number.
+    /// Ends all network cuts, unless another cut has begun since the one with this number.
     Heal(u32),
-    /// The storm ends.
+    /// Ends the packet loss of [`Kind::Storm`].
     StormEnds,
 }
 
-/// What a trap waits for.
+/// The output that triggers a trap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moment {
-    /// A frame of this type goes out; for multicasts a recovery copy.
+    /// A frame of this type is sent. Multicasts (type 1) count only if they are retransmitted for recovery.
     Frame(u8),
-    /// Any multicast goes out.
+    /// Any multicast is sent.
     Data,
-    /// A ring number is about to be stored.
+    /// A ring sequence number is about to be stored.
     BeforeStore,
-    /// A ring number was stored.
+    /// A ring sequence number was stored.
     AfterStore,
-    /// A client is told of a configuration.
+    /// A client receives a configuration change.
     Config,
-    /// So many outputs later.
+    /// Any output. The value is unused; [`Trap::passes`] sets the count.
     Outputs(u32),
 }
 
-/// What happens to the host then.
+/// The fault that a trap injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strike {
-    /// It dies.
+    /// The daemon crashes.
     Crash,
-    /// It reaches nobody and nobody reaches it.
+    /// The host is cut off from all others.
     Isolate,
-    /// It stands still from the end of this input.
+    /// The daemon pauses after the current input.
     Pause,
 }
 
-/// A trap on a host.
+/// A fault that waits for a certain output of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trap {
-    /// What it waits for.
+    /// The output that triggers it.
     pub moment: Moment,
-    /// How many of these pass before it strikes.
+    /// How many matching outputs are skipped first.
     pub passes: u32,
-    /// What it does.
+    /// The fault.
     pub strike: Strike,
 }
 
@@ -91,8 +90,8 @@ pub struct Trap {
 const UNCOUNTED: [&str; 3] = ["Completed service synchronization", "Retransmit List", "Failed to receive the leave"];
 
 impl Trap {
-    /// Looks at an output before it is carried out; true when the trap strikes.
-    pub fn springs(&mut self, output: &Output) -> bool {
+    /// Examines an output before it is executed, and returns whether it triggers the trap.
+    pub fn is_triggered_by(&mut self, output: &Output) -> bool {
         let met = match (self.moment, output) {
             (Moment::Frame(kind), Output::Send { frames, .. }) => {
                 let frame = frames.frame(0);
@@ -115,7 +114,7 @@ impl Trap {
 }
 
 impl World {
-    /// Draws the next fault and lets it begin.
+    /// Handles the beginning or end of a fault.
     pub fn on_fault(&mut self, fault: Fault) {
         match fault {
             Fault::Random => {
@@ -143,21 +142,21 @@ impl World {
         let lasts = self.faults_rng.below(self.options.outage) + 1_000_000;
         match kind {
             Kind::Partition | Kind::OneWay | Kind::Pair | Kind::Isolate => {
-                // now and then a cut comes on top of the one before
+                // One time in four, the new cut adds to the existing ones.
                 if !self.faults_rng.one_in(4) {
                     self.network.heal();
                 }
-                self.cut_somehow(kind, host);
+                self.cut_at_random(kind, host);
                 self.cut_number += 1;
                 self.queue.push(self.now + lasts, Event::Fault(Fault::Heal(self.cut_number)));
             }
-            Kind::Crash => self.crash_somehow(host, lasts),
+            Kind::Crash => self.crash_daemon_or_host(host, lasts),
             Kind::Stop => {
                 if self.stop(host) {
                     self.start_later(host, lasts);
                 }
             }
-            Kind::Pause => self.pause_somehow(host, lasts),
+            Kind::Pause => self.pause_daemon_or_host(host, lasts),
             Kind::Relist => self.relist(host),
             Kind::Trap => {
                 let rng = &mut self.faults_rng;
@@ -185,37 +184,38 @@ impl World {
         }
     }
 
-    /// A trap has sprung.
+    /// Injects the fault of a trap that was triggered.
     pub(crate) fn strike(&mut self, at: usize, trap: Trap) {
         let lasts = self.faults_rng.below(self.options.outage.max(1)) + 1_000_000;
         self.note(&format!("trap on node {}: {trap:?}", self.hosts[at].id.0));
         match trap.strike {
-            Strike::Crash => self.crash_somehow(at, lasts),
+            Strike::Crash => self.crash_daemon_or_host(at, lasts),
             Strike::Isolate => self.isolate(at, lasts),
-            Strike::Pause => self.pause_somehow(at, lasts),
+            Strike::Pause => self.pause_daemon_or_host(at, lasts),
         }
     }
 
-    /// Whether a fault takes the sentinel too. It draws from no stream, so runs without sentinels do not depend on it.
+    /// Whether a crash or pause hits the whole host, including the [sentinel](crate::sentinel). It uses a hash instead
+    /// of a random number, so it does not affect the run's other random decisions.
     fn hits_whole_host(&self) -> bool {
         mix(self.options.seed ^ self.now).is_multiple_of(2)
     }
 
-    fn crash_somehow(&mut self, at: usize, lasts: u64) {
+    fn crash_daemon_or_host(&mut self, at: usize, lasts: u64) {
         let ran = if self.hits_whole_host() { self.power_off(at) } else { self.crash(at) };
         if ran {
             self.start_later(at, lasts);
         }
     }
 
-    fn pause_somehow(&mut self, at: usize, lasts: u64) {
+    fn pause_daemon_or_host(&mut self, at: usize, lasts: u64) {
         match self.hits_whole_host() {
             true => self.freeze(at, lasts),
             false => self.pause(at, lasts),
         }
     }
 
-    fn cut_somehow(&mut self, kind: Kind, host: usize) {
+    fn cut_at_random(&mut self, kind: Kind, host: usize) {
         let hosts = self.hosts.len();
         let other = self.faults_rng.index(hosts);
         match kind {
@@ -235,7 +235,7 @@ impl World {
         }
     }
 
-    /// Cuts all directions that `cut` names, on top of those that are cut.
+    /// Cuts every direction for which `cut(from, to)` is true, in addition to the existing cuts.
     pub fn cut_where(&mut self, cut: impl Fn(usize, usize) -> bool) {
         for a in 0..self.hosts.len() {
             for b in 0..self.hosts.len() {
@@ -247,10 +247,10 @@ impl World {
         }
     }
 
-    fn storm(&mut self, rages: bool) {
-        let loss = match rages {
+    fn storm(&mut self, is_active: bool) {
+        let loss = match is_active {
             true => 500_000,
-            // a storm that outlasts the faults ends in calm weather
+            // The end of the fault phase has already removed all loss.
             false if self.calm => return,
             false => self.options.link.loss,
         };
@@ -258,7 +258,7 @@ impl World {
         self.network.for_all(|link| link.loss = loss);
     }
 
-    /// A host reaches nobody for a while.
+    /// Cuts a host off from all others for `lasts` nanoseconds.
     pub fn isolate(&mut self, host: usize, lasts: u64) {
         self.cut_where(|a, b| a == host || b == host);
         self.cut_number += 1;

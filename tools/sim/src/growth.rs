@@ -1,4 +1,5 @@
-//! The `growth` command: what forming, idling and losing a member cost as a ring grows, in virtual time.
+//! The `growth` command, which measures how costs grow with the size of a ring: the virtual time and the datagrams
+//! needed to form the ring, to keep it idle, and to remove a member.
 
 use crate::failover::options;
 use crate::knet::{over_knet, KnetOptions};
@@ -36,7 +37,7 @@ impl Growth {
 pub struct Change {
     /// Its duration.
     pub ms: u64,
-    /// The mean that each node sent.
+    /// The mean number of datagrams that each node sent.
     pub datagrams: u64,
 }
 
@@ -51,7 +52,7 @@ pub struct Costs {
     pub idle_incomplete: u64,
     /// A daemon is killed.
     pub crash: Change,
-    /// The datagrams per node of that change before its first installation.
+    /// The datagrams per node from that crash until the first node installs the new ring.
     pub before_sync: u64,
     /// That daemon starts again.
     pub restart: Change,

@@ -1,4 +1,4 @@
-//! A machine with a daemon on it: its clock, what it has stored, what waits for it.
+//! A simulated machine: its daemon, its clock, its persistent state and its packet queues.
 
 use std::collections::VecDeque;
 
@@ -19,17 +19,17 @@ use crate::recorder::Recorder;
 use crate::sentinel::Sentinel;
 use crate::shaper::{Shaper, Side};
 
-/// Bytes that wait for a daemon that does not look; what comes on top is lost.
+/// The default size of the socket receive buffer, in bytes. Packets that do not fit are dropped.
 pub const INBOX: usize = 2 << 20;
-/// Longest time between two looks at a daemon that stands still.
-const LOOK: u64 = 100_000_000;
-/// No instant.
+/// The longest interval between two checks of whether a paused daemon has resumed.
+const POLL_INTERVAL: u64 = 100_000_000;
+/// A time that is never reached.
 pub const NEVER: u64 = u64::MAX;
 
-/// A clock that starts anywhere and does not go at the right speed.
+/// A host's clock, which has an arbitrary offset and drifts.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
-    /// What it shows at the beginning, in nanoseconds.
+    /// Its reading at the start of the run, in nanoseconds.
     pub offset: u64,
     /// How many parts per million it gains.
     pub gains: i64,
@@ -40,12 +40,12 @@ impl Clock {
         (i128::from(time) * i128::from(self.gains) / 1_000_000) as i64
     }
 
-    /// What it shows.
+    /// Its reading at a simulated time.
     pub fn local(self, time: u64) -> u64 {
         (self.offset + time).wrapping_add_signed(self.gained(time))
     }
 
-    /// The first instant at which it shows `local` or more.
+    /// The first simulated time at which it reads at least `local`.
     pub fn instant(self, local: u64) -> u64 {
         let shown = local.saturating_sub(self.offset);
         let mut time = (u128::from(shown) * 1_000_000 / (1_000_000 + self.gains) as u128) as u64;
@@ -59,24 +59,24 @@ impl Clock {
     }
 }
 
-/// A daemon that runs.
+/// A running daemon.
 #[derive(Debug)]
 pub struct Daemon {
     /// The node.
     pub node: Recorder,
     /// Its transport, in a run over knet.
     pub knet: Option<Endpoint>,
-    /// Its links, if it stands in for corosync over knet in a reference run.
+    /// The model of libknet's links, in a run in which all hosts emulate corosync over knet.
     pub libknet: Option<Libknet>,
     /// The client of its quorum device.
     pub device: Option<Device>,
-    /// Its sentinel.
+    /// Its [sentinel](crate::sentinel) process.
     pub sentinel: Sentinel,
     /// When the next tick comes.
     pub tick_at: u64,
-    /// Clients, by their number on this node less one: their numbers in the run.
+    /// For each connection id minus one, the client's index in the run.
     pub clients: Vec<u32>,
-    /// Clients that wait for room.
+    /// Clients that wait for space in the node's send queue.
     pub waiting: Vec<usize>,
 }
 
@@ -93,37 +93,37 @@ impl Daemon {
 pub struct Host {
     /// Its node id.
     pub id: NodeId,
-    /// How often its daemon was started.
+    /// The daemon's incarnation. It increases at every start and exit, which invalidates the events of earlier daemons.
     pub life: u32,
     /// Its daemon.
     pub daemon: Option<Box<Daemon>>,
     /// Version of its configuration file; 0: none.
     pub config_version: u64,
-    /// Ring number on its disk.
+    /// The ring sequence number on its disk.
     pub stored: u64,
-    /// Most expected votes on its disk.
+    /// The highest expected votes on its disk.
     pub votes: u32,
     /// Its clock.
     pub clock: Clock,
-    /// Until when the daemon does nothing.
+    /// Until when the daemon is paused or busy.
     pub busy_until: u64,
     /// When the last pause of the daemon began.
     pub paused_at: u64,
     /// When it ends, or ended.
     pub paused_until: Option<u64>,
-    /// Until when the sentinel does nothing either.
+    /// Until when the whole host, including the sentinel, is paused.
     pub frozen_until: u64,
     /// When a daemon last ended.
     pub ended_at: Option<u64>,
-    /// The record of promises that it left, if it stopped in order, and its clock then.
-    pub bequest: Option<(Instant, Inherited)>,
-    /// What an input costs it, in nanoseconds.
+    /// What a cleanly stopped daemon saved for its successor: its promises not to remove other nodes yet, and the time.
+    pub saved_promises: Option<(Instant, Inherited)>,
+    /// The time that its daemon needs per input, in nanoseconds.
     pub slow: u64,
-    /// It stands in for a node of the original: says and hears only what that would.
+    /// It emulates corosync, and so neither sends nor receives evensong's protocol extensions.
     pub plain: bool,
     /// It announces itself as evensong without the backpressure capability, like release 0.1.0.
     pub incapable: bool,
-    /// Frames that wait.
+    /// The frames in its socket receive buffer.
     pub inbox: VecDeque<Bytes>,
     /// Their bytes.
     pub inbox_bytes: usize,
@@ -133,21 +133,22 @@ pub struct Host {
     pub uplink: Shaper,
     /// The switch port that leads to it.
     pub port: Shaper,
-    /// Frames that the daemon had still to send when it stopped doing anything. They die with it.
+    /// Frames that the daemon had not yet sent when it was paused. They are lost if it crashes.
     pub outbox: VecDeque<(NodeId, Bytes)>,
-    /// It is known when the daemon looks at what waits.
+    /// An event is scheduled that lets the daemon process its inbox and outbox.
     pub run_due: bool,
-    /// What is set for it.
+    /// A fault that waits for a certain output of its daemon.
     pub trap: Option<Trap>,
-    /// It is to be started again; not so if it stays down for good.
+    /// Whether its daemon is certain to be restarted. Otherwise it may stay down for the rest of the run.
     pub returns: bool,
     /// The process id that its next client gets.
     pub next_pid: u32,
 }
 
 impl Host {
-    /// What the daemon reads next of the frames that wait. As from a kernel, those of one size come in
-    /// one piece, with a shorter one at the end; a slow daemon is one that works on them one by one.
+    /// Takes the daemon's next input from the receive buffer. As with the kernel's GRO, consecutive frames of equal
+    /// size form one batch, which may end with a shorter frame. A slow daemon, or one that uses knet, reads single
+    /// frames.
     pub fn read(&mut self) -> Option<Input> {
         let first = self.inbox.pop_front()?;
         let stride = first.len();
@@ -192,7 +193,7 @@ impl Host {
             paused_until: None,
             frozen_until: 0,
             ended_at: None,
-            bequest: None,
+            saved_promises: None,
             slow,
             plain: false,
             incapable: false,
@@ -214,7 +215,7 @@ impl Host {
         !self.plain && !self.incapable
     }
 
-    /// A frame that it sends or receives, without what the daemon that it emulates would not know.
+    /// Removes from a sent or received frame the extensions that the emulated daemon would not support.
     pub fn disguise(&self, frame: Bytes) -> Bytes {
         match (self.plain, self.incapable) {
             (true, _) => network::disguised(frame),
@@ -223,7 +224,8 @@ impl Host {
         }
     }
 
-    /// The same for a frame that it sends. The SA Forum services rely on all members reading the same announcements.
+    /// Like [`Host::disguise`], for a sent frame. In the profile `saf`, a capability announcement that is retransmitted
+    /// for an evensong node stays intact, because the SA Forum services need all members to read the same ones.
     pub fn disguise_sent(&self, frame: Bytes, options: &Options) -> Bytes {
         let frame = self.disguise(frame);
         if !self.plain || options.profile != Profile::Saf {
@@ -240,9 +242,10 @@ impl Host {
         }
     }
 
-    /// When to look again whether the daemon does something: a pause may end early, with the faults.
-    pub fn next_look(&self, now: u64) -> u64 {
-        self.busy_until.clamp(now, now + LOOK)
+    /// When to check again whether the daemon can run. A pause needs polling, because it ends early with the fault
+    /// phase.
+    pub fn next_poll(&self, now: u64) -> u64 {
+        self.busy_until.clamp(now, now + POLL_INTERVAL)
     }
 }
 
@@ -251,7 +254,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn instants_and_what_the_clock_shows_agree() {
+    fn instant_is_the_inverse_of_local() {
         for gains in [-20_000, -1, 0, 1, 20_000] {
             let clock = Clock { offset: 12_345, gains };
             for time in [0, 1, 999, 1_000_000, 123_456_789_012] {

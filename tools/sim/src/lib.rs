@@ -1,37 +1,40 @@
-//! A simulator of whole clusters: every node of the core in one thread, on virtual time, with
-//! a network and with clients, all determined by one seed.
+//! A deterministic cluster simulator. It runs the protocol core of every node in one thread, on virtual time, with a
+//! simulated network and clients. One seed determines the whole run.
 //!
-//! - [`options`], [`quorum_options`]: what a run is like, drawn from its seed
-//! - [`world`], [`queue`], [`network`], [`host`], `lives`, `lists`: what there is and what happens
-//! - [`faults`]: what goes wrong
-//! - [`failover`], [`sentinel`]: one bad node of every kind, and the process that reports on a daemon
-//! - [`contract`]: scenarios, the random search and the explorer, checked against the membership contract and corosync
+//! - [`options`], [`quorum_options`]: the parameters of a run, derived from its seed
+//! - [`world`], [`queue`]: the simulator's state, event loop and event queue
+//! - [`network`], [`host`], `lifecycle`, `nodelist`: the network, the machines, daemon starts and exits, and reloads
+//! - [`faults`]: fault injection
+//! - [`failover`], [`sentinel`]: runs with one bad node, and the process that reports a dead or hung daemon
+//! - [`contract`]: scenarios and searches, checked against the membership contract and compared with corosync
 //! - [`knet`]: the knet transport, its links and their faults
-//! - [`clients`], [`payload`], [`quorum_device`]: programs and their messages
+//! - [`clients`], [`payload`], [`quorum_device`]: clients and their messages
 //! - [`submission`], [`recorder`]: the calls into a node, and their replay
-//! - [`shaper`], [`workload`], [`measure`]: link bandwidth, programs with set rates, and what they achieve
+//! - [`shaper`], [`workload`], [`measure`]: link bandwidth, clients with set rates, and their throughput and latency
 //! - [`growth`]: the costs of large rings
-//! - [`saf`]: programs that use the SA Forum services, and their checks
-//! - [`check`]: what must hold, with references
-//! - [`run`]: a run from beginning to end, and what became of it
-//! - `selftest`: rules of the protocol switched off one by one (feature `mutation`)
-//! - [`scenario`]: runs that follow a script instead of chance
+//! - [`saf`]: clients of the SA Forum services, and their checks
+//! - [`check`]: the invariants, with references to the papers
+//! - [`run`]: a complete run and its outcome
+//! - [`trace`], [`describe`]: the hash and the readable log of a run
+//! - `selftest`: shows that the checkers notice each disabled protocol rule (feature `mutation`)
+//! - [`scenario`]: runs that a test scripts step by step
 //!
-//! A run has two phases. In the first, anything may fail and nothing may be wrong. Then the
-//! network heals, and all must settle within a bound.
+//! A run has two phases. In the first, faults are injected and all safety invariants must hold. Then the faults end,
+//! and the cluster must *settle* within a time limit: it forms one ring and delivers all messages.
 
 pub mod check;
 pub mod clients;
 pub mod contract;
+pub mod describe;
 pub mod failover;
 pub mod faults;
 pub mod growth;
 pub mod host;
 pub mod knet;
-mod lists;
-mod lives;
+mod lifecycle;
 pub mod measure;
 pub mod network;
+mod nodelist;
 pub mod options;
 pub mod payload;
 mod prompt;
@@ -48,7 +51,6 @@ pub mod sentinel;
 pub mod shaper;
 pub mod submission;
 pub mod trace;
-pub mod words;
 pub mod workload;
 pub mod world;
 

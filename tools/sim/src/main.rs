@@ -1,7 +1,7 @@
-//! Runs seeds and says what became of them.
+//! The simulator's command line. It runs a range of seeds, and prints each failure with the command that reproduces it.
 //!
-//! Exit codes: 0 all was well, 10 a promise was broken, 11 a run did not settle, 12 something
-//! panicked, 13 a seed gave two different runs, 2 the command line is wrong.
+//! Exit codes: 0 success, 10 an invariant was violated, 11 a run did not settle after its faults, 12 a panic, 13 a seed
+//! gave two different runs, 2 invalid arguments.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use evensong_sim::options::{Corosync, Options, Profile};
 use evensong_sim::run::{self, Outcome, Report};
 
 /// Exit code when a seed gave two different runs.
-const NOT_THE_SAME: u8 = 13;
+const NOT_DETERMINISTIC: u8 = 13;
 
 /// Simulates clusters under seeded faults and checks the protocol's invariants.
 #[derive(Debug, Parser)]
@@ -150,7 +150,7 @@ fn main() -> ExitCode {
         if args.time.is_some_and(|seconds| begun.elapsed() >= Duration::from_secs(seconds)) {
             break;
         }
-        let failed = one(&args, seed, &mut sums);
+        let failed = run_seed(&args, seed, &mut sums);
         if failed != 0 {
             code = failed;
             sums.failed += 1;
@@ -181,13 +181,13 @@ fn main() -> ExitCode {
     ExitCode::from(code)
 }
 
-/// Says of each rule how its absence was noticed; fails if one was not.
+/// Disables each protocol rule in turn and prints how the checkers noticed; fails if they missed one.
 #[cfg(feature = "mutation")]
 fn mutations(only: Option<&str>, first: u64, most: u64) -> ExitCode {
     let mut missed = 0;
-    let chosen = only.map_or(evensong_core::ring::mutation::Mutation::ALL.to_vec(), |name| vec![rule_called(name)]);
+    let chosen = only.map_or(evensong_core::ring::mutation::Mutation::ALL.to_vec(), |name| vec![rule_named(name)]);
     for rule in chosen {
-        match evensong_sim::selftest::look_for(rule, first, most) {
+        match evensong_sim::selftest::detect(rule, first, most) {
             Some(caught) => {
                 println!("{rule:?}: noticed by seed {} ({} tried): {}", caught.seed, caught.tried, caught.failure);
             }
@@ -202,7 +202,7 @@ fn mutations(only: Option<&str>, first: u64, most: u64) -> ExitCode {
 
 /// The rule of this name.
 #[cfg(feature = "mutation")]
-fn rule_called(name: &str) -> evensong_core::ring::mutation::Mutation {
+fn rule_named(name: &str) -> evensong_core::ring::mutation::Mutation {
     let all = evensong_core::ring::mutation::Mutation::ALL;
     let found = all.into_iter().find(|rule| format!("{rule:?}") == name);
     found.unwrap_or_else(|| panic!("no rule is called {name}; there are {all:?}"))
@@ -212,8 +212,8 @@ fn hash_of(text: &str) -> u64 {
     evensong_sim::trace::hash(text.as_bytes()) >> 16
 }
 
-/// Runs one seed; returns the exit code it asks for.
-fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
+/// Runs one seed and returns its exit code.
+fn run_seed(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     let mut options = Options::draw(seed, args.profile, args.nodes);
     if args.knet && options.knet.is_none() {
         options = over_knet(options, KnetOptions::new(2));
@@ -224,7 +224,7 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     options.wrap = args.wrap.unwrap_or(options.wrap);
     #[cfg(feature = "mutation")]
     if let Some(name) = &args.without {
-        options.rule_off = Some(rule_called(name));
+        options.rule_off = Some(rule_named(name));
     }
     if args.verbose || args.seeds == 1 {
         println!("{options:?}");
@@ -233,7 +233,7 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     let report = run::run(options.clone(), lines);
     sums.add(&report);
     if overloaded_by_corosync(&options, &report.outcome) {
-        tell(
+        print_failure(
             args,
             seed,
             "LIMIT",
@@ -246,8 +246,8 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
         let again = run::run(options, lines);
         if (again.hash, again.events, again.time) != (report.hash, report.events, report.time) {
             let what = format!("two runs differ: {:x} and {:x}", report.hash, again.hash);
-            tell(args, seed, "DIFFERENT", &what, &report);
-            return NOT_THE_SAME;
+            print_failure(args, seed, "DIFFERENT", &what, &report);
+            return NOT_DETERMINISTIC;
         }
     }
     match &report.outcome {
@@ -258,15 +258,15 @@ fn one(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
                 println!("seed {seed}: ok, {events} events, {delivered} deliveries, trace hash {hash:016x}");
             }
         }
-        Outcome::Wrong(wrong) => tell(args, seed, "WRONG", &format!("{:?}: {}", wrong.property, wrong.text), &report),
-        Outcome::Stuck(text) => tell(args, seed, "STUCK", text, &report),
-        Outcome::Crash(text) => tell(args, seed, "CRASH", text, &report),
+        Outcome::Wrong(wrong) => print_failure(args, seed, "WRONG", &format!("{:?}: {}", wrong.property, wrong.text), &report),
+        Outcome::Stuck(text) => print_failure(args, seed, "STUCK", text, &report),
+        Outcome::Crash(text) => print_failure(args, seed, "CRASH", text, &report),
     }
     report.outcome.code()
 }
 
-/// One line that says what failed and how to see it again; before it the trace, if wanted.
-fn tell(args: &Args, seed: u64, word: &str, what: &str, report: &Report) {
+/// Prints the trace, if enabled, and a line with the failure and the command that reproduces it.
+fn print_failure(args: &Args, seed: u64, word: &str, what: &str, report: &Report) {
     for line in &report.lines {
         println!("{line}");
     }

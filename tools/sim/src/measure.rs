@@ -44,7 +44,7 @@ pub struct Measurement {
     /// Send each frame once (udp) instead of once per peer (udpu).
     #[arg(long)]
     multicast: bool,
-    /// Never relay.
+    /// Send all frames directly, and never relay them along the ring.
     #[arg(long)]
     direct: bool,
     /// Use knet, with one encrypted link.
@@ -59,7 +59,7 @@ pub struct Measurement {
     /// One-way delay in microseconds.
     #[arg(long, default_value_t = 50, value_parser = value_parser!(u32).range(1..))]
     delay_us: u32,
-    /// Most additional delay in microseconds.
+    /// Maximum additional delay in microseconds.
     #[arg(long, default_value_t = 0)]
     jitter_us: u32,
     /// Random loss per million frames.

@@ -1,8 +1,7 @@
-//! The network between the hosts: for each ordered pair its own delay, loss and reach.
+//! The simulated network. Each ordered pair of hosts has its own delay and loss, and can be cut.
 //!
-//! What the wire may do: lose a frame, hold it up, let others overtake it, deliver it twice,
-//! cut it short, lengthen it or fill it with noise. A flipped bit is not among them, except
-//! where a run asks for it: datagrams carry a checksum.
+//! The network may drop, delay, reorder, duplicate, truncate or extend a frame, or replace it with noise. It flips bits
+//! in otherwise valid frames only if a run asks for that, because real datagrams carry a checksum.
 
 use std::ops::Range;
 
@@ -17,28 +16,28 @@ use evensong_proto::cursor::Order;
 use crate::queue::{Event, Queue};
 use crate::rng::Rng;
 
-/// How one direction between two hosts behaves. Chances are per million.
+/// The behaviour of one direction between two hosts. Probabilities are per million frames.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Link {
     /// Shortest delay in nanoseconds.
     pub delay: u64,
-    /// Most that is added to it.
+    /// The maximum random addition to the delay.
     pub jitter: u64,
     /// Frames that are lost.
     pub loss: u32,
-    /// Of every so many frames (the second number), so many in a row are lost.
+    /// `(lost, period)`: of every `period` frames, `lost` consecutive ones are dropped.
     pub periodic_loss: Option<(u32, u32)>,
-    /// Frames that may be overtaken, held up by as much as `held_up`.
+    /// Frames that are delayed by up to `held_up`, so that later ones may overtake them.
     pub reorder: u32,
-    /// Most that an overtaken frame is late, in nanoseconds.
+    /// The maximum extra delay of a reordered frame, in nanoseconds.
     pub held_up: u64,
     /// Frames that arrive twice.
     pub duplicate: u32,
-    /// Frames that arrive cut, lengthened or as noise.
+    /// Frames that arrive truncated, extended or as noise.
     pub damage: u32,
     /// Frames that arrive with wrong bits.
     pub flip: u32,
-    /// Frames longer than the first number are late by the second.
+    /// `(length, delay)`: frames longer than `length` bytes get this extra delay.
     pub long_late: Option<(usize, u64)>,
 }
 
@@ -47,24 +46,24 @@ struct Pair {
     link: Link,
     /// Nothing passes.
     cut: bool,
-    /// Frames given to it.
+    /// The number of frames sent in this direction.
     sent: u32,
-    /// When the last frame that keeps its place arrives, for each knet link.
+    /// For each knet link, the arrival time of the last frame that was not reordered.
     last: [u64; LINKS_MAX],
 }
 
-/// What became of the frames.
+/// Frame statistics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Given to the network, one per receiver.
+    /// Sent, counted once per receiver.
     pub sent: u64,
-    /// Lost by chance.
+    /// Dropped by random, periodic or scripted loss.
     pub lost: u64,
     /// Lost at a cut.
     pub cut: u64,
     /// Delivered twice.
     pub duplicated: u64,
-    /// Delivered with other bytes.
+    /// Delivered with changed content.
     pub damaged: u64,
 }
 
@@ -74,16 +73,16 @@ pub struct Network {
     hosts: usize,
     pairs: Vec<Pair>,
     rng: Rng,
-    /// What became of the frames.
+    /// Frame statistics.
     pub counters: Counters,
-    /// The copies that each host has sent.
+    /// The frames that each host has sent, counted once per receiver.
     pub sent_by: Vec<u64>,
-    /// Copies of frames that are lost on purpose, by their number, and when the first of them was.
+    /// The values of `counters.sent` at which to drop a frame, and the time of the first such drop; see `lose_one`.
     lose: (Range<u64>, Option<u64>),
 }
 
 impl Network {
-    /// A network of so many hosts, all pairs alike.
+    /// Creates a network in which all pairs of hosts have the same behaviour.
     pub fn new(hosts: usize, link: Link, rng: Rng) -> Network {
         let pair = Pair { link, ..Pair::default() };
         let (pairs, sent_by) = (vec![pair; hosts * hosts], vec![0; hosts]);
@@ -100,7 +99,7 @@ impl Network {
         self.pairs.iter_mut().for_each(|pair| change(&mut pair.link));
     }
 
-    /// Cuts or joins the direction `from` → `to`.
+    /// Cuts or restores the direction `from` → `to`.
     pub fn set_cut(&mut self, from: usize, to: usize, cut: bool) {
         self.pairs[from * self.hosts + to].cut = cut;
     }
@@ -110,7 +109,7 @@ impl Network {
         self.pairs[from * self.hosts + to].cut
     }
 
-    /// Everyone reaches everyone.
+    /// Removes all cuts.
     pub fn heal(&mut self) {
         self.pairs.iter_mut().for_each(|pair| pair.cut = false);
     }
@@ -126,13 +125,13 @@ impl Network {
         self.pairs.iter().all(|pair| !pair.cut && good(&pair.link))
     }
 
-    /// Longest time that a frame is under way where the network is good.
-    pub fn longest_way(&self) -> u64 {
+    /// The longest one-way delay, including jitter but not faults.
+    pub fn max_delay(&self) -> u64 {
         self.pairs.iter().map(|pair| pair.link.delay + pair.link.jitter).max().unwrap_or(0)
     }
 
-    /// Of the copies that will be sent, loses one after so many others, and up to `copies` if all leave at once: a
-    /// token, a frame that one node misses, or all.
+    /// Lets `after` more packets pass, and then drops up to `copies` packets that are sent at the same instant. This
+    /// loses one token, or one multicast for some or all of its receivers.
     pub fn lose_one(&mut self, after: u64, copies: u64) {
         let first = self.counters.sent + 1 + after;
         self.lose = (first..first + copies, None);
@@ -148,7 +147,7 @@ impl Network {
         self.send_on(0, queue, now, from, to, frame);
     }
 
-    /// The same on one of several knet links, which keep no order among each other.
+    /// Like [`Network::send`], on one knet link. Frames on different links may overtake each other.
     pub fn send_on(&mut self, number: usize, queue: &mut Queue, now: u64, from: usize, to: usize, frame: &Bytes) {
         self.counters.sent += 1;
         self.sent_by[from] += 1;
@@ -196,9 +195,9 @@ impl Network {
     }
 }
 
-/// A frame without what only nodes of ours say and hear: its announcement is of a version that nobody understands yet,
-/// and what is appended to joins and merge-detects is missing. So sender and receiver treat each other as nodes of the
-/// original.
+/// Removes evensong's extensions from a frame, so that its sender and receiver treat each other as corosync nodes.
+/// Joins and merge-detects lose their appended data, and a capability announcement gets a version that no node
+/// understands.
 pub fn disguised(frame: Bytes) -> Bytes {
     let bare = match FrameHeader::decode(&frame).map(|header| header.kind) {
         Ok(FrameType::Join) => Join::decode(&frame, Order::NATIVE).ok().map(|join| join.size()),
@@ -208,21 +207,21 @@ pub fn disguised(frame: Bytes) -> Bytes {
     if let Some(size) = bare {
         return frame.slice(..size.min(frame.len()));
     }
-    // the lowest version that can read it
+    // Overwrite the announcement's minimum reader version.
     patch_announcement(frame, 4, &u32::MAX.to_ne_bytes())
 }
 
-/// Undoes [`disguised`] for a retransmitted frame of a node that `is_ours`: corosync passes it on unchanged.
-pub fn restored(frame: Bytes, is_ours: impl Fn(u32) -> bool) -> Bytes {
+/// Undoes [`disguised`] for a retransmitted frame whose origin `is_evensong`, because corosync forwards it unchanged.
+pub fn restored(frame: Bytes, is_evensong: impl Fn(u32) -> bool) -> Bytes {
     use evensong_core::wire::frame::{MCAST_HEADER, RECOVERY};
     let header = |at: usize| FrameHeader::decode(frame.get(at..)?).ok().filter(|found| found.kind == FrameType::Mcast);
     match header(0).and_then(|outer| header(if outer.encapsulated == RECOVERY { MCAST_HEADER } else { 0 })) {
-        Some(first) if is_ours(first.node.0) => patch_announcement(frame, 4, &1_u32.to_ne_bytes()),
+        Some(first) if is_evensong(first.node.0) => patch_announcement(frame, 4, &1_u32.to_ne_bytes()),
         _ => frame,
     }
 }
 
-/// A frame whose announcement, if it has one, names no capability.
+/// Clears the capability bits in a frame's capability announcement, if it has one.
 pub fn without_capabilities(frame: Bytes) -> Bytes {
     patch_announcement(frame, 8, &0u64.to_ne_bytes())
 }
@@ -230,7 +229,7 @@ pub fn without_capabilities(frame: Bytes) -> Bytes {
 fn patch_announcement(frame: Bytes, offset: usize, value: &[u8]) -> Bytes {
     let id = capability::SERVICE << 16 | capability::ANNOUNCE;
     let head = [&GROUP_HEADER[..], &id.to_ne_bytes()].concat();
-    // Earlier ones are left over from other rings.
+    // Use the last announcement in the frame. Earlier ones are left over from other rings.
     let Some(at) = frame.windows(head.len()).rposition(|bytes| bytes[0] == head[0] && bytes == head) else {
         return frame;
     };
@@ -242,7 +241,7 @@ fn patch_announcement(frame: Bytes, offset: usize, value: &[u8]) -> Bytes {
     Bytes::from(bytes)
 }
 
-/// A frame that was cut, lengthened, or is noise under a sound or broken header.
+/// Truncates or extends a frame, replaces it with noise, or corrupts its header.
 fn damaged(frame: &Bytes, rng: &mut Rng) -> Bytes {
     let mut bytes = frame.to_vec();
     match rng.below(6) {
@@ -258,12 +257,12 @@ fn damaged(frame: &Bytes, rng: &mut Rng) -> Bytes {
             bytes = (0..length).map(|_| rng.draw() as u8).collect();
         }
         4 => {
-            // magic or version
+            // Corrupt the magic number or the version.
             let at = rng.index(3);
             bytes[at] ^= 1 << rng.below(8);
         }
         _ => {
-            // a type that there is not
+            // Set an unknown frame type.
             bytes[3] = rng.between(6, 255) as u8;
         }
     }

@@ -1,6 +1,7 @@
-//! What a run is like: everything is drawn from the seed before the run begins, each fault off
-//! in some runs and strong in others (swarm testing: a fault that is always on hides what
-//! happens without it).
+//! The parameters of a run, all derived from the seed before the run begins.
+//!
+//! Each kind of fault is off in some runs and frequent in others. This is swarm testing: a fault that is always on
+//! would hide the bugs that appear only without it.
 
 use evensong_contract::Transport;
 use evensong_core::config::{ReaderLimits, TotemOptions};
@@ -20,7 +21,7 @@ use crate::workload::Spec;
 const MICRO: u64 = 1_000;
 const MILLI: u64 = 1_000_000;
 
-/// Which faults may come.
+/// The kinds of faults and load in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Profile {
     /// All kinds of faults.
@@ -71,19 +72,19 @@ pub struct ClientLoad {
     pub evs: usize,
     /// cpg groups.
     pub groups: usize,
-    /// Mean time between two sends of a client, in nanoseconds.
+    /// Mean time between two bursts of a client, in nanoseconds.
     pub think: u64,
-    /// Most messages in one send.
+    /// The maximum number of messages in a burst.
     pub burst: u64,
-    /// Most bytes of a message, and how often per million one is long.
+    /// The maximum length of a message.
     pub longest: u64,
     /// Long messages per million.
     pub long: u32,
     /// Safe messages per million.
     pub safe: u32,
-    /// Messages per million that are sent in pieces.
+    /// Messages per million that the client sends in fragments, as libcpg does with large messages.
     pub partial: u32,
-    /// Mean life of a client in nanoseconds; 0: as long as its host.
+    /// The mean lifetime of a client in nanoseconds; 0: as long as its daemon runs.
     pub life: u64,
 }
 
@@ -92,7 +93,7 @@ pub struct ClientLoad {
 pub struct Reshape {
     /// When, in nanoseconds.
     pub at: u64,
-    /// Whose link; none: every host's.
+    /// The host whose link changes; `None`: all hosts.
     pub host: Option<usize>,
     /// Which direction.
     pub side: Side,
@@ -100,7 +101,7 @@ pub struct Reshape {
     pub shape: Shape,
 }
 
-/// Everything about a run.
+/// All parameters of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
     /// Its seed.
@@ -111,13 +112,13 @@ pub struct Options {
     pub ids: Vec<u32>,
     /// Options of the ring.
     pub totem: TotemOptions,
-    /// Bytes of a frame.
+    /// The maximum size of a frame.
     pub frame_size: u32,
-    /// Safe messages are delivered as safe.
+    /// The nodes implement safe delivery, instead of treating it as agreed.
     pub honour_safe: bool,
-    /// Frames are built on a ring of one too.
+    /// A single-node ring also builds frames, instead of delivering messages directly.
     pub always_frame: bool,
-    /// All directions between hosts.
+    /// The default behaviour of the network between any two hosts.
     pub link: Link,
     /// The transport is knet.
     pub knet: Option<KnetOptions>,
@@ -135,36 +136,37 @@ pub struct Options {
     pub incapable: Option<usize>,
     /// Nothing fails, so the first ring of all nodes must last.
     pub steady: bool,
-    /// How many directions are worse than the others.
+    /// How many random directions between hosts have the loss `bad_loss`.
     pub bad_links: usize,
-    /// Loss of those, per million.
+    /// The loss in those directions, per million.
     pub bad_loss: u32,
     /// Mean time between faults, in nanoseconds; 0: none.
     pub fault_every: u64,
-    /// Kinds of faults that may come; one that is named twice comes twice as often.
+    /// The kinds of faults to inject. A kind that is listed twice is twice as likely.
     pub faults: Vec<Kind>,
     /// Longest time that a fault lasts, in nanoseconds.
     pub outage: u64,
     /// Latest start of a host, in nanoseconds.
     pub late_start: u64,
-    /// Hosts that are slow, and what one input costs them, in nanoseconds.
+    /// How many hosts are slow, counted from the first.
     pub slow_hosts: usize,
     /// What one input costs a slow host, in nanoseconds.
     pub slow: u64,
     /// Every second host, from the first on, pauses its deliveries after this many outputs, for this long.
     pub slow_delivery: Option<(usize, Span)>,
-    /// Most that a clock goes wrong, in parts per million.
+    /// The maximum clock drift, in parts per million.
     pub drift: u64,
-    /// Longest time that storing a ring number takes, in nanoseconds.
+    /// The longest time to store a ring sequence number, in nanoseconds.
     pub store: u64,
-    /// Restarted hosts that have lost what they stored, per million.
+    /// The probability per million that a restarted host has lost its stored state.
     pub wiped: u32,
-    /// Hosts that the others take for nodes of the original, and therefore treat with its rules: window,
-    /// packing, and messages that a change cut in two.
+    /// How many hosts emulate corosync. With them in the ring, the other nodes use corosync's rules for the window, for
+    /// packing messages into frames, and for fragmented messages that a membership change interrupts.
     pub plain_hosts: usize,
-    /// All hosts stand in for corosync over this transport, with its token retransmission and libknet's link states.
+    /// Makes this a reference run: all hosts emulate corosync over this transport, including its token retransmit
+    /// timing and libknet's link states.
     pub reference: Option<Transport>,
-    /// Frames, and hops of the token, that a ring numbers before their numbers wrap; 0: numbers start at 0.
+    /// Every ring's sequence numbers and token hop counters start this far before they wrap; 0: they start at 0.
     pub wrap: u32,
     /// Clients.
     pub load: ClientLoad,
@@ -260,7 +262,7 @@ impl Options {
         options.calm_time = rng.pick(&[0, 200, 1000]) * MILLI;
         options.load = draw_load(rng, profile);
         let token = u64::from(options.totem.token.unwrap_or(1000)) * MILLI;
-        draw_wire(rng, &mut options);
+        draw_network(rng, &mut options);
         options.fault_every = rng.pick(&[token / 3, token, 2 * token, 5 * token]);
         options.outage = rng.pick(&[token / 2, 2 * token, 6 * token]);
         options.faults = draw_faults(rng, profile);
@@ -278,7 +280,7 @@ impl Options {
         if matches!(profile, Profile::Mixed | Profile::Crash) && rng.one_in(4) {
             options.wiped = rng.pick(&[200_000, 800_000]);
         }
-        draw_later(&mut options);
+        draw_from_separate_streams(&mut options);
         if profile == Profile::Plain {
             draw_plain(&mut options);
         }
@@ -293,7 +295,7 @@ impl Options {
         options
     }
 
-    /// The hosts that emulate corosync; one may be drawn twice.
+    /// The hosts that emulate corosync. A host may be listed twice.
     pub fn corosync_hosts(&self) -> Vec<usize> {
         if self.plain_hosts == Corosync::All.hosts() {
             return (0..self.ids.len()).collect();
@@ -302,7 +304,7 @@ impl Options {
         (0..self.plain_hosts).map(|_| rng.index(self.ids.len())).collect()
     }
 
-    /// Where the numbers of every ring start.
+    /// The first sequence number of every ring.
     pub fn start(&self) -> Seq {
         Seq(self.wrap.wrapping_neg())
     }
@@ -316,7 +318,7 @@ impl Options {
         Options { programs, steady: true, ..options }
     }
 
-    /// A run without faults, under a load that is bound by the processor.
+    /// A run without faults, with a heavy load of small messages. Other options start from these.
     pub fn quiet(seed: u64, profile: Profile, nodes: usize) -> Options {
         Options {
             seed,
@@ -373,8 +375,9 @@ impl Options {
     }
 }
 
-/// What came to the draw later has chance of its own: seeds stay what they are otherwise.
-fn draw_later(options: &mut Options) {
+/// Draws the options that have their own random streams. A separate stream lets an option be added without changing the
+/// other options of recorded seeds.
+fn draw_from_separate_streams(options: &mut Options) {
     let rng = &mut Rng::new(options.seed, 9);
     if options.profile != Profile::Hostile && rng.one_in(6) {
         options.plain_hosts = 1 + rng.index(2);
@@ -383,15 +386,15 @@ fn draw_later(options: &mut Options) {
     if matches!(options.profile, Profile::Mixed | Profile::Membership | Profile::Storm) && rng.one_in(4) {
         options.faults.push(Kind::Relist);
     }
-    // nothing may come out differently because of it
+    // Wrapping sequence numbers must not change any behaviour.
     let rng = &mut Rng::new(options.seed, 11);
     if rng.one_in(3) {
         options.wrap = rng.pick(&[1, 10, 50, 200, 1000, 5000]);
     }
 }
 
-/// A node that was away and has sent to others meanwhile comes back amid a message, at the very step of
-/// its chain at which it was lost to some.
+/// Sets up [`Profile::Plain`]. It aims at this case: a node is partitioned in the middle of a fragmented message, sends
+/// others meanwhile, and returns in the middle of another message whose fragment number happens to continue the first.
 fn draw_plain(options: &mut Options) {
     let rng = &mut Rng::new(options.seed, 10);
     options.plain_hosts = 2 + rng.index(3);
@@ -455,8 +458,8 @@ fn draw_load(rng: &mut Rng, profile: Profile) -> ClientLoad {
     }
 }
 
-/// What the wire does to frames.
-fn draw_wire(rng: &mut Rng, options: &mut Options) {
+/// Draws the network's loss, reordering, duplication and corruption.
+fn draw_network(rng: &mut Rng, options: &mut Options) {
     let (profile, link) = (options.profile, &mut options.link);
     if matches!(profile, Profile::Mixed | Profile::Lossy) {
         let lossy = profile == Profile::Lossy;

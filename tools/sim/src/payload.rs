@@ -1,17 +1,19 @@
-//! Bytes of messages. A message of eight bytes or more starts with its number in the run and
-//! goes on with bytes that the number determines, so that each can be told from all others
-//! and any wrong byte is seen. Shorter ones are the first bytes of such a number.
+//! Generates and verifies the content of messages.
+//!
+//! A message of eight bytes or more starts with its number in the run, and continues with bytes derived from that
+//! number. The checkers can thus identify every message and detect any wrong byte. A shorter message holds only the
+//! first bytes of a number.
 
 use crate::rng::mix;
 
 /// Longest message.
 pub const LONGEST: usize = 1_000_000;
-/// Bytes that a message has to have to carry its number.
+/// The minimum length of a message that carries its number.
 pub const NUMBERED: usize = 8;
-/// Different starts within the pattern.
+/// The number of different offsets into the pattern.
 const STARTS: usize = 1 << 16;
 
-/// The pattern that messages are cut from.
+/// A pseudo-random pattern, of which each message contains a slice.
 #[derive(Debug)]
 pub struct Content {
     pattern: Vec<u8>,

@@ -1,8 +1,9 @@
-//! A ring at rest: programs send, come and go one at a time, and all of it has to be everywhere at once.
+//! Checks promptness: on an idle ring, a single message, join or leave must reach all nodes within a few token
+//! rotations.
 //!
-//! The token of an idle ring is kept, and sent again only after a while: whoever forgets to ask for it, or asks somebody
-//! who has not heard, delivers everything in the end, but late. So there is a bound that no timer of the ring has a part
-//! in, see [`World::time_for`].
+//! The representative of an idle ring holds the token, and releases it on a timer or on request. If a sender's request
+//! is missing or lost, its message is still delivered, only late, which no other checker notices. The limit in
+//! [`World::time_for`] therefore includes neither the hold time nor the token timeout.
 
 use evensong_proto::{Request, Service};
 
@@ -12,28 +13,28 @@ use crate::rng::Rng;
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
-/// How often something is done on a ring at rest.
+/// The number of probes in one check. A probe is one action on the idle ring.
 const PROBES: usize = 16;
-/// Longest rest of the token with a node that alone sends.
+/// The longest time for which a node that is the only sender keeps the token.
 const REST: u64 = MILLI;
-/// Least time before a token is sent again.
+/// The minimum time before a token is retransmitted.
 const RESEND: u64 = 2 * MILLI;
-/// Rotations without a sign of life before that.
+/// The rotation times without traffic after which a token is retransmitted.
 const RESEND_ROTATIONS: u64 = 4;
 
-/// What was done, and what must be true when it is everywhere.
+/// The action of a probe.
 #[derive(Clone, Copy, Debug)]
-enum Done {
+enum Action {
     /// Messages were sent.
     Sent,
     /// A client joined its group.
     Joined(usize),
-    /// A client left it, or is gone.
+    /// A client left its group or disconnected.
     Left(usize),
 }
 
 impl World {
-    /// Does a few things on a ring at rest. Only for networks and hosts on which nothing is wrong.
+    /// Runs the probes. It does nothing unless the ring has several nodes, and no faults, slow hosts or workload.
     pub fn probe(&mut self) {
         let runs = self.hosts.iter().filter(|host| host.daemon.is_some()).count();
         let loaded = !self.options.shapes.is_empty() || !self.options.programs.is_empty();
@@ -57,7 +58,7 @@ impl World {
             if loses {
                 self.network.lose_one(rng.below(4 * runs as u64), rng.pick(&[1, runs as u64 - 1]));
             }
-            // A token that was lost last time may not have been missed yet.
+            // A token that the previous probe dropped may not have been retransmitted yet.
             self.probe_once(rng, rest, loses || lost);
             lost = loses;
             self.network.lose_one(0, 0);
@@ -67,7 +68,7 @@ impl World {
         }
     }
 
-    /// A rest that ends at any moment of the ring's becoming idle, or much later.
+    /// Draws the idle time before a probe. It ends either in the rotations before the token is held, or much later.
     fn draw_rest(&self, rng: &mut Rng) -> u64 {
         if rng.one_in(3) {
             return rng.below(1000 * MILLI);
@@ -78,50 +79,50 @@ impl World {
 
     fn probe_once(&mut self, rng: &mut Rng, rest: u64, loses: bool) {
         let first = self.checker.messages.len();
-        let there = |world: &World, client: &usize| {
+        let is_member = |world: &World, client: &usize| {
             let client = &world.clients[*client];
             let host = &world.hosts[client.host];
             client.state == State::Member && host.daemon.is_some() && host.life == client.life
         };
-        let clients: Vec<usize> = (0..self.clients.len()).filter(|client| there(self, client)).collect();
+        let clients: Vec<usize> = (0..self.clients.len()).filter(|client| is_member(self, client)).collect();
         let client = rng.pick(&clients);
         let in_group = self.clients[client].channel != 0;
-        let done = match rng.below(8) {
-            0 => Done::Joined(
+        let action = match rng.below(8) {
+            0 => Action::Joined(
                 self.probe_join(self.clients[client].host, rng.between(1, self.options.load.groups as u64) as usize),
             ),
             1 if in_group => {
                 self.leave(client);
-                Done::Left(client)
+                Action::Left(client)
             }
             2 if in_group => {
                 self.disconnect(client);
-                Done::Left(client)
+                Action::Left(client)
             }
             3 => {
                 self.send(client);
                 self.run_until(self.now + rng.below(self.rotation()));
                 self.send(rng.pick(&clients));
-                Done::Sent
+                Action::Sent
             }
             _ => {
                 self.send(client);
-                Done::Sent
+                Action::Sent
             }
         };
         let (sent, bound) = (self.now, self.time_for(first, loses));
         let step = (bound / 64).max(10_000);
-        let mut missing = self.missing_of(done, first);
+        let mut missing = self.missing_of(action, first);
         while missing.is_some() && self.now < sent + bound + self.totem.token.0 && self.wrong.is_none() {
             self.run_until(self.now + step);
-            missing = self.missing_of(done, first);
+            missing = self.missing_of(action, first);
         }
         // The wait covered every message since `first`, also those that other clients sent meanwhile.
         let (took, bound) = (self.now - sent, self.time_for(first, loses));
         if took > bound + step && self.wrong.is_none() {
             let lost = if loses { ", one frame lost" } else { "" };
             let text = format!(
-                "{done:?} on node {} after {} us of rest{lost}: {} us instead of {} at most; {missing:?}",
+                "{action:?} on node {} after {} us of rest{lost}: {} us instead of {} at most; {missing:?}",
                 self.hosts[self.clients[client].host].id.0,
                 rest / 1000,
                 took / 1000,
@@ -140,20 +141,20 @@ impl World {
         client
     }
 
-    fn missing_of(&self, done: Done, first: usize) -> Option<String> {
-        let (client, joined) = match done {
-            Done::Sent => return self.checker.missing_since(first),
-            Done::Joined(client) => (client, true),
-            Done::Left(client) => (client, false),
+    fn missing_of(&self, action: Action, first: usize) -> Option<String> {
+        let (client, joined) = match action {
+            Action::Sent => return self.checker.missing_since(first),
+            Action::Joined(client) => (client, true),
+            Action::Left(client) => (client, false),
         };
-        let who = &self.checker.senders[client];
+        let subject = &self.checker.senders[client];
         let members = self.checker.views.iter().filter(|view| view.alive).flat_map(|view| &view.members);
-        let same_group = |other: &&u32| self.checker.senders[**other as usize].channel == who.channel;
-        let told = |other: &u32| {
+        let same_group = |other: &&u32| self.checker.senders[**other as usize].channel == subject.channel;
+        let lists_subject = |other: &u32| {
             let stream = self.checker.stream(*other);
-            stream.is_some_and(|stream| stream.members.contains(&(who.node, who.pid)))
+            stream.is_some_and(|stream| stream.members.contains(&(subject.node, subject.pid)))
         };
-        let all = members.filter(same_group).all(|other| told(other) == joined);
+        let all = members.filter(same_group).all(|other| lists_subject(other) == joined);
         let own = !joined || self.checker.stream(client as u32).is_some();
         if all && own {
             self.checker.missing_since(first)
@@ -165,13 +166,17 @@ impl World {
     /// The longest time that the token needs for one rotation.
     fn rotation(&self) -> u64 {
         let link = self.knet.as_ref().map_or(0, |knet| knet.fabric.longest_delay());
-        self.hosts.len() as u64 * (self.network.longest_way() + link)
+        self.hosts.len() as u64 * (self.network.max_delay() + link)
     }
 
-    /// How long it may take until the messages from `first` on are everywhere: the token is asked for and comes (a
-    /// rotation each at most), takes so many frames at a time, every other time none, and confirms safe ones, two rotations
-    /// after the last frame was late. Who misses a frame waits for a number of visits before it asks. A lost token is sent
-    /// again after some rotations, and if that one is lost, too, after twice as many.
+    /// The time limit for the messages from `first` on to reach all nodes.
+    ///
+    /// Requesting the token and receiving it take at most one rotation each. The sender transmits a limited number of
+    /// frames per token visit, and possibly none on every second visit. Safe messages are confirmed up to two rotations
+    /// after the last frame.
+    ///
+    /// If a frame may be lost (`loses`), a node that misses it waits `miss_count_const` visits before it requests a
+    /// retransmit. A lost token is retransmitted after some rotations, and after twice as many if it is lost again.
     fn time_for(&self, first: usize, loses: bool) -> u64 {
         let messages = &self.checker.messages[first..];
         let payloads =
@@ -183,7 +188,7 @@ impl World {
         if !loses {
             return usual;
         }
-        let asks = (u64::from(self.totem.miss_count_const) + 3) * self.rotation();
-        usual + asks + 3 * RESEND.max(2 * RESEND_ROTATIONS * self.rotation())
+        let retransmit_wait = (u64::from(self.totem.miss_count_const) + 3) * self.rotation();
+        usual + retransmit_wait + 3 * RESEND.max(2 * RESEND_ROTATIONS * self.rotation())
     }
 }

@@ -1,4 +1,4 @@
-//! What will happen and when. Of events at the same instant, the one put in first comes first.
+//! The simulator's event queue. Events are ordered by time, and those with the same time by insertion.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BinaryHeap;
@@ -10,7 +10,7 @@ use crate::knet::{KeyEvent, LinkEvent};
 use crate::options::Reshape;
 use crate::shaper::Side;
 
-/// Something that happens at an instant.
+/// A scheduled event.
 #[derive(Debug)]
 pub enum Event {
     /// A frame reaches a host.
@@ -20,21 +20,21 @@ pub enum Event {
         /// Its bytes.
         frame: Bytes,
     },
-    /// A host's deadline may have come.
+    /// A timer of a host's daemon may be due.
     Tick {
         /// Which host.
         host: usize,
-        /// In which of its lives.
+        /// The incarnation of its daemon. The event is ignored if that has changed.
         life: u32,
     },
-    /// A host that was busy looks at what arrived meanwhile.
+    /// A daemon that was busy or paused processes its queued packets.
     Run {
         /// Which host.
         host: usize,
-        /// In which of its lives.
+        /// The incarnation of its daemon. The event is ignored if that has changed.
         life: u32,
     },
-    /// A host reads its list of nodes again.
+    /// A host reloads its nodelist and knet configuration.
     Reread {
         /// Which host.
         host: usize,
@@ -60,21 +60,21 @@ pub enum Event {
     Device {
         /// Which host.
         host: usize,
-        /// In which of its lives.
+        /// The incarnation of its daemon. The event is ignored if that has changed.
         life: u32,
     },
-    /// A host's sentinel looks at its daemon.
+    /// A host's [sentinel](crate::sentinel) checks whether its daemon is hung.
     Sentinel {
         /// Which host.
         host: usize,
-        /// In which of its lives.
+        /// The incarnation of its daemon. The event is ignored if that has changed.
         life: u32,
     },
     /// The heartbeat thread of libknet wakes up.
     Heartbeat {
         /// Which host.
         host: usize,
-        /// In which of its lives.
+        /// The incarnation of its daemon. The event is ignored if that has changed.
         life: u32,
     },
     /// A sentinel sends a packet.
@@ -88,7 +88,7 @@ pub enum Event {
     },
     /// A frame leaves a link's queue.
     Departure {
-        /// Whose link.
+        /// The host that the link belongs to.
         host: usize,
         /// Which direction.
         side: Side,
@@ -110,7 +110,7 @@ pub enum Event {
     Start {
         /// Which host.
         host: usize,
-        /// After which of its lives.
+        /// The host's incarnation when the start was scheduled. The event is ignored if that has changed.
         life: u32,
     },
 }
@@ -147,7 +147,7 @@ pub struct Queue {
 }
 
 impl Queue {
-    /// Puts an event in.
+    /// Schedules an event.
     pub fn push(&mut self, at: u64, event: Event) {
         self.order += 1;
         self.heap.push(Reverse(Entry { at, order: self.order, event }));
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn order_of_time_then_of_coming() {
+    fn events_are_ordered_by_time_and_then_by_insertion() {
         let mut queue = Queue::default();
         for (at, host) in [(5, 0), (3, 1), (5, 2), (3, 3)] {
             queue.push(at, Event::Start { host, life: 0 });

@@ -135,7 +135,8 @@ impl Device {
     }
 }
 
-/// Whether a host's ring gets the vote. The first ring to ask keeps it until all its voters have left it.
+/// Whether a host's ring gets the vote. The first ring to ask keeps it until every client that got it has left that
+/// ring.
 fn arbitrate(world: &mut World, at: usize, ring: &(RingId, Vec<NodeId>)) -> bool {
     let mut devices = world.hosts.iter().filter_map(|host| host.daemon.as_ref()?.device.as_ref());
     let chosen = devices.all(|device| !device.chosen || device.ring == *ring);

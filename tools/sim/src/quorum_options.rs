@@ -1,4 +1,4 @@
-//! Draws the votequorum options of a run.
+//! Derives the votequorum options of a run from its seed, or from a scenario.
 
 use evensong_contract::Quorum;
 use evensong_core::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};

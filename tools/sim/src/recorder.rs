@@ -1,4 +1,5 @@
-//! A node whose calls can be recorded, and their replay into a new node.
+//! Records the calls into a node and replays them into a new node, to check that a node's outputs depend only on its
+//! calls.
 
 use std::ops::Deref;
 
@@ -14,14 +15,14 @@ use evensong_proto::ids::ClientId;
 
 use crate::submission::{Payloads, Requests};
 
-/// All that a node is created from.
+/// The parameters from which a node is created.
 #[derive(Clone, Debug)]
 pub struct Setup {
     /// Its configuration.
     pub config: NodeConfig,
     /// The first sequence number of each ring.
     pub first_seq: Seq,
-    /// It stands in for corosync.
+    /// It emulates corosync.
     pub corosync: bool,
     /// It is part of a reference run; see [`Options::reference`](crate::options::Options::reference).
     pub reference: bool,
@@ -68,10 +69,10 @@ pub enum Call {
     Poll(Polled),
 }
 
-/// An output, and what the node showed beside it.
+/// An output, with the payload and the deadline that the node reported at that time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Polled {
-    /// The output; `None` ends those of a call.
+    /// The output; `None` when the node has no more.
     pub output: Option<Output>,
     /// The bytes of its payload, if the node holds them.
     payload: Vec<u8>,
@@ -92,7 +93,7 @@ impl Polled {
     }
 }
 
-/// The life of one node.
+/// The calls into one node, from its start to its exit.
 #[derive(Clone, Debug)]
 pub struct Recording {
     /// How it was created.
@@ -120,7 +121,7 @@ impl Recording {
     }
 }
 
-/// Owns a node and lends it only immutably, so no change escapes the recording.
+/// Wraps a node and exposes it only immutably, so that every change is recorded.
 #[derive(Debug)]
 pub struct Recorder {
     node: Node,

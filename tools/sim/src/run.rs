@@ -1,4 +1,5 @@
-//! A run from its seed to what became of it.
+//! Runs one simulation: injects the faults, waits for the cluster to *settle* (one ring, all messages delivered), makes
+//! the final checks, and reports the outcome.
 
 use std::cell::RefCell;
 use std::panic::{catch_unwind, AssertUnwindSafe};
@@ -13,15 +14,15 @@ use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
 
-/// Events that a run may need to settle.
+/// The number of additional events within which a run must settle.
 const CALM_EVENTS: u64 = 5_000_000;
 
-/// What became of a run.
+/// The outcome of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Everything held.
+    /// All checks passed.
     Ok,
-    /// A promise was broken.
+    /// An invariant was violated.
     Wrong(Box<Wrong>),
     /// It did not settle after the faults.
     Stuck(String),
@@ -30,7 +31,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Exit code of a command that ends with it.
+    /// The simulator's exit code for this outcome.
     pub fn code(&self) -> u8 {
         match self {
             Outcome::Ok => 0,
@@ -41,10 +42,10 @@ impl Outcome {
     }
 }
 
-/// A run that is over.
+/// The outcome and statistics of a finished run.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// What became of it.
+    /// The outcome.
     pub outcome: Outcome,
     /// Events.
     pub events: u64,
@@ -58,7 +59,7 @@ pub struct Report {
     pub lives: u64,
     /// Link faults injected.
     pub link_faults: u64,
-    /// Frames that were sent to be relayed, at every hop.
+    /// Multicast frames sent to a single node for relaying, counted at every hop.
     pub relayed: u64,
     /// Virtual time that passed, in nanoseconds.
     pub time: u64,
@@ -72,26 +73,26 @@ thread_local! {
     static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Keeps what a panic says instead of printing it.
+/// Installs a panic hook that saves the message instead of printing it.
 pub fn catch_panics() {
     std::panic::set_hook(Box::new(|info| {
         PANIC.with(|text| *text.borrow_mut() = Some(info.to_string().replace('\n', " ")));
     }));
 }
 
-/// Runs from the beginning to the end.
+/// Performs a complete run, and keeps the last `trace_lines` lines of its trace.
 pub fn run(options: Options, trace_lines: usize) -> Report {
     let mut world = World::new(options, trace_lines);
     let result = catch_unwind(AssertUnwindSafe(|| play(&mut world)));
     report(&world, result.unwrap_or_else(|_| Outcome::Crash(last_panic())))
 }
 
-/// What the panic said that was just caught.
+/// The message of the panic that was just caught.
 pub(crate) fn last_panic() -> String {
     PANIC.with(|text| text.borrow_mut().take()).unwrap_or_else(|| "a panic".to_owned())
 }
 
-/// What there is to say about a world.
+/// Collects the statistics of a world.
 pub fn report(world: &World, outcome: Outcome) -> Report {
     Report {
         outcome,
@@ -122,9 +123,9 @@ pub fn play(world: &mut World) -> Outcome {
         return Outcome::Ok;
     }
     let late = last_arrival(world);
-    world.calm_down();
+    world.end_faults();
     if max > 0 {
-        // clients that go on sending could leave more behind than a short run is for
+        // Limit this phase too, or the clients could queue more messages than a short run can deliver.
         world.events_end = world.events.saturating_add(max);
     }
     world.run_until(world.now + world.options.calm_time);
@@ -137,7 +138,7 @@ pub fn play(world: &mut World) -> Outcome {
     }
     let mut outcome = settle(world, bound(world));
     if outcome == Outcome::Ok && world.now < late {
-        // a join of the time before may still cost a change
+        // A delayed join from the fault phase may still cause a membership change.
         world.run_until(late);
         outcome = settle(world, bound(world));
     }
@@ -147,7 +148,8 @@ pub fn play(world: &mut World) -> Outcome {
     finish(world)
 }
 
-/// For how long the contract lets a restarted daemon withhold quorum, because a node stays away.
+/// How long the membership contract lets a restarted daemon withhold quorum while a node is absent. Its predecessor may
+/// have promised not to remove that node yet.
 fn promise_wait(world: &World) -> u64 {
     let is_incomplete = world.hosts.iter().any(|host| host.daemon.is_none());
     let timeouts = Timeouts::of(&world.totem).filter(|_| is_incomplete);
@@ -158,10 +160,10 @@ fn promise_wait(world: &World) -> u64 {
     timeouts.map_or(0, |timeouts| failure(timeouts) + evensong_contract::GAP_MARGIN.as_nanos() as u64)
 }
 
-/// When the last frame arrives that was sent until now.
+/// The latest arrival time of any frame sent so far.
 fn last_arrival(world: &World) -> u64 {
     let link = world.options.link;
-    // The copy of a reordered frame is held up a second time.
+    // The duplicate of a reordered frame is delayed a second time.
     let held_up = link.held_up * (u64::from(link.reorder > 0) + u64::from(link.duplicate > 0));
     // A stale knet packet can displace a new one with its number until the next ping, and a link that lost a ping
     // is suspect until then.
@@ -169,12 +171,14 @@ fn last_arrival(world: &World) -> u64 {
     world.now + link.delay + 2 * link.jitter + held_up + ping + 1
 }
 
-/// How long the ring of all may take to form: twice the time that it takes when a member is lost,
-/// with three seconds for what the hosts themselves need. With fast membership, a node that was removed
-/// also has to pass its probation.
+/// The time limit for all running nodes to form one ring.
 ///
-/// corosync's gather has no such bound, because the marks of one round spoil the next. Nine of its stand-ins alone miss it
-/// in 2 % of the seeds of the profile `membership`. So where one takes part, each node may cost a round.
+/// It allows two rounds, each with the time to remove a lost member and three seconds for the hosts' own delays. With
+/// fast membership, a removed node must also wait out its probation before it is readmitted.
+///
+/// corosync's gather has no such bound, because the failed lists of one round disturb the next. Nine nodes that all
+/// emulate corosync miss it in 2 % of the seeds of the profile `membership`. So a run with such a node is allowed one
+/// round per node.
 pub fn bound(world: &World) -> Span {
     let classic = world.totem.token.0 + world.totem.consensus.0;
     let (removal, probation) = Timeouts::of(&world.totem).map_or((classic, 0), |timeouts| {
@@ -184,8 +188,8 @@ pub fn bound(world: &World) -> Span {
     Span(rounds * (removal + 3_000 * MILLI) + probation)
 }
 
-/// Lets clients rest and waits until all is settled: the ring within a bound, and then what waits
-/// to be sent, as long as it goes on.
+/// Stops the clients and waits for the cluster to settle. The ring must form `within` the limit. After that, the wait
+/// continues for as long as queued messages make progress.
 pub fn settle(world: &mut World, within: Span) -> Outcome {
     world.quiet = true;
     let mut end = world.now + within.0;
@@ -216,7 +220,7 @@ pub fn settle(world: &mut World, within: Span) -> Outcome {
     }
 }
 
-/// A settled world stays as it is, and what can be said at the end is true.
+/// Checks that a settled cluster stays in its ring, and makes the final checks.
 pub fn finish(world: &mut World) -> Outcome {
     let before = world.checker.configs.len();
     world.events_end = u64::MAX;
@@ -225,7 +229,7 @@ pub fn finish(world: &mut World) -> Outcome {
     if world.wrong.is_none() && world.checker.configs.len() != before {
         return Outcome::Stuck("the ring broke although nothing happened".to_owned());
     }
-    let there = world.group_lists();
+    let members = world.group_lists();
     if let Some(wrong) = world.wrong.clone() {
         return Outcome::Wrong(wrong);
     }
@@ -233,14 +237,14 @@ pub fn finish(world: &mut World) -> Outcome {
         return Outcome::Stuck(text);
     }
     for host in &world.hosts {
-        let senseless = host.daemon.as_ref().map_or(0, |daemon| daemon.node.counters().bad_messages);
-        if senseless > 0 {
-            let text = format!("node {} found {senseless} messages without sense in sound frames", host.id.0);
+        let invalid = host.daemon.as_ref().map_or(0, |daemon| daemon.node.counters().bad_messages);
+        if invalid > 0 {
+            let text = format!("node {} found {invalid} messages without sense in sound frames", host.id.0);
             return Outcome::Wrong(Box::new(Wrong { property: Property::BasicDelivery, text }));
         }
     }
     let quorum = world.checker.check_quorum(world.options.quorum);
-    let checked = quorum.and_then(|()| world.checker.check_groups(&there)).and_then(|()| world.checker.at_end());
+    let checked = quorum.and_then(|()| world.checker.check_groups(&members)).and_then(|()| world.checker.at_end());
     let checked = checked.and_then(|()| crate::saf::Programs::finish(world));
     match checked.and_then(|()| flow::check_released(world)).and_then(|()| links::check(world)) {
         Ok(()) => Outcome::Ok,
@@ -248,7 +252,7 @@ pub fn finish(world: &mut World) -> Outcome {
     }
 }
 
-/// Whether this is about liveness.
+/// Whether a violation concerns liveness.
 pub fn is_liveness(wrong: &Wrong) -> bool {
     wrong.property == Property::Liveness
 }

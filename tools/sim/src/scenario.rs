@@ -1,5 +1,5 @@
-//! Runs that follow a script: a test says what happens when, and what must be true then. The
-//! checkers watch as in any run.
+//! Scripted runs, in which a test injects the faults and asserts the results step by step. All checkers are active, as
+//! in a run with random faults.
 
 use evensong_core::config::{TotemConfig, TotemOptions};
 use evensong_proto::ids::NodeId;
@@ -21,11 +21,11 @@ pub fn rounds(all: u32) -> u32 {
     }
 }
 
-/// A world and what a script may do to it. Hosts are named by their place, from 0 on; node ids are
-/// theirs plus one unless the options say otherwise. Whatever is wrong ends the test.
+/// A simulated cluster under the control of a test. Hosts are numbered from 0, and a host's node id is its number plus
+/// one unless the options set other ids. Any violation of an invariant panics.
 #[derive(Debug)]
 pub struct Scenario {
-    /// The world.
+    /// The simulator's state.
     pub world: World,
 }
 
@@ -36,7 +36,7 @@ impl Scenario {
         Scenario::with(Scenario::options(hosts))
     }
 
-    /// What [`Scenario::new`] goes by.
+    /// The options that [`Scenario::new`] uses.
     pub fn options(hosts: usize) -> Options {
         let mut options = Options::quiet(1, Profile::Mixed, hosts);
         options.totem = TotemOptions { token: Some(1000), token_coefficient: Some(0), ..TotemOptions::default() };
@@ -78,7 +78,7 @@ impl Scenario {
         &self.world.workload.programs[index]
     }
 
-    /// Lets time pass.
+    /// Advances the simulation by `ms`.
     pub fn run(&mut self, ms: u64) {
         self.world.run_until(self.world.now + ms * MILLI);
         self.check();
@@ -90,13 +90,13 @@ impl Scenario {
         }
     }
 
-    /// What the ring's timers are.
+    /// The ring's timeouts and other totem settings.
     pub fn totem(&self) -> TotemConfig {
         self.world.totem
     }
 
-    /// Token timeout, consensus timeout, and three seconds, in milliseconds: in this time a ring
-    /// is expected to settle.
+    /// The milliseconds in which a ring is expected to form: the token timeout, the consensus timeout and three
+    /// seconds.
     pub fn settle_ms(&self) -> u64 {
         (self.world.totem.token.0 + self.world.totem.consensus.0) / MILLI + 3000
     }
@@ -107,18 +107,20 @@ impl Scenario {
         node.map_or(Vec::new(), |node| node.members().iter().map(|NodeId(id)| *id).collect())
     }
 
-    /// On how many rings a host has been since its daemon started.
+    /// How many rings a host has installed since its daemon started.
     pub fn rings(&self, host: usize) -> u64 {
         let daemon = self.world.hosts[host].daemon.as_ref();
         daemon.map_or(0, |daemon| daemon.node.ring_counters().rings)
     }
 
-    /// Waits until all that run are on one ring, the change worked off; says how long it took.
+    /// Waits until all running nodes are in one ring and have synchronized their services. Returns the milliseconds
+    /// taken.
     pub fn wait_for_one_ring(&mut self, within_ms: u64) -> u64 {
         self.wait_for("one ring", within_ms, |scenario| scenario.world.missing_ring())
     }
 
-    /// Waits until `missing` finds nothing; says how long it took.
+    /// Waits until `missing` returns `None`, and returns the milliseconds taken. Panics with its text after
+    /// `within_ms`.
     pub fn wait_for(&mut self, what: &str, within_ms: u64, missing: impl Fn(&Scenario) -> Option<String>) -> u64 {
         for ms in (0..=within_ms).step_by(5) {
             match missing(self) {
@@ -133,8 +135,8 @@ impl Scenario {
     /// Waits until a host is on the ring of these nodes.
     pub fn wait_for_members(&mut self, host: usize, members: &[u32], within_ms: u64) -> u64 {
         self.wait_for(&format!("ring {members:?}"), within_ms, |scenario| {
-            let there = scenario.members(host);
-            (there != members).then(|| format!("host {host} is with {there:?}"))
+            let actual = scenario.members(host);
+            (actual != members).then(|| format!("host {host} is with {actual:?}"))
         })
     }
 
@@ -143,7 +145,7 @@ impl Scenario {
         assert!(self.world.crash(host), "host {host} runs a daemon");
     }
 
-    /// Stops a daemon in order.
+    /// Stops a daemon cleanly.
     pub fn stop(&mut self, host: usize) {
         assert!(self.world.stop(host), "host {host} runs a daemon");
     }
@@ -155,7 +157,7 @@ impl Scenario {
         self.check();
     }
 
-    /// A daemon stands still, its clients do not.
+    /// Pauses a daemon for `ms`.
     pub fn pause(&mut self, host: usize, ms: u64) {
         self.world.pause(host, ms * MILLI);
     }
@@ -171,18 +173,19 @@ impl Scenario {
         self.world.network.set_cut(from, to, true);
     }
 
-    /// Cuts every pair of hosts that are not in the same part.
+    /// Partitions the network. The hosts that are not listed form one more partition.
     pub fn part(&mut self, parts: &[&[usize]]) {
         let part = |host: usize| parts.iter().position(|part| part.contains(&host));
         self.world.cut_where(|from, to| part(from) != part(to));
     }
 
-    /// Everyone reaches everyone.
+    /// Removes all cuts.
     pub fn heal(&mut self) {
         self.world.network.heal();
     }
 
-    /// The end: clients rest, all must settle, and what can be said only at the end must be true.
+    /// Ends the test: heals the network, stops the clients, waits for one ring and all deliveries, and makes the final
+    /// checks.
     pub fn end(mut self) {
         self.heal();
         let within = run::bound(&self.world);

@@ -1,5 +1,5 @@
-//! Shows that the checkers notice a broken protocol: each rule is switched off alone, and some seed
-//! must fail that passes with the rule on.
+//! Mutation testing, which shows that the checkers notice a broken protocol. Each protocol rule is disabled in turn,
+//! and some seed must then fail that passes with the rule enabled.
 
 use evensong_contract::Property as Contract;
 use evensong_core::ring::mutation::Mutation;
@@ -9,7 +9,7 @@ use crate::contract::{suite, Player};
 use crate::options::{Options, Profile};
 use crate::run::{run, Outcome};
 
-/// How a rule that was off came to light.
+/// How a disabled rule was detected.
 #[derive(Clone, Debug)]
 pub struct Caught {
     /// Seed that fails without the rule and passes with it.
@@ -21,11 +21,12 @@ pub struct Caught {
 }
 
 /// Runs up to `most` seeds from `first` on without `rule`. Seeds that fail anyway do not count.
-pub fn look_for(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
-    // The profiles in turn: a rule may matter under one kind of fault only.
-    // A rule of flow control, knet, fast membership or the SA Forum services must be caught by the check that is meant for it.
+pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
+    // Several profiles alternate, because a rule may matter under only one kind of fault. A rule of flow control, knet,
+    // fast membership or the SA Forum services must be caught by the check that is meant for it.
     let (profiles, check): (&[Profile], _) = match rule {
-        // Ours begin a message anew that a change cut in two.
+        // Only a ring with corosync needs this rule: evensong nodes restart a message that a membership change
+        // interrupted.
         Mutation::ForgetParts => (&[Profile::Plain], None),
         Mutation::Congestion => (&[Profile::Congestion], Some(Property::StableMembership)),
         Mutation::FairScheduling => (&[Profile::Congestion], Some(Property::Starvation)),

@@ -1,4 +1,5 @@
-//! The sentinel process of a daemon: it reports that the daemon has exited, or that its event loop does not advance.
+//! Simulates the sentinel, a helper process beside each daemon. It notifies the peers when its daemon has exited (an
+//! "ended" frame) or when the daemon's event loop does not advance (a "stalled" frame).
 
 use bytes::Bytes;
 use evensong_core::output::SentinelOrders;
@@ -6,22 +7,22 @@ use evensong_core::output::SentinelOrders;
 use crate::queue::Event;
 use crate::world::World;
 
-/// When the copies of "ended" leave, in nanoseconds after the exit.
+/// When the "ended" frame is sent, in nanoseconds after the exit. It is repeated in case of loss.
 const ENDED_AFTER: [u64; 4] = [1_000_000, 3_000_000, 9_000_000, 21_000_000];
-/// Ticks without an iteration of the event loop after which the daemon counts as stalled.
+/// The number of status intervals (ticks) without an event loop iteration after which the daemon counts as stalled.
 const STALL_TICKS: u64 = 8;
 
 /// The state of one sentinel.
 #[derive(Debug, Default)]
 pub struct Sentinel {
-    /// Its latest orders.
+    /// The peers, frames and interval that its daemon last gave it.
     pub orders: SentinelOrders,
     /// When it sends "stalled" next, if the daemon is still paused then.
     due: u64,
 }
 
 impl Sentinel {
-    /// The daemon of a host does nothing until an instant.
+    /// Pauses a host's daemon until `until`, and schedules the sentinel's first check.
     pub(crate) fn block(world: &mut World, at: usize, until: u64) {
         let (now, host) = (world.now, &mut world.hosts[at]);
         let ran = host.paused_until.is_none_or(|until| until <= now);
@@ -55,7 +56,7 @@ impl Sentinel {
         Sentinel::plan(world, at, 1);
     }
 
-    /// The daemon of a host exits, and its sentinel survives it.
+    /// Reports the exit of a host's daemon, unless the whole host is paused.
     pub(crate) fn on_exit(world: &mut World, at: usize) {
         let host = &world.hosts[at];
         let Some(daemon) = host.daemon.as_ref().filter(|_| world.now >= host.frozen_until) else { return };

@@ -29,9 +29,9 @@ impl Shape {
 /// Where a host's traffic is shaped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// What it sends.
+    /// The host's outgoing traffic.
     Uplink,
-    /// What it receives.
+    /// The host's incoming traffic, at the switch port.
     Port,
 }
 
@@ -59,7 +59,7 @@ pub struct Shaper {
     pub dropped: u64,
     frames: VecDeque<Queued>,
     bytes: u64,
-    /// When the bucket has paid for the frame at the head.
+    /// When the bucket has enough tokens for the frame at the head.
     paid_at: u64,
 }
 

@@ -1,4 +1,4 @@
-//! What a client submits to its node, and the bytes of its messages.
+//! The requests that a simulated client submits to its node, and the source of their payloads.
 
 use evensong_core::submit::{Burst, Recipients, Source, Submission};
 use evensong_proto::{Payload, Request};
@@ -10,7 +10,7 @@ use crate::check::Checker;
 pub enum Requests {
     /// One request.
     One(Request),
-    /// Multicasts of these lengths that otherwise equal the request.
+    /// A batch of multicasts with these lengths, whose other parameters are those of the request.
     Burst(Request, Vec<u32>),
 }
 
@@ -43,7 +43,8 @@ pub struct Envelope {
     pub safe: bool,
 }
 
-/// Creates each message when the node has accepted it, so that one that waits has no number and costs nothing.
+/// Creates each payload only when the node accepts its message, so that a waiting message has no number yet and costs
+/// nothing.
 #[derive(Debug)]
 pub struct Payloads<'a> {
     /// Numbers the messages.
@@ -52,7 +53,7 @@ pub struct Payloads<'a> {
     pub envelope: Option<Envelope>,
     /// Whether the client is subject to flow control.
     pub flow_control: bool,
-    /// The messages so far, one behind the other.
+    /// The payloads so far, concatenated.
     pub bytes: Vec<u8>,
     /// Their numbers in the run.
     pub numbers: Vec<u64>,
@@ -94,7 +95,7 @@ impl Source for Payloads<'_> {
 pub struct Submitted {
     /// Their sender's number in the run.
     pub sender: usize,
-    /// Their bytes, one behind the other.
+    /// Their payloads, concatenated.
     pub bytes: Vec<u8>,
     /// The length of each.
     pub lens: Vec<u32>,

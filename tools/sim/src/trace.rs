@@ -1,4 +1,8 @@
-//! What a run did: a hash of everything, and, if wanted, the last lines of it in words.
+//! The trace of a run: a hash that shows whether two runs were identical, and optionally the last lines of a readable
+//! log.
+//!
+//! The hash covers the time and host of the nodes' inputs, and the frames that they send. It does not cover the log's
+//! text.
 
 use std::collections::VecDeque;
 
@@ -7,7 +11,7 @@ use crate::rng::mix;
 /// Record of a run.
 #[derive(Debug, Default)]
 pub struct Trace {
-    /// How many lines are kept; 0: none are made.
+    /// How many lines are kept; 0 disables the log.
     keep: usize,
     lines: VecDeque<String>,
     /// Hash of all steps.
@@ -15,13 +19,13 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// A record that keeps so many lines.
+    /// Creates a trace that keeps the last `keep` lines.
     pub fn new(keep: usize) -> Trace {
         Trace { keep, ..Trace::default() }
     }
 
     /// Whether lines are kept at all.
-    pub fn speaks(&self) -> bool {
+    pub fn is_enabled(&self) -> bool {
         self.keep > 0
     }
 
@@ -47,7 +51,7 @@ impl Trace {
     }
 }
 
-/// A hash of bytes; only as good as telling two runs apart needs.
+/// A fast, non-cryptographic hash, good enough to tell two runs apart.
 pub fn hash(bytes: &[u8]) -> u64 {
     let mut hash = bytes.len() as u64;
     for chunk in bytes.chunks(8) {

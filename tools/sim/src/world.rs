@@ -1,5 +1,7 @@
-//! The world: hosts, network, time. Takes events off the queue, feeds the nodes, carries out
-//! what they ask for and shows it to the checkers.
+//! The simulator's state and event loop. It takes events from the queue, passes inputs to the nodes, executes their
+//! outputs, and passes those to the checkers.
+//!
+//! Throughout the simulator, a host is identified by its index in [`World::hosts`], often named `at`.
 
 use bytes::Bytes;
 use evensong_core::config::TotemConfig;
@@ -34,27 +36,27 @@ use crate::submission::{Envelope, Payloads, Requests, Submitted};
 use crate::trace::{hash, Trace};
 use crate::workload::{Server, Workload};
 
-/// Ticks at one instant after which a node counts as spinning.
+/// The number of timer events at one instant after which a node counts as stuck in a loop.
 const SPINNING: u32 = 10_000;
 
-/// A run under way.
+/// The complete state of a run.
 #[derive(Debug)]
 pub struct World {
-    /// What it is like.
+    /// The parameters of the run.
     pub options: Options,
     /// Timers of all nodes.
     pub totem: TotemConfig,
     /// Nanoseconds since the beginning.
     pub now: u64,
-    /// What will happen.
+    /// The scheduled events.
     pub queue: Queue,
     /// The machines.
     pub hosts: Vec<Host>,
-    /// What connects them.
+    /// The network between them.
     pub network: Network,
     /// Their links, in a run over knet.
     pub knet: Option<Box<Knet>>,
-    /// Who watches.
+    /// The checkers of the invariants.
     pub checker: Checker,
     /// The checkers of fast membership.
     pub membership: Membership,
@@ -64,35 +66,35 @@ pub struct World {
     pub qnetd: Option<Qnetd>,
     /// Frames to replay.
     pub replays: Replays,
-    /// All clients that there ever were.
+    /// All clients, including those that have disconnected.
     pub clients: Vec<Client>,
     /// Programs with set rates.
     pub workload: Workload,
     /// Programs that use the SA Forum services.
     pub saf: Programs,
-    /// Chance of faults.
+    /// The random stream for faults.
     pub faults_rng: Rng,
-    /// Chance of clients.
+    /// The random stream for the clients' actions.
     pub clients_rng: Rng,
-    /// Faults are over.
+    /// The fault phase is over.
     pub calm: bool,
-    /// Clients send and leave no more.
+    /// Clients have stopped sending and leaving.
     pub quiet: bool,
-    /// Which hosts are on the list of nodes, as the file has it.
+    /// By host: whether the configuration file's nodelist has it.
     pub listed: Vec<bool>,
-    /// The same as each daemon read it last.
+    /// By host: the nodelist that its daemon last loaded.
     pub lists: Vec<Vec<bool>>,
-    /// Counts cuts, so that a heal belongs to one.
+    /// Counts network cuts, so that a scheduled repair is skipped if another cut has followed.
     pub cut_number: u32,
-    /// What happened.
+    /// The hash and log of the run.
     pub trace: Trace,
     /// Events so far.
     pub events: u64,
-    /// Number of events after which nothing more happens.
+    /// The event count at which the simulation stops.
     pub events_end: u64,
-    /// Daemons started and ended in whatever way.
+    /// The number of daemon starts.
     pub lives: u64,
-    /// The first broken promise.
+    /// The first violation of an invariant.
     pub wrong: Option<Box<Wrong>>,
     /// The host whose daemons record their calls from their next start.
     pub recorded_host: Option<usize>,
@@ -101,18 +103,18 @@ pub struct World {
     /// Deliveries that were part of an [`Output::BurstDeliver`].
     pub burst_deliveries: u64,
     submitted: Submitted,
-    /// The answer that came last, and for whom.
+    /// The client and status of the latest reply.
     pub answer: Option<(u32, Status)>,
     /// A host that asked to be stopped.
     shut_down: Option<usize>,
     auditor: Auditor,
     same_instant: u32,
-    /// Nodes restate their invariants once in so many events.
+    /// A node checks its internal invariants once in this many events.
     check_every: u64,
 }
 
 impl World {
-    /// A world in which nothing has happened.
+    /// Creates the hosts, and schedules their starts and the first faults.
     pub fn new(options: Options, trace_lines: usize) -> World {
         let seed = options.seed;
         let rng = &mut Rng::new(seed, 2);
@@ -206,8 +208,8 @@ impl World {
         Instant(self.hosts[at].clock.local(self.now))
     }
 
-    /// What is still missing for all nodes that run to be on one ring, the change worked off. One that is on
-    /// the way to another ring does not stay on this one.
+    /// Describes why the running nodes are not yet in one synchronized ring; `None` if they are. A node that has begun
+    /// to form another ring does not count as a member.
     pub fn missing_ring(&self) -> Option<String> {
         self.checker.missing_ring().or_else(|| {
             let leaves = |host: &&Host| host.daemon.as_ref().is_some_and(|daemon| !daemon.node.is_on_ring());
@@ -220,7 +222,7 @@ impl World {
         self.trace.line(self.now, text);
     }
 
-    /// Lets time pass until `until`, or until something is wrong.
+    /// Processes events until the time `until`, the first violation or the event limit.
     pub fn run_until(&mut self, until: u64) {
         while self.wrong.is_none() && self.events < self.events_end {
             let Some((at, event)) = self.queue.pop(until) else {
@@ -282,7 +284,7 @@ impl World {
         }
     }
 
-    /// A host sends a frame or a knet datagram to one other.
+    /// Sends a frame or a knet datagram through a host's uplink to one other host.
     fn emit(&mut self, at: usize, to: usize, frame: Bytes) {
         match self.hosts[at].uplink.is_transparent() {
             true => self.propagate(at, to, &frame),
@@ -307,7 +309,7 @@ impl World {
         }
     }
 
-    /// A frame or a knet datagram has left its sender.
+    /// Passes a frame or a knet datagram from its sender's uplink to the network.
     fn propagate(&mut self, from: usize, to: usize, bytes: &Bytes) {
         let Some(knet) = &mut self.knet else { return self.network.send(&mut self.queue, self.now, from, to, bytes) };
         let datagram = Datagram(bytes.clone());
@@ -317,7 +319,7 @@ impl World {
         }
     }
 
-    /// A daemon has read from its socket.
+    /// Handles a packet or batch that a daemon has read from its socket.
     fn receive(&mut self, at: usize, input: Input) {
         if let (Input::Packet { bytes }, Some(_)) = (&input, self.hosts[at].libknet()) {
             return Libknet::receive(self, at, bytes);
@@ -353,7 +355,7 @@ impl World {
         self.plan_tick(at);
     }
 
-    /// The same, and tells the node of a new MTU and of progress in a key rotation.
+    /// Like `flush_knet`, and also reports a new MTU or progress in a key rotation to the node.
     pub(crate) fn poll_knet(&mut self, at: usize) {
         if self.knet.is_none() {
             return;
@@ -362,7 +364,7 @@ impl World {
         self.flush_knet(at);
         let Some(endpoint) = self.hosts[at].endpoint() else { return };
         while let Some(event) = endpoint.engine.poll_event() {
-            if self.trace.speaks() {
+            if self.trace.is_enabled() {
                 self.trace.line(self.now, &format!("{id}: knet: {event:?}"));
             }
         }
@@ -390,12 +392,12 @@ impl World {
         self.run_later(at);
     }
 
-    /// The daemon will look at what arrived when it has time.
+    /// Schedules the processing of a host's queued packets for when its daemon can run.
     fn run_later(&mut self, at: usize) {
         let host = &mut self.hosts[at];
         if !host.run_due {
             host.run_due = true;
-            self.queue.push(host.next_look(self.now), Event::Run { host: at, life: host.life });
+            self.queue.push(host.next_poll(self.now), Event::Run { host: at, life: host.life });
         }
     }
 
@@ -404,7 +406,7 @@ impl World {
         if self.hosts[at].busy_until > self.now {
             return self.run_later(at);
         }
-        self.depart(at);
+        self.flush_outbox(at);
         while self.hosts[at].busy_until <= self.now && self.wrong.is_none() {
             let host = &mut self.hosts[at];
             let Some(input) = host.read() else { return };
@@ -418,8 +420,8 @@ impl World {
         }
     }
 
-    /// What a daemon had still to send when it stopped doing anything leaves now that it goes on.
-    fn depart(&mut self, at: usize) {
+    /// Sends the frames that a daemon queued while it was paused, if it has resumed.
+    fn flush_outbox(&mut self, at: usize) {
         while self.hosts[at].busy_until <= self.now {
             let Some((to, frame)) = self.hosts[at].outbox.pop_front() else { return };
             self.transmit(at, to, &frame);
@@ -456,15 +458,15 @@ impl World {
 
     fn on_tick(&mut self, at: usize) {
         let host = &mut self.hosts[at];
-        let look = host.next_look(self.now);
+        let next_poll_at = host.next_poll(self.now);
         let Some(daemon) = &mut host.daemon else { return };
         if daemon.tick_at != self.now {
             return;
         }
         daemon.tick_at = NEVER;
         if host.busy_until > self.now {
-            daemon.tick_at = look;
-            self.queue.push(look, Event::Tick { host: at, life: host.life });
+            daemon.tick_at = next_poll_at;
+            self.queue.push(next_poll_at, Event::Tick { host: at, life: host.life });
             return;
         }
         let now = Instant(host.clock.local(self.now));
@@ -498,14 +500,14 @@ impl World {
         }
     }
 
-    /// Gives an input to a node and carries out everything it asks for.
+    /// Passes an input to a node and executes all its outputs.
     pub fn feed(&mut self, at: usize, input: Input) {
-        self.depart(at);
+        self.flush_outbox(at);
         let host = &mut self.hosts[at];
         let Some(daemon) = &mut host.daemon else { return };
         let local = host.clock.local(self.now);
-        if self.trace.speaks() {
-            let text = format!("{}: {}", host.id.0, crate::words::input(&input));
+        if self.trace.is_enabled() {
+            let text = format!("{}: {}", host.id.0, crate::describe::input(&input));
             self.trace.line(self.now, &text);
         }
         self.trace.step(self.now, at as u64);
@@ -513,7 +515,7 @@ impl World {
         self.drain(at);
     }
 
-    /// Gives a node an input of flow control. These are too frequent for the trace.
+    /// Like [`World::feed`], for flow-control inputs, which are too frequent for the trace.
     pub(crate) fn report(&mut self, at: usize, input: Input) {
         let now = self.local(at);
         if let Some(daemon) = &mut self.hosts[at].daemon {
@@ -522,7 +524,8 @@ impl World {
         }
     }
 
-    /// Ends a pass over a host's `active` clients; true if another is due.
+    /// Reports the end of a pass of the event loop over a host's `active` clients. Returns whether the node wants
+    /// another.
     pub(crate) fn end_pass(&mut self, at: usize, active: usize) -> bool {
         self.report(at, Input::EndOfPass { active });
         self.hosts[at].daemon.as_ref().is_some_and(|daemon| daemon.node.wants_pass())
@@ -533,7 +536,7 @@ impl World {
         self.submit_alone(at, client, &Requests::One(request), None);
     }
 
-    /// Submits for a client that is the only active one, so that its next turn comes with the end of the pass.
+    /// Submits for a client that is the only active one. If it must wait for its turn, this ends the pass and retries.
     pub(crate) fn submit_alone(
         &mut self,
         at: usize,
@@ -555,7 +558,7 @@ impl World {
         envelope: Option<Envelope>,
         flow_control: bool,
     ) -> Option<Admission> {
-        self.depart(at);
+        self.flush_outbox(at);
         let (now, id) = (self.local(at), self.hosts[at].id.0);
         let node = &mut self.hosts[at].daemon.as_mut()?.node;
         let (checker, not_sent) = (&mut self.checker, node.counters().not_sent);
@@ -568,8 +571,8 @@ impl World {
             let text = format!("node {id} accepted a message and dropped it");
             self.wrong.get_or_insert(Box::new(Wrong { property: Property::SelfDelivery, text }));
         }
-        if self.trace.speaks() {
-            self.trace.line(self.now, &format!("{id}: {}", crate::words::requests(client, requests)));
+        if self.trace.is_enabled() {
+            self.trace.line(self.now, &format!("{id}: {}", crate::describe::requests(client, requests)));
         }
         self.trace.step(self.now, at as u64);
         let Some(Envelope { sender, .. }) = envelope else {
@@ -584,7 +587,7 @@ impl World {
         }
         let Payloads { bytes, numbers, .. } = source;
         for number in numbers {
-            if self.trace.speaks() {
+            if self.trace.is_enabled() {
                 let text =
                     format!("sends {} to channel {}", self.checker.name_of(number), self.clients[sender].channel);
                 self.trace.line(self.now, &text);
@@ -608,7 +611,7 @@ impl World {
         let mut burst = Vec::new();
         while let Some(output) = self.hosts[at].daemon.as_mut().and_then(|daemon| daemon.node.poll_output()) {
             match output {
-                // Anything may happen between two frames.
+                // Split the batch, so that a fault can be injected between any two frames.
                 Output::Send { to, frames } => frames.frames().for_each(|frame| {
                     let frames = Box::new(frames.bytes().slice_ref(frame).into());
                     self.carry_out(at, Output::Send { to, frames });
@@ -672,9 +675,9 @@ impl World {
             return;
         }
         let Some(mut trap) = self.hosts[at].trap else { return self.do_output(at, output) };
-        let springs = trap.springs(&output);
+        let triggered = trap.is_triggered_by(&output);
         self.hosts[at].trap = Some(trap);
-        if !springs {
+        if !triggered {
             return self.do_output(at, output);
         }
         self.hosts[at].trap = None;
@@ -689,7 +692,7 @@ impl World {
     }
 
     fn on_reply(&mut self, at: usize, client: ClientId, reply: evensong_proto::Reply) {
-        let client = self.hosts[at].daemon.as_ref().expect("it runs").clients[client.0 as usize - 1];
+        let client = self.hosts[at].daemon.as_ref().expect("the daemon is running").clients[client.0 as usize - 1];
         self.answer = Some((client, Status::from_code(reply.error).expect("a cs_error_t value")));
         if let evensong_proto::ReplyBody::CpgMembership(members) = reply.body {
             self.clients[client as usize].membership = members.iter().map(|member| (member.node, member.pid)).collect();
@@ -705,7 +708,7 @@ impl World {
             Payload::Caller { key, len } => &submitted[key as usize..][..len as usize],
             Payload::Frame { .. } => daemon.node.payload(payload),
         };
-        if let Some(text) = trace.speaks().then(|| crate::words::output(&output, bytes)).flatten() {
+        if let Some(text) = trace.is_enabled().then(|| crate::describe::output(&output, bytes)).flatten() {
             trace.line(self.now, &format!("{}: -> {text}", host.id.0));
         }
         let number = |client: ClientId| daemon.clients[client.0 as usize - 1];
@@ -758,7 +761,7 @@ impl World {
                 flow::check_disconnect(program, &self.options.readers, self.now, &reason)
             }
             Output::Sentinel(orders) => {
-                host.daemon.as_mut().expect("it runs").sentinel.orders = *orders;
+                host.daemon.as_mut().expect("the daemon is running").sentinel.orders = *orders;
                 Ok(())
             }
             Output::Reload => return Rollout::on_reload(self, at),

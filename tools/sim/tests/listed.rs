@@ -1,4 +1,5 @@
-//! The runs that `seeds.txt` and `known-faults.txt` list.
+//! Runs the simulator with each line of `seeds.txt`, and checks that each fault that `known-faults.txt` tolerates still
+//! occurs.
 
 use std::process::{Command, Output};
 
@@ -23,7 +24,7 @@ fn simulate(flag: &str, arguments: &str) -> Output {
         .args(arguments.trim_start().starts_with("--").then_some(flag))
         .args(arguments.split_whitespace())
         .output()
-        .expect("it starts")
+        .expect("the simulator starts")
 }
 
 fn problem(line: &str) -> Option<String> {

@@ -1,4 +1,9 @@
-//! Configurations: which were installed by whom, and how nodes go from one to the next.
+//! Checks configuration changes: which nodes installed each configuration, and that nodes which move on together have
+//! delivered the same messages.
+//!
+//! As in extended virtual synchrony, a *regular* configuration is the membership of a ring. The *transitional*
+//! configuration before it has the members that come from the same previous ring. A *channel* is one ordered sequence
+//! of deliveries: channel 0 is evs, and each cpg group has its own.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -6,28 +11,30 @@ use std::sync::Arc;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::TotemConfchg;
 
-use super::{wrong, Checked, Checker, Place, Property};
+use super::{wrong, Checked, Checker, Position, Property};
 
-/// What is delivered on one channel of a configuration, in order. A group that became empty
-/// and was joined again begins a new segment: nobody was there to see the order of the two.
+/// The deliveries on one channel of a configuration, in order.
+///
+/// A group that becomes empty and is joined again starts a new segment, because no client can observe the order between
+/// the two parts.
 #[derive(Debug, Default)]
 pub struct Channel {
-    /// Messages and changes of the group.
+    /// The keys of the messages and group changes; see [`super::order`].
     pub segments: Vec<Vec<u64>>,
-    /// Where joins stand.
-    pub joins: HashMap<u64, Place>,
-    /// Clients whose own join nobody else has seen yet, by that join.
+    /// The position of each join, by its key.
+    pub joins: HashMap<u64, Position>,
+    /// The key and the client of each join that no other member has received yet, so that its position is unknown.
     pub waiting: Vec<(u64, u32)>,
 }
 
 /// How one node left a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// It has not.
+    /// The node is still in the configuration.
     Here,
-    /// It went on to another one.
+    /// The node installed the configuration with this index.
     Config(usize),
-    /// It failed.
+    /// Its daemon crashed or stopped.
     Failed,
 }
 
@@ -36,18 +43,18 @@ pub enum Next {
 pub struct Visit {
     /// The host.
     pub host: usize,
-    /// Which of its lives.
+    /// The incarnation of its daemon.
     pub life: u32,
-    /// How much it delivered, evs messages.
-    pub at: Place,
-    /// How it ended.
+    /// How many evs messages the node had delivered when it left.
+    pub at: Position,
+    /// How the node left.
     pub next: Next,
 }
 
 /// A configuration.
 #[derive(Debug)]
 pub struct Config {
-    /// Its ring; of a transitional one the ring it leads to.
+    /// The ring id. A transitional configuration has the id of the ring that follows it.
     pub ring: RingId,
     /// Members, sorted.
     pub members: Vec<NodeId>,
@@ -57,14 +64,13 @@ pub struct Config {
     pub transitional: bool,
     /// Channel 0 for evs, then one for each group.
     pub channels: Vec<Channel>,
-    /// How far those were who left this regular configuration through a transitional one, by
-    /// that one and channel; for transitional ones, how far they were at the end.
-    pub left_at: BTreeMap<(usize, usize), Place>,
-    /// Who installed it.
+    /// The position at which nodes left this configuration, by the index of their next configuration and the channel.
+    pub left_at: BTreeMap<(usize, usize), Position>,
+    /// The nodes that installed it.
     pub visits: Vec<Visit>,
-    /// Members of the groups when the services had agreed, as the first node saw them.
+    /// The members of each group after service synchronization, as the first node reported them.
     pub opening: BTreeMap<usize, Vec<(NodeId, u32)>>,
-    /// Lives of the members when the first of them installed it.
+    /// The host and incarnation of each member when the first member installed it.
     pub lives: Vec<(usize, u32)>,
 }
 
@@ -84,19 +90,19 @@ impl Config {
         }
     }
 
-    /// A node that is here failed.
-    pub fn on_failure(&mut self, host: usize, life: u32, at: Place) {
+    /// Records that a member's daemon ended at position `at`.
+    pub fn on_failure(&mut self, host: usize, life: u32, at: Position) {
         self.leave(host, life, at, Next::Failed);
     }
 
-    fn leave(&mut self, host: usize, life: u32, at: Place, next: Next) {
+    fn leave(&mut self, host: usize, life: u32, at: Position, next: Next) {
         if let Some(visit) = self.visits.iter_mut().find(|visit| (visit.host, visit.life) == (host, life)) {
             visit.at = at;
             visit.next = next;
         }
     }
 
-    /// In words.
+    /// Describes the configuration for error messages.
     pub fn name(&self) -> String {
         let members: Vec<u32> = self.members.iter().map(|node| node.0).collect();
         let kind = if self.transitional { "transitional to ring" } else { "ring" };
@@ -113,7 +119,7 @@ fn without(nodes: &[NodeId], others: &[NodeId]) -> Vec<NodeId> {
 }
 
 impl Checker {
-    /// The observer of a host is told of a configuration.
+    /// Checks a configuration change that a host's evs observer receives.
     pub fn on_config(&mut self, host: usize, change: &Arc<TotemConfchg>) -> Checked {
         self.drained(host)?;
         if self.views[host].config.is_none() && !change.transitional && change.members.is_empty() {
@@ -131,7 +137,7 @@ impl Checker {
         Ok(())
     }
 
-    /// The highest number of membership changes that removed one and the same node.
+    /// The largest number of times that any one node was removed.
     pub fn most_removals(&self) -> usize {
         let removals = |node: NodeId| {
             let removes = |config: &&Config| {
@@ -169,8 +175,7 @@ impl Checker {
         if change.ring.seq <= before.map_or(view.floor, |before| self.configs[before].ring.seq) {
             return bad(self, "ring numbers grow");
         }
-        // All who come from one ring and go to one ring are in one transitional configuration,
-        // or in two that have nobody in common.
+        // Two transitional configurations between the same two rings must be equal or disjoint.
         let mut found = None;
         for (at, other) in self.configs.iter().enumerate() {
             if other.transitional && before.is_some() && other.from == before && other.ring == change.ring {
@@ -185,7 +190,7 @@ impl Checker {
             self.configs.push(Config::new(change.ring, &change.members, before, true, self.channels));
             self.configs.len() - 1
         });
-        self.go(host, config)
+        self.install(host, config)
     }
 
     fn on_regular(&mut self, host: usize, change: &TotemConfchg) -> Checked {
@@ -211,7 +216,7 @@ impl Checker {
         }
         let mut known = self.rings.get(&change.ring).copied();
         if self.wiping {
-            // a host that has lost its ring number may use it again when nobody is left of that ring
+            // A host that has lost its stored ring sequence number may reuse a ring id once no node is in that ring.
             known = known.filter(|at| self.configs[*at].visits.iter().any(|visit| visit.next == Next::Here));
         }
         let config = match known {
@@ -225,27 +230,27 @@ impl Checker {
                 config
             }
         };
-        let there = &self.configs[config];
-        if there.members != change.members {
-            let text = format!("node {}: {change:?}, but that id is {}", self.views[host].node.0, there.name());
+        let existing = &self.configs[config];
+        if existing.members != change.members {
+            let text = format!("node {}: {change:?}, but that id is {}", self.views[host].node.0, existing.name());
             return wrong(Property::RingIds, text);
         }
-        if there.visits.iter().any(|visit| visit.host == host) {
+        if existing.visits.iter().any(|visit| visit.host == host) {
             return wrong(
                 Property::RingIds,
-                format!("node {} was in {} before", self.views[host].node.0, there.name()),
+                format!("node {} was in {} before", self.views[host].node.0, existing.name()),
             );
         }
-        self.go(host, config)
+        self.install(host, config)
     }
 
-    /// A node goes on to a configuration; those that go the same way must be equally far.
-    fn go(&mut self, host: usize, to: usize) -> Checked {
+    /// Moves a node to the configuration `to`. Nodes that make the same move must have delivered the same messages.
+    fn install(&mut self, host: usize, to: usize) -> Checked {
         let view = &mut self.views[host];
         let life = view.life;
         let (from, at) = (view.config, view.at);
         view.config = Some(to);
-        view.at = Place { segment: 0, entries: 0 };
+        view.at = Position { segment: 0, entries: 0 };
         let was_synced = view.synced;
         let transitional = self.configs[to].transitional;
         if transitional {
@@ -264,7 +269,7 @@ impl Checker {
             self.leave_channel(host, from, to, 0, at)?;
             for client in &members {
                 let channel = self.senders[*client as usize].channel;
-                if let Some(at) = self.stream(*client).and_then(|stream| stream.place()) {
+                if let Some(at) = self.stream(*client).and_then(|stream| stream.position()) {
                     self.leave_channel(host, from, to, channel, at)?;
                 }
             }
@@ -274,12 +279,12 @@ impl Checker {
                 stream.enter();
             }
         }
-        let at = Place { segment: 0, entries: 0 };
+        let at = Position { segment: 0, entries: 0 };
         self.configs[to].visits.push(Visit { host, life, at, next: Next::Here });
         Ok(())
     }
 
-    fn leave_channel(&mut self, host: usize, from: usize, to: usize, channel: usize, at: Place) -> Checked {
+    fn leave_channel(&mut self, host: usize, from: usize, to: usize, channel: usize, at: Position) -> Checked {
         let before = *self.configs[from].left_at.entry((to, channel)).or_insert(at);
         if before == at {
             return Ok(());

@@ -1,8 +1,9 @@
-//! Groups as their members see them: lists, reasons, and one order of messages, joins and
-//! leaves for all members.
+//! Checks cpg groups as their members see them: the member lists, the reasons of changes, and one order of messages,
+//! joins and leaves for all members.
 //!
-//! A client's stream begins with its own join. Where that stands in the order is known as soon
-//! as another member has seen it; until then what the client sees is kept and compared later.
+//! A client's *stream* is the sequence of events that it receives, starting with its own join. The position of that
+//! join in the group's order is known only once another member has received it. Until then the client's events are
+//! buffered, and they are compared afterwards.
 
 use std::sync::Arc;
 
@@ -10,10 +11,10 @@ use evensong_proto::ids::NodeId;
 use evensong_proto::{CpgConfchg, CpgMember, TotemConfchg};
 
 use super::order::CHANGE;
-use super::{wrong, Checked, Checker, Place, Property};
+use super::{wrong, Checked, Checker, Position, Property};
 use crate::rng::mix;
 
-/// Bit of the key of a join.
+/// Marks the key of a group change as a join; see [`super::order`].
 pub const JOIN: u64 = 1 << 61;
 const DIED: u64 = 1 << 60;
 
@@ -24,28 +25,28 @@ const REASON_NODEDOWN: u32 = 3;
 const REASON_NODEUP: u32 = 4;
 const REASON_PROCDOWN: u32 = 5;
 
-/// What one client in a group sees.
+/// The events that one group member has received.
 #[derive(Debug)]
 pub struct Stream {
-    /// Where it is in its node's configuration; none while its join stands nowhere.
-    place: Option<Place>,
-    /// What it saw behind a join that stands nowhere yet.
+    /// Its position in the current configuration; `None` while the position of its join is unknown.
+    position: Option<Position>,
+    /// The events that it received while its position was unknown.
     pending: Vec<u64>,
-    /// Members as it was told.
+    /// The latest member list that it received.
     pub members: Vec<(NodeId, u32)>,
-    /// It saw itself leave.
+    /// It has received its own leave.
     ended: bool,
 }
 
 impl Stream {
-    /// How far it is; none while that is not known.
-    pub fn place(&self) -> Option<Place> {
-        self.place
+    /// Its position in the current configuration, if known.
+    pub fn position(&self) -> Option<Position> {
+        self.position
     }
 
-    /// Its node goes on to the next configuration.
+    /// Resets the position when the client's node installs the next configuration.
     pub fn enter(&mut self) {
-        self.place = Some(Place { segment: 0, entries: 0 });
+        self.position = Some(Position { segment: 0, entries: 0 });
         self.pending.clear();
     }
 }
@@ -68,14 +69,14 @@ impl Checker {
         self.streams[client as usize].as_deref_mut()
     }
 
-    /// A client is told of a change of its group.
+    /// Checks a group change that a client receives.
     pub fn on_change(&mut self, host: usize, client: u32, change: &CpgConfchg) -> Checked {
         match self.stream(client) {
             None => self.on_own_join(host, client, change)?,
             Some(stream) if stream.ended => {}
             Some(_) => self.on_next_change(host, client, change)?,
         }
-        self.find_places()
+        self.compare_buffered_events()
     }
 
     fn bad(&self, client: u32, change: &CpgConfchg, text: &str) -> Checked {
@@ -104,17 +105,17 @@ impl Checker {
         let channel_number = self.senders[client as usize].channel;
         let key = change_key(joined, JOIN);
         let channel = &mut self.configs[config].channels[channel_number];
-        let mut place = channel.joins.get(&key).copied();
+        let mut position = channel.joins.get(&key).copied();
         if members.len() == 1 {
             channel.segments.push(vec![key]);
             let segment = u32::try_from(channel.segments.len() - 1).expect("few segments");
-            place = Some(Place { segment, entries: 0 });
-            channel.joins.insert(key, Place { segment, entries: 0 });
-        } else if place.is_none() {
+            position = Some(Position { segment, entries: 0 });
+            channel.joins.insert(key, Position { segment, entries: 0 });
+        } else if position.is_none() {
             channel.waiting.push((key, client));
         }
-        let place = place.map(|place| Place { entries: place.entries + 1, ..place });
-        let stream = Stream { place, pending: Vec::new(), members, ended: false };
+        let position = position.map(|position| Position { entries: position.entries + 1, ..position });
+        let stream = Stream { position, pending: Vec::new(), members, ended: false };
         self.streams[client as usize] = Some(Box::new(stream));
         Ok(())
     }
@@ -123,11 +124,11 @@ impl Checker {
         let members: Vec<_> = change.members.iter().map(process).collect();
         let left: Vec<_> = change.left.iter().map(process).collect();
         let joined: Vec<_> = change.joined.iter().map(process).collect();
-        let before = &self.stream(client).expect("its caller saw it").members;
+        let before = &self.stream(client).expect("the caller has checked that the stream exists").members;
         let mut expected: Vec<_> = before.iter().copied().filter(|member| !left.contains(member)).collect();
         expected.extend(&joined);
         expected.sort_unstable();
-        if left.iter().any(|gone| !before.contains(gone)) || joined.iter().any(|come| before.contains(come)) {
+        if left.iter().any(|gone| !before.contains(gone)) || joined.iter().any(|new| before.contains(new)) {
             return self.bad(client, change, "who left was no member, or who joined was one");
         }
         if expected != members || members.windows(2).any(|pair| pair[0] == pair[1]) {
@@ -140,7 +141,7 @@ impl Checker {
         }
         let sender = &self.senders[client as usize];
         let ended = left.contains(&(sender.node, sender.pid));
-        let stream = self.stream_mut(client).expect("its caller saw it");
+        let stream = self.stream_mut(client).expect("the caller has checked that the stream exists");
         stream.members = members;
         if ended {
             stream.ended = true;
@@ -149,7 +150,7 @@ impl Checker {
         Ok(())
     }
 
-    /// A change that a message brought: one process.
+    /// Checks a change outside of service synchronization, in which exactly one process joins or leaves.
     fn on_single_change(&mut self, host: usize, client: u32, change: &CpgConfchg) -> Checked {
         let key = match (&change.joined[..], &change.left[..]) {
             ([joined], []) if joined.reason == REASON_JOIN => change_key(joined, JOIN),
@@ -172,7 +173,7 @@ impl Checker {
             .any(is)
     }
 
-    /// Changes that the agreement of the services brought: nodes that were away.
+    /// Checks a change during service synchronization, which adds or removes the processes of nodes that were absent.
     fn check_sync_reasons(&mut self, host: usize, client: u32, change: &CpgConfchg) -> Checked {
         let view = &self.views[host];
         let was_away = |member: &CpgMember| !view.together.contains(&member.node);
@@ -197,7 +198,7 @@ impl Checker {
         Ok(())
     }
 
-    /// A message for a client in its group.
+    /// Checks a message that a group member receives.
     #[inline]
     pub(super) fn on_group_message(&mut self, host: usize, client: u32, from: (NodeId, u32), key: u64) -> Checked {
         let bad = |checker: &Checker, text: &str| {
@@ -218,60 +219,60 @@ impl Checker {
             return bad(self, "a message before the services have agreed");
         }
         self.on_group_event(host, client, key)?;
-        if self.findable.is_empty() {
+        if self.newly_placed.is_empty() {
             return Ok(());
         }
-        self.find_places()
+        self.compare_buffered_events()
     }
 
     #[inline]
     fn on_group_event(&mut self, host: usize, client: u32, key: u64) -> Checked {
         let config = self.views[host].config.expect("groups need a configuration");
         let channel = self.senders[client as usize].channel;
-        let stream = self.streams[client as usize].as_deref_mut().expect("its caller saw it");
-        let Some(mut place) = stream.place else {
+        let stream = self.streams[client as usize].as_deref_mut().expect("the caller has checked that the stream exists");
+        let Some(mut position) = stream.position else {
             stream.pending.push(key);
             return Ok(());
         };
-        self.follow(host, config, channel, &mut place, key)?;
+        self.follow(host, config, channel, &mut position, key)?;
         if let Some(stream) = self.stream_mut(client) {
-            stream.place = Some(place);
+            stream.position = Some(position);
         }
         Ok(())
     }
 
-    /// A join got its place: clients that waited for it can be compared from there on.
-    pub(super) fn on_join_placed(&mut self, config: usize, channel: usize, place: Place, key: u64) {
+    /// Records the position of a join, so that the buffered events of the joining client can be compared.
+    pub(super) fn on_join_placed(&mut self, config: usize, channel: usize, position: Position, key: u64) {
         let there = &mut self.configs[config].channels[channel];
-        there.joins.insert(key, place);
+        there.joins.insert(key, position);
         let mut at = 0;
         while at < there.waiting.len() {
             if there.waiting[at].0 == key {
                 let (_, client) = there.waiting.swap_remove(at);
-                self.findable.push((key, client, config, channel, place));
+                self.newly_placed.push((key, client, config, channel, position));
             } else {
                 at += 1;
             }
         }
     }
 
-    fn find_places(&mut self) -> Checked {
-        while let Some((_, client, config, channel, place)) = self.findable.pop() {
+    fn compare_buffered_events(&mut self) -> Checked {
+        while let Some((_, client, config, channel, position)) = self.newly_placed.pop() {
             let host = self.senders[client as usize].host;
-            let Some(stream) = self.stream_mut(client).filter(|stream| stream.place.is_none()) else { continue };
-            let mut place = Place { entries: place.entries + 1, ..place };
+            let Some(stream) = self.stream_mut(client).filter(|stream| stream.position.is_none()) else { continue };
+            let mut position = Position { entries: position.entries + 1, ..position };
             let pending = std::mem::take(&mut stream.pending);
             for key in pending {
-                self.follow(host, config, channel, &mut place, key)?;
+                self.follow(host, config, channel, &mut position, key)?;
             }
             if let Some(stream) = self.stream_mut(client) {
-                stream.place = Some(place);
+                stream.position = Some(position);
             }
         }
         Ok(())
     }
 
-    /// A cpg client is told of the ring: the services have agreed.
+    /// Checks a totem change that a cpg client receives, which marks the end of service synchronization.
     pub fn on_ring(&mut self, host: usize, client: u32, change: &Arc<TotemConfchg>) -> Checked {
         let view = &mut self.views[host];
         if client != view.cpg_observer {

@@ -1,4 +1,7 @@
-//! Deliveries of messages: what they are, and who must get them.
+//! Checks each delivered message: it was sent, it is intact, and it reaches exactly the clients that should get it.
+//!
+//! Each host has an *observer*, an evs client in all groups. The observer gets each evs message first, and so defines
+//! which deliveries the host's other evs clients must get.
 
 use std::sync::Arc;
 
@@ -6,11 +9,12 @@ use evensong_proto::ids::NodeId;
 use evensong_proto::TotemConfchg;
 
 use super::order::short_key;
-use super::{wrong, Checked, Checker, Message, Property, Wrong, NONE, NOWHERE};
+use super::{wrong, Checked, Checker, Message, Property, Wrong, NONE, NO_POSITION};
 use crate::payload::{Content, NUMBERED};
 
 impl Checker {
-    /// A client sends a message; returns its number. Short ones have none, but are counted.
+    /// Records a message that a client sends, and returns its number. A message shorter than [`NUMBERED`] bytes cannot
+    /// carry a number, so it is only counted, and the returned value only provides its content.
     pub fn on_send(&mut self, client: u32, len: u32, groups: u8, safe: bool) -> u64 {
         let sender = &mut self.senders[client as usize];
         if (len as usize) < NUMBERED {
@@ -20,7 +24,7 @@ impl Checker {
         sender.sent += 1;
         let (number, host) = (sender.sent, sender.host);
         let seen = match self.stream(client) {
-            Some(stream) => stream.place(),
+            Some(stream) => stream.position(),
             None => (self.senders[client as usize].channel == 0).then_some(self.views[host].at),
         };
         let config = self.views[host].config.map_or(NONE, |config| config as u32);
@@ -31,16 +35,16 @@ impl Checker {
             groups,
             safe,
             own: false,
-            after: (config, seen.unwrap_or(NOWHERE)),
-            family: NONE,
-            at: NOWHERE,
+            after: (config, seen.unwrap_or(NO_POSITION)),
+            regular: NONE,
+            at: NO_POSITION,
             transitional: NONE,
         });
         self.messages.len() as u64 - 1
     }
 
-    /// The last message was not taken.
-    pub fn take_back(&mut self, client: u32, len: u32) {
+    /// Undoes [`Checker::on_send`] for the client's last message, which the node rejected.
+    pub fn undo_send(&mut self, client: u32, len: u32) {
         let sender = &mut self.senders[client as usize];
         if (len as usize) < NUMBERED {
             sender.short.0 -= 1;
@@ -50,7 +54,7 @@ impl Checker {
         }
     }
 
-    /// What the bytes are; pid 0 for evs, which does not tell it.
+    /// Verifies a delivered message and returns its key. `pid` is 0 for evs, which does not report the sending process.
     #[inline]
     fn key(&self, host: usize, origin: NodeId, pid: u32, bytes: &[u8]) -> Result<u64, Box<Wrong>> {
         let bad = |text: String| {
@@ -73,7 +77,7 @@ impl Checker {
         Ok(number)
     }
 
-    /// An evs client gets a message.
+    /// Checks a message that an evs client receives.
     #[inline]
     pub fn on_evs(&mut self, host: usize, client: u32, origin: NodeId, bytes: &[u8]) -> Checked {
         self.delivered += 1;
@@ -105,7 +109,7 @@ impl Checker {
         self.follow(host, config, 0, &mut at, key)?;
         let view = &mut self.views[host];
         view.at = at;
-        // short evs messages go to the first group only
+        // Short evs messages are only sent to the first group.
         let groups = match self.messages.get_mut(key as usize) {
             Some(message) => {
                 let sender = &self.senders[message.sender as usize];
@@ -120,7 +124,7 @@ impl Checker {
         Ok(())
     }
 
-    /// All outputs of an input were seen: nothing may be due.
+    /// Checks that all evs clients have received the host's last message. Call it once the node's outputs are drained.
     #[inline]
     pub fn drained(&mut self, host: usize) -> Checked {
         let (key, _, due) = self.views[host].last;
@@ -131,7 +135,7 @@ impl Checker {
         wrong(Property::EvsClients, text)
     }
 
-    /// An evs client other than the observer is told of a configuration: the one of its node.
+    /// Checks that an evs client receives the same configuration as the observer of its host.
     pub fn on_evs_config(&mut self, host: usize, client: u32, change: &Arc<TotemConfchg>) -> Checked {
         self.senders[client as usize].told = true;
         if self.views[host].change.as_ref().is_some_and(|current| current == change) {
@@ -141,7 +145,7 @@ impl Checker {
         wrong(Property::EvsClients, text)
     }
 
-    /// A cpg client gets a message.
+    /// Checks a message that a cpg client receives.
     #[inline]
     pub fn on_cpg(&mut self, host: usize, client: u32, from: (NodeId, u32), bytes: &[u8]) -> Checked {
         self.delivered += 1;

@@ -1,4 +1,9 @@
-//! Flow control, judged from what the programs of the workload experience.
+//! Checks flow control (`docs/FLOW-CONTROL.md`) from the view of the [workload](crate::workload) programs: senders make
+//! progress, backlogs stay bounded, and no reader is disconnected without cause.
+//!
+//! A reader's *backlog* is its unread messages in the daemon. Above the soft limit, its node announces a *hold*, which
+//! blocks the group's heavy senders on all nodes. A *light* sender stays within a small allowance and is not blocked.
+//! Above the hard limit, the reader is disconnected.
 
 use evensong_core::config::ReaderLimits;
 use evensong_core::submit::Wait;
@@ -12,7 +17,7 @@ use crate::world::World;
 /// Nanoseconds between two audits.
 pub const AUDIT_EVERY: u64 = 10_000_000;
 
-/// The documented allowance of a sender under backpressure: bytes per second, and the least that it can save up.
+/// The documented allowance of a light sender: its rate in bytes per second, and the lower bound of its burst size.
 const LIGHT_RATE: u64 = 100_000;
 const LIGHT_BURST_MIN: u64 = 256 * 1024;
 
@@ -22,7 +27,7 @@ struct Watch {
     /// When it last had nothing to send, or a valid reason to wait.
     excused: u64,
     /// When a reader of its group was last over the soft limit.
-    pressed: u64,
+    over_limit_at: u64,
     /// Its count of messages when it was first seen blocked, and the bytes that it had received by then.
     blocked_at: Option<(u64, u64)>,
 }
@@ -33,12 +38,12 @@ pub struct Auditor {
     /// The number of configurations when all nodes first shared a ring.
     formed: Option<usize>,
     /// How long a sender may go without progress or a reason.
-    patience: u64,
+    progress_timeout: u64,
     watches: Vec<Watch>,
 }
 
 impl Auditor {
-    /// A sender's patience is one second plus two turns of every sender on the slowest link.
+    /// A sender may go without progress for one second, plus the time to transmit two messages of every sender.
     pub fn new(options: &Options) -> Auditor {
         let sizes = || options.programs.iter().filter(|spec| spec.rate > 0).map(|spec| u64::from(spec.size));
         let bytes = 2 * sizes().count() as u64 * sizes().max().unwrap_or(0);
@@ -47,12 +52,13 @@ impl Auditor {
         let frames = bytes / u64::from(options.frame_size.min(1500));
         let rotations = frames / u64::from(options.totem.max_messages.unwrap_or(17).min(17));
         let on_ring = frames * options.slow + rotations * nodes * (options.link.delay + options.link.jitter);
-        // Visits are sized for a drop to 10 Mbit/s. Below that, the largest one must first drain to every peer.
+        // The data sent per token visit is limited so that the ring survives a drop to 10 Mbit/s. On a slower link,
+        // senders also wait until the largest such batch has reached every peer.
         let collapses = options.shapes.iter().filter(|reshape| reshape.at > 0 && reshape.shape.mbit < 10);
         let visit = 1000 * u64::from(options.frame_size) * (nodes - 1);
         let draining = collapses.map(|reshape| reshape.shape.time_for(visit)).max();
-        let patience = 1_000_000_000 + on_link.unwrap_or(0) + on_ring + draining.unwrap_or(0);
-        Auditor { formed: None, patience, watches: vec![Watch::default(); options.programs.len()] }
+        let progress_timeout = 1_000_000_000 + on_link.unwrap_or(0) + on_ring + draining.unwrap_or(0);
+        Auditor { formed: None, progress_timeout, watches: vec![Watch::default(); options.programs.len()] }
     }
 
     /// Checks the membership, all backlogs and all senders.
@@ -74,14 +80,14 @@ impl Auditor {
             let level = program.unread.level();
             let must_read = level.own > 0 && level.backlog + level.in_flight >= world.options.readers.hard;
             if must_read || !is_member(world, program) {
-                *watch = Watch { excused: world.now, pressed: world.now, blocked_at: None };
+                *watch = Watch { excused: world.now, over_limit_at: world.now, blocked_at: None };
                 continue;
             }
             if disturbed {
-                (watch.excused, watch.pressed) = (world.now, world.now);
+                (watch.excused, watch.over_limit_at) = (world.now, world.now);
             }
             check_light(world, program)?;
-            watch.check_progress(world, program, self.patience)?;
+            watch.check_progress(world, program, self.progress_timeout)?;
             watch.check_overtaking(world, program)?;
         }
         Ok(())
@@ -89,23 +95,24 @@ impl Auditor {
 }
 
 impl Watch {
-    fn check_progress(&mut self, world: &World, sender: &Program, patience: u64) -> Checked {
+    fn check_progress(&mut self, world: &World, sender: &Program, progress_timeout: u64) -> Checked {
         for reader in group_of(world, sender).filter(|reader| world.hosts[reader.spec.host].is_capable()) {
             if is_member(world, reader) && world.now - reader.over_at <= AUDIT_EVERY {
-                self.pressed = world.now;
+                self.over_limit_at = world.now;
                 self.excused = self.excused.max(reader.read_at).max(reader.under_at);
             }
         }
         if sender.wait.is_none() && sender.unread.level().in_flight == 0 {
             self.excused = world.now;
         }
-        if sender.wait == Some(Wait::Blocked) && world.now - self.pressed > patience {
+        if sender.wait == Some(Wait::Blocked) && world.now - self.over_limit_at > progress_timeout {
             return wrong(Property::Backpressure, format!("{sender} is blocked, but no reader is over its limit"));
         }
         let since = self.excused.max(sender.returned_at);
-        // A reader that does not read may block it for the timeout, which starts and ends with a message each.
-        let stalled = if self.pressed > since { world.options.readers.timeout.0 + patience } else { 0 };
-        if world.now - since > patience + stalled {
+        // A stalled reader may block the sender for the reader timeout. The start and the end of the hold each take a
+        // message, so the normal limit is added once more.
+        let stalled = if self.over_limit_at > since { world.options.readers.timeout.0 + progress_timeout } else { 0 };
+        if world.now - since > progress_timeout + stalled {
             let (ms, wait) = ((world.now - since) / 1_000_000, sender.wait);
             return wrong(Property::Starvation, format!("{sender} has made no progress for {ms} ms ({wait:?})"));
         }
@@ -136,7 +143,7 @@ fn group_of<'a>(world: &'a World, program: &Program) -> impl Iterator<Item = &'a
     world.workload.programs.iter().filter(move |other| (other.spec.group, other.spec.evs) == group)
 }
 
-/// Whether a reader is near the hard limit in a ring where not every sender can be told.
+/// Whether a node may delay the token, because a reader is near the hard limit and some node ignores holds.
 fn may_hold_token(world: &World) -> bool {
     let near =
         |program: &Program| is_member(world, program) && program.unread.foreign() > world.options.readers.hard / 2;
@@ -154,7 +161,7 @@ fn check_light(world: &World, sender: &Program) -> Checked {
     Ok(())
 }
 
-/// The most that a sender's allowance can have let past holds.
+/// The most bytes that a sender's allowance can have let it send despite a hold.
 fn allowed_bytes(world: &World, sender: &Program) -> u64 {
     let ReaderLimits { soft, hard, .. } = world.options.readers;
     let (size, burst) = (u64::from(sender.spec.size), ((hard - soft) / 64).max(LIGHT_BURST_MIN));
@@ -170,11 +177,11 @@ fn check_backlog(world: &World, reader: &Program) -> Checked {
     let capable = |program: &Program| world.hosts[program.spec.host].is_capable();
     let ReaderLimits { soft, hard, slack, .. } = world.options.readers;
     // After a merge, senders learn of a hold only with the new ring's first messages.
-    let told = world.options.steady && group_of(world, reader).all(|other| other.spec.rate == 0 || capable(other));
-    // A sender that is over the soft limit and does not read passes holds, until its own backlog stops it.
+    let obeys_holds = world.options.steady && group_of(world, reader).all(|other| other.spec.rate == 0 || capable(other));
+    // A sender whose own backlog is over the soft limit may send despite a hold, until it reaches the hard limit.
     let exempt = |other: &Program| other.spec.rate > 0 && other.stats.peak_backlog > soft;
     let light: u64 = group_of(world, reader).map(|sender| allowed_bytes(world, sender)).sum();
-    let limit = match told {
+    let limit = match obeys_holds {
         true if group_of(world, reader).any(exempt) => hard + slack + light.min(slack),
         true => (soft + slack + light).min(hard + 2 * slack),
         false => hard + 2 * slack,
@@ -192,7 +199,8 @@ pub fn blocking_backlog(limits: &ReaderLimits) -> u64 {
     limits.soft - limits.soft / 16
 }
 
-/// A node disconnects a client. Clients that are not programs read at once.
+/// Checks that a node had reason to disconnect a client. Clients outside the workload read immediately, so they must
+/// never be disconnected.
 pub fn check_disconnect(program: Option<&Program>, limits: &ReaderLimits, now: u64, reason: &str) -> Checked {
     let Some(program) = program else {
         return wrong(Property::Disconnect, format!("a client without unread events was disconnected: {reason}"));

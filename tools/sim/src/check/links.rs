@@ -1,5 +1,5 @@
-//! knet: redundant links hide a failure from the ring, each node learns the true state and MTU of its links, and
-//! every key rotation ends.
+//! Checks for the knet transport: redundant links hide a link failure from the ring, each node learns the true state
+//! and MTU of its links, and every key rotation completes.
 
 use evensong_core::knet::{LinkStatus, PacketKey, CONFIRM_TIMEOUT};
 
@@ -8,7 +8,8 @@ use crate::knet::Knet;
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
-/// Time for one MTU search: 14 sizes, each lost four times at intervals of 50 ms, and the slack of slow paths.
+/// The time for one path MTU search: 14 probe sizes, each lost four times at 50 ms intervals, plus a margin for slow
+/// paths.
 const SEARCH: u64 = 4000 * MILLI;
 
 /// Requires the first ring of all nodes to last.
@@ -36,7 +37,8 @@ impl Failover {
     }
 }
 
-/// Lets time pass until all nodes have only the latest key. The last announcement may have to wait for a ring.
+/// Runs the simulation until all nodes have only the latest key. The message that completes the rotation may have to
+/// wait for a ring to form.
 fn finish_rotation(world: &mut World) -> Checked {
     let Some(knet) = &world.knet else { return Ok(()) };
     let reloaded = world.now.max(knet.rollout.ends_at());
@@ -51,8 +53,8 @@ fn finish_rotation(world: &mut World) -> Checked {
     world.wrong.clone().map_or(Ok(()), Err)
 }
 
-/// Lets time pass after the faults until all nodes know their links. A search that the faults disturbed may have to
-/// end before the next one finds the right MTU.
+/// Runs the simulation after the faults until all nodes know the state and MTU of their links. An MTU search that the
+/// faults disturbed may have to end before the next search finds the right MTU.
 pub fn converge(world: &mut World) -> Checked {
     finish_rotation(world)?;
     let Some(knet) = &world.knet else { return Ok(()) };
@@ -72,7 +74,7 @@ pub fn converge(world: &mut World) -> Checked {
     }
 }
 
-/// Compares every node's view of its links with the fabric.
+/// Compares every node's view of its links with the state of the simulated links.
 pub fn check(world: &World) -> Checked {
     let Some(knet) = &world.knet else { return Ok(()) };
     knet.failover.clone().check(world)?;

@@ -1,5 +1,10 @@
-//! The parts of the membership contract that the fault profiles check as they run: minority first, no early removal and
-//! containment. [`crate::contract`] checks all of it, in scenarios.
+//! The parts of the membership contract (`docs/CONTRACT.md`) that are checked during the runs with random faults:
+//!
+//! - Minority first: a minority loses quorum before the majority installs a ring without it.
+//! - No early removal: a fault that is shorter than the timeouts removes no node.
+//! - Containment: one bad node neither separates the healthy nodes nor stalls them for long.
+//!
+//! [`crate::contract`] checks the whole contract, in scripted scenarios.
 
 mod containment;
 mod minority;
@@ -21,15 +26,15 @@ const MILLI: u64 = 1_000_000;
 /// The documented timeouts in nanoseconds, derived independently of the protocol's code.
 #[derive(Clone, Copy, Debug)]
 pub struct Timeouts {
-    /// *F*.
+    /// The failure timeout *F*, after which a silent node is removed.
     pub failure: u64,
-    /// *S*.
+    /// The stall limit *S*, after which a hung daemon is removed.
     pub stall_limit: u64,
     /// `totem.token` without the coefficient.
     pub token: u64,
     /// The interval of status frames.
     pub tick: u64,
-    /// *G*.
+    /// The guard time *G*, which an isolated node gets to give up quorum before the others may remove it.
     pub guard: u64,
 }
 
@@ -43,18 +48,18 @@ impl Timeouts {
         Some(Timeouts { failure, stall_limit: config.stall_limit.0, token: config.token.0, tick, guard })
     }
 
-    /// *D*, on a clock that gains 0.5 %.
+    /// The longest silence that must not remove a node, allowing for a clock that runs 0.5 % fast.
     pub fn survived_silence(&self) -> u64 {
         let hold = (2 * self.tick).min(80 * MILLI).max(self.tick);
         (self.failure - self.guard - 2 * hold - 2 * self.tick) / 201 * 200
     }
 
-    /// *S*, on that clock.
+    /// The longest hang of a daemon that must not remove it, with the same allowance.
     pub fn survived_stall(&self) -> u64 {
         self.stall_limit / 201 * 200
     }
 
-    /// The longest time for which the contract lets a node wait that was removed so many times.
+    /// The longest time that the contract lets a node wait for readmission after this many removals.
     pub fn probation(&self, removals: usize) -> u64 {
         match removals {
             0 => 0,
@@ -63,16 +68,17 @@ impl Timeouts {
     }
 }
 
-/// The checkers. Only the first applies to every run.
+/// The membership checkers. Minority first applies to all profiles; a [`Trial`](crate::failover::Trial) enables the
+/// others.
 #[derive(Debug, Default)]
 pub struct Membership {
     tolerated: Tolerated,
     minority: Option<MinorityFirst>,
     /// The first configuration that must have all nodes.
     complete_from: Option<usize>,
-    /// Protects the healthy nodes.
+    /// Checks that the healthy nodes stay together.
     pub containment: Option<Containment>,
-    /// Measures their stalls.
+    /// Measures the delivery stalls of the healthy nodes.
     pub service: Option<Service>,
 }
 
@@ -83,7 +89,7 @@ impl Membership {
         Membership { minority, tolerated: Tolerated::new(options.strict), ..Membership::default() }
     }
 
-    /// From now on nothing happens that may remove a node.
+    /// From now on, any configuration that lacks a node is a violation.
     pub fn forbid_removals(&mut self, checker: &Checker) {
         self.complete_from = Some(checker.configs.len());
     }

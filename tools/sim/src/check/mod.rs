@@ -1,33 +1,38 @@
-//! Checkers: what extended virtual synchrony promises, watched from outside.
+//! The checkers, which verify the guarantees of extended virtual synchrony (EVS) and of the services from the nodes'
+//! outputs.
+//!
+//! Each host has two *observers*: an evs client in all groups, and a cpg client in no group. A *channel* is one ordered
+//! sequence of deliveries: channel 0 is evs, and each cpg group has its own. A *key* identifies a delivered message or
+//! a group change; see [`order`].
 //!
 //! Sources: Moser, Amir, Melliar-Smith, Agarwal, "Extended Virtual Synchrony" (ICDCS 1994),
 //! whose specifications are numbered below as in its section 3; Amir, Moser, Melliar-Smith,
 //! Agarwal, Ciarfella, "The Totem Single-Ring Ordering and Membership Protocol" (ACM TOCS
-//! 1995), sections 2 and 3. Only outputs of the nodes are looked at.
+//! 1995), sections 2 and 3.
 //!
 //! | property | reference | where |
 //! |---|---|---|
-//! | Basic delivery: what is delivered was sent, intact, by a member of the configuration; no message twice, none in two rings | EVS 1.3, 1.4 | [`deliver`], [`order`] |
-//! | Configuration changes: a node is in each configuration it installs; a transitional one precedes each regular one; previous members less those that left plus those that joined are the members; all members see one and the same configuration | EVS 1.1, 2.1, 2.2 | [`config`] |
-//! | Self-delivery: a node delivers what it sent, unless it fails | EVS 3 | [`settle`] |
+//! | Basic delivery: a delivered message is intact and was sent by a member of the configuration; no message is delivered twice or in two rings | EVS 1.3, 1.4 | [`deliver`], [`order`] |
+//! | Configuration changes: a node is in each configuration it installs; a transitional one precedes each regular one; the members are the previous members minus the left list plus the joined list; all members see the same configuration | EVS 1.1, 2.1, 2.2 | [`config`] |
+//! | Self-delivery: a node delivers its own messages, unless it fails | EVS 3 | [`settle`] |
 //! | Failure atomicity (virtual synchrony): nodes that go together from one configuration to the next deliver the same messages in the first | EVS 4 | [`config`] |
-//! | Causal order: messages of a sender come without gaps; none comes without what its sender had delivered before it sent it | EVS 5 | [`order`], `parts` |
-//! | Total order: one order for all messages of a ring, kept by every node, in the transitional configurations of all its parts too | EVS 6.1, 6.2 | [`order`], `parts` |
-//! | No gaps: who delivers a message has delivered all before it that members of its transitional configuration sent | EVS 6.3 | `parts` |
-//! | Safe delivery: what one member delivers as safe in a regular configuration, all members deliver unless they fail, and all have installed that configuration | EVS 7.1, 7.2 | [`settle`] |
-//! | Termination: when nothing fails any more, all members of the last configuration are in it, and stay | EVS 2.1 | [`settle`] |
-//! | Ring ids: one id, one membership; they grow on every node, over restarts too | Totem 3 | [`config`] |
-//! | One token: no two nodes pass a token of one ring with the same number of hops | Totem 4 | [`token`] |
-//! | Frames with messages are no longer than configured, copies in recovery included | the original | here |
-//! | Groups: lists add up, reasons fit what happened, all members see the same joins, leaves and messages in one order, nothing from before a join, one view after each synchronisation | the original's cpg | [`cpg`] |
-//! | evs clients: the configuration first, then the same as everyone | the original's evs | [`deliver`] |
-//! | Quorum: no two memberships without a common member have it; all members of a ring agree | votequorum(5) of the original | [`quorum`] |
-//! | Promptness: on a ring at rest, what is sent, comes or goes is everywhere within a few rotations, whatever the timers are and also if one frame is lost | Totem 4 | `prompt` |
-//! | Flow control: load alone changes no membership; no sender starves; no disconnect below the limits; backlogs are bounded; no hold outlives its reader | `docs/FLOW-CONTROL.md` | [`flow`] |
+//! | Causal order: a sender's messages are delivered without gaps, and each only after all messages that its sender had delivered before sending it | EVS 5 | [`order`], `parts` |
+//! | Total order: all nodes deliver a ring's messages in the same order, also in the transitional configurations after the ring splits | EVS 6.1, 6.2 | [`order`], `parts` |
+//! | No gaps: a node that delivers a message has delivered all earlier messages from members of its transitional configuration | EVS 6.3 | `parts` |
+//! | Safe delivery: if one member delivers a safe message in a regular configuration, all members install that configuration and deliver the message, unless they fail | EVS 7.1, 7.2 | [`settle`] |
+//! | Termination: after the faults end, all members of the last configuration install it and stay in it | EVS 2.1 | [`settle`] |
+//! | Ring ids: each id names one membership; ring sequence numbers increase on every node, also across restarts | Totem 3 | [`config`] |
+//! | One token: no two nodes send a token with the same ring id and hop count | Totem 4 | [`token`] |
+//! | Frame size: no multicast frame exceeds the configured size, including those retransmitted during recovery | corosync | here |
+//! | Groups: member lists and reasons are consistent; all members see the same joins, leaves and messages in one order, and nothing from before their join; all have the same list after service synchronization | corosync's cpg | [`cpg`] |
+//! | evs clients: a new client first receives the current configuration, and then the same events as the other clients | corosync's evs | [`deliver`] |
+//! | Quorum: no two disjoint memberships are quorate; all members of a ring agree | votequorum(5) of corosync | [`quorum`] |
+//! | Promptness: on an idle ring, a message, join or leave reaches all nodes within a few token rotations, independently of the timeouts and even if one frame is lost | Totem 4 | `prompt` |
+//! | Flow control: load alone changes no membership; no sender starves; no disconnect below the limits; backlogs are bounded; backpressure ends when its slow reader is gone | `docs/FLOW-CONTROL.md` | [`flow`] |
 //! | Links: a failure that leaves a working link changes no membership; link state and path MTU converge | `docs/PROTOCOL.md` | [`links`] |
 //! | Fast membership: the minority loses quorum first; a short fault removes nobody; one bad node neither separates the others nor stalls them for long | `docs/CONTRACT.md` | [`membership`] |
 //! | SA Forum services: equal replicas, lock exclusion, order and single delivery of events and messages | `docs/SAF.md` | [`crate::saf`] |
-//! | Liveness: after the faults one ring of all that run, everything sent delivered, views agree | Totem 4 | [`settle`] |
+//! | Liveness: after the faults end, all running nodes form one ring, deliver all messages and agree on the group members | Totem 4 | [`settle`] |
 
 pub mod config;
 pub mod cpg;
@@ -53,7 +58,7 @@ use self::cpg::Stream;
 use self::token::Tokens;
 use crate::payload::Content;
 
-/// Which promise was broken.
+/// The invariant that was violated; see the table above.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum Property {
@@ -92,35 +97,35 @@ pub enum Property {
     Containment,
 }
 
-/// A broken promise.
+/// A violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wrong {
-    /// Which one.
+    /// The invariant.
     pub property: Property,
-    /// What was seen.
+    /// A description of the violation.
     pub text: String,
 }
 
 /// Result of a check.
 pub type Checked = Result<(), Box<Wrong>>;
 
-/// Says what is wrong.
+/// Returns a violation as an error.
 pub fn wrong(property: Property, text: String) -> Checked {
     Err(Box::new(Wrong { property, text }))
 }
 
-/// Type of a frame with messages.
+/// The frame type of a multicast.
 const MCAST: u8 = 1;
 
-/// Stands for no configuration, no place.
+/// The index that stands for no configuration, client or position.
 pub const NONE: u32 = u32::MAX;
 
-/// A message, or a piece of a large one, that a client sent.
+/// A message, or a fragment of a large cpg message, that a client sent.
 #[derive(Clone, Copy, Debug)]
 pub struct Message {
     /// Its sender.
     pub sender: u32,
-    /// Its number among those of its sender that carry their own.
+    /// Its sequence number among its sender's messages, not counting those that are too short to carry a number.
     pub number: u32,
     /// Its length.
     pub len: u32,
@@ -130,34 +135,36 @@ pub struct Message {
     pub safe: bool,
     /// Its sender's node has delivered it to the sender.
     pub own: bool,
-    /// Its sender's configuration when it was sent, and what had been delivered to the sender, if known.
-    pub after: (u32, Place),
-    /// Regular configuration of the ring it was delivered in.
-    pub family: u32,
-    /// Where in the sequence of that configuration.
-    pub at: Place,
+    /// The sender's configuration and, if known, its delivery position when it sent the message. This is the causal
+    /// history.
+    pub after: (u32, Position),
+    /// The regular configuration of the ring in which it was delivered. Deliveries in the transitional configurations
+    /// that end this ring count too.
+    pub regular: u32,
+    /// Its position in that configuration.
+    pub at: Position,
     /// The last transitional configuration it was delivered in.
     pub transitional: u32,
 }
 
-/// A place in a channel's sequence.
+/// A position in a channel's sequence of deliveries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
-    /// Which segment.
+pub struct Position {
+    /// The segment; see [`config::Channel`].
     pub segment: u32,
-    /// How many entries of it.
+    /// The number of earlier entries in that segment.
     pub entries: u32,
 }
 
-/// No place.
-pub const NOWHERE: Place = Place { segment: NONE, entries: NONE };
+/// An unknown position.
+pub const NO_POSITION: Position = Position { segment: NONE, entries: NONE };
 
-/// A client as the checkers know it; its number in the list is its number in the run.
+/// The checkers' record of a client. Its index in [`Checker::senders`] identifies the client throughout the run.
 #[derive(Clone, Debug)]
 pub struct Sender {
     /// Its host.
     pub host: usize,
-    /// Which of the host's lives.
+    /// The incarnation of the host's daemon.
     pub life: u32,
     /// Its node's id.
     pub node: NodeId,
@@ -171,54 +178,54 @@ pub struct Sender {
     pub leaves: bool,
     /// It is no longer connected.
     pub gone: bool,
-    /// Messages with a number that it sent.
+    /// How many messages it has sent that are long enough to carry a number.
     pub sent: u32,
-    /// Messages too short for a number that it sent, and that it got back.
+    /// How many shorter messages it has sent, and how many of them were delivered back to it.
     pub short: (u32, u32),
-    /// It was told of a configuration (evs).
+    /// An evs client has received a configuration change.
     pub told: bool,
-    /// Number of the last message that was delivered to it, by its node's count (evs).
+    /// For an evs client, the node's count of evs messages at the last delivery to this client.
     serial: u64,
-    /// Regular configuration in which a message of it was placed last, and its number.
+    /// The regular configuration in which a message of this client was last delivered, and that message's number.
     placed: (u32, u32),
     /// The same for transitional configurations.
     placed_late: (u32, u32),
 }
 
-/// What one node has shown.
+/// The state of one node, as derived from its outputs.
 #[derive(Debug)]
 pub struct View {
     /// Its id.
     pub node: NodeId,
-    /// Which of the host's lives.
+    /// The incarnation of the host's daemon.
     pub life: u32,
     /// Whether it runs.
     pub alive: bool,
     /// The evs client that is in all groups and sees everything.
     pub observer: u32,
-    /// The cpg client that is in no group and sees the ends of synchronisations.
+    /// The cpg client that is in no group and receives a totem change after each service synchronization.
     pub cpg_observer: u32,
     /// Its configuration.
     pub config: Option<usize>,
     /// The last change.
     pub change: Option<Arc<TotemConfchg>>,
-    /// How far it is in its configuration, evs messages.
-    pub at: Place,
-    /// Rings must have higher numbers than this.
+    /// How many evs messages it has delivered in its configuration.
+    pub at: Position,
+    /// The ring sequence number stored at its start. Its rings must have higher ones.
     floor: u64,
-    /// The services have agreed in this ring.
+    /// Service synchronization has completed in this ring.
     pub synced: bool,
-    /// The last regular change that the services agreed in.
+    /// The last regular configuration whose service synchronization completed.
     pub synced_change: Option<Arc<TotemConfchg>>,
-    /// Nodes that were with this one ever since the services agreed last.
+    /// The nodes that have been in all its configurations since the last completed synchronization.
     together: Vec<NodeId>,
-    /// Changes told during this synchronisation: group and reason.
+    /// The client and reason of each group change during this synchronization.
     told: Vec<(usize, u32)>,
-    /// The last evs message, its count, and how many clients still have to get it.
+    /// The key of the last evs message, the count of evs messages, and how many clients have yet to receive the last.
     last: (u64, u64, usize),
     /// Its cpg clients that are members of a group.
     pub members: Vec<u32>,
-    /// Its evs clients but the observer.
+    /// Its evs clients other than the observer.
     pub evs_clients: Vec<u32>,
 }
 
@@ -236,31 +243,31 @@ pub struct Checker {
     pub senders: Vec<Sender>,
     /// cpg clients in their groups, by client.
     streams: Vec<Option<Box<Stream>>>,
-    /// Streams that may find their place now.
-    findable: Vec<(u64, u32, usize, usize, Place)>,
+    /// The clients whose join has just got a position, as (join key, client, configuration, channel, position).
+    newly_placed: Vec<(u64, u32, usize, usize, Position)>,
     tokens: Tokens,
     verdicts: quorum::Verdicts,
-    /// Bytes of messages.
+    /// Generates and verifies the content of messages.
     pub content: Content,
-    /// Names of the groups, from channel 1 on.
+    /// The number of channels: one for evs, and one for each cpg group.
     pub channels: usize,
     /// Messages delivered, over all clients.
     pub delivered: u64,
-    /// Frames that were sent to be relayed, at every hop.
+    /// Multicast frames sent to a single node for relaying, counted at every hop.
     pub relayed: u64,
-    /// Most bytes of a multicast frame.
+    /// The maximum size of a multicast frame.
     pub frame_size: usize,
-    /// Whether safe messages are safe.
+    /// Whether the nodes implement safe delivery, instead of treating it as agreed.
     pub honour_safe: bool,
-    /// Whether hosts may lose their ring numbers.
+    /// Whether hosts may lose their stored ring sequence numbers.
     pub wiping: bool,
-    /// Whether there are nodes with which messages that a change cut in two are lost to those who join by
-    /// it: for long messages that waited while the ring changed nothing is checked but their bytes.
+    /// Whether any node emulates corosync. Such a ring does not resend a fragmented message that a membership change
+    /// interrupted, so joining nodes lose it. For large messages that span a change, only the content is checked.
     pub plain: bool,
 }
 
 impl Checker {
-    /// Checkers for these nodes and so many groups.
+    /// Creates the checkers for these node ids and this many cpg groups.
     pub fn new(ids: &[u32], groups: usize, honour_safe: bool, wiping: bool) -> Checker {
         let view = |id: &u32| View {
             node: NodeId(*id),
@@ -270,7 +277,7 @@ impl Checker {
             cpg_observer: NONE,
             config: None,
             change: None,
-            at: Place { segment: 0, entries: 0 },
+            at: Position { segment: 0, entries: 0 },
             floor: 0,
             synced: false,
             synced_change: None,
@@ -287,7 +294,7 @@ impl Checker {
             messages: Vec::new(),
             senders: Vec::new(),
             streams: Vec::new(),
-            findable: Vec::new(),
+            newly_placed: Vec::new(),
             tokens: Tokens::new(ids.len()),
             verdicts: quorum::Verdicts::default(),
             content: Content::new(),
@@ -301,12 +308,12 @@ impl Checker {
         }
     }
 
-    /// The numbers of every ring start here.
+    /// Sets the first sequence number of every ring.
     pub fn number_from(&mut self, start: Seq) {
         self.tokens.number_from(start);
     }
 
-    /// A node starts, with the ring number it has stored.
+    /// Records that a node starts with this stored ring sequence number.
     pub fn start(&mut self, host: usize, life: u32, stored: u64) {
         if self.wiping && stored == 0 {
             self.tokens.forget();
@@ -321,7 +328,7 @@ impl Checker {
             cpg_observer: NONE,
             config: None,
             change: None,
-            at: Place { segment: 0, entries: 0 },
+            at: Position { segment: 0, entries: 0 },
             floor: stored,
             synced: false,
             synced_change: None,
@@ -333,7 +340,7 @@ impl Checker {
         };
     }
 
-    /// A client connects; returns its number.
+    /// Records a new client and returns its index.
     pub fn connect(&mut self, host: usize, pid: u32, channel: usize, groups: u8) -> u32 {
         let view = &mut self.views[host];
         let number = u32::try_from(self.senders.len()).expect("fewer clients than numbers");
@@ -357,7 +364,7 @@ impl Checker {
         number
     }
 
-    /// A client is gone.
+    /// Records that a client has disconnected.
     pub fn disconnect(&mut self, client: u32) {
         let sender = &mut self.senders[client as usize];
         sender.gone = true;
@@ -367,7 +374,7 @@ impl Checker {
         self.streams[client as usize] = None;
     }
 
-    /// A node died or stopped, and its clients' connections with it.
+    /// Records that a daemon has crashed or stopped, which disconnects its clients.
     pub fn end(&mut self, host: usize) {
         let (life, config, at) = (self.views[host].life, self.views[host].config, self.views[host].at);
         if let Some(config) = config {
@@ -385,12 +392,12 @@ impl Checker {
         }
     }
 
-    /// Grows as long as messages get numbers or are delivered.
+    /// A counter that increases while messages are assigned sequence numbers or delivered.
     pub fn progress(&self) -> u64 {
         self.tokens.moved + self.delivered
     }
 
-    /// A frame goes out.
+    /// Checks a frame that a node sends.
     pub fn on_frame(&mut self, host: usize, to: NodeId, frame: &[u8]) -> Checked {
         if frame.get(3) == Some(&MCAST) && frame.len() > self.frame_size {
             let text = format!("node {} sends a frame of {} bytes", self.views[host].node.0, frame.len());

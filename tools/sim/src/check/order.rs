@@ -1,19 +1,23 @@
-//! The sequence of each channel of each configuration: the first node to come to a place in it
-//! writes down what it delivers there, everyone else must deliver the same. Comparing by place
-//! makes a delivery cost one look-up.
+//! Checks total order and sender order.
+//!
+//! Each channel (evs, or one cpg group) of each configuration has one sequence of deliveries. The first node to reach a
+//! position records its delivery there, and every other node must deliver the same. A check thus costs one look-up.
+//!
+//! The sequence holds *keys*. The key of a message is its number in the run. Messages that are too short to carry that
+//! number, and group changes, have a key with a marker bit instead.
 
 use super::cpg::JOIN;
-use super::{wrong, Checked, Checker, Message, Place, Property, NONE, NOWHERE};
+use super::{wrong, Checked, Checker, Message, Position, Property, NONE, NO_POSITION};
 
-/// Bit of the key of a message that is too short to carry its number.
+/// Marks the key of a message that is too short to carry its number.
 pub const SHORT: u64 = 1 << 63;
-/// Bit of the key of a change of a group.
+/// Marks the key of a group change.
 pub const CHANGE: u64 = 1 << 62;
 
-/// Most that the headers of a frame and of the message in it take.
+/// An upper bound on the bytes of the frame and message headers.
 const HEADERS: usize = 400;
 
-/// Key of a message that is too short to carry its number: who sent it, and its bytes.
+/// The key of a message that is too short to carry its number: a hash of its sender and content, and its length.
 pub fn short_key(node: u32, pid: u32, bytes: &[u8]) -> u64 {
     let mut word = [0; 8];
     word[..bytes.len()].copy_from_slice(bytes);
@@ -22,7 +26,7 @@ pub fn short_key(node: u32, pid: u32, bytes: &[u8]) -> u64 {
 }
 
 impl Checker {
-    /// In words.
+    /// Describes a key for error messages.
     pub fn name_of(&self, key: u64) -> String {
         if key & SHORT != 0 {
             return format!("a message of {} bytes", key & 7);
@@ -39,103 +43,103 @@ impl Checker {
         )
     }
 
-    /// A delivery in a configuration: compares it with what others delivered at this place.
+    /// Compares a delivery with that of other nodes at position `at`, and advances `at`.
     #[inline]
-    pub fn follow(&mut self, host: usize, config: usize, channel: usize, at: &mut Place, key: u64) -> Checked {
-        let family = self.configs[config].from.unwrap_or(config);
-        if self.messages.get(key as usize).is_some_and(|message| self.may_be_cut(family, message)) {
+    pub fn follow(&mut self, host: usize, config: usize, channel: usize, at: &mut Position, key: u64) -> Checked {
+        let regular = self.configs[config].from.unwrap_or(config);
+        if self.messages.get(key as usize).is_some_and(|message| self.may_be_interrupted(regular, message)) {
             return Ok(());
         }
         let sequence = &mut self.configs[config].channels[channel].segments[at.segment as usize];
-        let place = *at;
+        let position = *at;
         at.entries += 1;
-        match sequence.get(place.entries as usize) {
-            Some(there) if *there == key => Ok(()),
-            Some(there) => {
-                let there = *there;
+        match sequence.get(position.entries as usize) {
+            Some(recorded) if *recorded == key => Ok(()),
+            Some(recorded) => {
+                let recorded = *recorded;
                 let text = format!(
                     "node {} delivers {} in {}, channel {channel}, place {}, where others delivered {}",
                     self.views[host].node.0,
                     self.name_of(key),
                     self.configs[config].name(),
-                    place.entries,
-                    self.name_of(there)
+                    position.entries,
+                    self.name_of(recorded)
                 );
                 wrong(Property::TotalOrder, text)
             }
             None => {
                 sequence.push(key);
-                self.on_first(config, channel, place, key)
+                self.on_first(config, channel, position, key)
             }
         }
     }
 
-    /// Whether a message takes more than one frame, waited while the ring changed to `family`, and may
-    /// therefore be lost to some.
-    fn may_be_cut(&self, family: usize, message: &Message) -> bool {
-        self.plain && message.len as usize + HEADERS > self.frame_size && message.after.0 != family as u32
+    /// Whether some nodes may lose this message: the run has corosync nodes, and the message is fragmented and was sent
+    /// before the configuration `regular` was installed.
+    fn may_be_interrupted(&self, regular: usize, message: &Message) -> bool {
+        self.plain && message.len as usize + HEADERS > self.frame_size && message.after.0 != regular as u32
     }
 
-    /// Something is delivered in a configuration by the first node that comes to it.
-    fn on_first(&mut self, config: usize, channel: usize, place: Place, key: u64) -> Checked {
+    /// Checks a delivery that no other node has made yet in this configuration.
+    fn on_first(&mut self, config: usize, channel: usize, position: Position, key: u64) -> Checked {
         if key & SHORT != 0 {
             return Ok(());
         }
         if key & CHANGE != 0 {
             if key & JOIN != 0 {
-                self.on_join_placed(config, channel, place, key);
+                self.on_join_placed(config, channel, position, key);
             }
             return Ok(());
         }
         let message = self.messages[key as usize];
         let transitional = self.configs[config].transitional;
-        let family = self.configs[config].from.unwrap_or(config);
+        let regular = self.configs[config].from.unwrap_or(config);
         let bad = |checker: &Checker, text: &str| {
             let name = checker.configs[config].name();
             wrong(Property::BasicDelivery, format!("{} in {name}: {text}", checker.name_of(key)))
         };
         let node = self.senders[message.sender as usize].node;
-        if !self.configs[family].members.contains(&node) {
+        if !self.configs[regular].members.contains(&node) {
             return bad(self, "its sender is no member");
         }
-        if message.family != NONE && message.family != family as u32 {
-            let text = format!("it was delivered in {} too", self.configs[message.family as usize].name());
+        if message.regular != NONE && message.regular != regular as u32 {
+            let text = format!("it was delivered in {} too", self.configs[message.regular as usize].name());
             return bad(self, &text);
         }
         if transitional {
             let twice = message.transitional == config as u32
-                || message.at != NOWHERE
-                    && self.configs[family].left_at.get(&(config, channel)).is_some_and(|left| message.at < *left);
+                || message.at != NO_POSITION
+                    && self.configs[regular].left_at.get(&(config, channel)).is_some_and(|left| message.at < *left);
             if twice {
                 return bad(self, "it was delivered before");
             }
-        } else if message.at != NOWHERE {
+        } else if message.at != NO_POSITION {
             return bad(self, "it was delivered before");
         }
         let message = &mut self.messages[key as usize];
-        message.family = family as u32;
+        message.regular = regular as u32;
         if transitional {
             message.transitional = config as u32;
-            self.check_causes(config, family, channel, key)?;
+            self.check_causes(config, regular, channel, key)?;
         } else {
-            message.at = place;
+            message.at = position;
         }
-        self.check_sender_order(config, family, channel, key)
+        self.check_sender_order(config, regular, channel, key)
     }
 
-    /// Messages of a sender come without gaps within a ring and what follows it.
-    fn check_sender_order(&mut self, config: usize, family: usize, channel: usize, key: u64) -> Checked {
+    /// Checks that a sender's messages have no gaps within a ring and the transitional configuration that ends it.
+    fn check_sender_order(&mut self, config: usize, regular: usize, channel: usize, key: u64) -> Checked {
         let Message { sender, number, .. } = self.messages[key as usize];
         let known = &self.senders[sender as usize];
-        let before = if config == family {
+        let before = if config == regular {
             (known.placed.0 == config as u32).then_some(known.placed.1)
         } else if known.placed_late.0 == config as u32 {
             Some(known.placed_late.1)
         } else {
-            self.last_before(family, config, channel, sender)
+            self.last_before(regular, config, channel, sender)
         };
         let known = &mut self.senders[sender as usize];
-        if config == family {
+        if config == regular {
             known.placed = (config as u32, number);
         } else {
             known.placed_late = (config as u32, number);
@@ -143,7 +147,7 @@ impl Checker {
         let Some(before) = before.filter(|before| number != before + 1) else { return Ok(()) };
         let is_between =
             |message: &&Message| message.sender == sender && (before + 1..number).contains(&message.number);
-        let lost = self.messages.iter().filter(is_between).all(|message| self.may_be_cut(family, message));
+        let lost = self.messages.iter().filter(is_between).all(|message| self.may_be_interrupted(regular, message));
         if self.plain && before < number && lost {
             return Ok(());
         }
@@ -156,11 +160,10 @@ impl Checker {
         wrong(Property::SenderOrder, text)
     }
 
-    /// Number of the last message of a sender that those who went from `family` to `config`
-    /// delivered before they went.
-    fn last_before(&self, family: usize, config: usize, channel: usize, sender: u32) -> Option<u32> {
-        let left = self.configs[family].left_at.get(&(config, channel))?;
-        let segments = &self.configs[family].channels[channel].segments;
+    /// The number of a sender's last message that nodes delivered in `regular` before they moved on to `config`.
+    fn last_before(&self, regular: usize, config: usize, channel: usize, sender: u32) -> Option<u32> {
+        let left = self.configs[regular].left_at.get(&(config, channel))?;
+        let segments = &self.configs[regular].channels[channel].segments;
         let last = &segments[left.segment as usize][..left.entries as usize];
         let earlier = segments[..left.segment as usize].iter().rev().flat_map(|segment| segment.iter().rev());
         last.iter()

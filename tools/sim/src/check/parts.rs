@@ -1,21 +1,23 @@
-//! What is left of a ring that broke: its parts deliver it in one order, each without gaps in what
-//! its members sent, and never a message without what its sender had seen before it.
+//! Checks the last deliveries of a ring that has split.
+//!
+//! Each partition ("part") delivers the ring's remaining messages in its own transitional configuration. All partitions
+//! must use one order, skip no message from their own members, and preserve causal order.
 
 use std::collections::{BTreeSet, HashMap};
 
 use super::config::Next;
 use super::order::{CHANGE, SHORT};
-use super::{wrong, Checked, Checker, Place, Property, NONE};
+use super::{wrong, Checked, Checker, Position, Property, NONE};
 
 fn is_numbered(key: u64) -> bool {
     key & (SHORT | CHANGE) == 0
 }
 
 impl Checker {
-    /// What can be said of the parts of a ring when the run is over.
+    /// Checks the partitions of a regular configuration, at the end of the run.
     pub(super) fn check_parts(&self, config: usize) -> Checked {
-        let family = &self.configs[config];
-        let went = family.visits.iter().filter_map(|visit| match visit.next {
+        let regular = &self.configs[config];
+        let went = regular.visits.iter().filter_map(|visit| match visit.next {
             Next::Config(next) => Some(next),
             _ => None,
         });
@@ -54,41 +56,40 @@ impl Checker {
         Ok(())
     }
 
-    /// Whoever delivers a message has delivered all that stand before it in the order and come from
-    /// members of its transitional configuration.
+    /// A partition that delivers a message must have delivered all earlier messages that its own members sent.
     fn check_gaps(&self, config: usize, part: usize, channel: usize, order: &[u64]) -> Checked {
-        let there = &self.configs[part];
+        let partition = &self.configs[part];
         let Some(left) = self.configs[config].left_at.get(&(part, channel)).filter(|left| left.segment == 0) else {
             return Ok(());
         };
-        let late: BTreeSet<u64> = there.channels[channel].segments[0].iter().copied().collect();
+        let late: BTreeSet<u64> = partition.channels[channel].segments[0].iter().copied().collect();
         let mut missing = None;
         for key in order.iter().copied().filter(|key| is_numbered(*key)) {
             let message = &self.messages[key as usize];
-            if late.contains(&key) || message.family == config as u32 && message.at < *left {
+            if late.contains(&key) || message.regular == config as u32 && message.at < *left {
                 let Some(before) = missing else { continue };
                 let (name, before) = (self.name_of(key), self.name_of(before));
-                let text = format!("{} has {name}, but not {before}, which comes before it", there.name());
+                let text = format!("{} has {name}, but not {before}, which comes before it", partition.name());
                 return wrong(Property::TotalOrder, text);
             }
             let sender = &self.senders[message.sender as usize];
-            if there.members.contains(&sender.node) {
+            if partition.members.contains(&sender.node) {
                 missing = Some(key);
             }
         }
         Ok(())
     }
 
-    /// A message is delivered in a transitional configuration: so must be, before it, all that its
-    /// sender had delivered when it sent it.
-    pub(super) fn check_causes(&self, config: usize, family: usize, channel: usize, key: u64) -> Checked {
+    /// Checks causal order: a message in a transitional configuration must follow all messages that its sender had
+    /// delivered before sending it.
+    pub(super) fn check_causes(&self, config: usize, regular: usize, channel: usize, key: u64) -> Checked {
         let (sent_in, after) = self.messages[key as usize].after;
-        let Some(left) = self.configs[family].left_at.get(&(config, channel)) else { return Ok(()) };
-        if sent_in as usize != family || after.segment != left.segment || after.entries <= left.entries {
+        let Some(left) = self.configs[regular].left_at.get(&(config, channel)) else { return Ok(()) };
+        if sent_in as usize != regular || after.segment != left.segment || after.entries <= left.entries {
             return Ok(());
         }
-        let Place { segment, entries } = after;
-        let before = &self.configs[family].channels[channel].segments[segment as usize];
+        let Position { segment, entries } = after;
+        let before = &self.configs[regular].channels[channel].segments[segment as usize];
         let before = &before[left.entries as usize..entries as usize];
         let here = &self.configs[config].channels[channel].segments[0];
         match before.iter().find(|cause| is_numbered(**cause) && !here.contains(cause)) {

@@ -1,9 +1,10 @@
 //! Quorum: members of a ring agree, and separate rings are not both quorate.
 //!
-//! A client on each node receives every verdict. Agreement is checked for all options. With a fixed majority, any
-//! two rings that were ever quorate share a member. Otherwise no two are quorate at once, unless a condition in
-//! docs/QUORUM.md has occurred (`splits`).
-//! A quorum device moves its vote, so with one, each quorate ring must have had enough votes at the time.
+//! A client on each node receives every quorum notification, here called a *verdict*. The members of a ring must agree,
+//! whatever the votequorum options are. With a fixed majority, any two rings that were ever quorate must share a
+//! member. With other options, no two may be quorate at once, except under the conditions in `docs/QUORUM.md` (see
+//! `splits`). A quorum device moves its vote between rings, so with a device, each quorate ring must have had enough
+//! votes at the time.
 
 mod splits;
 
@@ -18,7 +19,7 @@ use self::splits::Splits;
 use super::{wrong, Checked, Checker, Property};
 use crate::quorum_options::Rule;
 
-/// The connection of the program that hears verdicts; clients that make load have higher numbers.
+/// The connection of the client that receives quorum notifications. All other clients have higher ids.
 pub const OBSERVER: ClientId = ClientId(0);
 
 /// The latest verdict of a host.
@@ -27,16 +28,17 @@ struct Last {
     ring: RingId,
     members: Vec<NodeId>,
     quorate: bool,
-    /// The host's life and configuration then.
+    /// The daemon's incarnation and configuration at that time.
     given_in: (u32, Option<usize>),
 }
 
-/// What was said so far.
+/// The verdicts so far.
 #[derive(Debug, Default)]
 pub struct Verdicts {
     /// The configurations in which a member has paused before it had synchronized.
     interrupted: BTreeSet<usize>,
-    /// The first verdict in each ring and configuration. Hosts that lost their state can form a ring with an earlier id.
+    /// The first verdict in each ring and configuration. The ring id alone is not unique, because hosts that lost their
+    /// state can reuse one.
     rings: BTreeMap<(RingId, Option<usize>), bool>,
     last: BTreeMap<usize, Last>,
     quorate: BTreeSet<Vec<NodeId>>,
@@ -50,7 +52,7 @@ pub struct Verdicts {
 }
 
 impl Checker {
-    /// The quorum device votes for a ring.
+    /// Records that the quorum device votes for a ring.
     pub fn on_device_vote(&mut self, ring: (RingId, Vec<NodeId>)) {
         self.verdicts.chosen.insert(ring);
     }
@@ -66,13 +68,13 @@ impl Checker {
         config.filter(|_| life == self.views[host].life)
     }
 
-    /// The daemon of a host stands still. If that interrupts its ring's synchronization, the leases of the other members can
-    /// expire between their first verdicts and its own, and the contract then requires different ones.
+    /// Records that a host's daemon is paused. If the pause interrupts service synchronization, the other members can
+    /// lose quorum between their first verdict and that of this host, so the first verdicts need not agree.
     pub fn on_pause(&mut self, host: usize) {
         self.verdicts.interrupted.extend(self.views[host].config.filter(|_| !self.views[host].synced));
     }
 
-    /// The program on a host that hears verdicts is told something.
+    /// Checks an event that a host's quorum observer receives.
     pub fn on_quorum(&mut self, host: usize, event: &ControlEvent) -> Checked {
         let ControlEvent::Quorum(Event::Quorum { quorate, ring, members }) = event else { return Ok(()) };
         if members.is_empty() {
@@ -109,7 +111,8 @@ impl Checker {
         Ok(())
     }
 
-    /// When all is settled: no split was seen that the options forbid, and each ring has the verdict that it is due.
+    /// Checks at the end of a run that no split brain occurred that the options forbid, and that each node's last
+    /// verdict matches its ring.
     pub fn check_quorum(&self, rule: Rule) -> Checked {
         let ids: BTreeSet<NodeId> = self.views.iter().map(|view| view.node).collect();
         let options = rule.options(&Vec::from_iter(ids), 0);
@@ -164,7 +167,7 @@ impl Checker {
 mod tests {
     use super::*;
 
-    fn say(checker: &mut Checker, host: usize, seq: u64, members: &[u32], quorate: bool) -> Checked {
+    fn notify(checker: &mut Checker, host: usize, seq: u64, members: &[u32], quorate: bool) -> Checked {
         let members: Vec<NodeId> = members.iter().copied().map(NodeId).collect();
         let ring = RingId { rep: members[0], seq };
         checker.on_quorum(host, &Event::Quorum { quorate, ring, members }.into())
@@ -173,16 +176,16 @@ mod tests {
     #[test]
     fn a_split_cluster_is_noticed() {
         let mut checker = Checker::new(&[1, 2, 3], 1, true, false);
-        assert!(say(&mut checker, 0, 4, &[1, 2], true).is_ok());
-        assert!(say(&mut checker, 2, 4, &[3], false).is_ok());
-        assert!(say(&mut checker, 1, 8, &[2, 3], true).is_ok(), "node 2 has left the first");
+        assert!(notify(&mut checker, 0, 4, &[1, 2], true).is_ok());
+        assert!(notify(&mut checker, 2, 4, &[3], false).is_ok());
+        assert!(notify(&mut checker, 1, 8, &[2, 3], true).is_ok(), "node 2 has left the first ring");
         let is_fixed = |rule: &Rule| {
             let options = rule.options(&[1, 2, 3].map(NodeId), 0);
             !options.last_man_standing && !options.auto_tie_breaker
         };
         let rule = (0..).map(Rule::Drawn).find(is_fixed).expect("some seed draws it");
         assert!(checker.check_quorum(rule).is_ok());
-        assert!(say(&mut checker, 0, 8, &[1], true).is_ok());
+        assert!(notify(&mut checker, 0, 8, &[1], true).is_ok());
         assert!(checker.check_quorum(rule).is_err());
     }
 
@@ -194,7 +197,7 @@ mod tests {
         let mut checker = Checker::new(&[1, 2], 1, true, false);
         checker.on_device_vote((RingId { rep: NodeId(1), seq: 4 }, vec![NodeId(1)]));
         for (seq, allowed) in [(4, true), (8, false)] {
-            assert!(say(&mut checker, 0, seq, &[1], true).is_ok());
+            assert!(notify(&mut checker, 0, seq, &[1], true).is_ok());
             assert_eq!(checker.check_quorum(rule).is_ok(), allowed);
         }
     }
@@ -202,7 +205,7 @@ mod tests {
     #[test]
     fn members_that_do_not_agree_are_noticed() {
         let mut checker = Checker::new(&[1, 2, 3], 1, true, false);
-        assert!(say(&mut checker, 0, 4, &[1, 2], true).is_ok());
-        assert!(say(&mut checker, 1, 4, &[1, 2], false).is_err());
+        assert!(notify(&mut checker, 0, 4, &[1, 2], true).is_ok());
+        assert!(notify(&mut checker, 1, 4, &[1, 2], false).is_err());
     }
 }

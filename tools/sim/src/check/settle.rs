@@ -1,5 +1,6 @@
-//! What must hold at the end: everything that was sent was delivered, views agree, safe
-//! messages reached all who lived, and the parts of a broken ring kept one order.
+//! The checks for the end of a run, when the faults are over. The cluster must *settle*: all running nodes form one
+//! ring, deliver all messages and agree on the group members. Safe messages must have reached all members that did not
+//! fail, and the partitions of each split ring must have kept one order.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use super::order::SHORT;
 use super::{wrong, Checked, Checker, Property};
 
 impl Checker {
-    /// What is still missing for all nodes that run to be on one ring, the change worked off.
+    /// Describes why the running nodes are not yet in one synchronized ring; `None` if they are.
     pub fn missing_ring(&self) -> Option<String> {
         let mut running: Vec<NodeId> = self.views.iter().filter(|view| view.alive).map(|view| view.node).collect();
         running.sort_unstable();
@@ -30,12 +31,12 @@ impl Checker {
         None
     }
 
-    /// The first thing that is still missing for the run to be settled, among nodes that run.
+    /// Describes the first reason why the running nodes have not settled; `None` if they have.
     pub fn missing(&self) -> Option<String> {
         self.missing_since(0)
     }
 
-    /// The same if all messages before number `first` are known to be there.
+    /// Like [`Checker::missing`], but skips the self-delivery check for messages with numbers below `first`.
     pub fn missing_since(&self, first: usize) -> Option<String> {
         if let Some(text) = self.missing_ring() {
             return Some(text);
@@ -50,8 +51,8 @@ impl Checker {
             for client in &view.members {
                 let sender = &self.senders[*client as usize];
                 let channel = &config.channels[sender.channel];
-                let place = self.stream(*client).and_then(|stream| stream.place());
-                if place.is_some_and(|place| place.entries as usize != channel.segments[place.segment as usize].len()) {
+                let position = self.stream(*client).and_then(|stream| stream.position());
+                if position.is_some_and(|position| position.entries as usize != channel.segments[position.segment as usize].len()) {
                     return Some(format!("process {} on node {node} is behind others of its group", sender.pid));
                 }
             }
@@ -59,7 +60,7 @@ impl Checker {
         self.missing_message(first)
     }
 
-    /// Self-delivery: messages of clients that are still there.
+    /// Finds a message that was not delivered back to its sender, although the sender still exists.
     fn missing_message(&self, first: usize) -> Option<String> {
         for sender in self.senders.iter().filter(|sender| !sender.gone && sender.channel != 0) {
             if sender.short.0 != sender.short.1 {
@@ -84,23 +85,23 @@ impl Checker {
             let sender = &self.senders[message.sender as usize];
             let seen = self
                 .configs
-                .get(message.family as usize)
+                .get(message.regular as usize)
                 .map_or("nobody has it".to_owned(), |config| format!("others have it, in {}", config.name()));
             let name = self.name_of(key as u64);
             format!("{name}, channel {}, did not come back to its sender; {seen}", sender.channel)
         })
     }
 
-    /// What the members of each group are told must be who is there.
-    pub fn check_groups(&self, there: &BTreeMap<usize, Vec<(NodeId, u32)>>) -> Checked {
+    /// Checks each group member's list against the actual members, which are given by channel.
+    pub fn check_groups(&self, actual: &BTreeMap<usize, Vec<(NodeId, u32)>>) -> Checked {
         for view in self.views.iter().filter(|view| view.alive) {
             for client in &view.members {
                 let sender = &self.senders[*client as usize];
                 let members = self.stream(*client).map(|stream| &stream.members);
-                if members != there.get(&sender.channel) {
-                    let there = there.get(&sender.channel);
+                if members != actual.get(&sender.channel) {
+                    let actual = actual.get(&sender.channel);
                     let text = format!(
-                        "process {} on node {}, group {}: members are {members:?}, there are {there:?}",
+                        "process {} on node {}, group {}: members are {members:?}, there are {actual:?}",
                         sender.pid, sender.node.0, sender.channel
                     );
                     return wrong(Property::Groups, text);
@@ -110,7 +111,7 @@ impl Checker {
         Ok(())
     }
 
-    /// What can be said only when the run is over.
+    /// The checks that need the complete history of the run.
     pub fn at_end(&self) -> Checked {
         for config in 0..self.configs.len() {
             if !self.configs[config].transitional {
@@ -123,19 +124,19 @@ impl Checker {
         Ok(())
     }
 
-    /// A safe message that anyone delivered in a regular configuration reaches all its members.
+    /// A safe message that any node delivered in a regular configuration must reach all members that do not fail.
     fn check_safe(&self, config: usize) -> Checked {
-        let there = &self.configs[config];
-        let sequence = &there.channels[0].segments[0];
+        let regular = &self.configs[config];
+        let sequence = &regular.channels[0].segments[0];
         let is_safe = |key: u64| key & SHORT == 0 && self.messages[key as usize].safe;
         let Some(last) = sequence.iter().rposition(|key| is_safe(*key)) else { return Ok(()) };
         let missed = |host: usize, key: u64| {
             let node = self.views[host].node.0;
-            let text = format!("{}, safe in {}, is not delivered on node {node}", self.name_of(key), there.name());
+            let text = format!("{}, safe in {}, is not delivered on node {node}", self.name_of(key), regular.name());
             wrong(Property::SafeDelivery, text)
         };
-        for (host, life) in &there.lives {
-            let Some(visit) = there.visits.iter().find(|visit| visit.host == *host) else {
+        for (host, life) in &regular.lives {
+            let Some(visit) = regular.visits.iter().find(|visit| visit.host == *host) else {
                 let view = &self.views[*host];
                 if view.alive && view.life == *life {
                     return missed(*host, sequence[last]);

@@ -1,5 +1,5 @@
-//! One token a ring: every hop of it is made by one node, to one node, with one content; what
-//! goes out again is the same frame.
+//! Checks that each ring has only one token. Each value of the token's hop counter must have one sender, one receiver
+//! and one content, so a retransmitted token must be identical.
 
 use evensong_core::seq::Seq;
 use evensong_proto::ids::NodeId;
@@ -7,9 +7,9 @@ use evensong_proto::ids::NodeId;
 use super::{wrong, Checked, Property};
 use crate::trace::hash;
 
-/// Rings that are watched at the same time.
+/// The number of rings that are tracked at a time.
 const RINGS: usize = 64;
-/// Offsets of the highest message number, the hop counter and the ring id in a token, and its type.
+/// The offsets in a token of the message sequence number, the hop counter and the ring id, and the token's frame type.
 const SEQ: usize = 13;
 const HOPS: usize = 17;
 const RING: usize = 29;
@@ -26,47 +26,47 @@ struct Hop {
 #[derive(Debug)]
 struct TokenPath {
     id: [u8; 12],
-    /// Whether it was watched from its first hop on. Otherwise what was seen of it is forgotten,
-    /// may be sent again, and nothing can be said of the order.
-    whole: bool,
+    /// Whether all hops since the first were recorded. Otherwise an unknown hop may be a retransmission, so the order
+    /// of hops is not checked.
+    is_complete: bool,
     /// The last hops, oldest first.
     hops: std::collections::VecDeque<Hop>,
 }
 
-/// Tokens of the rings that were seen last.
+/// The tokens of the most recent rings.
 #[derive(Debug)]
 pub struct Tokens {
     rings: Vec<TokenPath>,
     keep: usize,
     forgot: bool,
-    /// Number of the first hop on every ring.
+    /// The hop counter's first value on every ring.
     first: u32,
-    /// The highest number in the token that was seen last, and how often that changed.
+    /// The message sequence number in the latest token, and how often it has changed.
     seq: u32,
     pub(super) moved: u64,
 }
 
 impl Tokens {
-    /// Watches tokens among so many nodes.
+    /// Creates the checker for a cluster of this many nodes.
     pub fn new(nodes: usize) -> Tokens {
         Tokens { rings: Vec::new(), keep: 4 * nodes + 16, forgot: false, first: 0, seq: 0, moved: 0 }
     }
 
-    /// Frames and hops of every ring are numbered from `start` on.
+    /// Sets the first value of every ring's sequence number and hop counter.
     pub fn number_from(&mut self, start: Seq) {
         (self.first, self.seq) = (start.0, start.0);
     }
 
-    /// Ring numbers may come again, and what was sent on the rings that there are may be sent again.
+    /// Discards the recorded hops, because a host has lost its ring sequence number and ring ids may be reused.
     pub fn forget(&mut self) {
         for ring in &mut self.rings {
             ring.hops.clear();
-            ring.whole = false;
+            ring.is_complete = false;
         }
         self.forgot = true;
     }
 
-    /// A frame goes out.
+    /// Checks a frame that a node sends, if it is a token.
     pub fn on_frame(&mut self, from: NodeId, to: NodeId, frame: &[u8]) -> Checked {
         if frame.get(3) != Some(&TOKEN) || frame.len() < RING + 12 {
             return Ok(());
@@ -85,10 +85,10 @@ impl Tokens {
             if self.rings.len() == RINGS {
                 self.rings.remove(0);
             }
-            self.rings.push(TokenPath { id, whole: !self.forgot || number == self.first, hops: [hop].into() });
+            self.rings.push(TokenPath { id, is_complete: !self.forgot || number == self.first, hops: [hop].into() });
             return Ok(());
         };
-        let TokenPath { hops, whole, .. } = &mut self.rings[at];
+        let TokenPath { hops, is_complete, .. } = &mut self.rings[at];
         if let Some(same) = hops.iter().rev().find(|other| other.number == number) {
             if (same.from, same.to, same.frame) != (hop.from, hop.to, hop.frame) {
                 return wrong(
@@ -102,7 +102,7 @@ impl Tokens {
             return Ok(());
         }
         let last = hops.back().map_or(number, |hop| hop.number);
-        if *whole && number.wrapping_sub(last) > 1 << 31 {
+        if *is_complete && number.wrapping_sub(last) > 1 << 31 {
             let text = format!("hop {number} of a token from {} comes behind hop {last}", from.0);
             return wrong(Property::OneToken, text);
         }
@@ -127,20 +127,20 @@ mod tests {
     }
 
     #[test]
-    fn sent_again_is_fine_and_another_token_is_not() {
+    fn a_retransmitted_token_passes_and_a_different_one_fails() {
         let mut tokens = Tokens::new(3);
         let mut send = |from: u32, to: u32, frame: &[u8]| tokens.on_frame(NodeId(from), NodeId(to), frame).is_ok();
         assert!(send(1, 2, &token(u32::MAX, 0)));
         assert!(send(2, 3, &token(0, 0)));
-        assert!(send(1, 2, &token(u32::MAX, 0)), "the same again");
+        assert!(send(1, 2, &token(u32::MAX, 0)), "a retransmission");
         assert!(send(3, 1, &token(1, 0)));
         assert!(!send(3, 1, &token(1, 9)), "other content");
         assert!(!send(2, 3, &token(1, 0)), "another holder");
-        assert!(!send(1, 2, &token(u32::MAX - 7, 0)), "long gone");
+        assert!(!send(1, 2, &token(u32::MAX - 7, 0)), "an old hop counter");
     }
 
     #[test]
-    fn what_is_forgotten_may_be_sent_again() {
+    fn forgotten_hops_may_be_retransmitted() {
         let mut tokens = Tokens::new(3);
         for hop in 0..3 {
             assert!(tokens.on_frame(NodeId(hop + 1), NodeId(hop + 2), &token(hop, 0)).is_ok());
@@ -152,11 +152,11 @@ mod tests {
     }
 
     #[test]
-    fn before_the_watch_began_there_were_hops_too() {
+    fn hop_order_is_not_checked_for_a_ring_first_seen_after_its_start() {
         let mut tokens = Tokens::new(3);
         tokens.forget();
         assert!(tokens.on_frame(NodeId(5), NodeId(1), &token(265, 0)).is_ok());
-        assert!(tokens.on_frame(NodeId(1), NodeId(5), &token(264, 0)).is_ok(), "sent again");
+        assert!(tokens.on_frame(NodeId(1), NodeId(5), &token(264, 0)).is_ok(), "a retransmission");
         assert!(tokens.on_frame(NodeId(1), NodeId(5), &token(267, 0)).is_ok());
         assert!(tokens.on_frame(NodeId(1), NodeId(5), &token(266, 0)).is_ok());
         assert!(tokens.on_frame(NodeId(5), NodeId(1), &token(266, 0)).is_err());

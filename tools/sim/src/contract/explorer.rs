@@ -1,9 +1,11 @@
-//! A bounded, systematic search: every listed change, just before every frame that a node sends.
+//! A bounded, systematic search for violations of the membership contract. It applies each *change* (a fault or a
+//! repair) from a list just before each frame that a node sends. The *depth* is the number of changes in a schedule.
 //!
-//! A run is determined by its scenario, so the explorer branches by playing it again with one more step. The times at
-//! which the parent run sent frames are the only ones at which a change can make a difference to the protocol. At depth
-//! one they are taken from one message interval of the settled ring. At depth two they are taken from the time in which
-//! the ring deals with the first change. A failing branch is an ordinary scenario, which can be printed and replayed.
+//! A run is determined by its scenario, so the explorer branches by playing the scenario again with one more step. A
+//! change can affect the protocol only through the frames that follow it, so the parent run's send times are the only
+//! times worth trying. At depth one they come from one interval between the clients' messages on the settled ring. At
+//! depth two they come from the period in which the ring handles the first change. A failing branch is an ordinary
+//! scenario, which can be printed and replayed.
 
 use std::time::Duration;
 
@@ -11,7 +13,8 @@ use evensong_contract::{Action, Cluster, Engine, Nodes, Paths, Quorum, Scenario,
 
 use super::Player;
 
-/// The shortest timeouts that the daemon accepts keep the runs short. *S* is 1.1 s with two nodes and 5.4 s with five.
+/// The token and failure timeouts. The shortest value that the daemon accepts keeps the runs short. The stall limit for
+/// a hung daemon is then 1.1 s with two nodes and 5.4 s with five.
 const TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a restart takes.
 const RESTART: Duration = Duration::from_millis(10);
@@ -129,7 +132,8 @@ fn links(cluster: &Cluster) -> impl Iterator<Item = (Nodes, Nodes)> {
     cluster.all().pairs().filter(|(from, to)| from != to).map(|(from, to)| (Nodes::one(from), Nodes::one(to)))
 }
 
-/// For each node: a restart, a crash that its sentinel reports, a silent one, a hang, and pauses just below and above *F*.
+/// For each node: a restart, a crash that its sentinel process reports, a power failure, a hang, and pauses shorter and
+/// longer than the failure timeout.
 fn host_changes(cluster: &Cluster) -> Vec<Change> {
     let of_node = |node: usize| {
         [
@@ -144,8 +148,9 @@ fn host_changes(cluster: &Cluster) -> Vec<Change> {
     cluster.all().iter().flat_map(of_node).collect()
 }
 
-/// With up to three nodes, every set of directed links is cut. With more, each link and each split is, in one direction
-/// and in both. A node is also cut off from the arbiter, with and without the other nodes.
+/// The changes at depth one: the faults of each node, and network cuts. With up to three nodes, every set of directed
+/// links is cut. With more, each single link and each split into two sides is cut, in one direction and in both. A node
+/// is also cut off from the quorum device's arbiter, both alone and together with its links to the other nodes.
 fn all_changes(cluster: &Cluster) -> Vec<Change> {
     let links = Vec::from_iter(links(cluster));
     let mut cuts: Vec<Vec<Action>> = Vec::new();
@@ -168,7 +173,7 @@ fn all_changes(cluster: &Cluster) -> Vec<Change> {
     cuts.into_iter().map(|actions| Change { actions, lasts: None }).chain(host_changes(cluster)).collect()
 }
 
-/// One directed link is cut, the network heals, or something happens to a node.
+/// The changes at depth two: one directed link is cut, the network heals, or a node fails.
 fn second_changes(cluster: &Cluster) -> Vec<Change> {
     let hosts = Nodes::up_to(cluster.hosts());
     let network = links(cluster).map(|(from, to)| cut(from, to)).chain([Action::Loss(0, Paths::between(hosts, hosts))]);

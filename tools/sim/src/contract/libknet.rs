@@ -1,7 +1,8 @@
-//! When libknet 1.25 takes a link down and up again, for reference runs with one link.
+//! A model of when libknet 1.25 takes a link down and up again. It serves *reference runs*, in which all hosts emulate
+//! corosync over one knet link.
 //!
-//! This decides much of corosync's behaviour under loss, because nothing is sent on a link that is down, and what
-//! arrives on it is dropped. Evensong's own engine is more patient, so it cannot stand in.
+//! Link state decides much of corosync's behaviour under loss, because libknet neither sends nor accepts data on a link
+//! that is down. Evensong's own knet engine keeps a lossy link up for longer, so it cannot serve as the model.
 
 use bytes::Bytes;
 use evensong_core::input::Input;
@@ -34,7 +35,7 @@ struct Link {
     round_trip: u64,
     backoff: u64,
     /// The timeout with the backoff, as of the last full second.
-    patience: u64,
+    effective_timeout: u64,
 }
 
 /// The links of one daemon.
@@ -47,12 +48,12 @@ pub struct Libknet {
 }
 
 impl Libknet {
-    /// All links are down.
+    /// Starts the heartbeat of a new daemon, with all links down.
     pub(crate) fn start(world: &mut World, host: usize) -> Libknet {
         world.queue.push(world.now + BEAT, Event::Heartbeat { host, life: world.hosts[host].life });
         let timeout = world.totem.token.0 / PONG_COUNT;
-        let (backoff, patience) = (BACKOFF, BACKOFF * timeout);
-        let link = Link { is_up: false, pongs: 0, last_ping: None, last_pong: None, round_trip: 0, backoff, patience };
+        let (backoff, effective_timeout) = (BACKOFF, BACKOFF * timeout);
+        let link = Link { is_up: false, pongs: 0, last_ping: None, last_pong: None, round_trip: 0, backoff, effective_timeout };
         Libknet { timeout, beats: 0, links: vec![link; world.hosts.len()] }
     }
 
@@ -79,13 +80,13 @@ impl Libknet {
         for (peer, link) in self.links.iter_mut().enumerate() {
             if self.beats.is_multiple_of(BEATS_PER_SECOND) {
                 link.backoff = (link.backoff - 1).max(1);
-                link.patience = self.timeout * link.backoff + 2 * link.round_trip;
+                link.effective_timeout = self.timeout * link.backoff + 2 * link.round_trip;
             }
             if link.last_ping.is_none_or(|last| now - last >= self.timeout / 2) {
                 link.last_ping = Some(now);
                 due.push(peer);
             }
-            if link.last_pong.is_some_and(|last| now - last >= link.patience) {
+            if link.last_pong.is_some_and(|last| now - last >= link.effective_timeout) {
                 *link = Link { is_up: false, pongs: 0, last_pong: None, backoff: BACKOFF, ..*link };
             }
         }
@@ -111,7 +112,7 @@ impl Libknet {
         }
     }
 
-    /// Takes a packet.
+    /// Handles a received packet.
     pub(crate) fn receive(world: &mut World, host: usize, packet: &Bytes) {
         let (peer, body, now) = (usize::from(packet[1]), packet.slice(2..), world.now);
         match packet[0] {

@@ -1,8 +1,12 @@
-//! Plays the scenarios of `evensong-contract`, with evensong or with the stand-in for corosync on all hosts.
+//! Checks the membership contract (`docs/CONTRACT.md`) in the simulator.
 //!
-//! - `play`, `witness`: one run, and what its clients see
-//! - `libknet`, `qnetd`: the parts of corosync's stack that decide when a reference run changes
-//! - [`explorer`]: all faults at all moments of a small cluster
+//! Each scenario of `evensong-contract` is played with evensong on all hosts. For comparison it is also played in a
+//! *reference run*, in which all hosts emulate corosync.
+//!
+//! - `play`, `witness`: one run, and the record of the events that its clients receive
+//! - `libknet`, `qnetd`: models of the link states and the quorum arbiter, which affect the timing of corosync's
+//!   membership
+//! - [`explorer`]: a systematic search over the faults of a small cluster and their timing
 //! - [`suite`]: sets of scenarios, compared with the list of known faults
 
 pub mod explorer;

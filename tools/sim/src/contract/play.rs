@@ -1,4 +1,5 @@
-//! One run of a scenario.
+//! Plays one scenario of the membership contract (`docs/CONTRACT.md`) in a simulated cluster, and returns the events
+//! that its clients received.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::Duration;
@@ -28,11 +29,11 @@ const FORMATION: u64 = 120 * SECOND;
 /// How scenarios are played.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Player {
-    /// With the number of the run, it decides the timing and which packets are lost.
+    /// The seed. Together with the run number, it determines the timing and which packets are lost.
     pub seed: u64,
-    /// A rule that evensong lacks, for the self-test.
+    /// A protocol rule to disable, for the self-test.
     pub rule_off: Option<Mutation>,
-    /// The token rests after three idle rotations instead of 30, which saves most events.
+    /// The representative holds the token after three idle rotations instead of 30, which saves most events.
     pub rests_early: bool,
     /// The number of final trace lines to print.
     pub trace_lines: usize,
@@ -49,7 +50,7 @@ impl Player {
         let mut world = self.world(scenario, engine, number);
         let played = catch_unwind(AssertUnwindSafe(|| {
             settle(&mut world, engine)?;
-            Performance::new(&mut world, scenario).play();
+            Playback::new(&mut world, scenario).play();
             match witness(&mut world).is_storm() {
                 true => Err(format!("in run {number}, the nodes form rings without end")),
                 false => Ok(()),
@@ -105,7 +106,7 @@ fn witness(world: &mut World) -> &mut Witness {
     world.witness.as_mut().expect("a scenario has one")
 }
 
-/// Waits for the ring of all nodes, and then for a random moment of its timers.
+/// Waits for the ring of all nodes, and then for a random time, so that faults hit its timers at a random phase.
 fn settle(world: &mut World, engine: Engine) -> Result<(), String> {
     while !witness(world).is_settled() {
         if world.now > FORMATION || world.wrong.is_some() {
@@ -113,15 +114,15 @@ fn settle(world: &mut World, engine: Engine) -> Result<(), String> {
         }
         world.run_until(world.now + 100 * MILLI);
     }
-    // libknet is more patient with a link during its first ten seconds.
+    // libknet uses a longer timeout during a link's first ten seconds.
     let rest = if engine == Engine::Corosync { 10 * SECOND } else { SECOND };
     let phase = if world.qnetd.is_some() { 8 * SECOND } else { SECOND };
     world.run_until(world.now + rest + Rng::new(world.options.seed, 41).below(phase));
     Ok(())
 }
 
-/// A scenario under way. It moves the world's time.
-struct Performance<'a> {
+/// A scenario that is being played. It advances the simulated time.
+struct Playback<'a> {
     world: &'a mut World,
     scenario: &'a Scenario,
     state: State,
@@ -131,15 +132,15 @@ struct Performance<'a> {
     is_due: Vec<bool>,
 }
 
-impl<'a> Performance<'a> {
-    fn new(world: &'a mut World, scenario: &'a Scenario) -> Performance<'a> {
+impl<'a> Playback<'a> {
+    fn new(world: &'a mut World, scenario: &'a Scenario) -> Playback<'a> {
         let (start, is_due) = (world.now, vec![false; world.hosts.len()]);
         let next_probe = start + 1 + Rng::new(world.options.seed, 42).below(nanos(PROBE_INTERVAL));
-        Performance { world, scenario, state: State::new(&scenario.cluster), start, next_probe, is_due }
+        Playback { world, scenario, state: State::new(&scenario.cluster), start, next_probe, is_due }
     }
 
     fn play(mut self) {
-        // The clients already send when the first fault comes. Otherwise timeouts would count from a resting token.
+        // The clients start to send before the first fault. Otherwise the timeouts would start while the token is held.
         self.run_until(PROBE_INTERVAL);
         self.start = self.world.now;
         witness(self.world).begin(self.start);
@@ -168,7 +169,8 @@ impl<'a> Performance<'a> {
         }
     }
 
-    /// Lets a host's client send its message, unless the host has no daemon that runs.
+    /// Sends a host's pending message. Returns true if the send queue is full, so that the client must retry. Without a
+    /// running daemon, the message is dropped.
     fn is_refused(&mut self, at: usize) -> bool {
         let world = &mut *self.world;
         let host = &world.hosts[at];

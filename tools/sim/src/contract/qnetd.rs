@@ -1,7 +1,7 @@
-//! corosync-qnetd with the algorithm `ffsplit`, as far as it decides when a ring gets the vote of the quorum device.
+//! A model of corosync-qnetd with the algorithm `ffsplit`. It covers only when a ring gets the quorum device's vote.
 //!
-//! The arbiter waits until the connected clients report consistent rings. A client that is cut off cannot report, so
-//! the others wait until the arbiter has dropped it.
+//! The arbiter (qnetd) waits until its connected clients (corosync-qdevice on each node) report consistent rings. A
+//! client that is cut off cannot report, so the others wait until the arbiter has dropped it.
 
 use evensong_contract::{Health, State};
 use evensong_proto::ids::{NodeId, RingId};
@@ -11,8 +11,8 @@ const SECOND: u64 = 1_000_000_000;
 const HEARTBEAT: u64 = 8 * SECOND;
 /// The arbiter drops a client from which it has received nothing for this long.
 const DEAD_PEER: u64 = 12 * SECOND;
-/// A client gives up its connection when an echo request is still unanswered at the time of the next.
-const GIVES_UP: u64 = 2 * HEARTBEAT;
+/// A client closes its connection if an echo request is still unanswered when the next is due.
+const CLIENT_TIMEOUT: u64 = 2 * HEARTBEAT;
 
 /// The ring that a client reports.
 type Report = (RingId, Vec<NodeId>);
@@ -24,7 +24,7 @@ struct Client {
     /// `None` while the arbiter has no connection with it.
     report: Option<Report>,
     /// When it last exchanged a message with the arbiter.
-    heard: u64,
+    last_contact: u64,
     /// The ring for which it has an answer, and that answer.
     vote: Option<(RingId, bool)>,
 }
@@ -40,7 +40,7 @@ impl Qnetd {
         Qnetd { clients: vec![Client { is_reachable: true, ..Client::default() }; hosts] }
     }
 
-    /// Follows a step of the scenario. TCP overcomes any loss but a cut.
+    /// Updates the clients after a step of the scenario. TCP recovers from any packet loss below 100 %.
     pub(super) fn follow(&mut self, state: &State) {
         let arbiter = self.clients.len() + 1;
         for (node, client) in (1..).zip(&mut self.clients) {
@@ -56,16 +56,16 @@ impl Qnetd {
 
     /// The vote that a host's client casts in its ring; `None` while it waits for the arbiter.
     pub(crate) fn ask(&mut self, host: usize, ring: &Report, now: u64) -> Option<bool> {
-        for client in self.clients.iter_mut().filter(|client| now - client.heard >= DEAD_PEER) {
+        for client in self.clients.iter_mut().filter(|client| now - client.last_contact >= DEAD_PEER) {
             client.report = None;
         }
         let client = &mut self.clients[host];
-        if !client.is_reachable && now - client.heard >= GIVES_UP {
+        if !client.is_reachable && now - client.last_contact >= CLIENT_TIMEOUT {
             return Some(false);
         }
         if client.is_reachable {
-            if client.report.as_ref() != Some(ring) || now - client.heard >= HEARTBEAT {
-                (client.report, client.heard) = (Some(ring.clone()), now);
+            if client.report.as_ref() != Some(ring) || now - client.last_contact >= HEARTBEAT {
+                (client.report, client.last_contact) = (Some(ring.clone()), now);
             }
             if let Some(winner) = self.winner() {
                 self.clients[host].vote = Some((ring.0, winner == Some(ring.0)));

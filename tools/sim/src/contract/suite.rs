@@ -1,4 +1,5 @@
-//! The commands that play sets of scenarios, and compare their violations with the list of known faults.
+//! The `contract` commands, which play sets of scenarios against the membership contract (`docs/CONTRACT.md`) and
+//! compare the violations with the list of known faults.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -40,9 +41,9 @@ enum Suite {
     Scenarios,
     /// Random schedules.
     Search(Seeds),
-    /// Random schedules with corosync on both sides, which must raise no alarm.
+    /// Random schedules that compare emulated corosync with itself, which must find no violation.
     SelfCheck(Seeds),
-    /// Every change at every moment of small clusters.
+    /// Systematically try each fault and repair before each frame, in small clusters.
     Explore {
         /// The number of changes in each schedule.
         #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=2))]
@@ -61,7 +62,7 @@ enum Suite {
         /// Which of the repeated runs is printed.
         #[arg(long, default_value_t = 0)]
         run: u32,
-        /// Let the token rest early, as in the explorer.
+        /// Hold the token after 3 idle rotations instead of 30, as the explorer does.
         #[arg(long)]
         rest_early: bool,
         /// Print this many final trace lines of each engine.
@@ -166,7 +167,7 @@ impl Contract {
         }
         let counts: String = found.counts().map(|(property, runs)| format!(", {runs} {property}")).collect();
         println!("{suite}: {} played, {} passed{counts}", verdicts.len(), verdicts.values().filter(|it| **it).count());
-        // Only a search is played in parts.
+        // A search plays only a range of its seeds, so listed faults outside that range do not count as fixed.
         let was_played = |number: u64| verdicts.contains_key(&number) || !matches!(suite, "search" | "self-check");
         if self.record {
             let list = found.recorded_in(&known::read(), was_played);

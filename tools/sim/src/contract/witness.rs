@@ -1,4 +1,5 @@
-//! Records the quorum notifications, departures and deliveries that the observers of a scenario receive.
+//! Records the quorum notifications, departures and deliveries that each host's clients receive during a scenario. The
+//! membership contract is checked against these records.
 
 use std::time::Duration;
 
@@ -9,10 +10,10 @@ use evensong_proto::quorum::Event;
 
 use crate::check::quorum::OBSERVER;
 
-/// No scenario gives a node a reason for so many rings.
+/// More quorum notifications than this on one node mean that rings form without end.
 const MOST_VIEWS: usize = 2000;
 
-/// The records of a run. The observer is the only evs client on its host.
+/// The records of a run. Each host has only one evs client, so every delivery is recorded once.
 #[derive(Debug)]
 pub struct Witness {
     /// When the scenario began; `None` while the first ring forms.

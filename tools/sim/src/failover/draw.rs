@@ -1,4 +1,4 @@
-//! The seeded options of the profile.
+//! Derives the options of the profiles `failover` and `large` from a seed.
 
 use evensong_core::config::{TotemConfig, TotemOptions};
 
@@ -53,7 +53,8 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     }
 }
 
-/// The options of a run of [`Profile::Large`]. Events grow with the square of the nodes, so most rings are at the small end.
+/// The options of a run of [`Profile::Large`]. The number of events grows with the square of the node count, so most
+/// rings have 64 to 72 nodes.
 pub(crate) fn draw_large(seed: u64, nodes: Option<usize>) -> Options {
     let rng = &mut Rng::new(seed, 34);
     let (least, most) = rng.pick(&[[(64, 72); 16].as_slice(), &[(64, 128); 3], &[(128, 256)]].concat());
@@ -127,8 +128,8 @@ fn draw_fault(rng: &mut Rng, bad: usize, nodes: usize, timeouts: &Timeouts) -> N
     }
 }
 
-/// Every state of the protocol sends a frame of its own type: token, recovery copy, merge-detect, join, commit token
-/// and status.
+/// Draws the trigger of a second fault. The frame types 0 to 5 (token, recovery multicast, merge-detect, join, commit
+/// token and status) together cover every state of the protocol.
 fn draw_trap(rng: &mut Rng) -> Trap {
     let moment = match rng.below(10) {
         6 => Moment::BeforeStore,

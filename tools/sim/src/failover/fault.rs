@@ -1,4 +1,4 @@
-//! The ways in which one node goes bad.
+//! The faults that the profile `failover` injects into its one bad node.
 
 use crate::network::Link;
 use crate::world::World;
@@ -14,7 +14,7 @@ pub enum Direction {
     Both,
 }
 
-/// What is wrong with a node. Times are in nanoseconds.
+/// The fault of a node. Times are in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeFault {
     /// Nothing: only replayed frames disturb the ring.
@@ -24,24 +24,24 @@ pub enum NodeFault {
     /// On each path, the first `lost` of every `period` packets are lost.
     #[allow(missing_docs)]
     PeriodicLoss { lost: u32, period: u32, direction: Direction },
-    /// Its links are down and up in turn.
+    /// Its links alternate between down and up.
     #[allow(missing_docs)]
     Flap { off: u64, on: u64, direction: Direction },
-    /// It is deaf, mute or cut off.
+    /// All its packets in this direction are lost.
     Cut(Direction),
-    /// The same towards the hosts in a bit set.
+    /// Like `Cut`, but only towards the hosts in the bit set `peers`.
     #[allow(missing_docs)]
     Partial { peers: u32, direction: Direction },
     /// Its packets wait in a queue for up to this long.
     Latency(u64, Direction),
-    /// Its daemon stalls and runs in turn.
+    /// Its daemon alternately hangs and runs.
     #[allow(missing_docs)]
     Overload { stalls: u64, runs: u64 },
-    /// Its daemon is killed, and the sentinel says so.
+    /// Its daemon is killed, and the [sentinel](crate::sentinel) reports that to the peers.
     Crash,
-    /// The host stops without a word.
+    /// The host stops without notifying its peers.
     PowerOff,
-    /// Its daemon stalls, and the sentinel says so.
+    /// Its daemon hangs, and the sentinel reports that to the peers.
     Stall,
     /// The whole host is paused.
     Freeze,
@@ -58,7 +58,7 @@ impl NodeFault {
         }
     }
 
-    /// Lets the fault begin on a host. A pause ends by itself after `lasts`.
+    /// Starts the fault on a host. A pause ends by itself after `lasts`.
     pub fn begin(self, world: &mut World, bad: usize, lasts: u64) {
         match self {
             NodeFault::Crash => drop(world.crash(bad)),
@@ -72,7 +72,7 @@ impl NodeFault {
         }
     }
 
-    /// Lets it end.
+    /// Ends the fault.
     pub fn end(self, world: &mut World, bad: usize) {
         world.note(&format!("node {}: {self:?} ends", world.hosts[bad].id.0));
         match self {

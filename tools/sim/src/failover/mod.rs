@@ -13,18 +13,19 @@ pub use trial::Trial;
 
 use crate::faults::Trap;
 
-/// What happens in a run. Times are in nanoseconds.
+/// The faults of one run. Times are in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Plan {
     /// The bad host.
     pub bad: usize,
-    /// What is wrong with it.
+    /// Its fault.
     pub fault: NodeFault,
-    /// How long the ring runs before that.
+    /// How long the ring runs before the fault begins.
     pub after: u64,
-    /// How long it lasts.
+    /// How long the fault lasts.
     pub lasts: u64,
-    /// A host that fails when it springs a trap, which is set when the fault begins.
+    /// A second host that fails, and the protocol event that triggers it. The trigger is armed when the first fault
+    /// begins.
     pub second: Option<(usize, Trap)>,
     /// A host whose daemon is killed and restarted beforehand, so that frames of an earlier incarnation exist.
     pub restarted: Option<usize>,
@@ -40,7 +41,8 @@ impl Plan {
         Plan { bad, fault, after: 0, lasts, second: None, restarted: None, replay_every: 0, message_every: 250_000_000 }
     }
 
-    /// Whether a host is none that the others may blame. Nobody can tell which end of a single broken path is bad.
+    /// Whether a host has no part in any fault, so that it must not be removed. Neither end of a single broken path
+    /// counts as healthy, because the ring cannot tell which end is at fault.
     pub fn is_healthy(&self, host: usize) -> bool {
         let is_other_end =
             matches!(self.fault, NodeFault::Partial { peers, .. } if Some(peers) == 1u32.checked_shl(host as u32));

@@ -1,4 +1,5 @@
-//! Status and sentinel frames that arrive again, late, truncated or at the wrong node.
+//! Records the status frames of fast membership, from daemons and their [sentinels](crate::sentinel), and injects them
+//! again later: unchanged, truncated, or at the wrong node.
 
 use bytes::Bytes;
 use evensong_core::input::Input;
@@ -8,7 +9,7 @@ use crate::options::Options;
 use crate::rng::Rng;
 use crate::world::World;
 
-/// Frames of daemons that are kept.
+/// How many status frames of daemons are kept.
 const KEPT: usize = 64;
 
 /// A sample of the frames that were sent, also of those that were lost, each with its addressee.
@@ -17,7 +18,7 @@ pub struct Replays {
     is_recording: bool,
     rng: Rng,
     statuses: Vec<(Option<usize>, Bytes)>,
-    /// All different frames of sentinels.
+    /// Every distinct frame from a sentinel.
     reports: Vec<(Option<usize>, Bytes)>,
 }
 
@@ -28,7 +29,7 @@ impl Replays {
         Replays { is_recording, rng: Rng::new(options.seed, 32), statuses: Vec::new(), reports: Vec::new() }
     }
 
-    /// Sees a frame on its way to one host or all.
+    /// Records a frame that is sent to one host or to all, if it is a status frame.
     pub(crate) fn record(&mut self, to: Option<usize>, frame: &Bytes) {
         if !self.is_recording || !is_status(frame) {
             return;
@@ -46,8 +47,8 @@ impl Replays {
         }
     }
 
-    /// Gives a node one of the frames, whatever its links do and past knet's duplicate filter. Returns the time until
-    /// the next, which is `mean` on average.
+    /// Passes a recorded frame directly to a node, bypassing link faults and knet's duplicate filter. Returns the time
+    /// until the next replay, which is `mean` on average.
     pub(super) fn replay(world: &mut World, mean: u64) -> u64 {
         let Replays { rng, statuses, reports, .. } = &mut world.replays;
         let (frames, wait) = (if rng.one_in(3) { reports } else { statuses }, 1 + rng.around(mean));

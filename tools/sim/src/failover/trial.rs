@@ -1,4 +1,5 @@
-//! Carries out a [`Plan`], and tells the checkers what it entitles the nodes to.
+//! Runs a [`Plan`] with one bad node, and enables the checks that apply to its fault: whether a node may be removed,
+//! and how long delivery among the healthy nodes may stop.
 
 use evensong_contract::{GAP_MARGIN, OUT_AFTER_CRASH};
 use evensong_proto::ids::NodeId;
@@ -13,17 +14,17 @@ use crate::run::{self, Outcome};
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
-/// How often the sender tries again, and how often the trial looks whether the ring is whole.
+/// The interval at which the sender retries, and at which the trial checks whether the ring has all nodes.
 const POLL: u64 = 25 * MILLI;
 /// Time for a membership change, once the failure is known.
 const CHANGE: u64 = 500 * MILLI;
-/// Messages that precede the promptness check.
+/// The number of messages sent after the fault, before the promptness check.
 const WARM_UP: usize = 8;
 
-/// A plan under way. It moves the world's time.
+/// A plan that is being run. It advances the simulated time.
 #[derive(Debug)]
 pub struct Trial<'a> {
-    /// The world.
+    /// The simulated cluster.
     pub world: &'a mut World,
     plan: Plan,
     sender: usize,
@@ -34,7 +35,7 @@ pub struct Trial<'a> {
 }
 
 impl<'a> Trial<'a> {
-    /// Plays the plan of a new world, until the ring is whole again.
+    /// Runs the plan in a new world, until the ring has all nodes again.
     pub fn play(world: &'a mut World, plan: Plan) -> Result<(), Outcome> {
         let mut trial = Trial::prepare(world, plan)?;
         trial.inject();
@@ -77,7 +78,7 @@ impl<'a> Trial<'a> {
         Ok(trial)
     }
 
-    /// Lets the fault begin, last and end.
+    /// Starts the fault, runs for its duration, and ends it.
     pub fn inject(&mut self) {
         let Plan { bad, fault, lasts, second, .. } = self.plan;
         if let Some((host, trap)) = second {
@@ -98,12 +99,12 @@ impl<'a> Trial<'a> {
         if self.plan.second.is_some() {
             self.run_for(self.world.options.outage);
         }
-        self.world.calm_down();
+        self.world.end_faults();
         let latency = if let NodeFault::Latency(most, _) = self.plan.fault { most } else { 0 };
         self.run_for(latency + CHANGE);
         self.wait_for_ring()?;
         self.world.membership.service = None;
-        // The token's retransmission timeout follows the recovered path only with rotations that are not idle.
+        // Send some messages, because the token retransmit timeout adapts to the recovered path only in busy rotations.
         for _ in 0..WARM_UP {
             self.send();
             self.world.run_until(self.world.now + 4 * POLL);
@@ -129,7 +130,8 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// The probation beyond that for removals. An abandoned merge raises it too, and re-forms the ring without the node.
+    /// The wait for readmission (probation) that [`run::bound`] does not cover. That bound counts only removals, but an
+    /// abandoned merge also puts the bad node on probation, and re-forms the ring without it.
     fn probation(&self) -> u64 {
         let World { checker, hosts, totem, .. } = &*self.world;
         let (healthy, bad) = (hosts[self.sender].id, hosts[self.plan.bad].id);
@@ -138,7 +140,7 @@ impl<'a> Trial<'a> {
         Timeouts::of(totem).map_or(0, |it| it.probation(without).saturating_sub(it.probation(checker.most_removals())))
     }
 
-    /// Lets time pass, with messages and replays.
+    /// Advances the simulation, while sending messages and replaying frames as planned.
     pub fn run_for(&mut self, time: u64) {
         let end = self.world.now + time;
         while self.world.now < end && self.world.wrong.is_none() {
@@ -193,9 +195,10 @@ fn outvotes_the_rest(world: &World, host: usize) -> bool {
     2 * own > nodes.iter().map(|it| it.votes).sum()
 }
 
-/// Whether the plan is a single silence or stall that is too short to remove anybody.
+/// Whether the plan is a single silence or stall that is too short to remove any node.
 ///
-/// A daemon that is quorate `alone` could remove the others when it resumes, so they step down as if it were silent.
+/// If the hung daemon is quorate `alone`, it could remove the others when it resumes. They therefore leave the ring
+/// after the shorter timeout for a silent node.
 fn is_survived(plan: &Plan, timeouts: &Timeouts, alone: bool) -> bool {
     let limit = match plan.fault {
         NodeFault::None => NEVER,

@@ -1,7 +1,8 @@
-//! Tells the overload that frames of 64 KiB in a fixed window cause from a fault of evensong, with two control runs.
+//! Decides whether a failed run of a mixed ring is due to corosync's traffic or to a fault in evensong.
 //!
-//! The controls use the stand-in for corosync, which is evensong with corosync's window and frame size. They show what
-//! those two cause, not what corosync itself does.
+//! Over knet, corosync sends frames of up to 64 KiB with a fixed window, which can overload a slow network. Two control
+//! runs separate that case from others. They use the *stand-in* for corosync, which is evensong with corosync's window
+//! and frame size. They therefore show the effect of those two settings, and not the behaviour of real corosync.
 
 use crate::check::Property;
 use crate::options::{Corosync, Options};
@@ -11,7 +12,8 @@ use crate::run::{run, Outcome};
 #[derive(Debug, PartialEq, Eq)]
 enum Symptom<'a> {
     Violated(Property),
-    /// The words of the reason. A frame that is larger than a queue never arrives.
+    /// The run did not settle, for example because a frame is larger than a queue and never arrives. Holds the words of
+    /// the reason that contain no digits.
     Stuck(Vec<&'a str>),
 }
 

@@ -1,4 +1,4 @@
-//! The seeded options of runs over knet.
+//! Derives the options of the profile `links` from a seed, and converts other runs to the knet transport.
 
 use evensong_core::knet::{Overhead, Policy, FRAME_MAX};
 use evensong_core::time::Span;
@@ -26,7 +26,8 @@ pub fn over_knet(mut options: Options, knet: KnetOptions) -> Options {
     Options { knet: Some(knet), link, multicast: false, frame_size: FRAME_MAX as u32, ..options }
 }
 
-/// The options of a run of [`Profile::Links`]. The load is light, so that its events span many ping timeouts.
+/// The options of a run of [`Profile::Links`]. The load is light, so that the event limit allows for many ping
+/// timeouts.
 pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let rng = &mut Rng::new(seed, 20);
     let nodes = nodes.unwrap_or(rng.pick(&[2, 2, 2, 2, 3, 3, 3, 3, 4, 5]));
@@ -49,7 +50,7 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
         options.link.held_up = options.link.held_up.min(3 * MILLI);
         (options.link.loss, options.link.damage) = (0, 0);
     }
-    // A replay would reach a later ring with the same id.
+    // A host that loses its ring sequence number can reuse a ring id, and that ring would accept replayed frames.
     if knet.faults.contains(&LinkFault::Replay) {
         options.wiped = 0;
     }
@@ -73,7 +74,7 @@ fn draw_knet(rng: &mut Rng, token: u64) -> KnetOptions {
     }
     rng.shuffle(&mut kinds);
     kinds.truncate(1 + rng.index(kinds.len()));
-    // A redundant run requires every datagram to open, but a queue can hold one until its key has been dropped.
+    // In a redundant run every datagram must decrypt, but congestion can delay one until its key has been dropped.
     if redundant && kinds.iter().any(|kind| matches!(kind, Rekey | RekeyEach)) {
         kinds.retain(|kind| *kind != Congestion);
     }

@@ -1,4 +1,4 @@
-//! One daemon's transport: drives the engine as `net::knet` does in the real daemon.
+//! The knet transport of one simulated daemon. It drives the real protocol engine as `net::knet` does in the daemon.
 
 use std::cmp::Reverse;
 use std::collections::VecDeque;
@@ -24,32 +24,32 @@ use crate::rng::Rng;
 pub struct Endpoint {
     /// The protocol.
     pub engine: Engine,
-    /// Datagrams that no key opened.
+    /// The number of datagrams that no key could decrypt.
     pub unreadable: u64,
     /// Switches to a key that not all members had confirmed.
     pub unconfirmed: u64,
     keys: Keyring<SimKey>,
     session: Session<SimKey>,
-    /// The source of salts, and the one that the node waits for.
+    /// The generator of salts for session keys, and a new salt that the node has not received yet.
     salts: Rng,
     salt: Option<Salt>,
     fresh_salts: bool,
-    /// The keys and counters of the batches that the checker has not seen.
+    /// The session key and nonce range of each sent batch that the nonce checker has not yet recorded.
     pub(crate) reservations: Vec<(SimSessionKey, Range<u64>)>,
     opener: Opener<SimKey>,
-    /// Not yet given to the node.
+    /// Phases of a key rotation that are not yet reported to the node.
     phases: VecDeque<CryptoPhase>,
     token_timeout: Span,
     host: usize,
     node: NodeId,
     paths: Vec<Path>,
     data: VecDeque<(NodeId, Datagram)>,
-    /// The payload size that the node was last told.
+    /// The datagram payload size that was last reported to the node.
     payload: Option<u32>,
     failover: bool,
 }
 
-/// What a host's files say about knet.
+/// A host's knet settings and key, as read from its files.
 pub(crate) struct Configuration {
     pub settings: Settings,
     pub key: SimKey,
@@ -97,7 +97,7 @@ impl Endpoint {
         self.engine.reconfigure(Settings { overhead: self.keys.active().overhead(), ..settings }, now);
     }
 
-    /// The members have reached a phase. The step that follows is taken at the next tick.
+    /// Records that all members have reached a phase of a key rotation. The next step follows at the next tick.
     pub(crate) fn confirm(&mut self, phase: CryptoPhase, now: Instant) {
         self.keys.confirm(phase, now);
     }
@@ -107,7 +107,8 @@ impl Endpoint {
         self.session.is_in_use(&self.engine, &self.keys)
     }
 
-    /// `capable`: this daemon stands for a release that has session keys.
+    /// Applies a step of the session key protocol. `capable` is false if the daemon emulates a release without session
+    /// keys.
     pub(crate) fn step_session(&mut self, step: SessionStep, capable: bool) {
         if step == SessionStep::End && capable {
             self.salt = Some(std::array::from_fn(|_| if self.fresh_salts { self.salts.below(256) as u8 } else { 0 }));
@@ -154,13 +155,13 @@ impl Endpoint {
         }
     }
 
-    /// The datagrams in which the sentinel sends a frame, one for each link.
+    /// Builds the datagrams, one per link, for a frame from the daemon's [sentinel](crate::sentinel).
     pub(crate) fn seal_detached(&self, frame: &[u8]) -> Vec<Bytes> {
         let (header, links) = (Data::DETACHED.header(self.node), &self.engine.settings().links);
         links.iter().map(|link| Datagram::new(self.host, link.number.0, &header, frame, self.keys.active()).0).collect()
     }
 
-    /// The frame that a datagram completes.
+    /// Handles a received datagram, and returns the frame if the datagram completes one.
     pub(crate) fn receive(
         &mut self,
         datagram: &Datagram,
@@ -199,7 +200,7 @@ impl Endpoint {
         }
     }
 
-    /// The next input for the node: a salt, progress in a key rotation, or a new size of the largest unfragmented frame.
+    /// The next input for the node: a salt, progress in a key rotation, or a new maximum size of unfragmented frames.
     pub(crate) fn poll_input(&mut self) -> Option<Input> {
         let salt = self.salt.take().map(Box::new).map(Input::Salt);
         salt.or_else(|| self.phases.pop_front().map(Input::Crypto)).or_else(|| {

@@ -28,7 +28,7 @@ pub struct Lane {
 pub struct Congestion {
     /// When it begins to fill.
     pub from: u64,
-    /// The nanoseconds that this takes.
+    /// The nanoseconds that it takes to fill.
     pub ramp: u64,
     /// The delay of the full queue.
     pub delay: u64,
@@ -81,7 +81,7 @@ impl Fabric {
         }
     }
 
-    /// Whether a datagram exceeds the MTU of its sender's interface, and that MTU.
+    /// The MTU of the sender's interface, if the datagram exceeds it.
     pub(super) fn refuses(&self, datagram: &Datagram) -> Option<u32> {
         let mtu = self.interfaces[datagram.sender()][datagram.link()];
         (datagram.size(self.links[datagram.link()].ipv6) > mtu).then_some(mtu)
@@ -106,7 +106,8 @@ impl Fabric {
         self.lanes[a][b][link].impaired_until().max(self.lanes[b][a][link].impaired_until())
     }
 
-    /// Ends loss and congestion on a link between two hosts. Cuts and black holes end too if `repair`, or else become permanent.
+    /// Ends loss and congestion on a link between two hosts. Cuts and MTU black holes end too if `repair` is set, and
+    /// otherwise become permanent.
     pub(super) fn freeze(&mut self, a: usize, b: usize, link: usize, repair: bool, now: u64) {
         for (from, to) in [(a, b), (b, a)] {
             let lane = &mut self.lanes[from][to][link];

@@ -1,4 +1,4 @@
-//! Faults of single links, replayed traffic, quick restarts, reloads and key rotations.
+//! Injects knet faults: failures of single links, replayed traffic, quick restarts, reloads and key rotations.
 
 use evensong_core::knet::wire::{Body, Packet};
 use evensong_core::knet::LINKS_MAX;
@@ -6,7 +6,7 @@ use evensong_core::knet::LINKS_MAX;
 use super::draw::{OVERHEADS, PRIORITIES};
 use super::fabric::{Congestion, Lane};
 use super::{Datagram, Fabric, Knet, KnetOptions, Rollout, SimKey};
-use crate::lists::READS_WITHIN;
+use crate::nodelist::READS_WITHIN;
 use crate::queue::Event;
 use crate::rng::Rng;
 use crate::world::World;
@@ -24,7 +24,7 @@ pub enum LinkFault {
     Flap,
     /// A link loses 5 to 90 % of its datagrams.
     Loss,
-    /// Other traffic fills a queue of a link, gradually or at once, until it holds up to a token timeout.
+    /// Other traffic fills a link's queue, gradually or at once, until the delay is up to one token timeout.
     Congestion,
     /// A link silently drops packets above some size, which may be less than the minimum MTU.
     BlackHole,
@@ -66,7 +66,7 @@ impl Scope {
 /// A planned link fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkEvent {
-    /// One of a kind that is drawn then; the next follows.
+    /// Injects a fault of a random kind, and schedules the next one.
     Random,
     /// A cut for this many nanoseconds.
     Cut(Scope, u64),
@@ -93,7 +93,7 @@ impl Injector {
         Injector { faults: 0, rng: Rng::new(seed, 22), added: [0; LINKS_MAX], recorded: Vec::new() }
     }
 
-    /// Sees a datagram on its way to a host.
+    /// Adds a datagram to the sample for replays, one time in eight.
     pub(crate) fn record(&mut self, to: usize, datagram: &Datagram) {
         if self.rng.one_in(8) {
             if self.recorded.len() == RECORDED {
@@ -103,8 +103,9 @@ impl Injector {
         }
     }
 
-    /// A host's sequence numbers start again. Its old fragments in knet's envelope are not replayed, because that gives
-    /// a receiver no way to tell them from those of a new frame with the same number. Those of a session are.
+    /// Discards a restarted host's recorded fragments that use knet's own packet format. Its sequence numbers start
+    /// again, and in that format a receiver cannot tell old fragments from new ones with the same number. Fragments
+    /// sealed with session keys are still replayed.
     pub(crate) fn on_start(&mut self, host: usize) {
         self.recorded.retain(|(_, datagram)| {
             let body = Packet::decode(SimKey::peek(datagram.sealed())).map(|packet| packet.body);
@@ -141,7 +142,7 @@ impl Injector {
     }
 }
 
-/// What a fault can change.
+/// The state that a fault can change.
 struct Injection<'a> {
     world: &'a mut World,
     file: &'a mut KnetOptions,
@@ -233,7 +234,7 @@ impl Injection<'_> {
             if self.may_fail(from, to, link) {
                 let lane = &mut self.fabric.lanes[from][to][link];
                 change(lane);
-                if self.world.trace.speaks() {
+                if self.world.trace.is_enabled() {
                     let ids = &self.world.options.ids;
                     self.world.note(&format!("link {link} from {} to {}: {lane:?}", ids[from], ids[to]));
                 }
@@ -241,7 +242,8 @@ impl Injection<'_> {
         }
     }
 
-    /// In a redundant run, another link must have worked for a token timeout, which is enough for it to come up.
+    /// Whether a link may fail. In a redundant run, another link must have worked for a token timeout, which is enough
+    /// for it to come up.
     fn may_fail(&self, a: usize, b: usize, link: usize) -> bool {
         let works = |other: usize| {
             let since = self.fabric.impaired_until(a, b, other).max(self.injector.added[other]);
@@ -250,7 +252,7 @@ impl Injection<'_> {
         !self.file.redundant || self.file.configured().any(|other| other != link && works(other))
     }
 
-    /// Rotations overlap only in a run whose membership may change.
+    /// Starts a key rotation. In a redundant run, whose membership must not change, the previous rotation must be over.
     fn rekey(&mut self, kind: LinkFault) {
         if self.file.redundant
             && (self.world.now <= self.rollout.ends_at() || self.rollout.unfinished(self.world).is_some())
@@ -261,7 +263,7 @@ impl Injection<'_> {
         self.rollout.generate(rng.pick(&OVERHEADS));
         match kind {
             LinkFault::Rekey => self.rollout.all_at_once(self.world),
-            // The longest gap leaves a margin for fast clocks within the 30 s that are documented.
+            // All nodes must reload within the documented 30 s of each other; 28 s leaves a margin for fast clocks.
             _ => self.rollout.one_by_one(self.world, rng.pick(&[1, 1, 3, 3, 10, 28]) * 1000 * MILLI),
         }
     }

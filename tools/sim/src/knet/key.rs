@@ -1,4 +1,5 @@
-//! A key without cryptography: it has the size of a real one, and opens only what it sealed.
+//! Simulated knet keys, without cryptography. Sealing a packet adds as many bytes as real encryption does, and a key
+//! opens only the packets that it sealed.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
@@ -9,8 +10,8 @@ use evensong_core::knet::{Overhead, PacketKey, Rejected};
 use evensong_core::output::Salt;
 use evensong_proto::ids::NodeId;
 
-/// All overhead precedes the packet: the key's id, then zeros. Its first byte is no knet version, so the engine of a
-/// node that accepts clear text rejects it.
+/// A cluster key. The added bytes all precede the packet: a marker, their count, the key's id, and zeros. The marker is
+/// not a valid knet version, so a node that accepts clear text rejects a sealed packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SimKey {
     id: u32,
@@ -18,7 +19,7 @@ pub struct SimKey {
 }
 
 impl SimKey {
-    /// Clear text is the same key whatever its `id`.
+    /// Creates a key. All keys without overhead stand for clear text and are equal, whatever their `id`.
     pub fn new(id: u32, overhead: Overhead) -> SimKey {
         SimKey { id: if overhead == Overhead::NONE { 0 } else { id }, overhead }
     }
@@ -28,7 +29,7 @@ impl SimKey {
         [0xff, added, a, b, c, d]
     }
 
-    /// The packet in the envelope of any key.
+    /// Returns the packet inside a datagram, whichever key sealed it.
     pub(super) fn peek(datagram: &[u8]) -> &[u8] {
         match datagram {
             [0xff, added, ..] => &datagram[usize::from(*added)..],
@@ -37,7 +38,8 @@ impl SimKey {
     }
 }
 
-/// The inputs of a key derivation. Packets stay readable, and the tag is a hash of these and the nonce.
+/// A session key, represented by the inputs of its derivation. Packets stay readable, and the tag is a hash of these
+/// inputs and the nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SimSessionKey {
     /// The id of the cluster key.
@@ -51,7 +53,7 @@ pub struct SimSessionKey {
 }
 
 impl SessionKey for SimSessionKey {
-    /// Small enough that runs pass through many phases.
+    /// Small enough that a run derives many successive keys.
     const PHASE_BITS: u32 = 8;
 
     fn seal(&self, nonce: [u8; NONCE], _: &mut [u8]) -> [u8; TAG] {

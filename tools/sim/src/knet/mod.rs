@@ -1,7 +1,7 @@
-//! Runs over knet: each daemon has the real protocol engine between its node and the network.
+//! Simulation of the knet transport. Each daemon has the real knet protocol engine between its node and the network.
 //!
 //! A datagram passes the [`Fabric`], where single links fail, and then the [network](crate::network), whose faults and
-//! bandwidth apply to all links of a host. A key is modelled by its size and an id.
+//! bandwidth apply to all links of a host. Nothing is really encrypted: a key is modelled by its overhead and an id.
 
 mod blame;
 mod datagram;
@@ -29,7 +29,7 @@ pub use rollout::{KeyEvent, Rollout};
 
 use crate::check::links::Failover;
 
-/// What a world has in addition when it runs over knet.
+/// The additional simulator state of a run over knet.
 #[derive(Debug)]
 pub struct Knet {
     /// The configuration file, as edited so far.
@@ -40,14 +40,14 @@ pub struct Knet {
     pub injector: Injector,
     /// The key files.
     pub rollout: Rollout,
-    /// Watches the membership.
+    /// Checks that link faults do not change the membership.
     pub failover: Failover,
-    /// Watches the session keys.
+    /// Checks that no nonce is reused under a session key.
     pub nonces: Nonces,
 }
 
 impl Knet {
-    /// All links work.
+    /// Creates the state with all links working.
     pub fn new(options: &KnetOptions, hosts: usize, seed: u64) -> Knet {
         Knet {
             file: options.clone(),

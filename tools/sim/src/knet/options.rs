@@ -16,7 +16,7 @@ const DAY: Span = Span::from_millis(86_400_000);
 /// One link number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkSpec {
-    /// Whether the file lists it.
+    /// Whether the configuration file lists it.
     pub configured: bool,
     /// `knet_link_priority`.
     pub priority: u8,
@@ -45,7 +45,7 @@ pub struct KnetOptions {
     pub links: [LinkSpec; LINKS_MAX],
     /// `link_mode`.
     pub policy: Policy,
-    /// What the first key adds.
+    /// The bytes that the initial key adds to each packet.
     pub overhead: Overhead,
     /// `knet_pong_count`; the ping timers follow from it and the token timeout.
     pub pong_count: u32,
@@ -59,7 +59,8 @@ pub struct KnetOptions {
     pub fault_every: u64,
     /// Every pair of hosts keeps a working link and nothing else fails, so the membership must not change.
     pub redundant: bool,
-    /// The one host that draws the same salts as in the run without this option. Nothing else differs between the runs.
+    /// Models a host that is restored from a snapshot: it generates the same session key salts as in the run without
+    /// this option, while the other hosts generate new ones. Nothing else differs between the two runs.
     pub reverted: Option<usize>,
 }
 

@@ -6,7 +6,7 @@ use evensong_proto::ids::ClientId;
 use evensong_proto::{cfg, Request, Service};
 
 use super::SimKey;
-use crate::lists::READS_WITHIN;
+use crate::nodelist::READS_WITHIN;
 use crate::queue::Event;
 use crate::rng::Rng;
 use crate::submission::Requests;
@@ -24,7 +24,7 @@ pub enum KeyEvent {
     Signal,
     /// `corosync-cfgtool -R`: all members of its ring reload.
     Request,
-    /// The daemon of this life has read its files for such a request.
+    /// The daemon with this incarnation has read its files in response to such a request.
     Read(u32),
 }
 
@@ -85,7 +85,7 @@ impl Rollout {
         }
     }
 
-    /// A node that still sends with or accepts another key than the latest.
+    /// Describes a node that still sends with or accepts an older key; `None` if the rotation is complete.
     pub fn unfinished(&self, world: &World) -> Option<String> {
         world.hosts.iter().find_map(|host| {
             let keys = host.daemon.as_ref()?.knet.as_ref()?.keys();
@@ -94,7 +94,7 @@ impl Rollout {
         })
     }
 
-    /// A node has asked its daemon to read the files.
+    /// Schedules the reading of the files after a node has requested a reload.
     pub(crate) fn on_reload(world: &mut World, host: usize) {
         let Some(knet) = &mut world.knet else { return };
         let at = world.now + knet.rollout.rng.below(READS_WITHIN);
@@ -107,7 +107,7 @@ impl Rollout {
         match event {
             KeyEvent::Write => knet.rollout.files[host] = knet.rollout.latest,
             _ if world.hosts[host].busy_until > world.now => {
-                world.queue.push(world.hosts[host].next_look(world.now), Event::Key { host, event });
+                world.queue.push(world.hosts[host].next_poll(world.now), Event::Key { host, event });
             }
             KeyEvent::Signal => world.reread(host),
             KeyEvent::Request => {

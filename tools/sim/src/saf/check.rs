@@ -9,7 +9,7 @@ use crate::check::{wrong, Checked, Property};
 /// An event or message: the program that sent it, and its number there.
 pub type Item = (u32, u32);
 
-/// A program believes that it holds the lock.
+/// A program that believes that it holds the lock.
 #[derive(Clone, Copy, Debug)]
 pub struct Holder {
     pub exclusive: bool,
@@ -45,12 +45,12 @@ impl Received {
 
 #[derive(Debug, Default)]
 pub struct Observations {
-    /// The contents that go with each history.
+    /// The hash of the replicated state for each hash of the operation history. Equal histories must give equal state.
     replicas: BTreeMap<u64, u64>,
     /// By program.
     holders: BTreeMap<usize, Holder>,
     events: BTreeMap<usize, Received>,
-    /// By host and life: a node that crashes in isolation forgets what it has consumed.
+    /// By host and daemon incarnation, because a node that crashes in isolation forgets which messages it has consumed.
     messages: BTreeMap<(usize, u32), Received>,
 }
 
@@ -89,10 +89,10 @@ impl Observations {
 
     /// Any two subscribers got their common events in the same order.
     pub fn check_event_order(&self) -> Checked {
-        for (one, ours) in &self.events {
-            for (other, theirs) in self.events.range(..*one) {
-                let common = ours.ordered.iter().filter(|item| theirs.all.contains(*item));
-                if !common.eq(theirs.ordered.iter().filter(|item| ours.all.contains(*item))) {
+        for (one, first) in &self.events {
+            for (other, second) in self.events.range(..*one) {
+                let common = first.ordered.iter().filter(|item| second.all.contains(*item));
+                if !common.eq(second.ordered.iter().filter(|item| first.all.contains(*item))) {
                     let text = format!("programs {one} and {other} got events in different orders");
                     return wrong(Property::DeliveryOrder, text);
                 }

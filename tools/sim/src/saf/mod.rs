@@ -1,4 +1,5 @@
-//! The profile `saf`: programs that use the SA Forum services through crashes, partitions and merges.
+//! The profile `saf`, in which clients ("programs") use the SA Forum checkpoint, event, lock and message services
+//! during crashes, partitions and merges.
 
 mod check;
 mod program;
@@ -98,7 +99,7 @@ impl Programs {
         }
     }
 
-    /// Checks and notes a quorum verdict of a host.
+    /// Checks and records a host's quorum notification.
     pub fn on_verdict(&mut self, host: usize, event: &ControlEvent, checker: &mut Checker) -> Checked {
         checker.on_quorum(host, event)?;
         if !self.all.is_empty() && checker.is_quorate(host) {

@@ -1,5 +1,5 @@
-//! A program that uses all SA Forum services at random. All programs share a channel and a lock, and each host has
-//! a queue. Other objects come and go only to vary the replicas.
+//! A simulated client that uses all SA Forum services at random. All clients share one event channel and one lock, and
+//! each host has a message queue. Other objects are created and deleted only to vary the replicated state.
 
 use evensong_proto::saf::evt::{Delivery, EventRef};
 use evensong_proto::saf::lck::LockStatus;
@@ -80,7 +80,7 @@ impl Program {
         }
     }
 
-    /// What it still waits for.
+    /// Describes the replies and events that it still waits for, if any.
     pub fn missing(&self) -> Option<String> {
         let Program { index, unanswered, unechoed, .. } = self;
         (!unanswered.is_empty() || *unechoed > 0)

@@ -1,4 +1,5 @@
-//! The seeded load profiles: link capacities, programs and reader limits.
+//! Derives the options of the load profiles from a seed: link capacities, sending and reading programs, and backlog
+//! limits.
 
 use evensong_core::config::ReaderLimits;
 use evensong_core::time::Span;
@@ -37,7 +38,7 @@ pub(crate) fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options
     options.link.delay = rng.pick(&[50, 100, 200, 1000]) * 1000;
     options.link.jitter = rng.pick(&[0, 10, 100]) * 1000;
     add_shapes(rng, &mut options, mbit);
-    // What is in flight does not shrink with the limits, so the slack must cover it.
+    // The data in flight does not shrink with the backlog limits, so the slack must cover it.
     let senders = options.programs.iter().filter(|spec| spec.rate > 0);
     let slack = 4 * KIB * mbit + senders.map(|spec| 4 * (u64::from(spec.size) + 32 * KIB)).sum::<u64>();
     let soft = rng.pick(&[128, 512, 2048]) * KIB;
@@ -148,7 +149,7 @@ fn add_shapes(rng: &mut Rng, options: &mut Options, mbit: u64) {
     }
     let nodes = options.ids.len();
     for _ in 0..rng.pick(&[0, 0, 1, 3]) {
-        // Fast links use up the events of a run sooner.
+        // Fast links reach the run's event limit sooner, so the change comes earlier.
         let at = Spec::START + rng.below(DURATION * 50 / mbit.max(50));
         let shape = Shape { mbit: rng.pick(&[10, 100, mbit]), ..shape };
         options.shapes.push(Reshape { at, host: rng.one_in(2).then(|| rng.index(nodes)), side, shape });

@@ -1,4 +1,5 @@
-//! Programs with a set rate, message size and reading speed, served as the daemon serves its clients.
+//! The workload: cpg and evs clients ("programs") with a set send rate, message size and reading speed. They are served
+//! as the real daemon serves its clients, so they exercise flow control.
 
 mod draw;
 mod program;
@@ -26,26 +27,26 @@ pub struct Workload {
 }
 
 impl Workload {
-    /// Programs that have not connected yet.
+    /// Creates the programs, which are not connected yet.
     pub fn new(options: &Options) -> Workload {
         let programs = options.programs.iter().map(|spec| Program::new(*spec, options.readers)).collect();
         let hosts = options.ids.len();
         Workload { programs, origins: Vec::new(), wake_at: vec![NEVER; hosts], first: vec![0; hosts] }
     }
 
-    /// A node accepts a program's message, which has this number in the run.
+    /// Records that a node accepted a program's message, which has this number in the run.
     pub(crate) fn accept(&mut self, program: usize, number: u64, now: u64) {
         self.origins.resize(number as usize, None);
         self.origins.push(Some((program, self.programs[program].accepted(now))));
     }
 
-    /// A node disconnects a program.
+    /// Records that a node disconnected a program.
     pub(crate) fn evict(&mut self, program: usize) -> &Program {
         self.programs[program].evicted = true;
         &self.programs[program]
     }
 
-    /// A node delivers a message to a program.
+    /// Records that a node delivered a message to a program.
     pub(crate) fn deliver(&mut self, program: usize, bytes: &[u8], now: u64) {
         let origin = Content::number(bytes).and_then(|number| *self.origins.get(number as usize)?);
         if let Some((sender, offered)) = origin {

@@ -1,4 +1,4 @@
-//! What a program does, and what it has achieved.
+//! One client ("program") of the workload: its sending and reading behaviour, its state and its statistics.
 
 use std::fmt;
 
@@ -46,7 +46,7 @@ pub struct Spec {
     pub in_callback: bool,
     /// Time that it spends on each message that it reads.
     pub read_time: u64,
-    /// From when until when it does not read.
+    /// The start and end of a period in which it does not read.
     pub stall: (u64, u64),
     /// When and how it ends.
     pub end: Option<(u64, End)>,
@@ -76,7 +76,7 @@ impl Spec {
     }
 }
 
-/// What a program has achieved, over all its connections.
+/// A program's statistics, over all its connections.
 #[derive(Clone, Debug, Default)]
 pub struct Stats {
     /// Messages that the daemon accepted.
@@ -85,9 +85,9 @@ pub struct Stats {
     pub received: u64,
     /// Its largest backlog from other senders, in bytes.
     pub peak_backlog: u64,
-    /// Whether it was ever blocked.
+    /// Whether backpressure from a slow reader ever blocked it.
     pub blocked: bool,
-    /// Whether it was ever paced.
+    /// Whether it was ever delayed briefly so that a fast reader could catch up.
     pub paced: bool,
     /// For each delivery of its messages to any program, the nanoseconds since it first tried to send.
     pub latencies: Vec<u64>,
@@ -106,11 +106,11 @@ impl Stats {
 pub struct Program {
     /// Its behaviour.
     pub spec: Spec,
-    /// What it has achieved.
+    /// Its statistics.
     pub stats: Stats,
-    /// What it has not read.
+    /// Its unread messages.
     pub unread: Unread,
-    /// What its next message waits for.
+    /// Why flow control delays its next message, if it does.
     pub wait: Option<Wait>,
     /// The daemon has disconnected it.
     pub evicted: bool,
@@ -120,7 +120,7 @@ pub struct Program {
     pub returned_at: u64,
     /// When its backlog was last large enough to block senders.
     pub over_at: u64,
-    /// When it was last too small for that.
+    /// When its backlog was last too small to block senders.
     pub under_at: u64,
     /// It was behind when the daemon last measured it.
     pub(super) watched: bool,
@@ -140,7 +140,7 @@ impl Program {
         Program { spec, limits, unread: Unread::new((limits.soft / 16).min(4 << 20)), ..Program::default() }
     }
 
-    /// It has a new connection.
+    /// Resets the program for a new connection, but keeps its statistics.
     pub(crate) fn attach(&mut self, client: usize, now: u64) {
         let (stats, due) = (std::mem::take(&mut self.stats), self.spec.start.max(now));
         *self = Program { client: Some(client), stats, due, ..Program::new(self.spec, self.limits) };
@@ -154,7 +154,7 @@ impl Program {
         })
     }
 
-    /// A message is delivered to it.
+    /// Queues a delivered message, and reads it at once if the program is able to.
     pub(super) fn receive(&mut self, len: u64, own: bool, now: u64) {
         if self.evicted {
             return;
@@ -173,7 +173,7 @@ impl Program {
         self.stats.peak_backlog = self.stats.peak_backlog.max(self.unread.foreign());
     }
 
-    /// Reads what it has had time for, or `everything`.
+    /// Reads the messages that it has had time for, or all of them if `everything` is set.
     pub(super) fn read(&mut self, now: u64, everything: bool) {
         let Spec { stall: (from, until), in_callback, start, read_time, .. } = self.spec;
         if (from..until).contains(&now) || (in_callback && now >= start && self.due().is_some()) {
@@ -190,7 +190,7 @@ impl Program {
         }
     }
 
-    /// The daemon leaves its message waiting.
+    /// Records that flow control delays its message.
     pub(super) fn waits(&mut self, wait: Wait, now: u64) {
         self.offered.get_or_insert(now);
         self.wait = Some(wait);
@@ -217,7 +217,7 @@ impl Program {
         times.take((self.spec.count - self.stats.sent).min(most.into()) as usize).take_while(|due| *due <= now).count()
     }
 
-    /// When the message is due that follows one that was `due` and is accepted `now`.
+    /// When the next message is due, if the previous one was due at `due` and is accepted `now`.
     fn due_after(&self, due: u64, now: u64) -> u64 {
         // Even a flood takes time: 200 ns per call and 1 ns per byte, and it is at most 2 ms ahead of the daemon.
         let gap = (1_000_000_000 / self.spec.rate).max(200 + u64::from(self.spec.size));

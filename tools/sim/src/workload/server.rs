@@ -1,5 +1,5 @@
-//! One iteration of a daemon's event loop over the programs of its host: report the readers that are behind, then
-//! offer the senders' messages to the node's flow control.
+//! Simulates one iteration of a daemon's event loop for the workload clients ("programs") of its host. A *pass* visits
+//! each client once: it reports the client's backlog to the node, and offers its messages to the node's flow control.
 
 use evensong_core::input::Input;
 use evensong_core::submit::{Admission, Decision, Wait};
@@ -11,15 +11,16 @@ use crate::queue::Event;
 use crate::submission::{Envelope, Requests};
 use crate::world::World;
 
-/// Least time between two iterations that only programs cause, in nanoseconds.
+/// The minimum time between two iterations that clients trigger, in nanoseconds.
 const BATCH: u64 = 20_000;
-/// Time between two polls of a waiting sender or a reader that is behind, and of a reader that is urgent.
+/// The polling interval for a waiting sender or a reader with a backlog, and the shorter one for a reader that senders
+/// or the token are waiting for.
 const POLL: u64 = 1_000_000;
 const POLL_URGENT: u64 = 150_000;
 /// Most messages and bytes of one client in a pass.
 const PASS_MESSAGES: u32 = 128;
 const PASS_BYTES: u32 = 128 * 1024;
-/// As in the native dialect, messages below this size form bursts of up to `BURST_BYTES`.
+/// As in evensong's own IPC protocol, messages below this size are batched into bursts of up to `BURST_BYTES`.
 const BURST_BELOW: u32 = 4096;
 const BURST_BYTES: u32 = 16 * 1024;
 
@@ -30,7 +31,7 @@ pub(crate) struct Server<'a> {
 }
 
 impl Server<'_> {
-    /// Does what is due, and plans the next iteration.
+    /// Serves a host's clients, and schedules the next iteration.
     pub fn run(world: &mut World, host: usize) {
         if !world.workload.programs.is_empty() {
             Server { world, host }.serve();
@@ -40,11 +41,12 @@ impl Server<'_> {
     fn serve(&mut self) {
         let (host, programs) = (&self.world.hosts[self.host], self.world.workload.programs.len());
         if host.busy_until > self.world.now + host.slow {
-            return self.wake_at(host.next_look(self.world.now));
+            return self.wake_at(host.next_poll(self.world.now));
         }
         let capable = host.is_capable();
         loop {
-            // The order is fixed, which is the worst case for the scheduler. Hosts without one rotate instead.
+            // A fixed order is the worst case for the node's scheduler. Hosts that emulate a daemon without that
+            // scheduler rotate the order instead.
             let first = self.world.workload.first[self.host];
             let (mut active, mut accepted) = (0, false);
             for index in (first..programs).chain(0..first) {

@@ -17,12 +17,12 @@ pub struct Unread {
 }
 
 impl Unread {
-    /// With an event queue that is full from `capacity` bytes.
+    /// Creates the state for an event queue that is full above `capacity` bytes.
     pub fn new(capacity: u64) -> Unread {
         Unread { capacity, level: ReaderLevel { free: u64::MAX, ..ReaderLevel::default() }, ..Unread::default() }
     }
 
-    /// What the daemon would measure.
+    /// The backlog statistics that the daemon would report to its node.
     pub fn level(&self) -> ReaderLevel {
         self.level
     }
@@ -37,12 +37,12 @@ impl Unread {
         self.messages.is_empty()
     }
 
-    /// The reader has sent a message that will come back to it.
+    /// Records that the reader has sent a message, which will also be delivered to it.
     pub fn expect(&mut self, len: u64) {
         self.level.in_flight += len;
     }
 
-    /// A message is delivered.
+    /// Appends a delivered message.
     pub fn push(&mut self, len: u64, own: bool) {
         self.messages.push_back((len, own));
         self.level.backlog += len;
@@ -53,7 +53,7 @@ impl Unread {
         self.refill();
     }
 
-    /// The oldest message is read.
+    /// Removes the oldest message, which the client has read.
     pub fn pop(&mut self) {
         let Some((len, _)) = self.messages.pop_front() else { return };
         self.queued -= 1;

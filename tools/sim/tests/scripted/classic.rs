@@ -1,5 +1,5 @@
-//! One bad node in a ring that runs the classic membership protocol. Such a ring aims at corosync's behaviour, so each
-//! fault is also applied to a ring of stand-ins for corosync.
+//! One bad node in a ring that runs the classic Totem membership protocol instead of fast membership. Such a ring
+//! should behave like corosync, so each fault is also applied to a ring whose nodes all emulate corosync.
 
 use evensong_contract::Transport;
 use evensong_sim::knet::{over_knet, KnetOptions};
@@ -15,9 +15,9 @@ const STEP_MS: u64 = 20;
 /// The hosts that run corosync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Corosync {
-    /// The hosts have `fast_membership: no` instead.
+    /// No host does. All have `fast_membership: no` instead.
     Nowhere,
-    /// The one that follows the bad host by this number.
+    /// The host at this offset from the bad host.
     After(usize),
     Everywhere,
 }
@@ -40,7 +40,7 @@ struct Cost {
     runs: u64,
     /// The runs in which they did not stay together.
     separations: u64,
-    /// The time with the fault, and the part of it in which one of them had delivered nothing for half a second.
+    /// The time with the fault, and the part of it in which some healthy node had delivered nothing for half a second.
     total_ms: u64,
     stalled_ms: u64,
 }
@@ -97,11 +97,11 @@ impl Case {
     }
 
     /// Applies a fault for six times `token` + `consensus`, adds what it costs, and checks that the ring recovers.
-    fn suffer(self, fault: &impl Fn(Case, &mut Scenario), cost: &mut Cost) {
+    fn measure_fault(self, fault: &impl Fn(Case, &mut Scenario), cost: &mut Cost) {
         // The timers of real nodes do not expire together, so every node's clock has its own rate.
         let mut scenario = self.start_with(Options { drift: 10_000, ..self.options() });
         fault(self, &mut scenario);
-        // The auditor of the programs excuses stalls only during a cut. This one, from a host to itself, drops nothing.
+        // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
         scenario.world.network.set_cut(0, 0, true);
         let (mut last, mut together) = (vec![(0, 0); self.hosts], true);
         for now in (0..6 * recovery_ms(&scenario)).step_by(STEP_MS as usize) {
@@ -135,21 +135,21 @@ fn recovery_ms(scenario: &Scenario) -> u64 {
     (scenario.totem().token.0 + scenario.totem().consensus.0) / MILLI
 }
 
-/// Asserts that no mixture of daemons suffers more from a fault than corosync alone. Runs differ by chance, so the healthy
-/// nodes may part in one run of five more, and stall for a tenth of the time more.
+/// Asserts that a fault costs no mixture of daemons more than it costs corosync alone. Runs vary at random, so the
+/// healthy nodes may be separated in an additional 20 % of the runs, and stall for an additional 10 % of the time.
 fn assert_like_corosync(hosts: usize, seeds: u32, fault: impl Fn(Case, &mut Scenario)) {
     let mut worse = Vec::new();
     for knet in [false, true] {
         let cost_of = |corosync: Corosync| {
             let mut cost = Cost::default();
-            Case::all(hosts, seeds, corosync, knet).for_each(|case| case.suffer(&fault, &mut cost));
+            Case::all(hosts, seeds, corosync, knet).for_each(|case| case.measure_fault(&fault, &mut cost));
             cost
         };
-        let theirs = cost_of(Corosync::Everywhere);
-        for (mixture, ours) in MIXTURES.map(|mixture| (mixture, cost_of(mixture))) {
-            let text = format!("knet: {knet}, corosync {mixture:?}: {ours:?}, and on corosync alone {theirs:?}");
-            let parts_more = ours.separations > theirs.separations + ours.runs / 5;
-            worse.extend((parts_more || ours.stalled_ms > theirs.stalled_ms + ours.total_ms / 10).then_some(text));
+        let baseline = cost_of(Corosync::Everywhere);
+        for (mixture, mixed) in MIXTURES.map(|mixture| (mixture, cost_of(mixture))) {
+            let text = format!("knet: {knet}, corosync {mixture:?}: {mixed:?}, and on corosync alone {baseline:?}");
+            let separates_more = mixed.separations > baseline.separations + mixed.runs / 5;
+            worse.extend((separates_more || mixed.stalled_ms > baseline.stalled_ms + mixed.total_ms / 10).then_some(text));
         }
     }
     assert!(worse.is_empty(), "{worse:#?}");
@@ -187,7 +187,8 @@ fn a_cut_during_loss_on_all_links_costs_no_more_than_on_corosync() {
     });
 }
 
-/// On a leased ring, the port towards `slow` drops to 1 Mbit/s during a flood, and then nothing that they send arrives.
+/// With fast membership, the switch ports of the `slow` hosts drop to 1 Mbit/s during a flood, and then their outgoing
+/// packets are cut. They keep receiving old frames from the queue, but must still leave the ring in time.
 fn trickle(case: Case, slow: &[usize]) {
     let sender = (0..case.hosts).find(|host| !slow.contains(host)).expect("a majority is healthy");
     let port =

@@ -1,4 +1,5 @@
-//! Load on slow links. In every test the auditor also requires an unchanged membership and progress of all senders.
+//! Load on slow links. The flow-control checker also requires that all senders make progress and, unless a test clears
+//! `steady`, that the membership does not change. A *visit* is the frames that a node sends while it has the token.
 
 use evensong_sim::knet::{over_knet, KnetOptions};
 use evensong_sim::measure::Totals;
@@ -30,7 +31,7 @@ fn a_burst_on_slow_links_keeps_the_ring() {
     }
 }
 
-/// With corosync in the ring frames may have 64 KiB, and a visit of 17 would take 1.8 s.
+/// With corosync in the ring, frames may have 64 KiB, and sending 17 of them in one token visit would take 1.8 s.
 #[test]
 fn a_burst_of_large_knet_frames_on_slow_links_keeps_the_ring() {
     let programs = vec![Spec { count: 30, ..Spec::sender(1, 1, FLOOD, 100_000) }, Spec::reader(0, 1)];
@@ -59,7 +60,7 @@ fn knet_frames_beside_corosync_shrink_on_slow_and_lossy_paths() {
     }
 }
 
-/// The buffers hold only one frame of 64 KiB, and the queue none.
+/// The socket buffers hold only one frame of 64 KiB, and the switch queue holds none.
 #[test]
 fn small_socket_buffers_beside_corosync_do_not_enlarge_frames() {
     let mut links = all_links(Side::Port, 100, 64);
@@ -108,8 +109,8 @@ fn slowing_down(senders: usize, links: Reshape) -> Options {
     options
 }
 
-/// The same with a failure timeout that outlasts the queues. Promises wait in those queues too, and a node that
-/// receives only old frames cannot tell whether the others have removed it.
+/// Sets a failure timeout that is longer than the queueing delay. Lease renewals wait in those queues too, and a node
+/// that receives only old frames cannot tell whether the others have removed it.
 fn outlasting_the_queues(mut options: Options) -> Options {
     options.totem.failure_timeout = Some(120_000);
     options
@@ -125,7 +126,7 @@ fn default_timeouts_survive_a_sudden_drop_to_ten_megabits() {
     }
 }
 
-/// The sender's statuses wait behind its visit, and the others count their promises from its frames.
+/// The sender's status frames are queued behind its data, so the other members renew its lease from its data frames.
 #[test]
 fn a_short_failure_timeout_survives_a_sender_whose_link_slows_down_until_the_stall_limit() {
     for (mbit, knet, token, stays) in
@@ -256,7 +257,8 @@ fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
         let knet = |nodes: usize| over_knet(Options { plain_hosts: nodes, ..udpu.clone() }, KnetOptions::new(1));
         let [corosync, times @ ..] = [knet(Corosync::All.hosts()), knet(1), knet(0), udpu.clone()]
             .map(|options| repeated_burst_ms(&Scenario::loaded(options, 7000)));
-        // Over udpu corosync needs 2 s, and its visit is no reason for a larger one.
+        // With a short token timeout, udpu is not compared. corosync needs 2 s over udpu, so evensong has no reason to
+        // send more per visit there.
         let compared = &times[..if token < 3000 { 2 } else { 3 }];
         assert!(compared.iter().all(|ms| 2 * ms <= 3 * corosync), "{token}: {times:?} ms, corosync {corosync} ms");
     }
@@ -301,7 +303,8 @@ fn a_remembered_window_keeps_the_ring_on_a_link_that_has_slowed_down() {
     }
 }
 
-/// A flood opens the window at 1 Gbit/s. The links drop to 10 Mbit/s while the ring is nearly idle, and a burst follows.
+/// A flood opens the congestion window at 1 Gbit/s. The links drop to 10 Mbit/s while the ring is nearly idle, and a
+/// burst follows.
 #[test]
 fn a_window_from_before_a_pause_is_not_used_on_a_slower_link() {
     for (beside_corosync, most_ms) in [(false, 70.0), (true, 200.0)] {

@@ -1,4 +1,5 @@
-//! Nodes that need several ticks for what the ring delivers. The auditor checks order and virtual synchrony as always.
+//! Nodes that deliver slowly, so that they need several timer ticks for the messages that the ring has ordered. The
+//! checkers verify order and virtual synchrony as in every run.
 
 use evensong_core::time::Span;
 use evensong_sim::measure::Totals;

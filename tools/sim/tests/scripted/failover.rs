@@ -1,4 +1,5 @@
-//! The targets of fast membership, at 3 and 16 nodes, with the default failure timeout and with 1000 ms.
+//! Checks the targets of fast membership (`docs/FAILOVER.md`) at 3 and 16 nodes, with the default failure timeout and
+//! with 1000 ms.
 
 use evensong_sim::check::membership::Timeouts;
 use evensong_sim::failover::{options, Direction, NodeFault, Plan, Trial};
@@ -27,7 +28,7 @@ impl Case {
 
     fn options(self) -> Options {
         let mut options = options(self.nodes, self.setting);
-        // The rotations that follow each message would be most of a run.
+        // Otherwise the idle rotations after each message would be most of a run's events.
         options.totem.seqno_unchanged_const = Some(3);
         options
     }
@@ -41,7 +42,7 @@ impl Case {
         scenario.wait_for_one_ring(3000);
         scenario.run(2000);
         assert_eq!(
-            Timeouts::of(&scenario.totem()).expect("the scenario provides it").failure,
+            Timeouts::of(&scenario.totem()).expect("fast membership is on").failure,
             self.failure_ms() * MILLI
         );
         scenario
@@ -49,13 +50,13 @@ impl Case {
 
     /// Injects a fault under the checkers of the profile. Returns the percentage of a healthy node's messages that
     /// reached all healthy nodes within 0.5 s, the sum of the stalls in milliseconds, and whether a node was removed.
-    fn suffer(self, fault: NodeFault, ms: u64) -> (u64, u64, bool) {
+    fn measure_fault(self, fault: NodeFault, ms: u64) -> (u64, u64, bool) {
         let mut world = World::new(self.options(), 0);
         let mut trial =
-            Trial::prepare(&mut world, Plan::new(self.bad, fault, ms * MILLI)).expect("the scenario provides it");
+            Trial::prepare(&mut world, Plan::new(self.bad, fault, ms * MILLI)).expect("the ring forms");
         trial.inject();
         assert_eq!(trial.world.wrong, None, "{self:?}");
-        let service = trial.world.membership.service.as_ref().expect("the scenario provides it");
+        let service = trial.world.membership.service.as_ref().expect("the trial measures latencies");
         let stalls = service.stalls.iter().map(|stall| stall.end - stall.start).sum::<u64>();
         let (percent, stalls) = (service.percent_within(500 * MILLI), stalls + service.stall(trial.world.now));
         assert_eq!(trial.recover(), Ok(()), "{self:?}");
@@ -63,7 +64,7 @@ impl Case {
     }
 
     fn assert_service(self, fault: NodeFault, least: u64) {
-        let (percent, ..) = self.suffer(fault, 60_000);
+        let (percent, ..) = self.measure_fault(fault, 60_000);
         assert!(percent >= least, "{self:?}: {percent} % instead of {least} %");
     }
 }
@@ -104,14 +105,14 @@ fn a_second_silent_host_adds_only_its_delay() {
 fn a_node_that_is_cut_off_briefly_stays() {
     for case in Case::all() {
         let ms = if case.setting.is_some() { 400 } else { case.failure_ms() * 3 / 4 };
-        assert!(!case.suffer(NodeFault::Cut(Direction::Both), ms).2, "{case:?}");
+        assert!(!case.measure_fault(NodeFault::Cut(Direction::Both), ms).2, "{case:?}");
     }
 }
 
 #[test]
 fn a_stopped_daemon_stays() {
     for case in Case::all() {
-        assert!(!case.suffer(NodeFault::Stall, if case.nodes == 3 { 6000 } else { 12_000 }).2, "{case:?}");
+        assert!(!case.measure_fault(NodeFault::Stall, if case.nodes == 3 { 6000 } else { 12_000 }).2, "{case:?}");
     }
 }
 
@@ -120,12 +121,12 @@ const FLAP: NodeFault = NodeFault::Flap { off: 4000 * MILLI, on: 4000 * MILLI, d
 #[test]
 fn service_continues_while_a_node_flaps() {
     for case in Case::all() {
-        let (percent, ..) = case.suffer(FLAP, 300_000);
+        let (percent, ..) = case.measure_fault(FLAP, 300_000);
         assert!(percent >= if case.setting.is_some() { 90 } else { 80 }, "{case:?}: {percent} %");
     }
 }
 
-/// A ring that pauses between its rounds of status requests.
+/// A ring so large that its members pause between their rounds of status requests.
 const LARGE: Case = Case { nodes: 64, setting: None, bad: 1 };
 
 #[test]
@@ -138,8 +139,9 @@ fn a_large_ring_removes_a_node_that_flaps() {
     let is_member = |scenario: &Scenario| scenario.members(0).len() == LARGE.nodes;
     let (rings, mut flaps) = (scenario.rings(0), 0);
     while is_member(&scenario) {
-        // The token timeout passes in each outage, but the silent node explains that. The contract's 90 s scale with the
-        // setting, from a default of 6.6 s.
+        // Each outage exceeds the token timeout, but must not re-form the ring, because the silent node is known to be
+        // the cause. The contract removes such a node within 90 s at the default failure timeout of 6.6 s, and that
+        // limit scales with the setting.
         assert!(flaps * 8000 < 90_000_u64 * 30_000 / 6600 && scenario.rings(0) == rings, "after {flaps} outages");
         scenario.part(&[&[LARGE.bad]]);
         scenario.run(4000);
@@ -159,7 +161,7 @@ fn a_large_ring_survives_the_longest_documented_outage() {
         scenario.run(2000);
         let rings = scenario.rings(0);
         for parts in [vec![&hosts[1..2]], hosts.chunks(32).collect(), hosts.chunks(1).collect()] {
-            // A third outage would exhaust the stall budget of the lone node.
+            // A third outage would use up the isolated node's allowance of stalls (its stall budget), and remove it.
             for phase in [0, 53] {
                 scenario.part(&parts);
                 scenario.run(outage);
@@ -173,7 +175,7 @@ fn a_large_ring_survives_the_longest_documented_outage() {
 
 #[test]
 fn a_large_ring_removes_a_node_that_loses_30_percent() {
-    let (percent, _, removed) = LARGE.suffer(NodeFault::Loss(30, Direction::In), 60_000);
+    let (percent, _, removed) = LARGE.measure_fault(NodeFault::Loss(30, Direction::In), 60_000);
     assert!(percent >= 75, "{percent} %, removed: {removed}");
 }
 
@@ -190,23 +192,23 @@ fn service_continues_while_a_node_receives_nothing() {
 }
 
 #[test]
-fn a_lasting_fault_stalls_the_ring_for_half_of_90_seconds_in_ten_minutes() {
+fn a_lasting_fault_stalls_the_ring_for_at_most_45_seconds_in_ten_minutes() {
     for case in Case::all().filter(|case| case.nodes == 3) {
         for fault in [FLAP, NodeFault::Loss(80, Direction::Both), NodeFault::Loss(95, Direction::In)] {
-            let (_, stalls, _) = case.suffer(fault, 600_000);
+            let (_, stalls, _) = case.measure_fault(fault, 600_000);
             assert!(stalls <= 45_000, "{case:?}, {fault:?}: {stalls} ms");
         }
     }
 }
 
 #[test]
-fn a_node_whose_large_frames_reach_nobody_is_the_only_one_to_go() {
+fn only_the_node_whose_large_frames_are_lost_is_removed() {
     for case in Case::all().filter(|case| case.nodes == 3) {
         let mut options = case.options();
         (options.programs, options.steady) = (vec![Spec::sender(case.bad, 1, 5, 1000)], false);
         let mut scenario = Scenario::loaded(options, 500);
         let (rings, others) = (scenario.rings(2), if case.bad == 0 { [2, 3] } else { [1, 3] });
-        // The auditor of the programs excuses stalls only during a cut, and this one drops nothing.
+        // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
         scenario.world.network.set_cut(0, 0, true);
         (0..3).for_each(|host| scenario.world.network.link_mut(case.bad, host).long_late = Some((500, u64::MAX / 4)));
         scenario.wait_for_members(2, &others, 4000);
@@ -255,20 +257,22 @@ fn a_member_on_a_long_path_is_admitted_and_keeps_nobody_out() {
 
 #[test]
 fn seeds_that_once_failed() {
-    // A healthy node lost a conflict with the bad one.
+    // A healthy node and the bad node rejected each other, and the healthy one was removed.
     let conflicts = [212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238, 27_189, 29_822];
-    // A tie-breaker kept a single node of three from stepping down.
+    // A tie-breaker kept an isolated node of three from giving up its ring.
     let ties = [7474, 7671, 9694];
-    // Periodic faults hit no status; loss passed for two pauses; a node with a long round trip was admitted.
+    // Periodic faults missed all status frames; packet loss was mistaken for two pauses; a node with too long a round
+    // trip was admitted.
     let stalls = [2934, 5351, 8115, 8440, 10_358, 10_368, 26_492, 48_275, 5849, 5990, 7360, 9603];
-    // A foreign node withdrew; a join overtook a commit token; a merged ring that stalled kept its guest.
+    // The last three: a foreign node withdrew from a merge; a join overtook a commit token; a merged ring stalled but
+    // kept the node that had just joined.
     for seed in conflicts.into_iter().chain(ties).chain(stalls).chain([2177, 12_770, 20_697]) {
         assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");
     }
 }
 
 #[test]
-fn a_cut_between_a_host_and_a_guest_during_installation_keeps_the_other_hosts_in_the_majority() {
+fn a_cut_between_a_member_and_a_joining_node_during_installation_keeps_the_other_members_in_the_majority() {
     let merging = || {
         let mut options = options(5, None);
         (options.link.delay, options.totem.seqno_unchanged_const) = (1_000_000, Some(3));
@@ -298,7 +302,8 @@ fn a_cut_between_a_host_and_a_guest_during_installation_keeps_the_other_hosts_in
 
 #[test]
 fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
-    // With two guests, the ring of three hosts has no node to spare.
+    // The guests are nodes that join during the fault. With two, the existing ring of three needs every node for
+    // quorum.
     for (nodes, guests, passes, within_ms) in [(5, 0, 110, 15_000), (5, 2, 114, 35_000), (16, 0, 160, 31_000)] {
         for (bad, inbound, outbound) in [0, 1].map(|bad| [(bad, true, false), (bad, false, true)]).concat() {
             let mut scenario = Scenario::with(Case { nodes, setting: None, bad }.options());
@@ -331,7 +336,7 @@ fn slow_rotations_do_not_keep_a_node_whose_path_drops_large_frames() {
         let mut options = Case { nodes: 5, setting: None, bad: 3 }.options();
         options.link.delay = one_way_ms * MILLI;
         let mut scenario = Scenario::with(options);
-        // Synchronization is still to come.
+        // The fault begins before service synchronization.
         scenario.wait_for_members(0, &[1, 2, 3, 4, 5], 3000);
         scenario.world.network.set_cut(0, 0, true);
         for host in [0, 1, 2, 4] {

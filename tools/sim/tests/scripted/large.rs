@@ -1,5 +1,5 @@
-//! Rings of many nodes, on virtual time: they form, deliver, lose a member and take it in again, fall
-//! apart and heal. A debug build has an eighth of the nodes.
+//! Rings of many nodes form, deliver messages, lose and readmit a member, split and merge. In a debug build, the tests
+//! with 100 and 384 nodes use an eighth of them.
 
 use evensong_sim::failover;
 use evensong_sim::growth::Costs;
@@ -9,10 +9,10 @@ use evensong_sim::workload::Spec;
 
 const MILLI: u64 = 1_000_000;
 
-/// Nodes on a good network, with a program on each that sends now and then.
+/// Forms a ring on a fault-free network, with a client on each node that sends occasionally.
 fn many(hosts: usize) -> Scenario {
     let mut options = Scenario::options(hosts);
-    // A list of members shows 128.
+    // Use four groups, because a cpg member list holds at most 128 entries.
     options.load = ClientLoad { cpg: 1, evs: 0, groups: 4, think: 1000 * MILLI, burst: 2, ..options.load };
     let mut scenario = Scenario::with(options);
     scenario.wait_for_one_ring(scenario.settle_ms());
@@ -20,7 +20,7 @@ fn many(hosts: usize) -> Scenario {
     scenario
 }
 
-/// Everyone hears something of others.
+/// Waits for four more deliveries per host, on average.
 fn delivers(scenario: &mut Scenario) {
     let enough = scenario.world.checker.delivered + 4 * scenario.world.hosts.len() as u64;
     scenario.wait_for("messages", 5000, |scenario| {
@@ -49,7 +49,7 @@ fn a_hundred_nodes_survive_a_crash_and_a_partition() {
 }
 
 #[test]
-fn as_many_nodes_as_a_ring_may_have_form_one_and_lose_a_member() {
+fn a_ring_of_the_maximum_size_forms_and_loses_a_member() {
     let hosts = rounds(384) as usize;
     let mut scenario = many(hosts);
     scenario.kill(hosts / 2);
@@ -59,7 +59,8 @@ fn as_many_nodes_as_a_ring_may_have_form_one_and_lose_a_member() {
     delivers(&mut scenario);
 }
 
-/// The datagrams that a ring of 64 sends in 2 s for which a paused daemon has the token, while `waiting` nodes have a message.
+/// The datagrams that a ring of 64 sends in 2 s while a paused daemon blocks the token and `waiting` nodes have a
+/// message to send.
 fn datagrams_behind_a_late_token(waiting: usize) -> u64 {
     const NODES: usize = 64;
     const FORMED_MS: u64 = 6000;
@@ -67,7 +68,7 @@ fn datagrams_behind_a_late_token(waiting: usize) -> u64 {
     let programs = (0..waiting).map(sender).collect();
     let totem = failover::options(NODES, None).totem;
     let mut scenario = Scenario::with(Options { totem, steady: false, ..Options::with_programs(NODES, programs) });
-    // The auditor of the programs excuses stalls only during a cut, and this one drops nothing.
+    // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
     scenario.world.network.set_cut(0, 0, true);
     scenario.run(FORMED_MS);
     scenario.pause(NODES / 2, 2500);

@@ -1,4 +1,4 @@
-//! The choice among slow and lossy knet links, under the ring's real traffic.
+//! Checks which knet link carries the data when some links are slow or lossy, under the ring's real traffic.
 
 use evensong_core::knet::Policy;
 use evensong_core::stats::knet::LinkCounters;
@@ -93,7 +93,8 @@ fn slight_loss_does_not_leave_the_ring_to_a_much_slower_link() {
     assert_eq!(routes(&mut scenario, 10), [[true, true]]);
 }
 
-/// Without the growing proof, data would move twice in each of the 12 periods.
+/// A link must stay healthy for longer after each impairment before it is used again. Otherwise the data would change
+/// links twice in each of the 12 periods.
 #[test]
 fn recurring_congestion_moves_data_a_bounded_number_of_times() {
     let mut scenario = Scenario::loaded(options(Policy::Passive), 1000);

@@ -1,4 +1,4 @@
-//! Link faults under knet.
+//! Link faults, key rotation and session keys with the knet transport.
 
 use std::collections::BTreeSet;
 
@@ -118,7 +118,8 @@ fn no_nonce_repeats_under_a_session_key() {
     }
 }
 
-/// The second run repeats the first, with the same ring ids and counters, so only the salts can keep their keys apart.
+/// One node is restored from a snapshot, including its random generator. The second run repeats the first, with the
+/// same ring ids and counters, so only the other nodes' salts can make the session keys differ.
 #[test]
 fn case_key_1_no_key_repeats_when_one_node_is_reverted_with_its_generator() {
     let keys = |rule_off, reverted| {

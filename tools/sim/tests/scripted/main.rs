@@ -1,4 +1,4 @@
-//! The scripted cases. They are one program, so that the code which they share is compiled once.
+//! Simulator tests with scripted faults. They form one test binary, so that their shared code is compiled once.
 
 mod classic;
 mod congestion;

@@ -1,4 +1,4 @@
-//! A merge that one side abandons must not hold up the other side.
+//! When one side abandons a merge of two rings, the other side must not be delayed.
 
 use evensong_sim::failover::options;
 use evensong_sim::scenario::Scenario;
@@ -15,7 +15,7 @@ fn merging() -> Scenario {
     scenario
 }
 
-/// That scenario at each of the 30 ms before the merged ring is installed.
+/// Copies of that scenario, one stopped at each of the last 30 ms before the merged ring is installed.
 fn moments() -> impl Iterator<Item = Scenario> {
     let (mut first, mut installed) = (merging(), 0_u64);
     while first.members(1).len() < 2 {
@@ -41,7 +41,7 @@ fn a_proposer_that_restarts_during_a_merge_is_back_within_3_s() {
 }
 
 #[test]
-fn a_guest_that_pauses_during_a_merge_is_back_within_3_s_of_its_return() {
+fn an_invited_node_that_pauses_during_a_merge_is_back_within_3_s_of_resuming() {
     for mut scenario in moments() {
         scenario.pause(1, 2000);
         scenario.run(2000);

@@ -1,13 +1,13 @@
-//! Reports from the field about networks that are cut (`docs/CASES.md`), on virtual time. The checkers
-//! of the simulator watch all the time: groups, lists, reasons, order.
+//! Simulates field reports about network partitions. The ids, such as B16, refer to `docs/CASES.md`. The checkers
+//! verify group membership and message order throughout.
 
 use evensong_proto::ids::NodeId;
 use evensong_sim::quorum_options::Rule;
 use evensong_sim::rng::Rng;
 use evensong_sim::scenario::{rounds, Scenario};
 
-/// B16: after a merge, clients were told of many changes where one would do, and of lists that were
-/// true on no node.
+/// B16: after a merge, clients received many configuration changes instead of one, with member lists that no node ever
+/// had.
 #[test]
 fn case_b16_partitions_and_merges_cost_each_group_one_change() {
     let mut options = Scenario::options(3);
@@ -29,9 +29,9 @@ fn case_b16_partitions_and_merges_cost_each_group_one_change() {
     scenario.end();
 }
 
-/// B28: two nodes were cut apart while the third one died, and rejected each other for ever.
+/// B28: two nodes were partitioned while the third died, and then rejected each other forever.
 #[test]
-fn case_b28_two_that_were_cut_apart_while_the_third_died_come_together() {
+fn case_b28_two_nodes_merge_after_a_partition_in_which_the_third_died() {
     for round in 0..u64::from(rounds(30)) {
         let mut scenario = Scenario::new(3);
         scenario.wait_for_one_ring(1500);
@@ -48,7 +48,7 @@ fn case_b28_two_that_were_cut_apart_while_the_third_died_come_together() {
         }
         scenario.wait_for_members(a, &[a as u32 + 1], scenario.settle_ms());
         scenario.wait_for_members(b, &[b as u32 + 1], scenario.settle_ms());
-        // at any moment of their attempts to find each other
+        // Heal the network at a different point of their merge attempts in each round.
         scenario.run(round * 37);
         scenario.heal();
         scenario.wait_for_one_ring(scenario.settle_ms());
@@ -56,10 +56,9 @@ fn case_b28_two_that_were_cut_apart_while_the_third_died_come_together() {
     }
 }
 
-/// B30: one pair of nodes cannot talk, others reach both. The original forms and loses the ring
-/// again and again.
+/// B30: two nodes cannot reach each other, while the others reach both. corosync re-forms the ring again and again.
 #[test]
-fn case_b30_one_pair_that_cannot_talk_costs_three_changes_at_most() {
+fn case_b30_one_broken_path_causes_at_most_three_membership_changes() {
     for (hosts, one, other) in [(3, 0, 2), (3, 0, 1), (3, 1, 2), (5, 0, 4), (5, 1, 2)] {
         for both in [true, false] {
             let mut scenario = Scenario::new(hosts);
@@ -82,10 +81,9 @@ fn case_b30_one_pair_that_cannot_talk_costs_three_changes_at_most() {
     }
 }
 
-/// B38: a node that the others do not have on their lists, but do not shut out either, is heard by them
-/// and hears nobody.
+/// B38: the other nodes accept packets from a node that is not in their nodelists, but send it nothing.
 #[test]
-fn case_b38_a_node_that_hears_nobody_costs_three_changes_at_most() {
+fn case_b38_a_node_that_receives_nothing_causes_at_most_three_membership_changes() {
     let mut scenario = Scenario::new(4);
     scenario.wait_for_one_ring(1500);
     scenario.stop(3);
@@ -102,8 +100,8 @@ fn case_b38_a_node_that_hears_nobody_costs_three_changes_at_most() {
     scenario.end();
 }
 
-/// B36: the original ended itself on assertions when networks came back. Half an hour of cuts, deaths and
-/// starts; after each time that all is healed, all are on one ring.
+/// B36: corosync aborted on assertions when a network recovered. This runs half an hour of cuts, crashes and starts.
+/// After each repair, all nodes must form one ring.
 #[test]
 fn case_b36_half_an_hour_in_which_something_fails_every_other_second() {
     let mut options = Scenario::options(3);

@@ -1,11 +1,13 @@
-//! Nothing waits for a timer that has no part in it. Every run ends with a look at that; here are rings after each kind of
-//! change, and with limits that are seldom set.
+//! Checks promptness: on an idle ring, a message must not wait for the token hold timer or another timeout.
+//!
+//! Most simulator runs end with this check (`World::probe`). These tests apply it after each kind of membership change,
+//! and with unusual settings.
 
 use evensong_sim::run::{self, Outcome};
 use evensong_sim::scenario::{rounds, Scenario};
 use evensong_sim::world::World;
 
-/// A ring of hosts whose representative keeps the token after so many rotations.
+/// A ring whose representative holds the token after this many idle rotations.
 fn ring(hosts: usize, rotations: u32, seed: u64) -> Scenario {
     let mut options = Scenario::options(hosts);
     options.seed = seed;
@@ -17,7 +19,7 @@ fn ring(hosts: usize, rotations: u32, seed: u64) -> Scenario {
     Scenario::with(options)
 }
 
-/// Waits for a ring at rest and does this and that on it.
+/// Waits until the ring is idle, and runs the promptness check.
 fn probe(scenario: &mut Scenario) {
     let within = run::bound(&scenario.world);
     assert_eq!(run::settle(&mut scenario.world, within), Outcome::Ok);
@@ -26,7 +28,7 @@ fn probe(scenario: &mut Scenario) {
 }
 
 #[test]
-fn a_ring_at_rest_is_prompt_after_each_kind_of_change() {
+fn an_idle_ring_is_prompt_after_each_kind_of_membership_change() {
     for seed in 0..u64::from(rounds(64)) {
         let hosts = 2 + seed as usize % 8;
         let mut scenario = ring(hosts, [1, 2, 3, 30][seed as usize / 8 % 4], seed);
@@ -47,9 +49,10 @@ fn a_ring_at_rest_is_prompt_after_each_kind_of_change() {
     }
 }
 
-/// Hold cancels go to the representative there, but the member that has lost the token must learn of them.
+/// In a large ring, hold-cancel messages go to the representative. The member whose token was lost must still learn of
+/// them.
 #[test]
-fn so_is_a_large_ring() {
+fn a_large_idle_ring_is_prompt() {
     for seed in 0..u64::from(rounds(64)) {
         let mut scenario = ring(20, 30, seed);
         scenario.wait_for_one_ring(5000);
@@ -57,9 +60,9 @@ fn so_is_a_large_ring() {
     }
 }
 
-/// The representative of a ring that forms keeps no token, however soon it does so later.
+/// The representative must not hold the token while a ring forms, however low `seqno_unchanged_const` is.
 #[test]
-fn a_ring_that_is_soon_idle_forms_as_fast_as_any() {
+fn an_early_token_hold_does_not_delay_ring_formation() {
     for seed in 0..u64::from(rounds(64)) {
         let hosts = 2 + seed as usize % 8;
         let took = [30, 3, 2, 1].map(|rotations| {
@@ -74,9 +77,10 @@ fn a_ring_that_is_soon_idle_forms_as_fast_as_any() {
     }
 }
 
-/// An original that leads the ring counts each copy of the token, and keeps it sooner than others expect.
+/// A corosync representative counts retransmitted tokens as idle rotations, so it holds the token sooner than the other
+/// nodes expect.
 #[test]
-fn a_ring_that_an_original_leads_is_prompt_after_a_pause() {
+fn a_ring_with_a_corosync_representative_is_prompt_after_a_pause() {
     for sender in [1, 2] {
         for rest in 0..u64::from(rounds(64)) {
             let mut options = Scenario::options(3);
@@ -89,7 +93,7 @@ fn a_ring_that_an_original_leads_is_prompt_after_a_pause() {
             scenario.run(1000);
             let send = |scenario: &mut Scenario| {
                 let client = scenario.world.clients.iter().position(|client| client.host == sender);
-                scenario.world.send(client.expect("each host has some"));
+                scenario.world.send(client.expect("each host has clients"));
             };
             send(&mut scenario);
             scenario.run(2);

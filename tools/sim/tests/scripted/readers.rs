@@ -1,4 +1,8 @@
-//! Slow and stalled readers. In every test the auditor also bounds the backlogs and judges each disconnect.
+//! Slow and stalled readers (`docs/FLOW-CONTROL.md`). In every test, the flow-control checker also verifies that
+//! backlogs stay bounded and that each disconnect is justified.
+//!
+//! When a reader's backlog exceeds the soft limit, its node announces a *hold*, which blocks the group's heavy senders
+//! on all nodes. An `incapable` host runs a release that ignores holds.
 
 use evensong_core::config::ReaderLimits;
 use evensong_core::time::Span;
@@ -88,7 +92,7 @@ fn case_r04_a_slow_member_blocks_only_the_heavy_sender_of_its_group() {
 }
 
 #[test]
-fn a_light_sender_does_not_run_the_timeout_and_passes_up_to_the_hard_limit() {
+fn a_light_sender_does_not_start_the_reader_timeout_and_sends_up_to_the_hard_limit() {
     let mut scenario = Scenario::loaded(with_small_limits(&[stalled(90_000), Spec::sender(0, 1, 9, 10_000)]), 45_000);
     assert!(has_holds(&scenario, 0) && !scenario.program(0).evicted);
     scenario.run(15_000);
@@ -159,7 +163,7 @@ fn clients_send_from_their_callbacks_up_to_the_hard_limit() {
 }
 
 #[test]
-fn senders_that_pass_a_hold_from_their_callbacks_do_not_evict_its_reader() {
+fn senders_that_bypass_a_hold_from_their_callbacks_do_not_evict_its_reader() {
     let sender = |host| Spec { in_callback: true, count: 1000, ..Spec::sender(host, 1, 5000, 10_000) };
     let scenario = Scenario::loaded(with_small_limits(&[slow(), sender(0), sender(2)]), 3000);
     let reader = scenario.program(0);
@@ -168,7 +172,7 @@ fn senders_that_pass_a_hold_from_their_callbacks_do_not_evict_its_reader() {
 }
 
 #[test]
-fn a_sender_that_cannot_be_told_neither_evicts_a_slow_reader_nor_starves_its_group() {
+fn a_sender_that_ignores_holds_neither_evicts_a_slow_reader_nor_starves_its_group() {
     for size in [10_000, 300_000] {
         let reader = Spec { read_time: 500 * u64::from(size), ..slow() };
         let programs = [reader, Spec::sender(0, 1, 10_000_000 / u64::from(size), size), Spec::sender(2, 1, 20, 100)];
@@ -190,7 +194,8 @@ fn a_light_sender_does_not_hold_the_token_in_a_mixed_ring() {
     scenario.end();
 }
 
-/// A full visit of 64 KiB frames is more than the reader takes while the token may be held.
+/// corosync sends more in one token visit with 64 KiB frames than the reader consumes while its node may delay the
+/// token.
 #[test]
 fn a_corosync_sender_over_knet_does_not_evict_a_slow_reader() {
     let programs = [Spec { read_time: 20 * MILLI, ..slow() }, Spec::sender(0, 1, FLOOD, 10_000)];
@@ -229,7 +234,8 @@ fn a_hold_ends_with_a_partition_and_returns_with_the_merge() {
     scenario.end();
 }
 
-/// Behind a safe message, the hold is delivered in the transitional configuration that its node has already left.
+/// Queued behind a safe message, the hold is delivered in a transitional configuration that no longer has the reader's
+/// node.
 #[test]
 fn a_hold_does_not_survive_a_quick_restart_of_its_node() {
     for delay in (0..12).map(|step| step * MILLI / 4) {

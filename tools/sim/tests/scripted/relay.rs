@@ -1,4 +1,5 @@
-//! Bulk data that members relay along the ring, beside the same load sent directly.
+//! Compares relaying with direct sending. With relaying, a sender transmits bulk data once and each member forwards it
+//! to the next, so the sender's uplink does not carry a copy for every receiver.
 
 use evensong_sim::failover::{self, Direction, NodeFault, Plan, Trial};
 use evensong_sim::options::{Options, Reshape};
@@ -60,7 +61,7 @@ fn the_largest_transfer_of_pmxcfs_reaches_32_nodes_in_four_seconds() {
 }
 
 #[test]
-fn nothing_is_relayed_where_it_gains_nothing_or_a_member_cannot() {
+fn nothing_is_relayed_if_it_gains_nothing_or_a_member_lacks_support() {
     let relayed = |options| Scenario::loaded(options, 400).world.checker.relayed;
     assert_eq!(relayed(flood(4, 100, false)), 0);
     assert_eq!(relayed(Options { multicast: true, ..flood(4, 100, true) }), 0);
@@ -69,12 +70,13 @@ fn nothing_is_relayed_where_it_gains_nothing_or_a_member_cannot() {
     assert_eq!(relayed(flood(2, 100, true)), 0);
 }
 
-/// The bytes and the longest gap in the `ms` after a fault of host 2, directly and relayed.
+/// The bytes delivered and the longest gap in the `ms` after a fault of host 2, first with direct sending and then with
+/// relaying.
 fn harm(seed: u64, ms: u64, fault: impl Fn(&mut Scenario)) -> [(u64, u64); 2] {
     [false, true].map(|relay| {
         let mut scenario = Scenario::loaded(Options { seed, ..flood(6, 30, relay) }, 800);
         assert_eq!(scenario.world.checker.relayed > 0, relay);
-        // The auditor of the programs excuses stalls only during a cut, and this one drops nothing.
+        // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
         scenario.world.network.set_cut(0, 0, true);
         fault(&mut scenario);
         let delivered = delivery(&mut scenario, ms);
@@ -109,7 +111,7 @@ fn a_bad_member_in_the_chain_does_no_more_harm_than_with_direct_sending() {
 
 #[test]
 #[ignore = "even the mean of six runs varies by a quarter: make sim-large runs it"]
-fn neither_does_one_with_heavy_loss() {
+fn a_member_with_heavy_loss_does_no_more_harm_than_with_direct_sending() {
     assert_no_more_harm("30 % loss in", 48, loss(30, Direction::In));
     assert_no_more_harm("30 % loss out", 48, loss(30, Direction::Out));
 }

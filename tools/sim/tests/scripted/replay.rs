@@ -1,4 +1,5 @@
-//! A node is a function of its calls, and the simulator runs the paths of a single node.
+//! Checks that a node is deterministic: replaying its recorded calls gives the same outputs. Also checks that the
+//! simulator covers the direct delivery paths of a single-node ring.
 
 use evensong_core::config::ReaderLimits;
 use evensong_core::input::Input;
@@ -15,7 +16,7 @@ use evensong_sim::world::World;
 
 const MILLI: u64 = 1_000_000;
 
-/// Plays a run with all its checks, and replays each life of its first host.
+/// Plays a run with all its checks, and replays the recording of each daemon that ran on its first host.
 fn record_and_replay(options: Options) -> World {
     let mut world = World::new(options, 0);
     world.recorded_host = Some(0);
@@ -42,7 +43,7 @@ fn a_node_under_faults_replays_to_the_same_outputs() {
     for profile in [Profile::Mixed, Profile::ReaderFaults, Profile::Saf] {
         let runs = (1..=3).map(|seed| record_and_replay(Options::draw(seed, profile, Some(3))));
         let recordings: Vec<Recording> = runs.flat_map(|world| world.recordings).collect();
-        // Without faults, a life has two or three rings.
+        // Without faults, a daemon installs only two or three rings.
         assert!(outputs(&recordings, |output| matches!(output, Output::StoreRingSeq { .. })) > 10, "{profile:?}");
         assert!(count(&recordings, |call| matches!(call, Call::Submit { .. })) > 100, "{profile:?}");
         assert!(outputs(&recordings, |output| matches!(output, Output::Send { .. })) > 1000, "{profile:?}");

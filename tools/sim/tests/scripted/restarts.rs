@@ -1,4 +1,4 @@
-//! Reports from the field about daemons that start, stop and die (`docs/CASES.md`), on virtual time.
+//! Simulates field reports about daemons that start, stop and crash. The ids, such as B12, refer to `docs/CASES.md`.
 
 use bytes::Bytes;
 use evensong_core::ring::number;
@@ -9,20 +9,19 @@ use evensong_sim::queue::Event;
 use evensong_sim::scenario::{rounds, Scenario};
 use evensong_sim::world::World;
 
-/// Nobody has a process of a node in its groups that is not on the ring.
-fn no_ghosts(scenario: &Scenario, host: usize) {
+/// Asserts that no group on this host lists a process of a node outside the ring.
+fn assert_no_stale_members(scenario: &Scenario, host: usize) {
     let ring = scenario.members(host);
     for client in &scenario.world.checker.views[host].members {
         let stream = scenario.world.checker.stream(*client).expect("a member has a stream");
-        let ghosts: Vec<_> = stream.members.iter().filter(|(NodeId(node), _)| !ring.contains(node)).collect();
-        assert!(ghosts.is_empty(), "{ghosts:?} on ring {ring:?}");
+        let stale: Vec<_> = stream.members.iter().filter(|(NodeId(node), _)| !ring.contains(node)).collect();
+        assert!(stale.is_empty(), "{stale:?} on ring {ring:?}");
     }
 }
 
-/// B12: a node that joined and was gone within one round of the synchronization stayed as a ghost in
-/// the groups of the others.
+/// B12: a node joined and left within one service synchronization, and its processes stayed in the other nodes' groups.
 #[test]
-fn case_b12_a_node_that_comes_and_goes_leaves_no_ghosts() {
+fn case_b12_a_node_that_joins_briefly_leaves_no_stale_group_members() {
     for kills in [false, true] {
         let mut scenario = Scenario::new(3);
         (0..3).for_each(|host| scenario.world.hosts[host].config_version = 2);
@@ -41,7 +40,7 @@ fn case_b12_a_node_that_comes_and_goes_leaves_no_ghosts() {
                 scenario.run(round * 10);
                 scenario.kill(2);
             } else {
-                // it has another version than the others and stops by itself
+                // Its `config_version` is older than that of the others, so it stops by itself.
                 scenario.wait_for("end of the daemon with the old file", 1500, |scenario| {
                     scenario.world.hosts[2].daemon.as_ref().map(|_| "it runs".to_owned())
                 });
@@ -49,10 +48,10 @@ fn case_b12_a_node_that_comes_and_goes_leaves_no_ghosts() {
             scenario.wait_for_members(0, &[1, 2], scenario.settle_ms());
             scenario.wait_for_members(1, &[1, 2], scenario.settle_ms());
             scenario.run(20);
-            no_ghosts(&scenario, 0);
-            no_ghosts(&scenario, 1);
+            assert_no_stale_members(&scenario, 0);
+            assert_no_stale_members(&scenario, 1);
         }
-        assert_eq!(lives, [scenario.world.hosts[0].life, scenario.world.hosts[1].life], "the others go on");
+        assert_eq!(lives, [scenario.world.hosts[0].life, scenario.world.hosts[1].life], "the other daemons keep running");
         scenario.world.hosts[2].config_version = 2;
         scenario.start(2);
         scenario.end();
@@ -97,8 +96,7 @@ fn case_b26_restarts_in_every_order() {
     }
 }
 
-/// B32: a node that had stood still, or was restarted, was taken in only after minutes, and what
-/// measured the time since had become slow.
+/// B32: a node that was paused or restarted rejoined only after minutes, and failure detection was slow afterwards.
 #[test]
 fn case_b32_after_a_pause_a_node_is_back_at_once() {
     let mut scenario = Scenario::new(2);
@@ -114,7 +112,7 @@ fn case_b32_after_a_pause_a_node_is_back_at_once() {
         scenario.wait_for_one_ring(scenario.settle_ms());
         scenario.run(300);
     }
-    // a death is noticed as fast as ever
+    // Failure detection is as fast as before.
     scenario.kill(0);
     let timeouts = (scenario.totem().token.0 + scenario.totem().consensus.0) / 1_000_000;
     scenario.wait_for_members(1, &[2], timeouts + 100);
@@ -128,12 +126,12 @@ fn ring(scenario: &Scenario) -> RingId {
     checker.configs[checker.views[0].config.expect("it is on a ring")].ring
 }
 
-/// B40: ring numbers near their maximum. What a file may say leaves room for more rings than there will ever
-/// be, and nodes with numbers far apart come together and part like any others.
+/// B40: ring sequence numbers near their maximum. The largest stored value that a node accepts leaves room for more
+/// rings than will ever form, and nodes with very different values merge and split normally.
 #[test]
-fn case_b40_great_ring_numbers_do_not_keep_nodes_apart() {
-    let great = 1 << 48;
-    let files = [[great, 0, 0], [0, great, great - 5], [1000, 0, great], [great; 3], [4, 1 << 56, u64::MAX]];
+fn case_b40_large_ring_sequence_numbers_do_not_prevent_merges() {
+    let large = 1 << 48;
+    let files = [[large, 0, 0], [0, large, large - 5], [1000, 0, large], [large; 3], [4, 1 << 56, u64::MAX]];
     for stored in files {
         let mut world = World::new(Scenario::options(3), 0);
         world.calm = true;
@@ -143,9 +141,9 @@ fn case_b40_great_ring_numbers_do_not_keep_nodes_apart() {
         let mut scenario = Scenario { world };
         scenario.run(1);
         scenario.wait_for_one_ring(1500);
-        let believed = stored.into_iter().filter(|seq| number::may_be_stored(*seq)).max().unwrap_or(0);
+        let accepted = stored.into_iter().filter(|seq| number::may_be_stored(*seq)).max().unwrap_or(0);
         let mut before = ring(&scenario).seq;
-        assert!((believed..believed + 100).contains(&before), "{before} after {stored:?}");
+        assert!((accepted..accepted + 100).contains(&before), "{before} after {stored:?}");
         for host in 0..3 {
             scenario.kill(host);
             scenario.run(scenario.settle_ms());
@@ -163,7 +161,7 @@ fn case_b40_great_ring_numbers_do_not_keep_nodes_apart() {
     }
 }
 
-/// Everybody hears a join that somebody made up in the name of a member, or of nobody.
+/// Injects a forged join into all hosts. `from` may be a member or an unknown node.
 fn forge(scenario: &mut Scenario, from: u32, ring_seq: u64) {
     let (proc, failed) = ((1..=3).map(NodeId).collect(), Vec::new());
     let mut frame = Vec::new();
@@ -175,7 +173,7 @@ fn forge(scenario: &mut Scenario, from: u32, ring_seq: u64) {
     scenario.run(scenario.settle_ms());
 }
 
-/// B40: the same by a join that somebody made up. It is as if it had not come.
+/// B40: a forged join with an excessive ring sequence number is ignored.
 #[test]
 fn case_b40_a_forged_join_does_not_use_up_the_ring_numbers() {
     for from in [2, 9] {
@@ -195,17 +193,17 @@ fn case_b40_a_forged_join_does_not_use_up_the_ring_numbers() {
     }
 }
 
-/// B40: great numbers that are believed lead all a little on. Whoever did not hear of it, or restarts then, still
-/// finds the others.
+/// B40: a forged join with a large but acceptable ring sequence number advances the ring's number only by a bounded
+/// step. A node that restarts afterwards still merges with the others.
 #[test]
-fn case_b40_a_forged_join_that_is_believed_locks_nobody_out() {
+fn case_b40_an_accepted_forged_join_locks_no_node_out() {
     let mut scenario = Scenario::new(3);
     scenario.wait_for_one_ring(1500);
     for ring_seq in [1 << 48, 1 << 50, 1 << 56] {
         forge(&mut scenario, 2, ring_seq);
         scenario.wait_for_one_ring(scenario.settle_ms());
-        let led = ring(&scenario).seq;
-        assert!((1 << 48..1 << 49).contains(&led), "{led}");
+        let advanced = ring(&scenario).seq;
+        assert!((1 << 48..1 << 49).contains(&advanced), "{advanced}");
     }
     for host in 0..3 {
         scenario.kill(host);
@@ -216,10 +214,10 @@ fn case_b40_a_forged_join_that_is_believed_locks_nobody_out() {
     scenario.end();
 }
 
-/// B95: a node that starts amid traffic delivered parts of messages, or changes in the wrong order, to
-/// a client that joined at once.
+/// B95: a node that started during traffic delivered partial messages, or changes in the wrong order, to a client that
+/// joined immediately.
 #[test]
-fn case_b95_a_client_that_joins_at_once_begins_with_itself() {
+fn case_b95_a_client_that_joins_immediately_receives_its_own_join_first() {
     let mut options = Scenario::options(3);
     options.load.longest = 200_000;
     options.load.long = 500_000;

@@ -1,4 +1,4 @@
-//! A pause or a join beside a broken path must cost no healthy node its membership.
+//! A daemon is paused while another node has a broken network path. The combination must not remove a healthy node.
 
 use evensong_sim::failover::options;
 use evensong_sim::options::Options;

@@ -1,14 +1,14 @@
-//! Reports from the field about messages under way when something happens (`docs/CASES.md`), on virtual
-//! time.
+//! Simulates field reports about messages that are in flight during a fault. The ids, such as B14, refer to
+//! `docs/CASES.md`.
 
 use evensong_sim::faults::{Moment, Strike, Trap};
 use evensong_sim::scenario::{rounds, Scenario};
 use evensong_sim::world::World;
 
-/// B14: what a node had sent before it stood still was delivered before the others were told that it is
-/// back, or a message that was half sent blocked the synchronization.
+/// B14: messages that a node had sent before a pause were delivered before the change that announced its return, or a
+/// partly sent message blocked service synchronization.
 #[test]
-fn case_b14_a_node_that_stood_still_speaks_only_when_it_is_back() {
+fn case_b14_messages_of_a_paused_node_are_delivered_only_after_it_rejoins() {
     let mut options = Scenario::options(2);
     options.load.burst = 20;
     options.load.long = 200_000;
@@ -21,21 +21,21 @@ fn case_b14_a_node_that_stood_still_speaks_only_when_it_is_back() {
         scenario.wait_for_members(1, &[2], timeouts + 100);
         scenario.run(300);
         scenario.wait_for_one_ring(scenario.settle_ms());
-        assert!(scenario.rings(0) > before[0], "the node that was away is told of a change");
-        assert_eq!(scenario.rings(1) - before[1], 2, "it left, and it came");
+        assert!(scenario.rings(0) > before[0], "the paused node installs a new ring");
+        assert_eq!(scenario.rings(1) - before[1], 2, "one change removes the node, and one adds it");
         scenario.run(round);
     }
     scenario.end();
 }
 
-/// B34: data came most of a second later than the token, and after a number of rotations a node was
-/// declared unable to receive.
+/// B34: data arrived almost a second after the token, and after `fail_recv_const` rotations a node was declared unable
+/// to receive.
 #[test]
 fn case_b34_data_that_is_late_costs_no_change() {
     for late_host in 0..3 {
         let mut options = Scenario::options(3);
         options.totem.token = Some(5000);
-        // A ring that is this quick has counted enough rotations long before the data is there.
+        // This ring completes 50 rotations long before the data arrives.
         options.totem.fail_recv_const = Some(50);
         options.load.think = 50_000_000;
         let mut scenario = Scenario::with(options);
@@ -52,10 +52,10 @@ fn case_b34_data_that_is_late_costs_no_change() {
     }
 }
 
-/// B34: data that stays away for longer than the limit. The node gives itself up and says so, the others go
-/// on, and it is back when the network is well. That no message is lost, the checkers see.
+/// B34: data is missing for longer than the limit. The node logs "FAILED TO RECEIVE" and leaves the ring, the others
+/// continue, and it rejoins when the network recovers. The checkers verify that no message is lost.
 #[test]
-fn case_b34_a_node_that_gets_no_data_gives_itself_up_and_returns() {
+fn case_b34_a_node_that_receives_no_data_leaves_the_ring_and_rejoins() {
     for deaf_host in 0..3 {
         let mut options = Scenario::options(3);
         options.totem.fail_recv_const = Some(50);
@@ -70,9 +70,9 @@ fn case_b34_a_node_that_gets_no_data_gives_itself_up_and_returns() {
             scenario.world.network.link_mut(*host, deaf_host).long_late = Some((500, 20_000_000_000));
         }
         let line = format!("{}: -> log TOTEM: FAILED TO RECEIVE", deaf_host + 1);
-        let took = scenario.wait_for("word of the node that gets nothing", 5000, |scenario| {
-            let said = scenario.world.trace.lines().any(|text| text.contains(&line));
-            (!said).then(|| "it goes on".to_owned())
+        let took = scenario.wait_for("log line FAILED TO RECEIVE", 5000, |scenario| {
+            let is_logged = scenario.world.trace.lines().any(|text| text.contains(&line));
+            (!is_logged).then(|| "the node has not logged it".to_owned())
         });
         assert!(took >= scenario.totem().fail_recv_time.0 / 1_000_000, "only after the time limit: {took} ms");
         assert_eq!((scenario.members(deaf_host), scenario.rings(deaf_host)), (vec![deaf_host as u32 + 1], before + 1));
@@ -84,8 +84,8 @@ fn case_b34_a_node_that_gets_no_data_gives_itself_up_and_returns() {
     }
 }
 
-/// B41: messages that fill a frame could not be sent again in recovery, because of the second header.
-/// That no frame is too long is checked in every run.
+/// B41: a full frame could not be retransmitted during recovery, which adds a second header. The checkers verify the
+/// frame size in every run.
 #[test]
 fn case_b41_full_frames_are_recovered() {
     for round in 0..rounds(30) {
@@ -103,15 +103,15 @@ fn case_b41_full_frames_are_recovered() {
         scenario.kill(1);
         scenario.wait_for_members(0, &[1, 3], scenario.settle_ms());
         scenario.wait_for_members(2, &[1, 3], scenario.settle_ms());
-        assert_eq!([scenario.rings(0), scenario.rings(2)], before.map(|rings| rings + 1), "in one pass");
+        assert_eq!([scenario.rings(0), scenario.rings(2)], before.map(|rings| rings + 1), "recovery takes one membership change");
         scenario.world.network.for_all(|link| link.loss = 0);
         scenario.end();
     }
 }
 
-/// B43: a token that was lost in recovery, or copies of commit tokens, restarted the ring over and over.
+/// B43: a token that was lost during recovery, or duplicate commit tokens, re-formed the ring again and again.
 #[test]
-fn case_b43_copies_of_every_frame_cost_no_change() {
+fn case_b43_duplicates_of_every_frame_cause_no_membership_change() {
     let mut scenario = Scenario::new(3);
     scenario.world.network.for_all(|link| {
         link.duplicate = 1_000_000;
@@ -134,11 +134,11 @@ fn case_b43_a_node_that_is_cut_off_in_recovery_costs_no_message() {
         scenario.wait_for_one_ring(1500);
         scenario.world.network.for_all(|link| link.loss = 100_000);
         scenario.run(30);
-        // commit token, token, copy of an old frame
+        // The trigger is a commit token, a token or a multicast that is retransmitted for recovery.
         let moment = Moment::Frame([4, 0, 1][round as usize % 3]);
         let trap = Trap { moment, passes: round / 3 % 8, strike: Strike::Isolate };
         let host = round as usize % 2;
-        // the ring breaks, and in the recovery that follows the next one is cut off
+        // Break the ring. During the recovery that follows, the trap cuts off a second node.
         scenario.kill(2);
         scenario.run(900);
         scenario.world.set_trap(host, trap);

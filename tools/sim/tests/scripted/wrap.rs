@@ -1,11 +1,11 @@
-//! Numbers of frames and of the token's hops wrap after 2^32. Rings that begin just before that do the same,
-//! event by event, as rings that begin at 0.
+//! Message sequence numbers and the token's hop counter wrap after 2^32. A ring that starts just before the wrap must
+//! behave exactly like one that starts at 0.
 
 use evensong_sim::options::{Options, Profile};
 use evensong_sim::run::{run, Outcome};
 use evensong_sim::scenario::rounds;
 
-/// Profiles in turn: each rule meets the wrap under the faults that it is for.
+/// The profiles alternate, so that the wrap occurs under each kind of fault.
 const PROFILES: [Profile; 7] = [
     Profile::Mixed,
     Profile::Lossy,
@@ -17,7 +17,7 @@ const PROFILES: [Profile; 7] = [
 ];
 
 #[test]
-fn rings_whose_numbers_wrap_do_what_others_do() {
+fn wrapping_sequence_numbers_do_not_change_a_run() {
     for seed in 0..u64::from(rounds(35)) {
         let profile = PROFILES[seed as usize % PROFILES.len()];
         let mut options = Options { events_max: 2000, ..Options::draw(seed, profile, None) };
@@ -25,10 +25,10 @@ fn rings_whose_numbers_wrap_do_what_others_do() {
             options.wrap = wrap;
             run(options.clone(), 0)
         });
-        let did = reports.map(|report| {
+        let results = reports.map(|report| {
             assert_eq!(report.outcome, Outcome::Ok, "seed {seed}, {profile:?}");
             (report.events, report.time, report.sent, report.delivered, report.configs)
         });
-        assert!(did.iter().all(|other| *other == did[0]), "seed {seed}, {profile:?}: {did:?}");
+        assert!(results.iter().all(|other| *other == results[0]), "seed {seed}, {profile:?}: {results:?}");
     }
 }

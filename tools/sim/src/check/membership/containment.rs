@@ -1,5 +1,5 @@
-//! Containment: whatever one node does, the healthy ones keep quorum and each other, and the gaps in their
-//! deliveries stay within the contract.
+//! Checks containment: whatever one bad node does, the healthy nodes stay in one ring and keep quorum, and the gaps in
+//! their deliveries stay within the limits of `docs/CONTRACT.md`.
 
 use super::{Service, Tolerated};
 use crate::check::{wrong, Checked, Checker, Property};
@@ -11,7 +11,7 @@ const MILLI: u64 = 1_000_000;
 pub struct GapLimit {
     /// In nanoseconds.
     pub time: u64,
-    /// What a longer one is called in the list of known faults.
+    /// The name of a longer gap in `known-faults.txt`.
     pub kind: &'static str,
 }
 

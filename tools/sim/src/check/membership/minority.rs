@@ -1,8 +1,9 @@
 //! Minority first: when a ring with a majority of the votes is installed, no node outside it is still quorate in an
 //! earlier ring. Without a quorum provider, a node is quorate in a ring with a majority of the nodelist.
 //!
-//! A ring with a restarted daemon may suspend its quorum instead of waiting. With a quorum provider, such a ring therefore
-//! counts from its first verdict of quorum.
+//! A restarted daemon does not know what its predecessor promised to absent nodes. Instead of waiting for those
+//! promises to expire, its ring may form at once and withhold quorum. With a quorum provider, such a ring therefore
+//! counts as a majority only once it reports quorum.
 //!
 //! The exceptions, for a node that is quorate in the ring *R*:
 //!
@@ -31,7 +32,7 @@ pub struct MinorityFirst {
     seen: usize,
     /// By host: the latest majority, if it omits that host.
     omitted_by: Vec<Option<Majority>>,
-    /// The majorities that count as soon as they are quorate.
+    /// The majority rings that withhold quorum. Each counts once it reports quorum.
     suspended: Vec<usize>,
 }
 

@@ -16,9 +16,9 @@ pub struct Service {
     delivered: Vec<(usize, usize)>,
     /// When the client first tried to send each message.
     offered: Vec<u64>,
-    /// From then until the last healthy host delivered it, in nanoseconds.
+    /// For each message, the nanoseconds from that attempt until the last healthy host delivered it.
     pub latencies: Vec<u64>,
-    /// The disjoint times in which a message was under way that took longer than [`Service::STALL`].
+    /// The disjoint periods in which a message was in transit that took longer than [`Service::STALL`].
     pub stalls: Vec<Range<u64>>,
 }
 
@@ -26,7 +26,7 @@ impl Service {
     /// A longer latency is a stall.
     pub const STALL: u64 = 600_000_000;
 
-    /// Nothing was sent yet.
+    /// Creates the measurement for these hosts.
     pub fn new(healthy: &[usize]) -> Service {
         let delivered = healthy.iter().map(|host| (*host, 0)).collect();
         Service {
@@ -39,12 +39,12 @@ impl Service {
         }
     }
 
-    /// The client wants to send its next message.
+    /// Records the client's first attempt to send its next message.
     pub fn offer(&mut self, now: u64) {
         self.offered.push(now);
     }
 
-    /// A host delivers an evs message to a client.
+    /// Records an evs delivery, if it is a message from the measured client to a host's observer.
     pub fn on_evs(&mut self, checker: &Checker, host: usize, client: u32, bytes: &[u8], now: u64) {
         let message = Content::number(bytes).and_then(|number| checker.messages.get(number as usize));
         if client == checker.views[host].observer && message.is_some_and(|message| message.sender == self.sender) {
@@ -67,12 +67,12 @@ impl Service {
         }
     }
 
-    /// The age of the oldest message that is under way.
+    /// The age of the oldest message that has not reached all healthy hosts.
     pub fn stall(&self, now: u64) -> u64 {
         self.offered.get(self.latencies.len()).map_or(0, |offered| now - offered)
     }
 
-    /// For how long no message has reached all healthy hosts, although one is under way.
+    /// For how long no message has reached all healthy hosts, although one is in transit.
     pub fn gap(&self, now: u64) -> u64 {
         self.stall(now).min(now - self.completed)
     }

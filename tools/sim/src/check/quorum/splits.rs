@@ -1,9 +1,9 @@
 //! Finds disjoint rings that are quorate at once, and checks each pair against the conditions of "When two partitions
 //! can be quorate" in docs/QUORUM.md.
 //!
-//! A condition excuses splits only until a ring of all nodes is quorate on each of them. The expiry of
-//! `last_man_standing_window` is not visible to a client, so any quorate ring that lacks a node may have lowered
-//! its threshold.
+//! Such a pair is a *split*, and a ring that was quorate on some member is a *primary*. A condition excuses splits only
+//! until a ring of all nodes is quorate on every node. A client cannot see when `last_man_standing_window` expires, so
+//! the checker assumes that any primary that lacks a node may have lowered the votes needed for quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,7 +68,8 @@ impl Splits {
         }
     }
 
-    /// Whether it is quorate on all members. A member that has since joined another primary only has a stale verdict.
+    /// Whether a primary is still quorate on all its members. A member that is also in a later primary does not count,
+    /// because its notification is stale.
     fn is_intact(&self, at: usize) -> bool {
         let primary = &self.primaries[at];
         primary.nodes().all(|node| self.current.get(&node) == Some(&at))
@@ -97,7 +98,8 @@ impl Splits {
             })
     }
 
-    /// Whether a restart erased a member's memory of a later primary than any member remembers, and that mattered.
+    /// Whether this primary can owe its quorum to a restart: a member has forgotten a primary that is later than any
+    /// that the members still remember, and the quorum options depend on that memory.
     fn follows_forgotten_primary(&self, at: usize, options: &QuorumOptions, settings: &Settings) -> bool {
         let ring = &self.primaries[at];
         let listed = match &settings.tie_breaker {
@@ -146,7 +148,7 @@ mod tests {
     fn a_restart_excuses_a_split_only_if_it_erased_the_latest_primary() {
         let options = QuorumOptions { auto_tie_breaker: true, wait_for_all: Some(true), ..QuorumOptions::default() };
         assert!(is_excused(&options, "12345 123 12 r3 345"));
-        assert!(!is_excused(&options, "12345 12 r3 345"), "4 and 5 remember what 3 has forgotten");
+        assert!(!is_excused(&options, "12345 12 r3 345"), "nodes 4 and 5 remember the primary that node 3 has forgotten");
         assert!(!is_excused(&options, "12345 123 12 r3 345 12345 12 345"), "the complete ring ends the excuse");
     }
 

@@ -1,4 +1,4 @@
-//! Inputs and outputs in words, for traces.
+//! Describes a node's inputs and outputs as text, for the trace.
 
 use evensong_core::input::Input;
 use evensong_core::output::Output;
@@ -11,7 +11,7 @@ use evensong_proto::Payload;
 use crate::payload::Content;
 use crate::submission::Requests;
 
-/// A frame in words.
+/// Describes a frame.
 pub fn frame(bytes: &[u8]) -> String {
     let number = |at: usize| {
         bytes.get(at..at + 4).map_or(0, |field| u32::from_ne_bytes([field[0], field[1], field[2], field[3]]))
@@ -85,7 +85,7 @@ fn status(StatusFrame { from, incarnation, ring, body, .. }: StatusFrame) -> Str
     text
 }
 
-/// An input in words.
+/// Describes an input.
 pub fn input(input: &Input) -> String {
     match input {
         Input::Packet { bytes } => format!("<- {}", frame(bytes)),
@@ -96,12 +96,12 @@ pub fn input(input: &Input) -> String {
     }
 }
 
-/// A submission in words.
+/// Describes a client's requests.
 pub fn requests(client: ClientId, requests: &Requests) -> String {
     format!("client {} {}", client.0, format!("{requests:?}").chars().take(80).collect::<String>())
 }
 
-/// An output in words, if it is worth a line; `bytes` knows those of a message.
+/// Describes an output. `bytes` returns the content of a payload.
 pub fn output<'a>(output: &Output, bytes: impl Fn(Payload) -> &'a [u8]) -> Option<String> {
     let message = |payload: Payload| {
         let bytes = bytes(payload);

@@ -1,4 +1,7 @@
-//! The lives of daemons: they start, die, stop in order, stand still; and the end of all faults.
+//! Starts, kills, stops and pauses simulated daemons, and ends the fault phase of a run.
+//!
+//! Each daemon has a [sentinel](crate::sentinel) process that reports its crash or hang to the peers. A fault can hit
+//! the daemon alone, or the whole host with the sentinel.
 
 use evensong_contract::Transport;
 use evensong_core::config::{Inherited, NodeConfig};
@@ -74,10 +77,11 @@ impl World {
         crate::saf::Programs::start(self, at);
     }
 
-    /// What a starting daemon knows of its predecessor's promises. Only one that stopped in order has left a record.
+    /// What a starting daemon knows of its predecessor's promises not to remove other nodes yet. Only a daemon that
+    /// stopped cleanly has saved them.
     fn inheritance(&mut self, at: usize, config: &NodeConfig) -> Inherited {
         let now = self.local(at);
-        match self.hosts[at].bequest.take() {
+        match self.hosts[at].saved_promises.take() {
             Some((ended, record)) => Inherited { left: record.left - now.since(ended), ..record },
             None if config.last_ring_seq == 0 => Inherited::default(),
             None => Inherited::unknown(config),
@@ -92,7 +96,8 @@ impl World {
         Some(Endpoint::new(self.knet_config(at)?, nonce, at, &self.options, self.local(at)))
     }
 
-    /// Whether nobody is in a ring with this host any more, or on the way to one, so that it may lose its number.
+    /// Whether no node is in a ring with this host or is forming a ring. Only then may the host lose its stored ring
+    /// sequence number, because it could otherwise reuse a live ring id.
     fn is_forgotten(&self, at: usize) -> bool {
         let id = self.hosts[at].id;
         let settled = |host: &Host| host.daemon.as_ref().is_none_or(|daemon| daemon.node.is_on_ring());
@@ -118,7 +123,7 @@ impl World {
         true
     }
 
-    /// Stops a daemon in order: it says good-bye, unless it stands still. False if none runs.
+    /// Stops a daemon cleanly, so that it announces its leave. A paused daemon is killed instead. False if none runs.
     pub fn stop(&mut self, at: usize) -> bool {
         if self.hosts[at].daemon.is_none() || self.hosts[at].busy_until > self.now {
             return self.crash(at);
@@ -127,7 +132,7 @@ impl World {
         self.feed(at, Input::Stop);
         if self.hosts[at].daemon.is_some() {
             let (now, host) = (self.local(at), &mut self.hosts[at]);
-            host.bequest = host.daemon.as_ref().map(|daemon| (now, daemon.node.promises(now)));
+            host.saved_promises = host.daemon.as_ref().map(|daemon| (now, daemon.node.promises(now)));
             Sentinel::on_exit(self, at);
             self.end(at);
         }
@@ -146,8 +151,8 @@ impl World {
         self.checker.end(at);
     }
 
-    /// A daemon that does not run is started after a while; one in a few only when the faults
-    /// are over, or never.
+    /// Schedules the restart of a daemon after `wait`. One time in six, it stays down until the faults end, or for
+    /// good.
     pub fn start_later(&mut self, at: usize, wait: u64) {
         if self.faults_rng.one_in(6) {
             self.hosts[at].returns = false;
@@ -156,7 +161,7 @@ impl World {
         }
     }
 
-    /// A daemon stands still for a while.
+    /// Pauses a daemon for `lasts` nanoseconds.
     pub fn pause(&mut self, at: usize, lasts: u64) {
         let until = self.now + lasts;
         let host = &self.hosts[at];
@@ -167,22 +172,21 @@ impl World {
         }
     }
 
-    /// A daemon and its sentinel stand still for a while.
+    /// Pauses a daemon and its sentinel for `lasts` nanoseconds.
     pub fn freeze(&mut self, at: usize, lasts: u64) {
         self.pause(at, lasts);
         self.hosts[at].frozen_until = self.hosts[at].frozen_until.max(self.now + lasts);
     }
 
-    /// Sets a trap.
+    /// Arms a fault that a certain output of the host's daemon triggers.
     pub fn set_trap(&mut self, at: usize, trap: Trap) {
         if self.hosts[at].daemon.is_some() {
             self.hosts[at].trap = Some(trap);
         }
     }
 
-    /// Faults end: everyone reaches everyone, nothing is lost, most daemons that were down
-    /// are started.
-    pub fn calm_down(&mut self) {
+    /// Ends the fault phase: repairs the network, resumes paused daemons, and starts most of those that are down.
+    pub fn end_faults(&mut self) {
         self.note("the faults are over");
         self.calm = true;
         self.network.heal();
@@ -200,7 +204,7 @@ impl World {
         self.list_all();
         for at in 0..self.hosts.len() {
             if self.hosts[at].daemon.is_some() {
-                // A pause has just been cut short, and the next look at its packets may be planned for much later.
+                // The pause was cut short, so the event that processes the queued packets may be scheduled too late.
                 if self.hosts[at].run_due {
                     self.queue.push(self.now, Event::Run { host: at, life: self.hosts[at].life });
                 }
@@ -209,7 +213,7 @@ impl World {
             if self.hosts[at].returns || self.faults_rng.one_in(2) {
                 self.queue.push(self.now, Event::Start { host: at, life: self.hosts[at].life });
             } else {
-                // it stays down, also if a start was planned before that was decided
+                // The host stays down. A new incarnation cancels any start that is already scheduled.
                 self.hosts[at].life += 1;
             }
         }

@@ -1,8 +1,8 @@
-//! Node lists that change at run time: hosts are taken out of the file and put back, and daemons read it
-//! again, each in its own time.
+//! Nodelist changes at run time. Hosts are removed from the configuration file and added back, and each daemon reloads
+//! the file after its own delay.
 //!
-//! A daemon sends to the hosts of its list and takes nothing from others, as `udpu` does. Votes stay as
-//! they are, as if `expected_votes` were set in the file, except in a scenario.
+//! As with `udpu`, a daemon sends only to the hosts in its nodelist, and drops packets from others. The expected votes
+//! do not change, as if the file set `expected_votes`, except in the scenarios of the membership contract.
 
 use evensong_core::config::{DataPath, NodeConfig, TotemConfig, TotemOptions};
 use evensong_core::input::Input;
@@ -13,11 +13,11 @@ use crate::queue::Event;
 use crate::quorum_options::Rule;
 use crate::world::World;
 
-/// Latest time at which a daemon reads its file after a change, in nanoseconds.
+/// The longest delay before a daemon reloads a changed file, in nanoseconds.
 pub(crate) const READS_WITHIN: u64 = 50_000_000;
 
 impl World {
-    /// What a host's file says now.
+    /// A host's current configuration.
     pub fn config_of(&self, at: usize) -> NodeConfig {
         let host = &self.hosts[at];
         let mut all: Vec<NodeId> = self.options.ids.iter().copied().map(NodeId).collect();
@@ -49,15 +49,15 @@ impl World {
         }
     }
 
-    /// What its file says about knet, if the run uses it.
+    /// A host's current knet configuration, if the run uses knet.
     pub(crate) fn knet_config(&self, at: usize) -> Option<Configuration> {
         let (knet, token_timeout) = (self.knet.as_ref()?, self.config_of(at).totem.token);
         let settings = knet.file.settings(&self.options, &self.lists[at], token_timeout);
         Some(Configuration { settings, key: knet.rollout.file(at), token_timeout })
     }
 
-    /// Takes a host out of the list, or puts it back; one stays at least. All daemons whose host is on
-    /// the list read it; the one that was taken out goes on as before, if it still runs.
+    /// Removes a host from the nodelist, unless it is the last one, or adds it back. All listed hosts then reload. A
+    /// removed host may be stopped; otherwise it keeps running with its old nodelist.
     pub fn relist(&mut self, at: usize) {
         let on = !self.listed[at];
         if !on && self.listed.iter().filter(|on| **on).count() == 1 {
@@ -79,7 +79,7 @@ impl World {
         }
     }
 
-    /// All hosts are on everyone's list again.
+    /// Restores the full nodelist on all hosts.
     pub fn list_all(&mut self) {
         self.listed.fill(true);
         for at in 0..self.hosts.len() {
@@ -87,11 +87,11 @@ impl World {
         }
     }
 
-    /// A host gets the present list; its daemon takes it over, unless it stands still.
+    /// Reloads a host's nodelist and knet configuration. A paused daemon reloads when it resumes.
     pub fn reread(&mut self, at: usize) {
         if self.hosts[at].busy_until > self.now {
-            let look = self.hosts[at].next_look(self.now);
-            return self.queue.push(look, Event::Reread { host: at });
+            let next_poll_at = self.hosts[at].next_poll(self.now);
+            return self.queue.push(next_poll_at, Event::Reread { host: at });
         }
         if self.lists[at] != self.listed && self.listed[at] {
             self.lists[at] = self.listed.clone();
