@@ -1,17 +1,19 @@
 /*
- * What the benchmark programs share: options, series of sizes, the clock, the classic output line
- * and the JSON line, errors.
+ * Shared code of the benchmark programs: options, message sizes, timing, result output and errors.
  *
- * Every program is one C file that includes this, so all functions are inline. Each takes
- *   -t SECONDS       per write size, fractions allowed
- *   -s SIZE[,SIZE]   write sizes in bytes
- *   -S SERIES        sizes by name: classic (100 to 1400), x5 (64, then five times as much each),
- *                    thousands (1000 to 50000), evs (1, 1001, ... 199001), openais (1, 1001, ... 49001)
- *   -d               stop the clock at the last delivery, not the last write (cpgbench, cpgbenchzc, evsbench)
- *   -u SECONDS       an unreported warm-up before each size (the same programs, ringbench and cpglat)
- *   -j               one JSON line per size instead of the classic line
- *   -J               one after it
- * An error is one line on stderr and exit status 1; wrong usage is status 2.
+ * "Classic" refers to the benchmarks of openais and corosync, such as cpgbench and evsbench. The "classic line" is
+ * their line of text for each message size.
+ *
+ * Every program is one C file that includes this header, so all functions are inline. The common options are:
+ *    -t SECONDS       duration per write size, fractions allowed
+ *    -s SIZE[,SIZE]   write sizes in bytes
+ *    -S SERIES        sizes by name: classic (100 to 1400), x5 (64, then five times as much each),
+ *                     thousands (1000 to 50000), evs (1, 1001, ... 199001), openais (1, 1001, ... 49001)
+ *    -d               stop the clock at the last delivery, not the last write (cpgbench, cpgbenchzc, evsbench)
+ *    -u SECONDS       an unreported warm-up before each size (the same programs, ringbench and cpglat)
+ *    -j               print one JSON line per size instead of the classic line
+ *    -J               print both lines
+ * An error prints one line on stderr and exits with status 1. A usage error exits with status 2.
  */
 #ifndef BENCH_H
 #define BENCH_H
@@ -30,7 +32,7 @@
 
 #define BENCH_SIZES_MAX 256
 #define BENCH_SIZE_MAX (64u * 1024 * 1024)
-/* How long accepted messages may take to come back once sending is over. */
+/* How long to wait for the delivery of accepted messages after sending has ended. */
 #define BENCH_DRAIN_SECONDS 20.0
 
 struct bench_options {
@@ -38,24 +40,24 @@ struct bench_options {
 	double seconds;
 	size_t sizes[BENCH_SIZES_MAX];
 	int size_count;
-	/* which lines each size has */
+	/* Whether to print the classic line and the JSON line. */
 	int classic;
 	int json;
 	int until_delivered;
 };
 
-/* What one size gave. */
+/* The result for one message size. */
 struct bench_result {
 	size_t size;
 	/* from the first write to the end of sending */
 	double seconds;
-	/* messages that the library took */
+	/* messages that the library accepted */
 	uint64_t writes;
-	/* messages that came back while sending went on: what the classic programs count */
+	/* messages delivered before sending ended, which is what the classic programs count */
 	uint64_t in_time;
-	/* messages that came back at all */
+	/* messages delivered in total */
 	uint64_t delivered;
-	/* calls that were told to try again */
+	/* calls that returned CS_ERR_TRY_AGAIN */
 	uint64_t refused;
 };
 
@@ -70,11 +72,11 @@ bench_fail(const struct bench_options *options, const char *format, ...)
 	vfprintf(stderr, format, arguments);
 	va_end(arguments);
 	fputc('\n', stderr);
-	/* not exit(): another thread may be inside the library */
+	/* Not exit(), because another thread may be inside the library. */
 	_exit(1);
 }
 
-/* A code by name; the libraries' own function is in a library that not every program links. */
+/* Names an error code. cs_strerror() is in a library that not every program links. */
 static inline const char *bench_error(cs_error_t code)
 {
 	switch ((int)code) {
@@ -122,8 +124,10 @@ static inline void bench_nap(long microseconds)
 	nanosleep(&nap, NULL);
 }
 
-/* The alarm that ends a size, as in the classic programs: a look at the clock for every message
- * would cost more than some messages do. */
+/*
+ * Set by the alarm that ends each size, as in the classic programs. Reading the clock for every message would cost more
+ * than sending some messages does.
+ */
 static volatile sig_atomic_t bench_time_over;
 
 /* With a warm-up, each size is listed twice, and every other alarm ends a warm-up. */
@@ -159,13 +163,13 @@ static inline void bench_start_alarm(double seconds)
 	setitimer(ITIMER_REAL, &timer, NULL);
 }
 
-/* The rate that the classic line and per_second speak of. */
+/* Converts a message count to messages per second. */
 static inline double bench_rate(const struct bench_result *result, uint64_t count)
 {
 	return result->seconds > 0 ? (double)count / result->seconds : 0;
 }
 
-/* The classic line: scripts take it apart, so its words and order stay. */
+/* Prints a result. Scripts parse the classic line, so its wording and order must not change. */
 static inline void bench_print(const struct bench_options *options, const struct bench_result *result,
 			       const char *what, uint64_t count)
 {
@@ -190,7 +194,7 @@ static inline void bench_print(const struct bench_options *options, const struct
 	fflush(stdout);
 }
 
-/* Fails when what was taken did not come back. */
+/* Fails if an accepted message was not delivered. */
 static inline void bench_check_lost(const struct bench_options *options, const struct bench_result *result)
 {
 	if (result->delivered != result->writes)
@@ -212,7 +216,7 @@ static inline void bench_add_size(struct bench_options *options, unsigned long s
 	options->sizes[options->size_count++] = size;
 }
 
-/* Sizes by name; 0 when there is no such series. */
+/* Adds the sizes of a named series; returns 0 if the name is unknown. */
 static inline int bench_add_series(struct bench_options *options, const char *name)
 {
 	unsigned long size;
@@ -270,10 +274,12 @@ static inline void bench_add_sizes(struct bench_options *options, const char *te
 	} while (*end == ',');
 }
 
-/* Called for options that only one program has; 0 when it does not know them either. */
+/* Handles a program's own options; returns 0 for an unknown option or value. */
 typedef int (*bench_option_fn)(const struct bench_options *options, int option, const char *value);
 
-/* Reads the command line. `more` names the program's own options as getopt() wants them. */
+/*
+ * Parses the command line. `series` names the default sizes, and `more` has the program's own options in getopt() form.
+ */
 static inline void bench_options(struct bench_options *options, int argc, char **argv, const char *series,
 				 const char *more, bench_option_fn own)
 {
@@ -345,8 +351,8 @@ static inline void bench_include_drain(const struct bench_options *options, stru
 }
 
 /*
- * The time is over: dispatches until all that was written has come back, or nothing came for
- * BENCH_DRAIN_SECONDS. For programs that send and dispatch in turn.
+ * Call this when sending has ended. It dispatches until all accepted messages are delivered, or until none has arrived
+ * for BENCH_DRAIN_SECONDS. It is for programs that send and dispatch in one thread.
  */
 static inline void bench_drain(const struct bench_options *options, struct bench_result *result, double start,
 			       const uint64_t *delivered,

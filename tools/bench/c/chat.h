@@ -1,4 +1,4 @@
-/* What chatbench's users and its TCP relay share: parameters, the message, threads and socket I/O. */
+/* Code that chatbench's clients and its TCP relay share: parameters, the message format, threads and socket I/O. */
 #ifndef CHAT_H
 #define CHAT_H
 
@@ -43,7 +43,7 @@ static inline void __attribute__((noreturn)) chat_park(void)
 		pause();
 }
 
-/* On Linux, the nice value belongs to the calling thread. */
+/* Raises the calling thread's priority by the value of -b. On Linux, each thread has its own nice value. */
 static inline void chat_boost(void)
 {
 	errno = 0;

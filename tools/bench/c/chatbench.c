@@ -1,12 +1,13 @@
 /*
  * chatbench [-m cpg|tcp] [-r ROOMS] [-n MESSAGES] [-b BOOST] [-t SECONDS] [-j|-J] - the chat-room benchmark of 2001.
  *
- * A room has 20 users. Each has a connection, a send thread and a receive thread, and sends MESSAGES
- * of 100 bytes to its room. Receivers check the order and every byte. Throughput counts a message 20
- * times: once for its sender, and once for each other user. -b lowers the nice value of send threads.
- * A run that takes longer than SECONDS is cut short, and reports the rate until then.
+ * A room has 20 users, numbered by "seat". Each has a connection, a send thread and a receive thread, and sends
+ * MESSAGES of 100 bytes to its room. Receivers check the order and every byte. Throughput counts a message 20 times:
+ * once for its sender, and once for each other user. -b lowers the nice value of the send threads. A run that takes
+ * longer than SECONDS is stopped, and reports the rate until then.
  *
- * A process can join a cpg group only once, so there are 20 processes, each with one user of every room.
+ * A room is a cpg group, or with -m tcp a set of connections to a relay process. A process can join a cpg group only
+ * once, so there are 20 processes, each with one user of every room.
  */
 #include "chat.h"
 #include "chatrelay.h"
@@ -101,7 +102,7 @@ static void *receive_thread(void *user)
 		bench_check(&chat.options, "cpg_dispatch", cpg_dispatch(receiver->handle, CS_DISPATCH_BLOCKING));
 		bench_fail(&chat.options, "the daemon closed a connection");
 	}
-	/* the relay's greeting */
+	/* The relay sends one message when it is ready. */
 	chat_read(receiver->socket, &message);
 	shared->ready_threads++;
 	for (;;) {

@@ -1,6 +1,7 @@
 /*
- * chatbench's TCP relay on loopback. Each connection has a thread that appends incoming messages to
- * the room's log, and one that sends it those of the other users, with one system call per message.
+ * The TCP chat server that chatbench compares cpg with; it runs on the loopback interface. Each connection has two
+ * threads. One appends incoming messages to the room's log. The other sends the messages of the room's other users,
+ * with one system call per message.
  */
 #ifndef CHATRELAY_H
 #define CHATRELAY_H

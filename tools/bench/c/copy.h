@@ -1,4 +1,7 @@
-/* The copy routines that the `copy` section compares. All leave copies below 256 bytes, and remainders, to libc. */
+/*
+ * The memcpy variants that the benchmark section `copy` compares. All use libc for copies below 256 bytes, and the
+ * vector routines also use it for the last partial block.
+ */
 #ifndef COPY_H
 #define COPY_H
 
@@ -20,7 +23,7 @@ static void copy_libc(char *to, const char *from, size_t len)
 }
 
 #ifdef __x86_64__
-/* Compiling <immintrin.h> would take longer than a quick run. */
+/* Vector types. Compiling <immintrin.h> for them would take longer than a quick benchmark run. */
 typedef long long xmm __attribute__((vector_size(16), aligned(1), may_alias));
 typedef long long ymm __attribute__((vector_size(32), aligned(1), may_alias));
 

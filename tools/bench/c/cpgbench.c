@@ -1,10 +1,10 @@
 /*
- * cpgbench [-t SECONDS] [-s SIZE[,SIZE]...] [-S SERIES] [-j] - messages a second of one cpg member
- * that sends to its group and receives its own messages.
+ * cpgbench [-t SECONDS] [-s SIZE[,SIZE]...] [-S SERIES] [-j] - measures the messages per second of one cpg member that
+ * sends to its group and receives its own messages.
  *
- * One thread sends in a loop, one dispatches, as in the classic program of this name; the line of
- * each size counts messages delivered. In addition all accepted messages must come back before the
- * next size begins. Without options: 64 to 1000000 bytes, ten seconds each.
+ * As in corosync's cpgbench, one thread sends in a loop, another dispatches, and the result counts delivered messages.
+ * In addition, all accepted messages must be delivered before the next size begins. The default is 64 to 1000000 bytes,
+ * for ten seconds each.
  */
 #include "flood.h"
 

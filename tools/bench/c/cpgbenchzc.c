@@ -1,9 +1,9 @@
 /*
- * cpgbenchzc [-t SECONDS] [-s SIZE[,SIZE]...] [-S SERIES] [-j] - as cpgbench, with a zero-copy
- * buffer (cpg_zcb_alloc, cpg_zcb_mcast_joined) and one thread that sends and dispatches in turn.
+ * cpgbenchzc [-t SECONDS] [-s SIZE[,SIZE]...] [-S SERIES] [-j] - like cpgbench, but with a zero-copy buffer
+ * (cpg_zcb_alloc, cpg_zcb_mcast_joined), and with one thread that alternates between sending and dispatching.
  *
- * -m copy runs the same loop with private memory and cpg_mcast_joined; -m zcb is the default.
- * Without options: 1000 to 50000 bytes in steps of 1000, ten seconds each.
+ * -m copy runs the same loop with private memory and cpg_mcast_joined; -m zcb is the default. The default sizes are
+ * 1000 to 50000 bytes in steps of 1000, for ten seconds each.
  */
 #include "bench.h"
 #include <corosync/cpg.h>
@@ -32,7 +32,7 @@ static void confchg(cpg_handle_t handle, const struct cpg_name *group, const str
 		joined |= joiners[i].pid == own_pid && joiners[i].nodeid == own_node;
 }
 
-/* Waits for something to dispatch, at most a tenth of a second, and dispatches all. */
+/* Waits up to 100 ms for an event, and dispatches all pending ones. */
 static void wait_and_dispatch(const struct bench_options *options, cpg_handle_t handle)
 {
 	struct pollfd entry;
@@ -47,7 +47,7 @@ static void run(const struct bench_options *options, cpg_handle_t handle, size_t
 		struct bench_result *result)
 {
 	struct iovec iov = {data, size};
-	cpg_flow_control_state_t held;
+	cpg_flow_control_state_t flow_control;
 	cs_error_t code;
 	double start;
 
@@ -57,8 +57,8 @@ static void run(const struct bench_options *options, cpg_handle_t handle, size_t
 	bench_start_alarm(options->seconds);
 	start = bench_now();
 	do {
-		bench_check(options, "cpg_flow_control_state_get", cpg_flow_control_state_get(handle, &held));
-		if (held == CPG_FLOW_CONTROL_DISABLED) {
+		bench_check(options, "cpg_flow_control_state_get", cpg_flow_control_state_get(handle, &flow_control));
+		if (flow_control == CPG_FLOW_CONTROL_DISABLED) {
 			code = zero_copy ? cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, data, size)
 					 : cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1);
 			if (code == CS_ERR_TRY_AGAIN)
@@ -68,7 +68,7 @@ static void run(const struct bench_options *options, cpg_handle_t handle, size_t
 			else
 				bench_check(options, zero_copy ? "cpg_zcb_mcast_joined" : "cpg_mcast_joined", code);
 		}
-		/* when told to try again as well: room may need this program to read */
+		/* Dispatch after CS_ERR_TRY_AGAIN too, because flow control may be waiting for this client to read. */
 		bench_check(options, "cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ALL));
 	} while (!bench_time_over);
 	bench_drain(options, result, start, &delivered, wait_and_dispatch, handle);
@@ -101,7 +101,7 @@ int main(int argc, char **argv)
 		bench_check(&options, "cpg_zcb_alloc", cpg_zcb_alloc(handle, bench_largest(&options), &data));
 	else if ((data = malloc(bench_largest(&options))) == NULL)
 		bench_fail(&options, "no memory");
-	/* untouched private pages would all be the zero page, which is always in the cache */
+	/* Untouched private pages would all map to the zero page, which is always in the cache. */
 	memset(data, 1, bench_largest(&options));
 	bench_check(&options, "cpg_join", cpg_join(handle, &group));
 	for (deadline = bench_now() + BENCH_DRAIN_SECONDS; !joined;) {

@@ -1,15 +1,14 @@
 /*
- * cpgbeside [-t SECONDS] [-s SIZE] [-j|-J] - what a group loses when a member of another one stops
- * reading.
+ * cpgbeside [-t SECONDS] [-s SIZE] [-j|-J] - measures how much throughput a cpg group loses when a member of another
+ * group stops reading.
  *
- * Two processes share a group, and one of them offers it a message every millisecond. This one does
- * what cpgbench does in a group of its own: for SECONDS while both others read, and as long again
- * once the silent one was stopped and a short flood has filled its queue. Both parts thus run beside
- * the same offered load.
+ * Two child processes form the other group: a reader, and a sender of one message per millisecond. The parent floods
+ * its own group, as cpgbench does, in two phases of SECONDS each. In the first, both children read. Before the second,
+ * the reader is stopped with SIGSTOP and a short flood fills its queue. The other group thus offers the same load in
+ * both phases.
  *
- * The classic line is that of the second part; the JSON line has both rates and their
- * ratio. Without options 1400 bytes, ten seconds; but a daemon parts with who reads nothing for
- * long (four seconds here), so a shorter time shows more.
+ * The text line reports the second phase; the JSON line has both rates and their ratio. The default is 1400 bytes for
+ * ten seconds. A daemon may disconnect a client that stops reading for too long, so keep the phases short.
  */
 #include "flood.h"
 #include <sys/mman.h>
@@ -17,7 +16,7 @@
 #include <sys/wait.h>
 
 static pid_t reader, sender;
-/* Shared with the sender: set while it is to flood. */
+/* Shared with the sender, which floods while this is set. */
 static atomic_int *filling;
 
 static void end_others(void)
@@ -31,7 +30,7 @@ static void end_others(void)
 	reader = sender = 0;
 }
 
-/* Sends to the other group until this process is killed. A refused message is dropped. */
+/* Sends to the other group until this process is killed. A message that gets CS_ERR_TRY_AGAIN is dropped. */
 static void __attribute__((noreturn)) offer(const struct bench_options *options, size_t size, char *data)
 {
 	struct iovec iov = {data, size};
@@ -46,7 +45,7 @@ static void __attribute__((noreturn)) offer(const struct bench_options *options,
 	}
 }
 
-/* A member of the other group; says through the pipe that it has joined. */
+/* Forks a member of the other group, and waits until it has joined. It sends if `data` is not NULL. */
 static pid_t start_other(const struct bench_options *options, size_t size, char *data)
 {
 	int ends[2];
@@ -59,7 +58,7 @@ static pid_t start_other(const struct bench_options *options, size_t size, char 
 	if (child < 0)
 		bench_fail(options, "fork: %s", strerror(errno));
 	if (child == 0) {
-		/* none outlives the parent, however that ends */
+		/* Exit with the parent, however that ends. */
 		if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
 			_exit(1);
 		close(ends[0]);
@@ -80,7 +79,7 @@ static pid_t start_other(const struct bench_options *options, size_t size, char 
 	return child;
 }
 
-static double part(const struct bench_options *options, size_t size, char *data, struct bench_result *result)
+static double run_phase(const struct bench_options *options, size_t size, char *data, struct bench_result *result)
 {
 	flood_run(options, size, data, options->seconds, result);
 	if (result->delivered != result->writes)
@@ -103,19 +102,19 @@ int main(int argc, char **argv)
 	filling = mmap(NULL, sizeof(*filling), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (data == NULL || filling == MAP_FAILED)
 		bench_fail(&options, "no memory");
-	/* before this process has a connection that they would inherit */
+	/* Fork before connecting, so that the children do not inherit the connection. */
 	reader = start_other(&options, 0, NULL);
 	sender = start_other(&options, size, data);
 	flood_start(&options, "cpg_bm");
-	/* the first touch of the ring buffers would count against the first part only */
+	/* Warm up, or the page faults of the ring buffers would slow down only the first phase. */
 	flood_run(&options, size, data, 0.1, &result);
-	before = part(&options, size, data, &result);
+	before = run_phase(&options, size, data, &result);
 	kill(reader, SIGSTOP);
-	/* until there is no room left for it */
+	/* Flood the other group to fill the stopped reader's queue. */
 	atomic_store(filling, 1);
 	bench_nap(300000);
 	atomic_store(filling, 0);
-	beside = part(&options, size, data, &result);
+	beside = run_phase(&options, size, data, &result);
 	end_others();
 	line = options;
 	line.json = 0;

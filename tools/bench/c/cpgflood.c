@@ -1,10 +1,10 @@
 /*
  * cpgflood -m send|receive [-t SECONDS] [-s SIZE] [-w MESSAGES] - steady-state throughput of a cpg group.
  *
- * The sender floods until it is killed. Every member prints "joined", then "warm" once messages have
- * arrived for a while and number at least MESSAGES, then the delivery rate of the next SECONDS as JSON,
- * and keeps reading. Unlike ringbench it does not wait for queued messages, which takes many seconds
- * on a slow link.
+ * The sender floods until it is killed. Every member prints "joined". It prints "warm" once it has received messages
+ * for WARM_UP_SECONDS, and at least MESSAGES of them. It then prints the delivery rate of the next SECONDS as JSON, and
+ * keeps reading. Unlike ringbench, it does not wait for queued messages to drain, which takes many seconds on a slow
+ * link.
  */
 #include "bench.h"
 #include <corosync/cpg.h>

@@ -1,9 +1,9 @@
 /*
- * cpgidle [-w] - joins a group as soon as a daemon answers, says so, and stays.
+ * cpgidle [-w] - an idle cpg client, for measuring a daemon's start-up time and idle cost.
  *
- * It is started before the daemon, prints "ready", and tries once a millisecond. When the join was
- * delivered it prints "joined SECONDS" on the monotonic clock. Then it waits in poll() until its
- * standard input ends; with -w it leaves at once. After ten seconds without a daemon it gives up.
+ * It may be started before the daemon. It prints "ready" and tries to connect every millisecond, for up to ten seconds.
+ * When its join is delivered, it prints "joined SECONDS" with the time of the monotonic clock. It then waits in poll()
+ * until its standard input is closed; with -w it exits at once.
  */
 #include <corosync/cpg.h>
 #include <errno.h>

@@ -1,13 +1,14 @@
 /*
- * cpglat -m poll|spin [-a] [-t SECONDS] [-u SECONDS] [-s SIZE[,SIZE]...] [-j] - round trips of one cpg member
- * with one message outstanding: from the call that sends it to the callback that delivers it.
+ * cpglat -m poll|spin [-a] [-t SECONDS] [-u SECONDS] [-s SIZE[,SIZE]...] [-j] - measures the round-trip time of one cpg
+ * member with one message outstanding, from the call that sends it to the callback that delivers it.
  *
- * poll: waits in poll() on the descriptor and dispatches, as event loops do. spin: dispatches
- * without ever sleeping. Times go into a histogram whose steps are a thousandth of the value.
- * -a sends safe messages, which are delivered only when all nodes have them.
- * -p MICROSECONDS pauses for a random time up to this before each message, so that sending is not
- * synchronized with the token.
- * Without options: 100 bytes, ten seconds, poll.
+ *    -m poll          waits in poll() and then dispatches, as event loops do
+ *    -m spin          dispatches in a busy loop
+ *    -a               sends safe messages, which are delivered only when all nodes have them
+ *    -p MICROSECONDS  pauses for a random time up to this before each message, so that sending is not
+ *                     synchronized with the token
+ *
+ * The times go into a histogram with a resolution of 0.1 %. The default is 100 bytes for ten seconds, with poll.
  */
 #include "bench.h"
 #include <corosync/cpg.h>
@@ -47,7 +48,7 @@ static uint64_t bucket_end(unsigned int bucket)
 	return ((uint64_t)(bucket - shift * HALF + 1) << shift) - 1;
 }
 
-/* In microseconds; per thousand, so that 99.9 % is a whole number. */
+/* Returns a percentile in microseconds. The argument is per thousand, so that 99.9 % is an integer. */
 static double percentile(unsigned int per_thousand)
 {
 	uint64_t wanted = (count * per_thousand + 999) / 1000, sum = 0;
@@ -61,7 +62,7 @@ static double percentile(unsigned int per_thousand)
 	return (double)longest / 1e3;
 }
 
-/* The whole histogram, for who wants to go on calculating: longest round trip of a step, and how many it has. */
+/* Prints the whole histogram as JSON, as pairs of a bucket's upper bound in nanoseconds and its count. */
 static void print_json(const struct bench_options *options, size_t size, uint64_t refused)
 {
 	const char *between = "";
@@ -108,11 +109,11 @@ static uint64_t nanoseconds(void)
 	return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
-/* Dispatches until `flag` is set; after the drain time it fails. */
+/* Dispatches until `flag` is set; fails after BENCH_DRAIN_SECONDS. */
 static void await(const struct bench_options *options, cpg_handle_t handle, int fd, const int *flag)
 {
 	struct pollfd entry;
-	uint64_t turns = 0;
+	uint64_t iterations = 0;
 	double deadline = 0;
 	int ready;
 
@@ -125,8 +126,8 @@ static void await(const struct bench_options *options, cpg_handle_t handle, int 
 				continue;
 			if (ready <= 0)
 				bench_fail(options, "nothing came back within %.0f s", BENCH_DRAIN_SECONDS);
-		} else if (++turns % 1048576 == 0) {
-			/* the clock is looked at rarely: this loop is what is measured */
+		} else if (++iterations % 1048576 == 0) {
+			/* Read the clock only rarely, because this loop is being measured. */
 			if (deadline == 0)
 				deadline = bench_now() + BENCH_DRAIN_SECONDS;
 			else if (bench_now() > deadline)
@@ -204,7 +205,7 @@ int main(int argc, char **argv)
 	int fd, i;
 
 	bench_options(&options, argc, argv, "", "am:p:", own_option);
-	/* twice with a warm-up */
+	/* Add the default size, twice if there is a warm-up. */
 	for (i = options.size_count > 0 ? 0 : 1 + (bench_warm_up > 0); i > 0; i--)
 		bench_add_size(&options, 100);
 	data = calloc(1, bench_largest(&options));

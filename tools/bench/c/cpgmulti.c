@@ -1,13 +1,13 @@
 /*
- * cpgmulti -p PROCESSES -g GROUPS [-t SECONDS] [-s SIZE[,SIZE]...] [-j] - many processes in many
- * groups, all flooding at once; each counts its own messages delivered.
+ * cpgmulti -p PROCESSES -g GROUPS [-t SECONDS] [-s SIZE[,SIZE]...] [-j] - measures throughput and fairness when many
+ * processes flood many cpg groups at once.
  *
- * Each process does what cpgbench does (two threads, see flood.h) in group number i modulo GROUPS,
- * and so receives what the others of its group send as well. The parent forks before anything is
- * connected, waits until all have joined, lets them start together and ends them at one moment of
- * the clock. One that fails, dies or hangs ends all others and is an error. Reported are the sum
- * and the slowest process compared with the median and the fastest. Without options: 10 processes
- * in 10 groups, 64 bytes, ten seconds.
+ * Process i runs cpgbench's loop (see flood.h) in group i modulo GROUPS. It receives all messages of its group, but
+ * counts only its own. The parent forks them before any connects, waits until all have joined, and starts and stops
+ * them at the same time, in one round per size. If one fails, dies or hangs, all are killed and the run fails.
+ *
+ * The result is the total rate, and the slowest process's rate compared with the median and the fastest. The default is
+ * 10 processes in 10 groups, with 64 bytes for ten seconds.
  */
 #include "flood.h"
 #include <limits.h>
@@ -18,22 +18,22 @@
 #include <sys/wait.h>
 
 #define PROCESSES_MAX 4096
-/* How long all may take to join, and after the end to get their last messages. */
-#define PATIENCE 60.0
+/* The time limit for all processes to join, to receive their last messages, and to exit. */
+#define TIMEOUT_SECONDS 60.0
 
-/* One per process, written by it. */
+/* The state of one child, written only by that child. */
 struct slot {
 	/* 2 * round + 1: ready for that round; 2 * round + 2: done with it */
 	atomic_int progress;
 	struct flood flood;
 	struct bench_result result;
-	/* not in one cache line with another process's */
-	char apart[64];
+	/* Keeps the slots of two processes out of one cache line. */
+	char padding[64];
 };
 
-/* Seen by all processes. */
+/* The memory that all processes share. */
 struct board {
-	/* rounds started so far, a futex; beyond the last round: finish */
+	/* A futex with the number of rounds started. A value beyond the last round tells the children to exit. */
 	atomic_int started;
 	/* when sending ends, seconds on the monotonic clock */
 	double end;
@@ -65,14 +65,14 @@ static void kill_all(void)
 				;
 }
 
-static void __attribute__((noreturn)) give_up(const char *why, int number)
+static void __attribute__((noreturn)) abort_run(const char *why, int number)
 {
 	kill_all();
 	bench_fail(&options, why, number);
 }
 
-/* The parent looks after its children while it waits. */
-static void look_after_children(void)
+/* Ends the run if a child has failed or the parent has received a signal. The parent calls this while it waits. */
+static void check_children(void)
 {
 	int status, i, early;
 	pid_t pid;
@@ -91,9 +91,9 @@ static void look_after_children(void)
 		children[i] = 0;
 		early = atomic_load(&board->slots[i].progress) < 2 * options.size_count;
 		if (WIFSIGNALED(status))
-			give_up("a process was ended by signal %d", WTERMSIG(status));
+			abort_run("a process was ended by signal %d", WTERMSIG(status));
 		if (WEXITSTATUS(status) != 0 || early)
-			give_up("a process failed with status %d", WEXITSTATUS(status));
+			abort_run("a process failed with status %d", WEXITSTATUS(status));
 	}
 }
 
@@ -106,14 +106,14 @@ static void wait_for_progress(int progress, double deadline, const char *late)
 			i++;
 			continue;
 		}
-		look_after_children();
+		check_children();
 		if (bench_now() > deadline)
-			give_up(late, i + 1);
+			abort_run(late, i + 1);
 		bench_nap(5000);
 	}
 }
 
-/* Starts a round, or the end, for all at once. */
+/* Wakes all children at once, to start a round or to exit. */
 static void start_round(int number)
 {
 	atomic_store(&board->started, number);
@@ -142,7 +142,7 @@ static void __attribute__((noreturn)) child(int index, pid_t parent)
 	signal(SIGINT, SIG_DFL);
 	signal(SIGTERM, SIG_DFL);
 	signal(SIGHUP, SIG_DFL);
-	/* none outlives the parent, however that ends */
+	/* Exit with the parent, however that ends. */
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
 		_exit(1);
 	if (data == NULL)
@@ -156,7 +156,7 @@ static void __attribute__((noreturn)) child(int index, pid_t parent)
 		flood_run(&options, options.sizes[round], data, board->end - bench_now(), &slot->result);
 		atomic_store(&slot->progress, 2 * round + 2);
 	}
-	/* nobody leaves while others still wait for their messages */
+	/* Stay in the group until all processes have received their messages. */
 	wait_for_start(options.size_count + 1);
 	flood_end(&options);
 	_exit(0);
@@ -169,7 +169,7 @@ static int compare(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-/* The number of messages that each process has got so far, all within some microseconds. */
+/* Reads the delivery counts of all processes, within a few microseconds of each other. */
 static void take_counts(unsigned long long *counts)
 {
 	int i;
@@ -206,7 +206,7 @@ static void report(int round, double seconds)
 	least = rates[0];
 	most = rates[processes - 1];
 	median = (rates[(processes - 1) / 2] + rates[processes / 2]) / 2;
-	/* the JSON line of this program has more */
+	/* Print only the text line here. This program's JSON line has more fields. */
 	line = options;
 	line.json = 0;
 	bench_print(&line, &sum, "messages received", sum.in_time);
@@ -251,42 +251,42 @@ static void start_children(void)
 			child(i, parent);
 		if (children[i] < 0) {
 			children[i] = 0;
-			give_up("no further process (%d)", errno);
+			abort_run("no further process (%d)", errno);
 		}
 	}
 }
 
-/* One size: all start, the counts are taken at one moment by the parent, all finish. */
+/* Runs one size. The parent reads all counts itself, so that they cover the same period. */
 static void run_round(int round)
 {
 	double start, now;
 
-	wait_for_progress(2 * round + 1, bench_now() + PATIENCE, "process %d could not join in time");
+	wait_for_progress(2 * round + 1, bench_now() + TIMEOUT_SECONDS, "process %d could not join in time");
 	take_counts(counts_before);
 	start = bench_now();
 	board->end = start + options.seconds;
 	start_round(round + 1);
 	while ((now = bench_now()) < board->end) {
-		look_after_children();
+		check_children();
 		bench_nap(board->end - now < 0.02 ? (long)((board->end - now) * 1e6) + 1 : 20000);
 	}
 	take_counts(counts_after);
 	now = bench_now();
-	wait_for_progress(2 * round + 2, now + PATIENCE, "process %d did not get its messages in time");
+	wait_for_progress(2 * round + 2, now + TIMEOUT_SECONDS, "process %d did not get its messages in time");
 	report(round, now - start);
 }
 
-static void wait_for_ends(void)
+static void wait_for_exits(void)
 {
-	double deadline = bench_now() + PATIENCE;
+	double deadline = bench_now() + TIMEOUT_SECONDS;
 	int i, left = 1;
 
 	while (left > 0) {
-		look_after_children();
+		check_children();
 		for (i = 0, left = 0; i < processes; i++)
 			left += children[i] > 0;
 		if (left > 0 && bench_now() > deadline)
-			give_up("%d processes do not end", left);
+			abort_run("%d processes do not end", left);
 		bench_nap(2000);
 	}
 }
@@ -308,6 +308,6 @@ int main(int argc, char **argv)
 	for (round = 0; round < options.size_count; round++)
 		run_round(round);
 	start_round(options.size_count + 1);
-	wait_for_ends();
+	wait_for_exits();
 	return 0;
 }

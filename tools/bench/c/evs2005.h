@@ -1,6 +1,7 @@
 /*
- * The evs calls of a program that was linked statically in July 2005. They speak the socket protocol of that time with
- * the same system calls: a reply after each message, and two polls and two reads for each event.
+ * Implements the evs calls as a client that was linked statically against openais in July 2005 makes them. It uses the
+ * socket protocol of that version with the same system calls: a reply after each message, and two polls and two reads
+ * for each event.
  */
 #include <sys/socket.h>
 #include <sys/un.h>

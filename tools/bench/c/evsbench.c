@@ -1,16 +1,15 @@
 /*
- * evsbench [-w WINDOW] [-t SECONDS] [-s SIZE[,SIZE]...] [-S SERIES] [-j] - writes a second of one evs member in
- * three groups that sends to all of them and dispatches after each write.
+ * evsbench [-w WINDOW] [-t SECONDS] [-s SIZE[,SIZE]...] [-S SERIES] [-j] - measures the writes per second of one evs
+ * client that joins three groups, sends to its groups and dispatches after each write.
  *
- * It begins with what the classic program says of its start and of the first configuration. The
- * classic line counts writes. A message goes to three groups
- * but is delivered once, and each accepted one must be delivered before the next size. Without
- * options: 1, 1001, 2001, ... bytes, ten seconds each.
+ * Like the evsbench of openais and corosync 1, it first prints the results of its setup calls and the configuration,
+ * and then counts writes. A message is delivered once, although it is sent to several groups. All accepted messages
+ * must be delivered before the next size begins. The default is 1, 1001, 2001, ... bytes, for ten seconds each.
  *
- * GENERATION chooses the interface: 2005 (openais, nodes are addresses), 80 (openais 0.80) or, if it
- * is not set, corosync 1. The programs of openais keep at most 10 messages outstanding, spin on
- * evs_dispatch meanwhile, and stop at 49001 bytes. -w sets that window; 0, as in corosync 1, is none.
- * With STATIC, the program of 2005 speaks the protocol of that time itself.
+ * The macro GENERATION selects the API: 2005 (openais of 2005, with IP addresses as nodes), 80 (openais 0.80) or, by
+ * default, 140 (corosync 1.4). The openais variants keep at most 10 messages outstanding, spin on evs_dispatch
+ * meanwhile, and stop at 49001 bytes. -w sets that window; 0 means no limit, as in corosync 1. If STATIC is defined,
+ * the 2005 variant implements that version's socket protocol itself, like a statically linked binary.
  */
 #include "bench.h"
 #include <arpa/inet.h>
@@ -39,7 +38,7 @@ typedef size_t count_t;
 
 static uint64_t window = GENERATION == 140 ? 0 : 10;
 static uint64_t delivered;
-/* no head beside JSON lines */
+/* Suppresses the setup and configuration lines when JSON is printed. */
 static int silent;
 
 static void print_nodes(const char *title, node_t *nodes, count_t count)
@@ -94,7 +93,7 @@ static void confchg(node_t *members, int member_count, node_t *left, int left_co
 }
 #endif
 
-/* A step of the start, as the classic program tells it. */
+/* Prints the result of a setup call as openais's evsbench does, and checks it. */
 static void start(const struct bench_options *options, const char *title, const char *call, int code)
 {
 	if (!silent)
@@ -102,7 +101,7 @@ static void start(const struct bench_options *options, const char *title, const 
 	bench_check(options, call, (cs_error_t)code);
 }
 
-/* Waits for something to dispatch, at most a tenth of a second, and dispatches all. */
+/* Waits up to 100 ms for an event, and dispatches all pending ones. */
 static void wait_and_dispatch(const struct bench_options *options, evs_handle_t handle)
 {
 	struct pollfd entry;
@@ -128,7 +127,7 @@ static void run(const struct bench_options *options, evs_handle_t handle, size_t
 	bench_start_alarm(options->seconds);
 	begun = bench_now();
 	do {
-		/* part of the classic loop's cost, which shows on one node */
+		/* openais's loop formats each message too, and that cost is measurable on one node. */
 		if (window != 0)
 			snprintf(data, TEXT_MAX, "message number %d\n", (int)result->writes);
 		if (window == 0 || result->writes - delivered < window) {
@@ -170,7 +169,7 @@ int main(int argc, char **argv)
 	callbacks.evs_confchg_fn = confchg;
 	silent = options.json;
 	start(&options, "Init", "evs_initialize", (int)evs_initialize(&handle, &callbacks));
-	/* an evs message does not say which process sent it, so the groups are this process's own */
+	/* An evs message does not identify its sending process, so use groups that are unique to this process. */
 	memset(groups, 0, sizeof(groups));
 	for (i = 0; i < 3; i++)
 		snprintf(groups[i].key, sizeof(groups[i].key), "key%d of %ld", i + 1, (long)getpid());

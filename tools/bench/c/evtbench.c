@@ -1,8 +1,8 @@
 /*
- * evtbench [-t SECONDS] [-s SIZE[,SIZE]...] [-j|-J] - publishes events as fast as possible.
+ * evtbench [-t SECONDS] [-s SIZE[,SIZE]...] [-j|-J] - publishes SA Forum events as fast as possible.
  *
- * By default nobody subscribes, as in openais's program. With -d, an event counts once it has reached `evtbench -r`,
- * which runs on any node until it is killed.
+ * By default there is no subscriber, as in openais's evtbench. With -d, an event counts only once it has reached the
+ * subscriber `evtbench -r`, which runs on any node until it is killed.
  */
 #include "bench.h"
 #include <openais/saEvt.h>
@@ -10,7 +10,7 @@
 
 #define CHECK(call) bench_check(&options, #call, (cs_error_t)(call))
 
-/* Each is a pattern of one letter, and a subscription id. */
+/* The kinds of events. Each value is both a one-letter event pattern and a subscription id. */
 enum kind { DATA = 'd', QUERY = 'q', REPORT = 'r' };
 
 static struct bench_options options;
@@ -68,7 +68,10 @@ static void on_event(SaEvtSubscriptionIdT kind, SaEvtEventHandleT event, SaSizeT
 		publish(REPORT, &report, sizeof(report));
 }
 
-/* How many events the subscriber has received. The query follows them, and is repeated in case it is dropped. */
+/*
+ * Asks the subscriber how many events it has received. The query is ordered after them, and is repeated in case it is
+ * dropped.
+ */
 static uint64_t count_received(void)
 {
 	static uint64_t query;

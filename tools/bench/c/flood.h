@@ -1,7 +1,6 @@
 /*
- * The classic flood, used by cpgbench and by each process of cpgmulti: one thread sends as fast as
- * it can, a second one dispatches for ever. It counts this process's own messages only, so that
- * others in the group do not matter.
+ * The send loop of corosync's cpgbench, used by cpgbench, cpgbeside and cpgmulti. One thread sends as fast as it can,
+ * and a second one dispatches. Only this process's own messages are counted, so other members do not affect the count.
  */
 #ifndef FLOOD_H
 #define FLOOD_H
@@ -16,21 +15,21 @@ struct flood {
 	uint32_t node;
 	uint32_t pid;
 	atomic_int joined;
-	/* own messages that came back */
+	/* this process's messages that were delivered back to it */
 	atomic_ullong delivered;
-	/* the code with which dispatching ended, 0 while it goes on */
+	/* the error with which cpg_dispatch returned; 0 while it runs */
 	atomic_int ended;
 	atomic_int finishing;
 };
 
-/* cpgmulti lets it point to memory that its parent sees as well */
+/* cpgmulti points `flood` at memory that it shares with its parent. */
 static struct flood flood_own, *flood = &flood_own;
 
 static inline void flood_deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid,
 				 void *msg, size_t len)
 {
 	(void)handle, (void)group, (void)msg, (void)len;
-	/* only this thread writes, so no locked addition is needed */
+	/* Only this thread writes the counter, so it needs no atomic increment. */
 	if (pid == flood->pid && node == flood->node)
 		atomic_store_explicit(&flood->delivered,
 				      atomic_load_explicit(&flood->delivered, memory_order_relaxed) + 1,
@@ -54,7 +53,7 @@ static inline void *flood_dispatch(void *unused)
 	cs_error_t result = cpg_dispatch(flood->handle, CS_DISPATCH_BLOCKING);
 
 	(void)unused;
-	/* CS_OK also when the handle was finalized, which nobody waits for */
+	/* cpg_dispatch returns CS_OK once the handle is finalized. Before flood_end, any return is an error. */
 	if (!atomic_load(&flood->finishing))
 		atomic_store(&flood->ended, result == CS_OK ? CS_ERR_LIBRARY : (int)result);
 	return NULL;
@@ -81,7 +80,7 @@ static inline void flood_start(const struct bench_options *options, const char *
 
 	callbacks.cpg_deliver_fn = flood_deliver;
 	callbacks.cpg_confchg_fn = flood_confchg;
-	/* the original refuses for a moment when many connect at once */
+	/* corosync briefly returns CS_ERR_TRY_AGAIN when many clients connect at once. */
 	deadline = bench_now() + BENCH_DRAIN_SECONDS;
 	while ((result = cpg_initialize(&flood->handle, &callbacks)) == CS_ERR_TRY_AGAIN && bench_now() < deadline)
 		bench_nap(10000);
@@ -93,7 +92,7 @@ static inline void flood_start(const struct bench_options *options, const char *
 	group.length = (uint32_t)strlen(group_name);
 	memcpy(group.value, group_name, group.length);
 
-	/* the alarm is for the sender */
+	/* Block signals in the dispatch thread, so that the sending thread gets the alarm. */
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
 	if (pthread_create(&thread, NULL, flood_dispatch, NULL) != 0)
@@ -113,7 +112,7 @@ static inline void flood_start(const struct bench_options *options, const char *
 	}
 }
 
-/* Sends until the time is over and waits for what is under way. */
+/* Sends for `seconds`, and then waits until the accepted messages are delivered. */
 static inline void flood_run(const struct bench_options *options, size_t size, char *data, double seconds,
 			     struct bench_result *result)
 {
@@ -142,7 +141,7 @@ static inline void flood_run(const struct bench_options *options, size_t size, c
 	result->in_time = atomic_load(&flood->delivered) - before;
 	progress = bench_now();
 	result->seconds = progress - start;
-	/* the limit is for standing still: a slow daemon may have a long queue */
+	/* The timeout restarts with each delivery, because a slow daemon may have a long queue. */
 	for (seen = 0; (now = atomic_load(&flood->delivered) - before) < result->writes;) {
 		flood_check(options);
 		if (now != seen) {

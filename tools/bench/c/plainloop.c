@@ -1,11 +1,10 @@
 /*
- * plainloop [-t SECONDS] [-s SIZE[,SIZE]...] [-d] [-j] [-V] - the plain classic loop, kept apart from the
- * other benchmarks so that it can check them: it shares no code with them, is compiled with the
- * original's headers and libraries, and runs on either.
+ * plainloop [-t SECONDS] [-s SIZE[,SIZE]...] [-d] [-j] [-V] - an independent version of cpgbench's send loop, for
+ * cross-checking the other benchmarks. It shares no code with them, is compiled against corosync's headers and
+ * libraries, and runs on both daemons.
  *
- * With -V each message carries its number and a pattern that depends on it, every byte of every
- * message is looked at on delivery, and order, length and number must be right. With -d the clock stops
- * at the last delivery, not the last write.
+ * With -V, each message carries its number and a pattern that depends on that number, and the order, length and every
+ * byte are verified on delivery. With -d, the clock stops at the last delivery instead of the last write.
  */
 #include <corosync/corotypes.h>
 #include <corosync/cpg.h>
@@ -19,8 +18,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-/* Messages start at a place in the pattern that depends on their number. */
-#define PLACES 4093
+/* A message's offset in the pattern depends on its number. */
+#define OFFSETS 4093
 #define LARGEST 4000000
 
 static cpg_handle_t handle;
@@ -30,7 +29,7 @@ static uint32_t own_pid;
 static atomic_ulong received, wrong;
 static atomic_int joined, dispatch_ended;
 static atomic_size_t current_size;
-static unsigned char pattern[LARGEST + PLACES];
+static unsigned char pattern[LARGEST + OFFSETS];
 
 static void on_alarm(int number)
 {
@@ -47,11 +46,11 @@ static void fail(const char *what, int code)
 
 static const unsigned char *pattern_of(uint64_t number)
 {
-	return pattern + number * 2654435761u % PLACES;
+	return pattern + number * 2654435761u % OFFSETS;
 }
 
-/* The number comes first where there is room for it, the pattern is behind. */
-static int is_right(const void *msg, size_t len, uint64_t number)
+/* Verifies a message: its number, if the message is long enough for one, followed by the pattern. */
+static int is_intact(const void *msg, size_t len, uint64_t number)
 {
 	uint64_t carried;
 
@@ -71,7 +70,7 @@ static void deliver(cpg_handle_t h, const struct cpg_name *group, uint32_t node,
 	(void)h, (void)group, (void)node;
 	if (pid != own_pid)
 		return;
-	if (verify && !is_right(msg, len, number))
+	if (verify && !is_intact(msg, len, number))
 		atomic_fetch_add(&wrong, 1);
 	atomic_store_explicit(&received, number + 1, memory_order_release);
 }
@@ -197,7 +196,7 @@ static void prepare(void)
 	result = cpg_initialize(&handle, &callbacks);
 	if (result != CS_OK)
 		fail("cpg_initialize: is a daemon running?", (int)result);
-	/* the alarm is for the sender: the thread inherits the mask */
+	/* The dispatch thread inherits this mask, so that the sending thread gets the alarm. */
 	sigemptyset(&alarm_only);
 	sigaddset(&alarm_only, SIGALRM);
 	pthread_sigmask(SIG_BLOCK, &alarm_only, NULL);

@@ -1,16 +1,17 @@
 /*
- * Throughput of a ring: one of these runs on every node, in one group. The first ones send as fast as
- * they can, all of them check every byte of what they get. A message counts when every node has it:
- * the time runs from the word to start until the last node has said how many it got.
+ * ringbench - measures the throughput of a ring. One instance runs on each node, all in one cpg group. The first
+ * SENDERS instances send as fast as they can, and all verify every byte that they receive. A message counts only when
+ * all have it: the time runs from the START message until the last member has reported its count.
  *
  * ringbench -i INDEX [-n NODES] [-k SENDERS] [-g GROUP] [-t SECONDS] [-s SIZE,...] [-H] [-m copy|zcb]
  *           [-p MICROSECONDS] [-w MESSAGES] [-j|-J]
  *
- * -H, given to all members, checks only the order and length of messages. -m zcb sends from a zero-copy buffer.
- * A sender pauses for -p after a refusal, and while -w of its messages have not come back.
+ * -H, given to all members, checks only the order and length of messages. -m zcb sends from a zero-copy buffer. A
+ * sender pauses for -p microseconds after CS_ERR_TRY_AGAIN, and while -w of its messages are undelivered.
  *
- * Index 0 leads, prints the results, and ends the others with it. Runs that follow each other need groups
- * of different names: what is left of one, the next would take for members of its own who go.
+ * Index 0 is the leader. It starts each size, prints the results, and finally tells the others to exit. Consecutive
+ * runs need different group names, because a run would mistake the exits of the previous run's processes for failures
+ * of its own members.
  */
 #include "bench.h"
 #include <corosync/cpg.h>
@@ -18,11 +19,11 @@
 #include <stdatomic.h>
 
 #define NODES_MAX 64
-/* Every block of a message carries its number, so that no part of another one can stand in. */
+/* Each block of a message starts with a stamp derived from its number, so data of another message is detected. */
 #define BLOCK 512
 /*
- * What stands between the numbers repeats after so many bytes: a reader compares with something that stays
- * in its cache, and what is measured is the ring, not how fast a second message comes from memory.
+ * The data between the stamps repeats after this many bytes. The expected data thus stays in the receiver's cache, so
+ * that the benchmark measures the ring and not the memory bandwidth of the comparison.
  */
 #define PATTERN (8 * BLOCK)
 #define GOLDEN 0x9e3779b97f4a7c15u
@@ -31,9 +32,9 @@ enum kind { DATA, START, END, GOT, QUIT };
 
 struct head {
 	uint32_t kind, index;
-	/* DATA: number; START: size; END: messages sent; GOT: messages that came */
+	/* DATA: message number; START: message size; END: messages sent; GOT: messages received intact */
 	uint64_t value;
-	/* END: refused calls; GOT: what was wrong */
+	/* END: calls that returned CS_ERR_TRY_AGAIN; GOT: damaged or misordered messages */
 	uint64_t more;
 };
 
@@ -47,22 +48,22 @@ static cpg_handle_t handle;
 static unsigned char pattern[PATTERN];
 static struct cpg_name group = {.length = 9, .value = "ringbench"};
 
-/* Written by the dispatching thread under the lock, but for what it alone reads. */
+/* The dispatch thread writes `seen` under the lock. The counters after it are written without the lock. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t news = PTHREAD_COND_INITIALIZER;
+static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static struct {
 	size_t members;
-	/* over all rounds */
+	/* the START, END and GOT messages received, over all rounds */
 	unsigned int started, ended, got;
 	unsigned int quit, code;
 	size_t size;
-	uint64_t sent, refused, short_of, wrong;
-	/* the first one who left */
+	uint64_t sent, refused, missing, wrong;
+	/* the first member that left */
 	struct cpg_address gone;
 } seen;
-static uint64_t next[NODES_MAX], came, wrong;
+static uint64_t next[NODES_MAX], received, wrong;
 
-static int is_sound(const struct head *head, const unsigned char *bytes, size_t len)
+static int is_intact(const struct head *head, const unsigned char *bytes, size_t len)
 {
 	uint64_t stamp;
 
@@ -99,9 +100,9 @@ static void control(const struct head *head)
 	pthread_mutex_lock(&lock);
 	if (head->kind == START) {
 		memset(next, 0, sizeof(next));
-		came = wrong = 0;
+		received = wrong = 0;
 		returned = 0;
-		seen.sent = seen.refused = seen.short_of = seen.wrong = 0;
+		seen.sent = seen.refused = seen.missing = seen.wrong = 0;
 		seen.size = head->value;
 		seen.started++;
 	} else if (head->kind == END) {
@@ -110,12 +111,12 @@ static void control(const struct head *head)
 		seen.refused += head->more;
 	} else if (head->kind == GOT) {
 		seen.got++;
-		seen.short_of += seen.sent - head->value;
+		seen.missing += seen.sent - head->value;
 		seen.wrong += head->more;
 	} else {
 		seen.quit = 1;
 	}
-	pthread_cond_broadcast(&news);
+	pthread_cond_broadcast(&changed);
 	pthread_mutex_unlock(&lock);
 }
 
@@ -133,10 +134,10 @@ static void deliver(cpg_handle_t from, const struct cpg_name *to, uint32_t node,
 		control(&head);
 		return;
 	}
-	if (head.index >= NODES_MAX || head.value != next[head.index]++ || !is_sound(&head, msg, len))
+	if (head.index >= NODES_MAX || head.value != next[head.index]++ || !is_intact(&head, msg, len))
 		wrong++;
 	else
-		came++;
+		received++;
 	if (head.index == own_index)
 		atomic_store_explicit(&returned, head.value + 1, memory_order_relaxed);
 }
@@ -150,9 +151,9 @@ static void confchg(cpg_handle_t from, const struct cpg_name *of, const struct c
 	seen.members = member_count;
 	if (left_count > 0 && seen.gone.nodeid == 0)
 		seen.gone = left[0];
-	/* whoever leaves was told to, or there is no result */
+	/* A member leaves only after QUIT or because it failed. Either ends the run. */
 	seen.quit |= left_count > 0;
-	pthread_cond_broadcast(&news);
+	pthread_cond_broadcast(&changed);
 	pthread_mutex_unlock(&lock);
 }
 
@@ -163,31 +164,31 @@ static void *dispatch(void *unused)
 	pthread_mutex_lock(&lock);
 	seen.quit = 1;
 	seen.code = code;
-	pthread_cond_broadcast(&news);
+	pthread_cond_broadcast(&changed);
 	pthread_mutex_unlock(&lock);
 	return unused;
 }
 
-/* Waits until a count that the dispatching thread keeps is there; 0 when all is over. */
+/* Waits until a counter of the dispatch thread reaches `least`. Returns 0 if the run ends first. */
 static int await(const struct bench_options *options, const unsigned int *count, unsigned int least, double seconds)
 {
 	struct timespec until;
-	int late = 0, going;
+	int late = 0, reached;
 
 	clock_gettime(CLOCK_REALTIME, &until);
 	until.tv_sec += (time_t)seconds + 1;
 	pthread_mutex_lock(&lock);
 	while (*count < least && !seen.quit && !late)
-		late = pthread_cond_timedwait(&news, &lock, &until) == ETIMEDOUT;
-	going = *count >= least;
+		late = pthread_cond_timedwait(&changed, &lock, &until) == ETIMEDOUT;
+	reached = *count >= least;
 	pthread_mutex_unlock(&lock);
 	if (late)
 		bench_fail(options, "%u of %u within %.0f s", *count, least, seconds);
-	return going;
+	return reached;
 }
 
-/* Why there is no result. */
-static void __attribute__((noreturn)) fail_without_them(const struct bench_options *options)
+/* Exits with the reason why the run ended early. */
+static void __attribute__((noreturn)) fail_early_end(const struct bench_options *options)
 {
 	const char *how = seen.gone.reason == CPG_REASON_NODEDOWN ? "its node is missing" : "it ended";
 
@@ -196,7 +197,7 @@ static void __attribute__((noreturn)) fail_without_them(const struct bench_optio
 	bench_fail(options, "process %u on node %u left: %s", seen.gone.pid, seen.gone.nodeid, how);
 }
 
-/* Sends one message, however long it takes; how often it was refused. */
+/* Sends one message, retrying on CS_ERR_TRY_AGAIN. Returns the number of retries. */
 static uint64_t put(const struct bench_options *options, void *bytes, size_t len)
 {
 	struct iovec iov = {bytes, len};
@@ -248,9 +249,9 @@ static void report(const struct bench_options *options, double seconds)
 		printf("%5llu messages received %5zu bytes per write %7.3f Seconds runtime %9.3f TP/s %7.3f MB/s.\n",
 		       (unsigned long long)seen.sent, seen.size, seconds, rate, rate * (double)seen.size / 1e6);
 	fflush(stdout);
-	if (seen.short_of || seen.wrong)
+	if (seen.missing || seen.wrong)
 		bench_fail(options, "%zu bytes: %llu messages missing, %llu wrong", seen.size,
-			   (unsigned long long)seen.short_of, (unsigned long long)seen.wrong);
+			   (unsigned long long)seen.missing, (unsigned long long)seen.wrong);
 }
 
 static int own_option(const struct bench_options *options, int option, const char *value)
@@ -286,7 +287,7 @@ static void join(const struct bench_options *options)
 	while ((code = cpg_initialize(&handle, &callbacks)) != CS_OK && bench_now() < deadline)
 		bench_nap(10000);
 	bench_check(options, "cpg_initialize", code);
-	/* the alarm is for the sender */
+	/* Block signals in the dispatch thread, so that the sending thread gets the alarm. */
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
 	if (pthread_create(&thread, NULL, dispatch, NULL) != 0)
@@ -340,10 +341,10 @@ int main(int argc, char **argv)
 		if (own_index < senders)
 			flood(&options, data, seen.size);
 		if (!await(&options, &seen.ended, round * senders, options.seconds + BENCH_DRAIN_SECONDS))
-			fail_without_them(&options);
-		send_control(&options, GOT, came, wrong);
+			fail_early_end(&options);
+		send_control(&options, GOT, received, wrong);
 		if (!await(&options, &seen.got, round * nodes, BENCH_DRAIN_SECONDS))
-			fail_without_them(&options);
+			fail_early_end(&options);
 		if (own_index == 0)
 			report(&options, bench_now() - start);
 	}

@@ -1,9 +1,9 @@
 /*
- * udpflood SECONDS [ADDRESS...] - what the kernel can carry, without a protocol, encryption or clients.
+ * udpflood SECONDS [ADDRESS...] - measures the kernel's raw UDP throughput, without a protocol, encryption or clients.
  *
- * With addresses, it sends each of them the same GSO batches of full datagrams until it is killed. Without, it prints
- * "bound", and then the bytes per second that arrive in SECONDS, after a warm-up. A receiver sleeps between reads, which
- * spares the sender its wake-ups.
+ * With addresses, it sends GSO batches of full datagrams to each in turn until it is killed. Without, it receives: it
+ * prints "bound", and after a warm-up the bytes per second that arrive in SECONDS. A receiver sleeps between reads
+ * instead of blocking, so that the sender does not pay for waking it.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>

@@ -1,4 +1,5 @@
-//! The limit of a lab's network: one bare UDP sender and a receiver on every other node.
+//! Measures the raw capacity of a lab (a cluster in network namespaces), as an upper bound for the daemons' throughput.
+//! One node sends plain UDP, and every other node receives.
 
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use evensong_lab::Running;
 use crate::network::field;
 use crate::session::Session;
 
-/// The name of this reference.
+/// The name under which the report shows this result.
 pub const NAME: &str = "bare UDP";
 const TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -1,7 +1,7 @@
 //! The `chat` section: the chat-room benchmark of 2001 over cpg on both daemons, and over a TCP relay.
 //!
-//! Evensong always runs to completion. The references are much slower, so their runs are cut short after
-//! `Extent::seconds`; with `--publish` and `--full`, that is long enough for them to complete.
+//! Evensong always runs to completion. corosync and the TCP relay are much slower, so their runs are stopped after
+//! `Extent::seconds`. With `--publish` and `--full`, that is long enough for them to complete.
 
 use std::cell::Cell;
 
@@ -26,6 +26,7 @@ pub const SPEC: Spec = Spec {
     measure,
 };
 
+/// By how much the nice value of the send threads is lowered in the boosted cases.
 const BOOST: usize = 2;
 const ROOMS: [usize; 3] = [10, 20, 30];
 /// Messages per user in the published cases.
@@ -92,8 +93,8 @@ impl Chat<'_> {
             session.sample(&mut tcp, Column::Reference, report, || {
                 self.bounded(&ours, "TCP", &format!("{line} -m tcp"))
             })?;
-            if session.original.is_some() {
-                // A run that is cut short leaves a backlog in the daemon, so each gets a new one.
+            if session.corosync.is_some() {
+                // A run that is stopped early leaves a backlog in the daemon, so each run gets a new daemon.
                 session.sample(&mut cpg, Column::Reference, report, || {
                     self.bounded(&start(Build::Corosync)?, "corosync", &line)
                 })?;
@@ -108,7 +109,8 @@ impl Chat<'_> {
         Ok(())
     }
 
-    /// The subject of the experiment: what evensong gains if the send threads have a higher priority than the others.
+    /// Measures the effect that the 2001 experiment studied: the gain when the send threads have a higher priority (a
+    /// "boost") than the other threads.
     fn boost(&self, rooms: usize, report: &mut Report) -> Result<(), String> {
         let (session, case) = (self.session, format!("{rooms} rooms, {MESSAGES} messages, boost {BOOST} beside 0"));
         if !session.begin_case(&case, 1, report) {

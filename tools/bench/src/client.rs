@@ -1,4 +1,4 @@
-//! Runs one client program to its end: its lines as they come, and its JSON as values.
+//! Runs one benchmark program to completion, passing on its text output and collecting its JSON output.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::interrupt::Interrupt;
 
-/// Runs it for at most `limit`. Lines that are JSON objects are returned, all others go to `on_line` at once.
+/// Runs a program for at most `limit`. Lines that are JSON objects are returned; all others go to `on_line` at once.
 pub fn run(
     program: Program,
     limit: Duration,
@@ -50,19 +50,19 @@ mod tests {
     }
 
     #[test]
-    fn lines_and_values_are_told_apart() {
+    fn text_and_json_lines_are_separated() {
         let mut seen = Vec::new();
         let script = "echo 12 messages; echo '{\"per_second\": 4.5}'";
         let values = shell(script, Duration::from_secs(10), |line| seen.push(line.to_owned()));
-        assert_eq!(values.expect("it ran")[0]["per_second"], 4.5);
+        assert_eq!(values.expect("the script succeeds")[0]["per_second"], 4.5);
         assert_eq!(seen, ["12 messages"]);
     }
 
     #[test]
     fn failure_and_delay_are_errors() {
-        let error = shell("echo why >&2; exit 3", Duration::from_secs(10), |_| {}).expect_err("it failed");
+        let error = shell("echo why >&2; exit 3", Duration::from_secs(10), |_| {}).expect_err("the script fails");
         assert!(error.contains("why"), "{error}");
-        let error = shell("sleep 60", Duration::from_millis(50), |_| {}).expect_err("it took too long");
+        let error = shell("sleep 60", Duration::from_millis(50), |_| {}).expect_err("the script times out");
         assert!(error.contains("no result within"), "{error}");
     }
 }

@@ -19,7 +19,7 @@ pub type Daemon = (&'static str, Engine);
 pub struct Flood {
     pub per_second: f64,
     /// CPU time of all daemons per message, in microseconds.
-    pub processor: f64,
+    pub cpu_us: f64,
 }
 
 /// A formed ring of one kind of daemon.
@@ -27,7 +27,7 @@ pub struct Cluster {
     pub name: &'static str,
     pub engine: Engine,
     pub lab: Lab,
-    /// The number of floods so far. Each needs a new group.
+    /// The number of throughput runs so far. Each needs a new cpg group name.
     floods: Cell<usize>,
 }
 
@@ -75,7 +75,7 @@ impl Cluster {
         let figure = |field: &str| value.as_ref().and_then(|value| value[field].as_f64());
         match (leader.code(), figure("per_second"), figure("delivered")) {
             (Some(0), Some(per_second), Some(count)) if complaints.is_empty() => {
-                Ok(Flood { per_second, processor: used * 1e6 / count.max(1.0) })
+                Ok(Flood { per_second, cpu_us: used * 1e6 / count.max(1.0) })
             }
             _ => Err(format!("{}{complaints}", leader.stderr).trim().to_owned()),
         }

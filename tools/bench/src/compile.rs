@@ -1,26 +1,25 @@
-//! Which source, headers and libraries make up each of the C programs.
+//! Compiles the C benchmark programs, each with its headers and libraries.
 //!
-//! They are linked against the staged libraries, or (`plainloop`) against the original's, and run
-//! on both: the soname is the same, LD_LIBRARY_PATH chooses.
+//! They are linked against evensong's libraries from `make stage`, except `plainloop`, which uses corosync's. The
+//! sonames are the same, so `LD_LIBRARY_PATH` selects the implementation at run time.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use evensong_lab::compile::{optimizing_compiler, try_run};
 
-/// Whose headers and libraries a program is compiled with.
+/// The headers and libraries that a program is compiled with.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Headers<'a> {
-    /// a staged tree
+    /// Evensong's, under this prefix.
     Staged(&'a Path),
-    /// the system's
+    /// Those of the installed corosync.
     System,
-    /// none, but these compiler options
+    /// None, but these compiler options.
     None(&'a [&'a str]),
 }
 
-/// Programs that are evsbench on the interface of another time: name, its number there, folder of
-/// the headers, library.
+/// The builds of evsbench for older APIs: program name, value of `GENERATION`, header directory and library.
 pub const OLD_EVS: [(&str, u32, &str, &str); 2] =
     [("evsbench-2005", 2005, "openais-2005", "libevs.so.1"), ("evsbench-0.80", 80, "openais-0.80", "libevs.so.2")];
 

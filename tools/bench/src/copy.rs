@@ -1,7 +1,7 @@
-//! The `copy` section: copy routines beside libc's memcpy, alone and end to end.
+//! The `copy` section, which compares copy routines with libc's memcpy, both in isolation and in whole benchmark runs.
 //!
-//! For the end-to-end runs, `EVENSONG_COPY=libc` sends all copies of the daemon and the libraries to memcpy, and a
-//! preloaded library replaces that. So routines that lose need not be part of the product.
+//! For the whole runs, `EVENSONG_COPY=libc` makes the daemon and the libraries use memcpy for all copies, and a
+//! preloaded library replaces memcpy with the routine. The slower routines therefore need not be part of the product.
 
 use std::path::Path;
 
@@ -26,9 +26,9 @@ pub const SPEC: Spec = Spec {
 };
 
 const LIBC: &str = "libc";
-/// The product's own selection.
+/// The label for the routine that evensong selects by itself.
 const SELECTED: &str = "evensong";
-/// Sizes of the source and of the target of the routines alone.
+/// The sizes of the source and destination buffers when the routines run in isolation.
 const SPANS: [(&str, usize); 3] =
     [("alone, 128 KiB buffers", 128 << 10), ("alone, 2 MiB buffers", 2 << 20), ("alone, 64 MiB buffers", 64 << 20)];
 const GROUPS: [(&str, usize); 2] = [("evsbench", 1), ("cpg, 8 more members", 9)];
@@ -99,7 +99,7 @@ fn rows(case: &str, unit: &str, sizes: &[usize], routines: &[&str]) -> Vec<Vec<R
     routines.iter().map(|routine| sizes.iter().map(|size| row(routine, *size)).collect()).collect()
 }
 
-/// Adds rows with the first `sizes` of them, libc's, as their reference.
+/// Adds the rows to the report. The first `sizes` rows are libc's, and become the reference of the others.
 fn add(session: &Session, mut rows: Vec<Row>, sizes: usize, report: &mut Report) {
     for (row, libc) in rows.split_off(sizes).into_iter().zip(rows.iter().cycle()) {
         session.add(Row { reference: libc.ours.clone(), ..row }, Goal::None, report);

@@ -1,6 +1,6 @@
-//! The `evs` section: evsbench of 2005 on four nodes, and the APIs of each generation on one.
+//! The `evs` section: openais's evsbench of 2005 on four nodes, and each version of the evs API on one node.
 //!
-//! Corosync has had no evs since 2.0, so all references run on evensong.
+//! corosync has had no evs since 2.0, so evensong is compared only with its own builds, settings and APIs.
 
 use evensong_lab::lab::Config;
 
@@ -39,7 +39,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
         evs.sizes = vec![TABULATED[1], TABULATED[3]];
     }
     evs.knet("four nodes, encrypted knet", &ENCRYPTED)?;
-    // A host without namespaces has no other case.
+    // A host without network namespaces can run only this case.
     if !extent.is_selective() || evs.session.namespaces.is_err() {
         evs.one_node()?;
     }
@@ -74,7 +74,7 @@ impl Evs<'_> {
         self.session.sample(rows, column, self.report, rates)
     }
 
-    /// The only one of these transports that 0.1.0 has.
+    /// Four nodes over udpu. This is the only case with a baseline build, because release 0.1.0 has no knet.
     fn udpu(&mut self) -> Result<(), String> {
         let case = "four nodes, udpu";
         if !self.session.begin_case(case, NODES, self.report) {
@@ -89,7 +89,7 @@ impl Evs<'_> {
         old.iter_mut().flat_map(|row| &mut row.plot).for_each(|at| case.clone_into(&mut at.panel));
         for target in (0..self.extent.runs).flat_map(|_| &targets) {
             self.sweep(&mut linked, target.build.into(), target.build.name(), "evsbench-2005", target)?;
-            // That release serves no static binaries.
+            // Release 0.1.0 does not support the protocol of static binaries.
             if !(first_release && target.build == Build::Baseline) {
                 self.sweep(&mut old, target.build.into(), "static", STATIC_EVS, target)?;
             }
@@ -119,7 +119,8 @@ impl Evs<'_> {
         Ok(())
     }
 
-    /// Corosync 1's evsbench, which has no window, beside cpgbench; then the older APIs beside corosync 1's.
+    /// Compares corosync 1's evsbench, which does not limit its outstanding messages, with cpgbench. Then compares the
+    /// older APIs with that of corosync 1.
     fn one_node(&mut self) -> Result<(), String> {
         if !self.session.begin_case("one node", 1, self.report) {
             return Ok(());

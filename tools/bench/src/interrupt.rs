@@ -1,5 +1,5 @@
-//! Ctrl-C and termination as a flag that every wait looks at, so that daemons and temporary
-//! files are always cleaned up by the ordinary way out.
+//! Turns Ctrl-C and termination signals into a flag that every wait checks. The benchmark then returns normally, so
+//! that its daemons and temporary files are always cleaned up.
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 pub struct Interrupt(Arc<AtomicBool>);
 
 impl Interrupt {
-    /// Starts to watch.
+    /// Installs the signal handlers.
     pub fn watch() -> std::io::Result<Interrupt> {
         let flag = Arc::new(AtomicBool::new(false));
         for signal in [SIGINT, SIGTERM, SIGHUP] {

@@ -1,4 +1,5 @@
-//! The `knet` section: three nodes with and without encryption, beside corosync with the same file and key.
+//! The `knet` section: three nodes with and without encryption, compared with corosync using the same configuration and
+//! key.
 
 use evensong_lab::lab::{Config, Engine, Lab};
 
@@ -27,7 +28,7 @@ pub struct Suite {
     hash: &'static str,
     /// What path MTU discovery finds at an IP MTU of 1500.
     data_mtu: u64,
-    /// Message size, and the floor and aim as multiples of corosync's rate.
+    /// The message size, and the required and the desired ratio to corosync's rate.
     rates: [(usize, f64, f64); 3],
 }
 
@@ -72,7 +73,7 @@ impl Suite {
         lab.wait_until("the path MTU is known", || self.knows_mtu(lab));
     }
 
-    /// Its empty rows. Loss comes last because it disables segmentation offload.
+    /// The suite's tests, with empty rows. The loss test comes last because it disables segmentation offload.
     fn rows(&self, extent: Extent) -> Vec<(Test, Row, Goal)> {
         let row = |test, name: &str, unit, goal| {
             (test, Row::new(SPEC.key, &format!("{}, {name}", self.name), unit, "corosync"), goal)

@@ -1,13 +1,13 @@
-//! Percentiles of round trips, from the times that `cpglat` has counted.
+//! Computes percentiles from the histogram of round-trip times that `cpglat` prints.
 
 use hdrhistogram::Histogram;
 use serde_json::Value;
 
-/// The figures that a line of `cpglat` gets, and which share of the round trips is within each.
+/// The JSON fields to add, and the percentile of each.
 const PERCENTILES: [(&str, f64); 4] = [("p50_us", 50.0), ("p90_us", 90.0), ("p99_us", 99.0), ("p999_us", 99.9)];
 
-/// Puts percentiles and maximum, in microseconds, in the place of the counted times. A line without such is left as
-/// it is.
+/// Replaces the histogram in a JSON line with percentiles and the maximum, in microseconds. A line without a histogram
+/// is left unchanged.
 pub fn summarize(line: &mut Value) -> Result<(), String> {
     let Some(line) = line.as_object_mut() else { return Ok(()) };
     let Some(counted) = line.remove("round_trips_ns") else { return Ok(()) };
@@ -37,7 +37,7 @@ mod tests {
     fn times_become_percentiles() {
         let mut line = json!({"size": 100, "longest_ns": 900_000,
             "round_trips_ns": [[10_000, 60], [20_000, 30], [40_000, 9], [900_100, 1]]});
-        summarize(&mut line).expect("they are good");
+        summarize(&mut line).expect("the histogram is valid");
         let near = |name: &str, wanted: f64| {
             let value = line[name].as_f64().expect("a number");
             assert!((value / wanted - 1.0).abs() < 0.002, "{name} is {value}, not {wanted}");
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn other_lines_stay_and_senseless_ones_are_errors() {
+    fn other_lines_are_unchanged_and_invalid_histograms_are_errors() {
         let mut line = json!({"per_second": 4.5});
         summarize(&mut line).expect("nothing to do");
         assert_eq!(line, json!({"per_second": 4.5}));

@@ -1,9 +1,10 @@
-//! `make bench`: the classic benchmarks, against evensong and, where it is installed, against the
-//! original in the same session with the same client programs.
+//! `make bench`: runs the benchmarks against evensong and, if it is installed, against corosync, with the same client
+//! programs.
 //!
-//! The programs that measure are C programs (`tools/bench/c`), linked as any application is. This
-//! tool compiles them, starts daemons, calls them in turn on both sides and reports: the classic
-//! lines as they come, then medians and ratios, a JSON file and a plot.
+//! The measurements are made by the C programs in `tools/bench/c`, which are linked like any application. This tool
+//! compiles them, starts the daemons, and runs the programs on each daemon alternately. It shows their output as it
+//! comes, and then writes medians, ratios, a JSON file and plots. A *section* is a group of tests that `--only` can
+//! select.
 
 mod bare;
 mod chat;
@@ -55,7 +56,7 @@ use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use target::Build;
 
-/// Where a `--require-vs` run found something missing, the exit code says so.
+/// The exit code when `--require-vs` finds a comparison missing.
 const INCOMPLETE: u8 = 3;
 
 #[derive(Parser)]
@@ -159,7 +160,7 @@ fn run(cli: &Cli) -> Result<ExitCode, String> {
         return output::update_docs(&root).map(|()| ExitCode::SUCCESS);
     }
     let interrupt = Interrupt::watch().map_err(|e| format!("signals: {e}"))?;
-    let work = WorkFolder::new()?;
+    let work = WorkDirectory::new()?;
     let directory = root.join(if cli.publish { Path::new(output::PUBLISHED) } else { &cli.output });
     let mut report = open_report(cli, &directory.join(output::JSON))?;
     let mut session = prepare(cli, &root, &work.0, interrupt, &mut report)?;
@@ -195,7 +196,7 @@ fn run(cli: &Cli) -> Result<ExitCode, String> {
 fn measure(section: Section, extent: Extent, root: &Path, session: &mut Session) -> (Record, Report) {
     let (spec, start) = (section.spec(), Instant::now());
     session.screen.begin(spec.title, spec.estimate(extent));
-    let mut part = Report { compared: session.original.is_some(), ..Report::default() };
+    let mut part = Report { compared: session.corosync.is_some(), ..Report::default() };
     let unmet = spec.needs.iter().find_map(|need| match need {
         Need::Namespaces => session.namespaces.clone().err(),
         Need::File(path) => (!Path::new(path).exists()).then(|| format!("{path} is not installed")),
@@ -212,7 +213,7 @@ fn measure(section: Section, extent: Extent, root: &Path, session: &mut Session)
         None => compile_programs(root, session, Build::Evensong, spec.programs)
             .and_then(|()| session::catch_panic(|| (spec.measure)(session, extent, &mut part)).flatten()),
     };
-    // The section's daemons have exited by now, so their CPU time counts as our own.
+    // The section's daemons have exited by now, so their CPU time is not counted as that of other processes.
     let foreign = watch.share(&[]);
     if foreign > others::DISTURBED && !part.rows.is_empty() {
         part.notes.push(format!("other processes used {:.0} % of the CPUs during `{}`", foreign * 100.0, spec.key));
@@ -260,21 +261,21 @@ fn extent(cli: &Cli, section: Section) -> Extent {
     Extent { runs: cli.runs.unwrap_or(extent.runs).max(1), seconds: cli.seconds.unwrap_or(extent.seconds), ..extent }
 }
 
-/// Sides, programs and the screen.
+/// Finds the daemons to compare, prints the estimated duration, and creates the session.
 fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &mut Report) -> Result<Session, String> {
     let usr = root.join("target/stage/usr");
     let realtime = cli.sched == Class::Rr;
-    let ours = Side::ours("evensong", &usr, realtime)?;
+    let ours = Side::evensong("evensong", &usr, realtime)?;
     let baseline = cli.baseline.as_ref().map(|stage| {
         let stage = stage.canonicalize().map_err(|e| format!("--baseline {}: {e}", stage.display()))?;
-        Side::ours("baseline", &stage.join("usr"), realtime)
+        Side::evensong("baseline", &stage.join("usr"), realtime)
     });
     let baseline = baseline.transpose()?;
-    let original = match cli.vs {
+    let corosync = match cli.vs {
         Versus::None => Err("disabled by --vs none".to_owned()),
-        _ => Side::original(realtime),
+        _ => Side::corosync(realtime),
     };
-    let original = match original {
+    let corosync = match corosync {
         Ok(side) => Some(side),
         Err(error) if cli.vs == Versus::Corosync => return Err(error),
         Err(error) => {
@@ -291,7 +292,7 @@ fn prepare(cli: &Cli, root: &Path, work: &Path, interrupt: Interrupt, report: &m
     println!("Estimated time: {:.1} minutes. Use --only to select sections{hint}.", total / 60.0);
     Ok(Session {
         ours,
-        original,
+        corosync,
         baseline,
         compare: cli.vs != Versus::None,
         realtime,
@@ -372,20 +373,20 @@ fn commit(root: &Path) -> String {
     }
 }
 
-/// A temporary folder that goes away with its owner.
-struct WorkFolder(PathBuf);
+/// A temporary directory that is removed on drop.
+struct WorkDirectory(PathBuf);
 
-impl WorkFolder {
-    fn new() -> Result<WorkFolder, String> {
+impl WorkDirectory {
+    fn new() -> Result<WorkDirectory, String> {
         let path = std::env::temp_dir().join(format!("evensong-bench-{}", std::process::id()));
         fs::create_dir(&path).map_err(|e| format!("{}: {e}", path.display()))?;
-        Ok(WorkFolder(path))
+        Ok(WorkDirectory(path))
     }
 }
 
-impl Drop for WorkFolder {
+impl Drop for WorkDirectory {
     fn drop(&mut self) {
-        // nothing more can be done about a folder that stays
+        // A failed removal leaves only temporary files behind.
         fs::remove_dir_all(&self.0).ok();
     }
 }

@@ -1,6 +1,7 @@
-//! The `network` section: floods on shaped links, and the latency of a light group beside a flood.
+//! The `network` section: throughput on links with limited bandwidth, and the latency of a lightly loaded group while
+//! another group floods the ring.
 //!
-//! Every run has a new udpu ring of three nodes, so that it inherits neither a window nor queued messages.
+//! Every run has a new udpu ring of three nodes, so that it inherits neither a congestion window nor queued messages.
 
 use std::time::Duration;
 
@@ -75,7 +76,7 @@ impl Scenario {
         }
     }
 
-    /// Its empty rows, in the order of the results of a run.
+    /// The scenario's empty rows, in the order in which a run returns its results.
     fn rows(self) -> Vec<(Row, Goal)> {
         let row = |name, unit, goal| (Row::new(SPEC.key, &format!("{}: {name}", self.name()), unit, "corosync"), goal);
         match self {

@@ -1,15 +1,15 @@
-//! How much of the processors other programs use while something is measured: two figures from a
-//! busy machine cannot be compared, and the report has to say so.
+//! Measures the CPU time that unrelated processes use during a benchmark. Results from a busy machine are not
+//! comparable, so the report marks them.
 
 use std::fs;
 use std::time::{Duration, Instant};
 
-/// Above this share of all processors a run counts as disturbed.
+/// A run counts as disturbed if other processes use more than this fraction of all CPUs.
 pub const DISTURBED: f64 = 0.10;
-/// How long the machine is watched to decide whether it is quiet.
+/// The sampling period for deciding whether the machine is idle.
 const WATCH: Duration = Duration::from_millis(400);
 
-/// Counters at the start of something.
+/// The CPU counters at the start of a measurement.
 pub struct Watch {
     started: Instant,
     busy: f64,
@@ -17,13 +17,13 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// Begins; `pids` are processes whose work is not foreign.
+    /// Starts a measurement. `pids` are processes that belong to the benchmark.
     pub fn start(pids: &[u32]) -> Watch {
         Watch { started: Instant::now(), busy: busy_ticks(), own: own_ticks(pids) }
     }
 
-    /// The share of all processors that others used since, 0 to 1. Processes that were started
-    /// and waited for in between count as our own.
+    /// The fraction of all CPUs that other processes have used since the start. Child processes that have exited and
+    /// been waited for count as part of the benchmark.
     pub fn share(&self, pids: &[u32]) -> f64 {
         let foreign = (busy_ticks() - self.busy) - (own_ticks(pids) - self.own);
         let processors = std::thread::available_parallelism().map_or(1, usize::from) as f64;
@@ -32,15 +32,15 @@ impl Watch {
     }
 }
 
-/// Waits until others use little, at most `patience`. `go_on` ends it early with an error.
+/// Waits until the machine is nearly idle, for at most `timeout`. An error from `check_interrupt` ends the wait.
 pub fn wait_for_quiet(
     pids: &[u32],
-    patience: Duration,
-    mut go_on: impl FnMut() -> Result<(), String>,
+    timeout: Duration,
+    mut check_interrupt: impl FnMut() -> Result<(), String>,
 ) -> Result<(), String> {
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     while Instant::now() < deadline {
-        go_on()?;
+        check_interrupt()?;
         let watch = Watch::start(pids);
         std::thread::sleep(WATCH);
         if watch.share(pids) < DISTURBED {
@@ -50,8 +50,7 @@ pub fn wait_for_quiet(
     Ok(())
 }
 
-/// Ticks (a hundredth of a second each) in which a processor of this machine was not idle, those
-/// that the host took away included.
+/// The clock ticks (10 ms each) in which a CPU was not idle, including time stolen by a hypervisor.
 fn busy_ticks() -> f64 {
     let text = fs::read_to_string("/proc/stat").unwrap_or_default();
     let Some(line) = text.lines().next() else { return 0.0 };
@@ -60,11 +59,11 @@ fn busy_ticks() -> f64 {
     [0, 1, 2, 5, 6, 7].iter().filter_map(|at| fields.get(*at)).sum()
 }
 
-/// Ticks of this process, its ended children, and the processes named.
+/// The ticks used by this process, its exited children and `pids`.
 fn own_ticks(pids: &[u32]) -> f64 {
     let of = |pid: &str, fields: &[usize]| {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-        // fields are counted behind the name, which may hold anything
+        // Count fields from the end of the process name, which may contain spaces and parentheses.
         let rest = stat.rfind(')').and_then(|end| stat.get(end + 2..)).unwrap_or_default();
         let values: Vec<&str> = rest.split(' ').collect();
         fields.iter().filter_map(|at| values.get(*at)?.parse::<f64>().ok()).sum::<f64>()
@@ -82,7 +81,7 @@ mod tests {
         let before = own_ticks(&[]);
         let deadline = Instant::now() + Duration::from_secs(5);
         while own_ticks(&[]) < before + 10.0 {
-            assert!(Instant::now() < deadline, "a tenth of a second of work");
+            assert!(Instant::now() < deadline, "the test gets 0.1 s of CPU time within 5 s");
             std::hint::black_box((0..10_000u64).sum::<u64>());
         }
         assert!((0.0..=1.0).contains(&watch.share(&[])));

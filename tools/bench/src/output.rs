@@ -1,7 +1,7 @@
 //! Reports on disk, and the documentation that is generated from the published one.
 //!
 //! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is `machine`, `tables`,
-//! a table of [`summary`], or the key of a section for its plot.
+//! the name of a table in [`summary`], or the key of a section, which inserts its plot.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
-//! What is measured: the tests in their order, the rows each one fills and what is asked of them.
+//! Defines goals and tests, and the single-node cpg sections, which are plain lists of tests.
 //!
-//! The goals are ratios against the original taken in the same session, because absolute figures
-//! say more about the machine than about the program.
+//! Most goals are ratios to corosync's results in the same session, because absolute results depend more on the machine
+//! than on the program.
 
 use crate::plot::Axis;
 use crate::section::{Level, Need, Pace, Section, Spec};
@@ -62,64 +62,64 @@ pub const PLAIN_SPEC: Spec = Spec {
     measure: |session, extent, report| session.run(&[64, 1400].map(|size| plain(size, extent)).concat(), report),
 };
 
-/// Which figure a goal is about, and in which direction.
+/// The target for a row. `must` is the required value, and `aim` the desired one.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Goal {
     None,
-    /// ours divided by the reference: at least
+    /// A lower bound on evensong's result divided by the reference's.
     RatioAtLeast {
         must: f64,
         aim: f64,
     },
-    /// ours divided by the reference: at most
+    /// An upper bound on evensong's result divided by the reference's.
     RatioAtMost {
         must: f64,
         aim: f64,
     },
-    /// ours divided by the baseline build: at least
+    /// A lower bound on evensong's result divided by that of the `--baseline` build.
     OverBaseline {
         must: f64,
         aim: f64,
     },
-    /// our own figure: at least
+    /// A lower bound on evensong's result.
     ValueAtLeast(f64),
-    /// our own figure: at most
+    /// An upper bound on evensong's result.
     ValueAtMost(f64),
-    /// our own figure: zero in every run
+    /// Evensong's result must be zero in every run.
     Never,
 }
 
-/// One figure of a test's JSON line and the row it fills.
+/// One field of a test's JSON output, and the row of the report that it fills.
 #[derive(Clone, Debug)]
 pub struct Figure {
-    /// key in the program's JSON line
+    /// The key in the program's JSON line.
     pub field: &'static str,
-    /// the row's name
+    /// The row's name.
     pub row: String,
     pub unit: &'static str,
     pub goal: Goal,
 }
 
-/// One program call, repeated and alternated.
+/// One program invocation, which is repeated alternately on each daemon.
 #[derive(Clone, Debug)]
 pub struct Test {
     pub section: Section,
     pub program: &'static str,
     pub arguments: Vec<String>,
-    /// about how long one call takes
+    /// The approximate duration of one invocation.
     pub seconds: f64,
     pub runs: usize,
     pub figures: Vec<Figure>,
-    /// its position in the plot
+    /// The message size, if the result is plotted.
     pub size: Option<usize>,
 }
 
-/// How much is run.
+/// How thoroughly a section is measured: the runs per test, and the seconds per run.
 #[derive(Clone, Copy, Debug)]
 pub struct Extent {
     pub runs: usize,
     pub seconds: f64,
-    /// only a few cases
+    /// Run only a few cases.
     pub quick: bool,
     pub level: Level,
 }
@@ -136,7 +136,7 @@ impl Extent {
     }
 }
 
-/// write size, must, aim
+/// The write size, and the required and the desired ratio to corosync's rate.
 const CPG: [(usize, f64, f64); 9] = [
     (64, 10.0, 16.0),
     (320, 12.0, 20.0),
@@ -149,7 +149,7 @@ const CPG: [(usize, f64, f64); 9] = [
     (1_000_000, 30.0, 50.0),
 ];
 
-/// Ends the names of rows with which those of the same name without it are compared.
+/// The suffix of the cpgbench rows in the section `plain`. The plainloop row of the same size has no suffix.
 pub const BESIDE: &str = ", cpgbench beside it";
 
 fn cpg(extent: Extent) -> [Test; 9] {
@@ -166,9 +166,9 @@ fn many(extent: Extent) -> [Test; 4] {
 }
 
 fn throughput(section: Section, program: &'static str, size: usize, extent: Extent, goal: Goal) -> Test {
-    // Both lines, the classic one to be seen; the plain loop runs too often for that.
+    // `-J` also prints the text line for the user. The section `plain` has too many runs for that.
     let lines = if section == Section::Plain { "-j" } else { "-J" };
-    // The plain loop shares no code with the other programs, and has no warm-up.
+    // plainloop has no warm-up option.
     let time = if section == Section::Plain { format!("-t {}", extent.seconds) } else { duration(extent.seconds) };
     Test {
         section,
@@ -181,8 +181,8 @@ fn throughput(section: Section, program: &'static str, size: usize, extent: Exte
     }
 }
 
-/// The plain loop and the bench's own program in turn: rates of one machine drift within minutes. A run keeps
-/// the speed that the places of its threads give it, so the same time goes into more and shorter runs.
+/// Alternates plainloop and cpgbench, because a machine's speed drifts within minutes. The rate of a run depends on
+/// which CPUs its threads are placed on, so this section uses many short runs.
 fn plain(size: usize, extent: Extent) -> Vec<Test> {
     let once = Extent { runs: 1, ..extent };
     let pair = |_| {
@@ -194,10 +194,10 @@ fn plain(size: usize, extent: Extent) -> Vec<Test> {
 }
 
 fn multi(size: usize, processes: usize, groups: usize, extent: Extent) -> Test {
-    let crowd = processes > 10;
+    let is_large = processes > 10;
     let of = |row: &str| format!("{processes} processes, {groups} groups, {size} B: {row}");
-    let sum_goal = if crowd { Goal::None } else { Goal::RatioAtLeast { must: 15.0, aim: 25.0 } };
-    let fairness = if crowd {
+    let sum_goal = if is_large { Goal::None } else { Goal::RatioAtLeast { must: 15.0, aim: 25.0 } };
+    let fairness = if is_large {
         ("min_over_median", "slowest/median client", Goal::None)
     } else {
         ("min_over_max", "slowest/fastest client", Goal::ValueAtLeast(0.6))
@@ -216,7 +216,8 @@ fn multi(size: usize, processes: usize, groups: usize, extent: Extent) -> Test {
     }
 }
 
-/// A group beside one in which a member reads nothing: as long as the daemon puts up with that one.
+/// Measures a group while a member of another group has stopped reading. The run is short, so that the daemon does not
+/// disconnect that member.
 fn beside(size: usize, extent: Extent) -> Test {
     let seconds = extent.seconds.min(3.0);
     Test {

@@ -1,4 +1,5 @@
-//! The plot of a section as SVG: a grid of panels, drawn from the rows that have a position. Bars span all runs.
+//! Draws the results of a section as an SVG grid of panels, from the rows that have a plot position. Each error bar
+//! spans the lowest to the highest run.
 
 use crate::report::Report;
 use crate::section::Section;
@@ -95,7 +96,7 @@ pub fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
     seen
 }
 
-/// Draws at least one point, sorted by x.
+/// Draws one panel. `points` must not be empty, and must be sorted by x.
 fn panel(points: &[&Point], lines: &[&str], axis: Axis) -> String {
     let xs = distinct(points.iter().map(|point| point.x));
     let x_scale = match xs.len() {

@@ -1,13 +1,13 @@
-//! What `/proc` says about a process.
+//! Reads process statistics from `/proc`.
 
 use evensong_lab::lab::{Lab, Node};
 use std::fs;
 use std::time::Instant;
 
-/// Scheduling class and priority, as a person would say it.
+/// The scheduling class and priority, such as `SCHED_RR 99`.
 pub fn scheduling(pid: u32) -> Option<String> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // fields are counted behind the name, which may hold anything
+    // Count fields from the end of the process name, which may contain spaces and parentheses.
     let fields: Vec<&str> = stat.get(stat.rfind(')')? + 2..)?.split(' ').collect();
     let priority = fields.get(37)?;
     let policy: u32 = fields.get(38)?.parse().ok()?;
@@ -32,17 +32,17 @@ pub fn peak_resident_kib(pid: u32) -> Option<f64> {
     status_field(&format!("/proc/{pid}/status"), "VmHWM:")
 }
 
-/// How often the threads of a process went to sleep so far: each is one wake-up later.
+/// The voluntary context switches of a process's threads so far. Each corresponds to one wake-up.
 pub fn sleeps(pid: u32) -> Option<f64> {
     let mut sum = 0.0;
     for task in fs::read_dir(format!("/proc/{pid}/task")).ok()?.flatten() {
-        // a thread may end between the two reads
+        // The thread may have exited since the directory was read.
         sum += status_field(&task.path().join("status").to_string_lossy(), "voluntary_ctxt_switches:").unwrap_or(0.0);
     }
     Some(sum)
 }
 
-/// Measures the CPU time of a lab's daemons and their sentinels.
+/// Measures the CPU time of a lab's daemons, including their helper processes (sentinels).
 pub struct CpuMeter {
     pids: Vec<u32>,
     daemons: usize,
@@ -89,15 +89,15 @@ fn status_field(path: &str, name: &str) -> Option<f64> {
     rest.split_whitespace().next()?.parse().ok()
 }
 
-/// The processes that run this program, those aside that have files of their own (in a container or
-/// a lab) and are in nobody's way.
+/// The processes that run this program in this process's mount namespace. Those in a container or a lab have their own
+/// files, and so do not conflict with the benchmark's daemon.
 pub fn running(program: &str) -> Vec<u32> {
     let mut found = Vec::new();
     let own = fs::read_link("/proc/self/ns/mnt").ok();
     for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
         let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
-        let here = fs::read_link(entry.path().join("ns/mnt")).ok() == own;
-        if here && fs::read_link(entry.path().join("exe")).is_ok_and(|exe| exe == std::path::Path::new(program)) {
+        let same_namespace = fs::read_link(entry.path().join("ns/mnt")).ok() == own;
+        if same_namespace && fs::read_link(entry.path().join("exe")).is_ok_and(|exe| exe == std::path::Path::new(program)) {
             found.push(pid);
         }
     }

@@ -1,38 +1,41 @@
-//! The report: rows of samples, their medians and ratios, what is missing, and its JSON form.
+//! The benchmark report and its JSON form.
+//!
+//! Each row has the samples of evensong (the field `ours`) and of a *reference*, which is usually corosync, with their
+//! medians, their ratio and a goal.
 
 use crate::plan::Goal;
 use crate::target::Build;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Everything one session found out.
+/// All results of a benchmark session.
 #[derive(Serialize, Deserialize, Default)]
 pub struct Report {
-    /// changes when a field changes its meaning
+    /// The format version. It changes when a field changes its meaning.
     pub format: u32,
-    /// seconds since 1970
+    /// Seconds since 1970.
     pub time: u64,
     pub commit: String,
     pub machine: BTreeMap<String, String>,
     pub runs: usize,
     pub seconds_per_size: f64,
     pub quick: bool,
-    /// true when the original ran beside ours
+    /// Whether corosync was measured too.
     pub compared: bool,
-    /// why not, or what went wrong
+    /// Remarks, such as failed runs or the reason why corosync was not measured.
     pub notes: Vec<String>,
     pub daemons: BTreeMap<String, Facts>,
-    /// how each section was measured, by key; `runs` and `seconds_per_size` are those of `cpg`
+    /// How each section was measured, by key. The report's own `runs` and `seconds_per_size` are those of `cpg`.
     #[serde(default)]
     pub sections: BTreeMap<String, Record>,
     pub rows: Vec<Row>,
-    /// while one section is measured: a run on evensong failed
+    /// In the partial report of one section: a run on evensong failed.
     #[serde(skip)]
     pub failed: bool,
-    /// while one section is measured: this host could not run all of it
+    /// In the partial report of one section: this host could not run all cases.
     #[serde(skip)]
     pub skipped: bool,
-    /// while one section is measured: its method, unless that is the median of equal runs
+    /// In the partial report of one section: its method, if that is not the median of equal runs.
     #[serde(skip)]
     pub method: Option<String>,
 }
@@ -41,18 +44,18 @@ pub struct Report {
 #[derive(Serialize, Deserialize, Default)]
 pub struct Record {
     pub commit: String,
-    /// seconds since 1970
+    /// Seconds since 1970.
     pub time: u64,
     pub runs: usize,
     pub seconds_per_size: f64,
     pub method: Option<String>,
-    /// the duration of the whole section
+    /// The duration of the whole section.
     pub seconds: f64,
     pub complete: bool,
     pub notes: Vec<String>,
 }
 
-/// What is known about a daemon.
+/// The version, scheduling class and client library of a daemon.
 #[derive(Serialize, Deserialize, Default, Clone)]
 pub struct Facts {
     pub version: String,
@@ -68,25 +71,25 @@ pub struct Row {
     pub unit: String,
     pub ours: Samples,
     pub reference: Samples,
-    /// what the reference is: `corosync`, or another program on our side; empty if there is none
+    /// The name of the reference: `corosync`, or another program or setting on evensong. Empty if there is none.
     pub reference_name: String,
-    /// ours divided by the reference, medians
+    /// Evensong's result divided by the reference's.
     pub ratio: Option<f64>,
     pub goal: String,
-    /// none: no goal, or it cannot be judged
+    /// Whether the goal is met; `None` if there is no goal or a result is missing.
     pub met: Option<bool>,
-    /// runs in which other programs used much of the machine
+    /// The number of runs in which other processes used much of the CPUs.
     #[serde(default)]
     pub disturbed: usize,
-    /// the build of `--baseline`
+    /// The samples of the `--baseline` build.
     #[serde(default, skip_serializing_if = "Samples::is_empty")]
     pub baseline: Samples,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plot: Option<Position>,
-    /// left out of tables
+    /// The row appears only in the plot, and not in tables.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plot_only: bool,
-    /// the reference may fail at this test
+    /// The reference may fail this test, so a missing ratio is no error.
     #[serde(skip)]
     pub reference_optional: bool,
 }
@@ -95,7 +98,7 @@ pub struct Row {
 #[derive(Serialize, Deserialize, Clone)]
 pub struct Position {
     pub panel: String,
-    /// the legend of `ours`
+    /// The legend of evensong's line.
     pub line: String,
     pub x: usize,
 }
@@ -123,7 +126,7 @@ impl From<Build> for Column {
 pub struct Samples {
     pub values: Vec<f64>,
     pub median: Option<f64>,
-    /// present where the experiment reports the mean, which then replaces the median in ratios
+    /// Set if the experiment reports the mean, which then replaces the median in tables and ratios.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mean: Option<f64>,
 }
@@ -205,7 +208,7 @@ impl Row {
         }
     }
 
-    /// Works out ratio and verdict once all samples are in.
+    /// Computes the ratio and checks the goal, once all samples are in.
     pub fn judge(&mut self, goal: Goal) {
         self.ratio = self.ours.ratio_to(&self.reference);
         (self.goal, self.met) = match goal {
@@ -225,7 +228,7 @@ impl Row {
 }
 
 impl Report {
-    /// Adds a row, or its samples to the row that is there already.
+    /// Adds a row, or appends its samples to the existing row of the same name.
     pub fn take(&mut self, row: Row, goal: Goal) {
         let same = |other: &&mut Row| other.section == row.section && other.name == row.name;
         let Some(known) = self.rows.iter_mut().find(same) else { return self.rows.push(row) };
@@ -235,7 +238,7 @@ impl Report {
         known.judge(goal);
     }
 
-    /// Without goals and other builds of evensong, which concern only its developers.
+    /// Removes the goals and the baseline build, which concern only evensong's developers.
     pub fn for_readers(mut self) -> Report {
         self.daemons.remove(Build::Baseline.name());
         for row in &mut self.rows {
@@ -272,7 +275,7 @@ impl Report {
         self.sections.insert(key.to_owned(), record);
     }
 
-    /// What a complete comparison would have and this report lacks.
+    /// Lists the results that this report lacks for a complete comparison.
     pub fn missing(&self) -> Vec<String> {
         let mut missing = Vec::new();
         if self.skipped {
@@ -288,7 +291,7 @@ impl Report {
             if row.ours.median.is_none() {
                 missing.push(format!("{} {}: the result for evensong", row.section, row.name));
             }
-            // a reference of nothing (no wake-up, no byte grown) has a figure but no ratio
+            // A reference result of zero, such as no wake-ups, is valid but gives no ratio.
             let expected = !row.reference_name.is_empty() && !row.reference_optional;
             if expected && row.ratio.is_none() && row.reference.median != Some(0.0) {
                 missing.push(format!("{} {}: the ratio to {}", row.section, row.name, row.reference_name));

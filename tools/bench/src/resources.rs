@@ -1,6 +1,6 @@
-//! What a daemon costs while nothing happens: time to start, wake-ups, memory before and after work.
+//! The `resources` section: a daemon's start-up time, its wake-ups while idle, and its memory before and after load.
 //!
-//! Each run has a new daemon, and the sides alternate.
+//! Each run has a new daemon, and the runs alternate between evensong and corosync.
 
 use crate::plan::{Extent, Goal};
 use crate::process;
@@ -23,14 +23,14 @@ pub const SPEC: Spec = Spec {
     measure,
 };
 
-/// Clients that sit in poll() while wake-ups are counted.
+/// The number of idle clients while wake-ups are counted.
 const IDLE_CLIENTS: usize = 10;
-/// After so many messages memory must not have grown.
+/// The number of messages after which a full run checks that memory has not grown.
 const MANY_MESSAGES: f64 = 10e6;
 
-/// The figures of one run.
+/// The results of one run.
 #[derive(Default)]
-struct Figures {
+struct Results {
     start_ms: f64,
     wakeups: f64,
     rss_start: f64,
@@ -39,27 +39,27 @@ struct Figures {
     messages: f64,
 }
 
-/// Measures both sides and adds the rows.
+/// Measures both daemons and adds the rows.
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    let (mut ours, mut corosync) = (Vec::new(), Vec::new());
     for _ in 0..extent.runs {
         ours.push(one_run(session, &session.ours, extent)?);
-        theirs.extend(session.original.as_ref().map(|side| one_run(session, side, extent)).transpose()?);
+        corosync.extend(session.corosync.as_ref().map(|side| one_run(session, side, extent)).transpose()?);
     }
-    for row in rows(&ours, &theirs) {
+    for row in rows(&ours, &corosync) {
         session.screen.line(&format!("         {}", crate::table::summary(&row)));
         report.rows.push(row);
     }
-    for (name, runs) in [("evensong", &ours), ("corosync", &theirs)] {
-        if let Some(messages) = runs.iter().map(|figures| figures.messages / 1e6).reduce(f64::min) {
+    for (name, runs) in [("evensong", &ours), ("corosync", &corosync)] {
+        if let Some(messages) = runs.iter().map(|results| results.messages / 1e6).reduce(f64::min) {
             report.notes.push(format!("memory of {name} was read after at least {messages:.1} million messages"));
         }
     }
     Ok(())
 }
 
-fn rows(ours: &[Figures], theirs: &[Figures]) -> Vec<Row> {
-    type Read = fn(&Figures) -> f64;
+fn rows(ours: &[Results], corosync: &[Results]) -> Vec<Row> {
+    type Read = fn(&Results) -> f64;
     let table: [(&str, &str, Read, Goal); 5] = [
         ("exec to first cpg_join", "ms", |f| f.start_ms, Goal::ValueAtMost(30.0)),
         ("wake-ups with 10 idle clients", "/s", |f| f.wakeups, Goal::ValueAtMost(5.0)),
@@ -72,22 +72,22 @@ fn rows(ours: &[Figures], theirs: &[Figures]) -> Vec<Row> {
         .map(|(name, unit, read, goal)| {
             let mut row = Row::new(SPEC.key, name, unit, "corosync");
             ours.iter().map(read).for_each(|value| row.ours.push(value));
-            theirs.iter().map(read).for_each(|value| row.reference.push(value));
+            corosync.iter().map(read).for_each(|value| row.reference.push(value));
             row.judge(goal);
             row
         })
         .collect()
 }
 
-fn one_run(session: &Session, side: &Side, extent: Extent) -> Result<Figures, String> {
+fn one_run(session: &Session, side: &Side, extent: Extent) -> Result<Results, String> {
     session.screen.now(&format!("{} start", side.name));
     session.interrupt.check()?;
     let (daemon, start_ms) = timed_start(session, side)?;
-    let mut figures = Figures { start_ms, ..Figures::default() };
+    let mut results = Results { start_ms, ..Results::default() };
     let pid = daemon.pid();
     let gone = || format!("{}: the daemon exited{}", side.name, daemon.log_tail());
     session.interrupt.sleep(extent.seconds.min(0.5))?;
-    figures.rss_start = process::resident_kib(pid).ok_or_else(gone)?;
+    results.rss_start = process::resident_kib(pid).ok_or_else(gone)?;
 
     session.screen.now(&format!("{} idle with {IDLE_CLIENTS} clients", side.name));
     let mut clients = Vec::new();
@@ -102,28 +102,29 @@ fn one_run(session: &Session, side: &Side, extent: Extent) -> Result<Figures, St
     let sleeps = || pids.iter().map(|pid| process::sleeps(*pid)).sum::<Option<f64>>().ok_or_else(gone);
     let before = sleeps()?;
     session.interrupt.sleep(window)?;
-    figures.wakeups = (sleeps()? - before) / window;
+    results.wakeups = (sleeps()? - before) / window;
     drop(clients);
 
     let call = extent.seconds;
     let enough = if extent.is_full() { MANY_MESSAGES } else { 1.0 };
     let arguments = ["-t", &call.to_string(), "-s", "64", "-j"].map(str::to_owned);
     for round in 0..20 {
-        session.screen.now(&format!("{} memory after {:.1} million messages", side.name, figures.messages / 1e6));
+        session.screen.now(&format!("{} memory after {:.1} million messages", side.name, results.messages / 1e6));
         let value = session.call(&daemon, "cpgbench", &arguments, call)?;
-        figures.messages += value["delivered"].as_f64().unwrap_or(0.0);
+        results.messages += value["delivered"].as_f64().unwrap_or(0.0);
         session.interrupt.sleep(0.2)?;
-        figures.rss_after = process::resident_kib(pid).ok_or_else(gone)?;
+        results.rss_after = process::resident_kib(pid).ok_or_else(gone)?;
         if round == 0 {
-            figures.rss_first = figures.rss_after;
-        } else if figures.messages >= enough {
+            results.rss_first = results.rss_after;
+        } else if results.messages >= enough {
             break;
         }
     }
-    Ok(figures)
+    Ok(results)
 }
 
-/// Starts a daemon under the eyes of a client that already waits for it: milliseconds from exec to joined.
+/// Starts a daemon while a client is already trying to connect. Returns it, and the milliseconds from its start until
+/// the client has joined.
 fn timed_start(session: &Session, side: &Side) -> Result<(Daemon, f64), String> {
     let mut daemon = side.prepare();
     let mut client = idle(session, &daemon, &["-w"])?;
@@ -134,7 +135,7 @@ fn timed_start(session: &Session, side: &Side) -> Result<(Daemon, f64), String> 
     Ok((daemon, (joined - Duration::from(before).as_secs_f64()) * 1000.0))
 }
 
-/// A client that has said it is ready to try.
+/// Starts `cpgidle`, and waits until it begins to connect.
 fn idle(session: &Session, daemon: &Daemon, options: &[&str]) -> Result<Running, String> {
     let mut client = daemon.client(&session.program("cpgidle")).args(options).spawn();
     match client.line().unwrap_or_default().as_str() {
@@ -143,7 +144,7 @@ fn idle(session: &Session, daemon: &Daemon, options: &[&str]) -> Result<Running,
     }
 }
 
-/// Waits until the client has joined; when that was, in seconds of the monotonic clock.
+/// Waits until the client has joined, and returns the time of the join in seconds of the monotonic clock.
 fn joined(client: &mut Running) -> Result<f64, String> {
     let time = client.line().and_then(|line| line.strip_prefix("joined ")?.parse().ok());
     time.ok_or_else(|| "cpgidle could not join within ten seconds".to_owned())

@@ -1,4 +1,5 @@
-//! The `crate` section: `evensong-client` beside libcpg, and its replicated state beside etcd.
+//! The `crate` section. It compares the Rust crate `evensong-client` with libcpg, and the crate's replicated state
+//! machine with etcd.
 
 use std::path::Path;
 use std::time::Duration;
@@ -28,7 +29,7 @@ const CLIENT: &str = "evensong-clientbench";
 const ETCD: &str = "/usr/bin/etcd";
 const SIZES: [usize; 2] = [64, 1400];
 const SNAPSHOT_BYTES: usize = 100_000_000;
-/// The message size of the ring's bulk rate.
+/// The message size at which the ring's bulk throughput is measured, as the reference for a snapshot transfer.
 const BULK: usize = 262_144;
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -46,7 +47,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
 }
 
 /// Runs the client on node 1, and returns these fields of its result.
-fn figures(target: &Target, arguments: &str, fields: &[&str]) -> Result<Vec<f64>, String> {
+fn run_client(target: &Target, arguments: &str, fields: &[&str]) -> Result<Vec<f64>, String> {
     let values = target.run("crate", &format!("{CLIENT} {arguments}"), TIMEOUT.as_secs_f64() / 4.0)?;
     let figure = |field: &&str| values.first().and_then(|value| value[field].as_f64()).ok_or(format!("no {field}"));
     fields.iter().map(figure).collect()
@@ -56,7 +57,7 @@ fn floods(session: &Session, target: &Target, case: &str, extent: Extent, report
     for size in SIZES {
         let mut rows = [Row::new(SPEC.key, &format!("{case}, {size} B"), "msg/s", "libcpg")];
         for _ in 0..extent.runs {
-            let ours = || figures(target, &format!("flood {} {size}", extent.seconds), &["per_second"]);
+            let ours = || run_client(target, &format!("flood {} {size}", extent.seconds), &["per_second"]);
             session.sample(&mut rows, Column::Ours, report, ours)?;
             session.sample(&mut rows, Column::Reference, report, || {
                 target.rates("libcpg", "cpgbench", &[size], extent.seconds)
@@ -67,23 +68,24 @@ fn floods(session: &Session, target: &Target, case: &str, extent: Extent, report
     Ok(())
 }
 
-/// Starts ready replicas on nodes 2 and 3, and returns them with their name.
-fn holders(session: &Session, target: &Target, bytes: usize) -> Result<(Vec<Running>, String), String> {
+/// Starts replicas with a state of `bytes` on nodes 2 and 3, and waits until they are ready. Returns them and their
+/// group's name.
+fn start_replicas(session: &Session, target: &Target, bytes: usize) -> Result<(Vec<Running>, String), String> {
     let name = session.new_group();
     let spawn = |node| target.client(node, &format!("{CLIENT} hold {name} {bytes}")).timeout(TIMEOUT).spawn();
-    let mut holders = Vec::from([2, 3].map(spawn));
-    for holder in &mut holders {
-        holder.line_within(TIMEOUT).ok_or_else(|| format!("no replica: {}", holder.complaints().trim()))?;
+    let mut replicas = Vec::from([2, 3].map(spawn));
+    for replica in &mut replicas {
+        replica.line_within(TIMEOUT).ok_or_else(|| format!("no replica: {}", replica.complaints().trim()))?;
     }
-    Ok((holders, name))
+    Ok((replicas, name))
 }
 
 fn snapshot(session: &Session, target: &Target, extent: Extent, report: &mut Report) -> Result<(), String> {
     let mut rows = [Row::new(SPEC.key, "a snapshot of 100 MB reaches a new replica", "MB/s", "bulk messages")];
     for _ in 0..extent.runs {
         session.sample(&mut rows, Column::Ours, report, || {
-            let (_holders, name) = holders(session, target, SNAPSHOT_BYTES)?;
-            Ok(vec![figures(target, &format!("join {name}"), &["bytes_per_second"])?[0] / 1e6])
+            let (_replicas, name) = start_replicas(session, target, SNAPSHOT_BYTES)?;
+            Ok(vec![run_client(target, &format!("join {name}"), &["bytes_per_second"])?[0] / 1e6])
         })?;
         session.sample(&mut rows, Column::Reference, report, || {
             let (_receivers, sender) = target.receivers(3, "", extent.seconds);
@@ -105,8 +107,8 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
     }
     for _ in 0..extent.runs {
         session.sample(&mut rows, Column::Ours, report, || {
-            let (_holders, name) = holders(session, target, 0)?;
-            figures(target, &format!("update {name} {}", extent.seconds), &FIELDS)
+            let (_replicas, name) = start_replicas(session, target, 0)?;
+            run_client(target, &format!("update {name} {}", extent.seconds), &FIELDS)
         })?;
         session.sample(&mut latency, Column::Reference, report, || {
             let line = format!("cpglat -m poll -a -s 100 -j {}", crate::target::duration(extent.seconds));
@@ -117,7 +119,7 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
         if has_etcd {
             session.sample(&mut rows, Column::Reference, report, || {
                 let (_members, leader) = etcd(target.lab().ok_or("no lab")?, &session.new_group())?;
-                figures(target, &format!("etcd {}:2379 {}", address(leader), extent.seconds), &FIELDS)
+                run_client(target, &format!("etcd {}:2379 {}", address(leader), extent.seconds), &FIELDS)
             })?;
         }
     }
@@ -143,8 +145,8 @@ fn etcd(lab: &Lab, name: &str) -> Result<(Vec<Running>, usize), String> {
         lab.node(node).program(ETCD).args(line.split(' ')).timeout(TIMEOUT).spawn()
     };
     let members = Vec::from([1, 2, 3].map(spawn));
-    let says = |member: &Running, words: &str| member.complaints().contains(words);
-    lab.wait_until("etcd serves", || members.iter().all(|member| says(member, "ready to serve client requests")));
-    let leader = members.iter().position(|member| says(member, "became leader")).ok_or("etcd has no leader")?;
+    let has_logged = |member: &Running, words: &str| member.complaints().contains(words);
+    lab.wait_until("etcd serves", || members.iter().all(|member| has_logged(member, "ready to serve client requests")));
+    let leader = members.iter().position(|member| has_logged(member, "became leader")).ok_or("etcd has no leader")?;
     Ok((members, leader + 1))
 }

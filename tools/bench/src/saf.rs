@@ -1,4 +1,5 @@
-//! The `saf` section: checkpoint writes, event delivery and state transfer, each beside evensong's cpg on the same ring.
+//! The `saf` section: checkpoint writes, event delivery and state transfer of the SA Forum services, each compared with
+//! evensong's cpg on the same ring.
 
 use evensong_lab::lab::{Config, Lab};
 use evensong_lab::Finished;
@@ -116,7 +117,7 @@ impl Cluster<'_> {
         let joiner = lab.node(self.nodes);
         joiner.stop();
         lab.wait_for_ring(&Vec::from_iter(1..self.nodes));
-        // The joiner's log starts again.
+        // Token losses are counted from the logs, and the restart clears that of the joining node.
         let losses = lab.token_losses() - joiner.log().matches("A processor failed").count();
         let mut watcher = self.target.client(1, &format!("ckptbench -w {}", self.nodes)).spawn();
         watcher.expect_line("watching");
@@ -133,7 +134,7 @@ fn printed_time(done: &Finished) -> Result<f64, String> {
     time.filter(|_| done.code() == Some(0)).ok_or_else(|| format!("ckptbench failed: {}", done.stderr.trim()))
 }
 
-/// In microseconds. ckptbench gives a mean, so a percentile would not compare.
+/// The mean round-trip time in microseconds. ckptbench reports a mean, so a percentile would not be comparable.
 fn mean_round_trip(line: &Value) -> Result<f64, String> {
     let histogram: Vec<(f64, f64)> =
         serde_json::from_value(line["round_trips_ns"].clone()).map_err(|error| format!("cpglat: {error}"))?;

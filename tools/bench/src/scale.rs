@@ -28,19 +28,22 @@ pub const SPEC: Spec = Spec {
 };
 
 const TOKEN_MS: u32 = 1000;
-/// `token_coefficient` until the ring has recovered. With the default, corosync would wait 90 s at 64 nodes.
+/// The `token_coefficient` for the cold start and the recovery. With the default, corosync would wait 90 s at 64 nodes.
 const SHORT_COEFFICIENT_MS: u32 = 65;
-/// Larger rings need the default, since knet pings every peer four times per token timeout.
+/// The largest ring that uses the short coefficient. Larger ones need the default, because knet pings every peer four
+/// times per token timeout.
 const SHORT_UP_TO: usize = 64;
-/// The default, for throughput: the token timeout bounds a visit, so a short one would shrink visits as the ring grows.
+/// The default coefficient, which is used for throughput. The token timeout limits how much a node may send per token
+/// visit, so a short one would lower the throughput of large rings.
 const COEFFICIENT_MS: u32 = 650;
-/// Messages before the throughput counts. They pass once through each member's ring buffer, whose pages fault in.
+/// The messages before throughput is measured. They pass once through each client's ring buffer, so that its page
+/// faults are not counted.
 const WARM_UP_MESSAGES: usize = 6000;
-/// Between path MTU discovery and the idle figures.
+/// The pause between path MTU discovery and the idle measurements.
 const SETTLING_SECONDS: f64 = 1.0;
 
-/// In the order of measurement.
-const FIGURES: [(&str, &str); 6] = [
+/// The name and unit of each result, in the order of measurement.
+const RESULTS: [(&str, &str); 6] = [
     ("cold start", "ms"),
     ("idle CPU per daemon", "ms/s"),
     ("idle RSS per daemon", "KiB"),
@@ -49,8 +52,8 @@ const FIGURES: [(&str, &str); 6] = [
     ("deliveries on all nodes", "msg/s"),
 ];
 
-/// The most that each figure may be with 128 nodes.
-const FLOORS: [Option<f64>; 6] = [Some(20_000.0), None, Some(24e6 / 1024.0), Some(1000.0), None, None];
+/// The upper limit for each result with 128 nodes.
+const LIMITS: [Option<f64>; 6] = [Some(20_000.0), None, Some(24e6 / 1024.0), Some(1000.0), None, None];
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let mut builds = session.builds();
@@ -62,23 +65,23 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
         if !session.begin_case(&case, nodes, report) {
             continue;
         }
-        let mut rows = FIGURES.map(|(name, unit)| Row {
+        let mut rows = RESULTS.map(|(name, unit)| Row {
             reference_optional: true,
             ..Row::new(SPEC.key, &format!("{case}: {name}"), unit, "corosync").plotted(name, "evensong", nodes)
         });
         for build in builds.repeat(extent.runs) {
-            let mut run = Run { session, seconds: extent.seconds, limit, ring: None, figures: Vec::new() };
+            let mut run = Run { session, seconds: extent.seconds, limit, ring: None, results: Vec::new() };
             let outcome = catch_panic(|| run.measure(build, nodes)).flatten();
-            // A run that fails still has its earlier figures.
-            let reached = run.figures.len();
-            session.sample(&mut rows, build, report, || Ok(run.figures))?;
+            // A run that fails keeps the results of its earlier steps.
+            let reached = run.results.len();
+            session.sample(&mut rows, build, report, || Ok(run.results))?;
             if let Err(why) = outcome {
                 session.sample(&mut rows[reached..], build, report, || Err(why))?;
                 builds.retain(|other| *other != build || build == Build::Evensong);
             }
         }
         let floor = |floor: Option<f64>| floor.filter(|_| nodes == 128).map_or(Goal::None, Goal::ValueAtMost);
-        rows.into_iter().zip(FLOORS).for_each(|(row, most)| session.add(row, floor(most), report));
+        rows.into_iter().zip(LIMITS).for_each(|(row, most)| session.add(row, floor(most), report));
     }
     Ok(())
 }
@@ -88,7 +91,7 @@ fn config(coefficient_ms: u32) -> Config {
     config.token(TOKEN_MS).totem(&format!("token_coefficient: {coefficient_ms}"))
 }
 
-/// The life of one ring.
+/// All measurements on one ring.
 struct Run<'a> {
     session: &'a Session,
     seconds: f64,
@@ -96,7 +99,7 @@ struct Run<'a> {
     limit: Duration,
     /// The id of the last ring that formed.
     ring: Option<String>,
-    figures: Vec<f64>,
+    results: Vec<f64>,
 }
 
 impl Run<'_> {
@@ -121,7 +124,7 @@ impl Run<'_> {
         self.idle(lab)?;
 
         let start = Instant::now();
-        // Only the daemon: `kill` would end its sentinel too.
+        // Kill only the daemon. `Node::kill` would also end its sentinel, the helper process that reports the crash.
         lab.node(nodes).signal(Signal::SIGKILL);
         self.time_ring(lab, nodes - 1, start)?;
         lab.node(nodes).kill();
@@ -149,7 +152,7 @@ impl Run<'_> {
 
     fn time_ring(&mut self, lab: &Lab, nodes: usize, start: Instant) -> Result<(), String> {
         self.wait_for_ring(lab, nodes)?;
-        self.figures.push(start.elapsed().as_secs_f64() * 1e3);
+        self.results.push(start.elapsed().as_secs_f64() * 1e3);
         Ok(())
     }
 
@@ -170,8 +173,8 @@ impl Run<'_> {
         self.session.interrupt.sleep(SETTLING_SECONDS)?;
         let cpu = CpuMeter::start(lab);
         self.session.interrupt.sleep(self.seconds)?;
-        self.figures.push(cpu.per_daemon());
-        self.figures.push(mean(|node| node.resident_kib() as f64));
+        self.results.push(cpu.per_daemon());
+        self.results.push(mean(|node| node.resident_kib() as f64));
         Ok(())
     }
 
@@ -200,7 +203,7 @@ impl Run<'_> {
             self.seconds,
             slowest * 1400.0 / 1e6
         ));
-        self.figures.extend([slowest, slowest * nodes as f64]);
+        self.results.extend([slowest, slowest * nodes as f64]);
         Ok(())
     }
 }

@@ -1,5 +1,5 @@
-//! What the user sees while it runs: classic lines as they come, and one line of progress below
-//! them where standard error is a terminal.
+//! The console output during a benchmark: the programs' result lines, and below them a progress line if standard error
+//! is a terminal.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::Instant;
@@ -7,29 +7,29 @@ use std::time::Instant;
 /// The terminal.
 pub struct Screen {
     terminal: bool,
-    /// when the current section began, and its estimated seconds
+    /// When the current section began, and its estimated seconds.
     started: Instant,
     current: f64,
-    /// seconds of measuring in the whole session
+    /// The estimated seconds of the whole session, and of the sections that are done.
     total: f64,
     done: f64,
 }
 
 impl Screen {
-    /// `total`: about how many seconds of measuring lie ahead.
+    /// `total` is the estimated duration of the session in seconds.
     pub fn new(total: f64) -> Screen {
         Screen { terminal: io::stderr().is_terminal(), started: Instant::now(), current: 0.0, total, done: 0.0 }
     }
 
-    /// A line that stays.
+    /// Prints a permanent line.
     pub fn line(&self, text: &str) {
         self.clear();
-        // a closed pipe ends the display, not the measurement
+        // Ignore errors, so that a closed pipe does not end the measurement.
         writeln!(io::stdout(), "{text}").ok();
         io::stdout().flush().ok();
     }
 
-    /// What goes on right now.
+    /// Shows the current activity in the progress line.
     pub fn now(&self, text: &str) {
         if !self.terminal {
             return;
@@ -49,7 +49,7 @@ impl Screen {
         (self.started, self.current) = (Instant::now(), seconds);
     }
 
-    /// Takes the progress line away.
+    /// Erases the progress line.
     pub fn clear(&self) {
         if self.terminal {
             write!(io::stderr(), "\r\x1b[2K").ok();

@@ -1,4 +1,5 @@
-//! The list of sections. To add one, write a module with a [`Spec`], and list it here.
+//! The list of benchmark sections, which are the groups of tests that `--only` selects. To add one, write a module with
+//! a [`Spec`], and list it here.
 
 use clap::ValueEnum;
 
@@ -81,7 +82,8 @@ impl Section {
         }
     }
 
-    /// Whether it runs without `--only`. The others repeat cases of these, or serve development.
+    /// Whether the section runs at this level without `--only`. Those that only `--quick` and `--full` run repeat cases
+    /// of other sections, or are of interest only to developers.
     pub fn runs_at(self, level: Level) -> bool {
         use Section::{Chat, Copy, Cpg, Evs, Failover, Knet, Lat, Libqb, Network, Resources, Scale, Setups, Zc};
         match self {
@@ -110,7 +112,7 @@ pub struct Spec {
     pub programs: &'static [&'static str],
     /// Without these, the section is skipped.
     pub needs: &'static [Need],
-    /// For each [`Level`].
+    /// The number and length of the runs at each [`Level`].
     pub paces: [Pace; 4],
     /// Whether the default level runs all cases, or only those of `--quick`.
     pub all_cases_by_default: bool,
@@ -120,7 +122,7 @@ pub struct Spec {
     pub measure: fn(&mut Session, Extent, &mut Report) -> Result<(), String>,
 }
 
-/// Something that not every host has.
+/// A requirement that not every host meets.
 #[derive(Clone, Copy)]
 pub enum Need {
     Namespaces,
@@ -128,7 +130,7 @@ pub enum Need {
     File(&'static str),
 }
 
-/// Runs of each test, seconds of each run, and the typical seconds of the whole section beside corosync.
+/// The runs of each test, the seconds of each run, and the typical seconds of the whole section including corosync.
 #[derive(Clone, Copy)]
 pub struct Pace(pub usize, pub f64, pub f64);
 

@@ -1,4 +1,5 @@
-//! One session: both daemons up, every test called in turn on one side and the other.
+//! A benchmark session: the builds to compare and the shared settings, and the code that runs each test on evensong and
+//! corosync alternately.
 
 use crate::client;
 use crate::interrupt::Interrupt;
@@ -16,28 +17,31 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// What a session has at hand.
+/// The state that all sections share.
 pub struct Session {
+    /// Evensong.
     pub ours: Side,
-    pub original: Option<Side>,
+    /// corosync, if it can run on this host outside of network namespaces.
+    pub corosync: Option<Side>,
+    /// Another evensong build, from `--baseline`.
     pub baseline: Option<Side>,
-    /// whether corosync is wanted; it can run in namespaces even where `original` cannot
+    /// Whether to compare with corosync. It may be able to run in namespaces even if `corosync` is `None`.
     pub compare: bool,
     pub realtime: bool,
-    /// why this host cannot run several nodes, if it cannot
+    /// An error if this host cannot create the network namespaces for several nodes.
     pub namespaces: Result<(), String>,
-    /// `--bulk`
+    /// The option `--bulk`.
     pub bulk: bool,
-    /// the filter of `--case`
+    /// The filter of `--case`.
     pub cases: Vec<String>,
-    /// the daemons that have run so far
+    /// The daemons that have run so far.
     pub daemons: RefCell<BTreeMap<String, Facts>>,
-    /// the number of group names handed out
+    /// The number of cpg group names generated so far.
     pub groups: Cell<usize>,
-    /// folder with the compiled programs
+    /// The directory of the compiled programs.
     pub programs: PathBuf,
     pub interrupt: Interrupt,
-    /// how long to wait for a quiet machine before each run
+    /// How long to wait for an idle machine before each run.
     pub quiet: Duration,
     pub screen: Screen,
 }
@@ -56,7 +60,7 @@ impl Session {
     pub fn side(&self, build: Build) -> Result<&Side, String> {
         let side = match build {
             Build::Evensong => Some(&self.ours),
-            Build::Corosync => self.original.as_ref(),
+            Build::Corosync => self.corosync.as_ref(),
             Build::Baseline => self.baseline.as_ref(),
         };
         side.ok_or_else(|| format!("{} is not part of this run", build.name()))
@@ -136,7 +140,7 @@ impl Session {
         Ok(())
     }
 
-    /// Judges a finished row, shows it and adds it to the report.
+    /// Checks a finished row against its goal, prints it and adds it to the report.
     pub fn add(&self, mut row: Row, goal: Goal, report: &mut Report) {
         row.judge(goal);
         if !row.plot_only {
@@ -177,7 +181,7 @@ impl Session {
 
     /// Starts evensong and, if it takes part, corosync.
     fn start(&self, report: &mut Report) -> Result<Vec<Daemon>, String> {
-        let up = Vec::from_iter(std::iter::once(&self.ours).chain(&self.original).map(Side::start));
+        let up = Vec::from_iter(std::iter::once(&self.ours).chain(&self.corosync).map(Side::start));
         up.iter().try_for_each(|daemon| self.record_daemon(daemon.side(), daemon.pid()))?;
         let daemons = self.daemons.borrow();
         let mut classes: Vec<&str> = daemons.values().map(|facts| facts.scheduling.as_str()).collect();
@@ -199,23 +203,23 @@ impl Session {
         let program = test.program;
         let mut rows: Vec<Row> = test.figures.iter().map(new_row).collect();
         for run in 1..=test.runs {
-            for turn in 0..up.len() {
-                let (side, reference_turn) = (up[turn].side(), turn > 0);
+            for index in 0..up.len() {
+                let (side, is_reference) = (up[index].side(), index > 0);
                 self.screen
                     .now(&format!("{} {program} {}, run {run} of {}", side.name, test.figures[0].row, test.runs));
                 let pids = Vec::from_iter(up.iter().map(Daemon::pid));
                 others::wait_for_quiet(&pids, self.quiet, || self.interrupt.check())?;
                 let watch = Watch::start(&pids);
-                let result = self.call(&up[turn], program, &test.arguments, test.seconds);
+                let result = self.call(&up[index], program, &test.arguments, test.seconds);
                 self.interrupt.check()?;
                 if watch.share(&pids) > others::DISTURBED {
                     rows.iter_mut().for_each(|row| row.disturbed += 1);
                 }
-                if let Err(error) = result.and_then(|value| enter(&mut rows, test, &value, reference_turn)) {
+                if let Err(error) = result.and_then(|value| add_samples(&mut rows, test, &value, is_reference)) {
                     let note = format!("{} on {}: {error}", test.figures[0].row, side.name);
                     self.screen.line(&note);
                     report.notes.push(note);
-                    revive(up, report);
+                    restart_exited(up, report);
                 }
             }
         }
@@ -226,8 +230,8 @@ impl Session {
     }
 }
 
-/// Starts the daemons again that have exited during a test, and says so in the report.
-fn revive(up: &mut [Daemon], report: &mut Report) {
+/// Restarts the daemons that have exited during a test, and notes that in the report.
+fn restart_exited(up: &mut [Daemon], report: &mut Report) {
     for daemon in up {
         if !daemon.is_running() {
             report.notes.push(format!(
@@ -240,12 +244,12 @@ fn revive(up: &mut [Daemon], report: &mut Report) {
     }
 }
 
-/// Enters the figures of one call.
-fn enter(rows: &mut [Row], test: &Test, value: &Value, reference_turn: bool) -> Result<(), String> {
+/// Adds the results of one program invocation to the rows.
+fn add_samples(rows: &mut [Row], test: &Test, value: &Value, is_reference: bool) -> Result<(), String> {
     for (row, figure) in rows.iter_mut().zip(&test.figures) {
         let number = value[figure.field].as_f64();
         let number = number.ok_or_else(|| format!("{} printed no number {}: {value}", test.program, figure.field))?;
-        if reference_turn { &mut row.reference } else { &mut row.ours }.push(number);
+        if is_reference { &mut row.reference } else { &mut row.ours }.push(number);
     }
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! The `setups` section: one flooding sender, in the usual deployment and in more favourable setups.
+//! The `setups` section: the throughput of one sender in the usual deployment, which is three nodes on encrypted knet,
+//! and in faster and slower setups.
 
 use evensong_lab::lab::{Config, DEEP_QUEUE};
 
@@ -25,7 +26,8 @@ pub const SPEC: Spec = Spec {
 
 const SIZES: [usize; 3] = [64, 1400, 40_000];
 
-/// Options of `ringbench` for the sender. corosync's rate depends on them, so it gets the best for each size.
+/// The `ringbench` options that set the sender's retry pause and window. corosync's rate depends on them, so it is
+/// measured with the best for each size.
 const PACINGS: [&str; 4] = ["-p 50", "-p 1000", "-p 50 -w 50", "-p 200 -w 1000"];
 const PACING_SECONDS: f64 = 0.25;
 /// The index of the size at which CPU time is measured.
@@ -37,22 +39,23 @@ enum Network {
     None,
     /// veth links, which pass a GSO batch as one packet.
     Offload,
-    /// The sender's kernel segments each batch, and the packets are merged on arrival, as physical cards do.
+    /// The sender's kernel segments each batch, and the receiver merges the packets (GRO), as with physical network
+    /// cards.
     Gro,
     /// The same, and each node sends at most 1 Gbit/s.
     Gigabit,
-    /// Nothing is merged, so the sender runs the bridge and the receivers' network stacks for each packet.
+    /// Nothing is merged, so the sender's CPU runs the bridge and the receivers' network stacks for each packet.
     NoOffload,
 }
 
-/// A further reference, measured in turn with the builds.
+/// An additional reference, measured alternately with the builds.
 #[derive(Clone, Copy, PartialEq)]
 enum Extra {
-    /// Another ring of the same build.
+    /// Another ring of the same build, which shows the measurement noise.
     Noise,
     /// Another ring of the same build, without encryption.
     Plain,
-    /// What the network carries.
+    /// Plain UDP, which shows the capacity of the network.
     Bare,
 }
 
@@ -65,9 +68,9 @@ struct Setup {
     /// Part of the documentation and of a plain `make bench`.
     published: bool,
     extras: &'static [Extra],
-    /// Multiples of corosync's rate at each size: what release 0.1.0 reached on the machine for which the goals were
-    /// set, and the floors and aims.
+    /// For each size, the ratio to corosync's rate that release 0.1.0 reached on the machine where the goals were set.
     release: Option<[f64; 3]>,
+    /// The required and the desired ratios to corosync's rate, for each size.
     goals: Option<[[f64; 3]; 2]>,
 }
 
@@ -166,7 +169,7 @@ impl Setup {
     fn goal(&self, index: usize, release_here: Option<f64>) -> Goal {
         let scale = self.release.zip(release_here).map_or(1.0, |(there, here)| here / there[index]);
         let scaled = |ratios: [f64; 3]| (ratios[index] * scale * 10.0).round() / 10.0;
-        self.goals.map_or(Goal::None, |[floors, aims]| Goal::RatioAtLeast { must: scaled(floors), aim: scaled(aims) })
+        self.goals.map_or(Goal::None, |[minimums, aims]| Goal::RatioAtLeast { must: scaled(minimums), aim: scaled(aims) })
     }
 
     fn form<'a>(
@@ -269,7 +272,7 @@ impl Setup {
         let mut cpu = ["the sending daemon", "a receiving daemon"].map(|daemon| {
             Row::new(SPEC.key, &format!("{}, {} B: CPU time of {daemon}", self.name, SIZES[BULK]), "ms/MB", "corosync")
         });
-        // The worst run counts there, which needs more runs than a median.
+        // The gigabit setup has a goal for its worst run, which needs more runs than a median does.
         let needs_more = self.network == Network::Gigabit && !extent.quick;
         for _ in 0..extent.runs * if needs_more { 2 } else { 1 } {
             for (target, pacings) in targets.iter().zip(&pacings) {
@@ -307,7 +310,7 @@ impl Setup {
 }
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
-    // `--case` can name any of them.
+    // `--case` can also select the unpublished setups.
     let all = !extent.is_selective() || !session.cases.is_empty();
     for setup in SETUPS.iter().filter(|setup| setup.published || all) {
         if session.begin_case(setup.name, setup.nodes(), report) {

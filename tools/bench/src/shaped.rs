@@ -25,7 +25,7 @@ pub const SPEC: Spec = Spec {
 
 const MBIT: u32 = 100;
 const SIZE: usize = 20_000;
-/// Nodes, and the floor of the share in percent.
+/// The number of nodes, and the percentage of the link that the sender must reach.
 const RINGS: [(usize, f64); 3] = [(3, 60.0), (8, 50.0), (16, 40.0)];
 const TIMEOUT: Duration = Duration::from_secs(60);
 

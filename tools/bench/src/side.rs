@@ -1,4 +1,4 @@
-//! The two sides of a comparison: which daemon, which libraries, which configuration.
+//! One side of a comparison, which is a build of evensong or corosync: its daemon, its libraries and its configuration.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -9,23 +9,24 @@ use evensong_lab::{Original, Program, Setup};
 
 use crate::process;
 
-/// One side.
+/// A daemon and its client libraries.
 #[derive(Clone)]
 pub struct Side {
-    /// `evensong`, `baseline` or `corosync`
+    /// `evensong`, `baseline` or `corosync`.
     pub name: &'static str,
     program: PathBuf,
-    /// folder with the libraries; none: the system's
+    /// The directory of its libraries; `None`: the system's.
     libraries: Option<PathBuf>,
     /// The configuration of a daemon without namespaces.
     config: String,
-    /// additional variables for a daemon without namespaces and its clients
+    /// Additional environment variables for a daemon without namespaces and its clients.
     pub environment: Vec<(&'static str, OsString)>,
 }
 
 impl Side {
-    /// A staged tree of evensong. Without namespaces it runs as one node on built-in defaults.
-    pub fn ours(name: &'static str, usr: &Path, realtime: bool) -> Result<Side, String> {
+    /// An evensong build that `make stage` installed under `usr`. Without namespaces it runs as one node on built-in
+    /// defaults.
+    pub fn evensong(name: &'static str, usr: &Path, realtime: bool) -> Result<Side, String> {
         let program = usr.join("sbin/evensongd");
         if !program.exists() {
             return Err(format!("{} does not exist: run `make stage` first", program.display()));
@@ -39,7 +40,7 @@ impl Side {
     }
 
     /// Corosync, or the reason why it cannot run here. Without namespaces it runs as one node on the loopback address.
-    pub fn original(realtime: bool) -> Result<Side, String> {
+    pub fn corosync(realtime: bool) -> Result<Side, String> {
         Original::possible()?;
         if let Some(pid) = process::running(COROSYNC).first() {
             return Err(format!(
@@ -61,7 +62,7 @@ impl Side {
         let program =
             self.environment.iter().fold(Program::new(path), |program, (name, value)| program.env(name, value));
         match &self.libraries {
-            Some(folder) => program.env("LD_LIBRARY_PATH", folder),
+            Some(directory) => program.env("LD_LIBRARY_PATH", directory),
             None => program.corosync_peer(),
         }
     }
@@ -98,10 +99,10 @@ impl Side {
         daemon
     }
 
-    /// Version as the daemon itself says it.
+    /// The version that the daemon prints for `-v`.
     pub fn version(&self) -> String {
         let text = Program::new(&self.program).corosync_peer().arg("-v").run().stdout;
-        // ours says first which version it stands in for, as the original would, then what it is
+        // Evensong first prints the corosync version that it emulates, and then its own.
         let own = text.lines().find(|line| line.contains("evensong"));
         own.or(text.lines().next()).unwrap_or("unknown").trim().to_owned()
     }
@@ -115,7 +116,7 @@ impl Side {
             name.starts_with("libcpg.so").then(|| rest.split(" (").next().unwrap_or(rest).to_owned())
         });
         let path = path.ok_or_else(|| format!("{} does not use libcpg:\n{text}", program.display()))?;
-        let staged = self.libraries.as_ref().is_some_and(|folder| Path::new(&path).starts_with(folder));
+        let staged = self.libraries.as_ref().is_some_and(|directory| Path::new(&path).starts_with(directory));
         if staged == self.libraries.is_some() && path != "not found" {
             Ok(path)
         } else {

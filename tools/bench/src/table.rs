@@ -1,4 +1,4 @@
-//! Figures for people: one line for each result, and the tables of all rows.
+//! Formats results as text: one line for each result, and Markdown tables of all rows.
 
 use crate::others::DISTURBED;
 use crate::plan::BESIDE;
@@ -26,17 +26,17 @@ pub fn label(name: &str) -> String {
 
 /// One line about one row.
 pub fn summary(row: &Row) -> String {
-    let mut text = format!("{}: {}", label(&row.name), figure(&row.ours, &row.unit));
+    let mut text = format!("{}: {}", label(&row.name), value_with_range(&row.ours, &row.unit));
     if row.reference.median.is_some() {
-        text += &format!(", {} {}", label(&row.reference_name), figure(&row.reference, &row.unit));
+        text += &format!(", {} {}", label(&row.reference_name), value_with_range(&row.reference, &row.unit));
     }
     if let Some(ratio) = row.ratio {
         text += &format!(", ratio {}", short(ratio));
     }
     if let Some(ratio) = row.ours.ratio_to(&row.baseline) {
-        text += &format!("; baseline {}, ratio {}", figure(&row.baseline, &row.unit), short(ratio));
+        text += &format!("; baseline {}, ratio {}", value_with_range(&row.baseline, &row.unit), short(ratio));
     }
-    // The verdict on fewer runs would be noise.
+    // With fewer runs, the comparison with the goal would be unreliable.
     if !row.goal.is_empty() && row.ours.values.len() >= VERDICT_RUNS {
         text += &format!("; goal {}", row.goal);
         text += match row.met {
@@ -100,10 +100,10 @@ fn table(rows: &[&Row], reference: &str) -> String {
     for row in rows {
         text += &line([
             &(label(&row.name) + if row.disturbed > 0 { "\\*" } else { "" }),
-            &figure(&row.ours, &row.unit),
-            &figure(&row.reference, &row.unit),
+            &value_with_range(&row.ours, &row.unit),
+            &value_with_range(&row.reference, &row.unit),
             &row.ratio.map(short).unwrap_or_default(),
-            &figure(&row.baseline, &row.unit),
+            &value_with_range(&row.baseline, &row.unit),
             &row.ours.ratio_to(&row.baseline).map(short).unwrap_or_default(),
             &row.goal,
             row.met.map_or("", |met| if met { "yes" } else { "**no**" }),
@@ -112,7 +112,7 @@ fn table(rows: &[&Row], reference: &str) -> String {
     text
 }
 
-/// How far the plain loop is from the bench's own program, on either side.
+/// Describes how much plainloop's rate differs from cpgbench's, on each daemon.
 fn plain_deviation(report: &Report) -> String {
     let mut text = String::new();
     for row in report.rows.iter().filter(|row| row.section == Section::Plain.key()) {
@@ -186,8 +186,8 @@ pub fn value(samples: &Samples, unit: &str) -> String {
     }
 }
 
-/// The median with its unit, and the spread where there is one.
-fn figure(samples: &Samples, unit: &str) -> String {
+/// The median with its unit, and the range of the runs if they differ.
+fn value_with_range(samples: &Samples, unit: &str) -> String {
     let Some(median) = samples.value() else { return "–".to_owned() };
     let number = |value: f64| if unit == "msg/s" { scaled(value) } else { short(value) };
     let (low, high) = samples.range();
@@ -196,7 +196,7 @@ fn figure(samples: &Samples, unit: &str) -> String {
     format!("{}{unit}{spread}", number(median))
 }
 
-/// 4321 as 4.32 k
+/// Formats with a metric prefix, such as 4321 as "4.32 k".
 fn scaled(value: f64) -> String {
     match value {
         v if v >= 999.5e3 => format!("{} M", short(v / 1e6)),
@@ -205,7 +205,7 @@ fn scaled(value: f64) -> String {
     }
 }
 
-/// Three digits.
+/// Formats with about three significant digits.
 pub fn short(value: f64) -> String {
     match value.abs() {
         v if v >= 99.95 => format!("{value:.0}"),

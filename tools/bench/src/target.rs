@@ -1,4 +1,5 @@
-//! A running build, on one node or several, and the client programs that run on it.
+//! The running daemons of one build, on one node or several, and the client programs that run against them. Several
+//! nodes form a *lab*, a cluster in network namespaces.
 
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ pub fn duration(seconds: f64) -> String {
     format!("-t {seconds} -u {}", if seconds >= 1.0 { WARM_UP_SECONDS } else { 0.0 })
 }
 
-/// Whose daemon and libraries run.
+/// The implementation whose daemon and libraries are measured.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Build {
     Evensong,
@@ -125,7 +126,7 @@ impl<'a> Target<'a> {
         }
     }
 
-    /// Runs a program that measures for `seconds` on node 1. Shows its classic lines and returns its JSON lines.
+    /// Runs a program that measures for `seconds` on node 1. Prints its text lines and returns its JSON lines.
     pub fn run(&self, label: &str, line: &str, seconds: f64) -> Result<Vec<Value>, String> {
         let limit = Duration::from_secs_f64(seconds * 2.0 + GRACE_SECONDS);
         let show = |line: &str| self.session.screen.line(&format!("{label:<8} {line}"));
@@ -144,7 +145,8 @@ impl<'a> Target<'a> {
         Ok(rates)
     }
 
-    /// Starts all `ringbench` members but the sender, spread over the nodes. Returns them and the sender's command line.
+    /// Starts all `ringbench` members except the sender, spread over the nodes. Returns them and the sender's command
+    /// line.
     pub fn receivers(&self, members: usize, options: &str, seconds: f64) -> (Vec<Running>, String) {
         let nodes = self.lab().map_or(1, |lab| lab.nodes().len());
         let line = format!("ringbench -n {members} -g {} {options}", self.session.new_group());

@@ -1,7 +1,7 @@
-//! The `workers` section: `totem.threads` of 1 and 2 against 0, with aes256/sha256.
+//! The `workers` section, which compares 1 and 2 send worker threads (`totem.threads`) with none, using aes256/sha256.
 //!
-//! On the ring, workers compete with three daemons and their clients for the CPUs. The lone sender is the transport
-//! alone, which leaves the other CPUs free.
+//! On the ring, the workers compete for the CPUs with three daemons and their clients. The "lone sender" runs only the
+//! transport, which leaves the other CPUs free.
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
@@ -34,7 +34,7 @@ const WORKER_KIB: f64 = 1953.0;
 const TESTS: [Test; 6] =
     [Test::Ring(64), Test::Ring(1400), Test::Ring(40_000), Test::Memory, Test::Lone(10), Test::Lone(500)];
 
-/// The lone sender's program. Optimizing it takes about as long as the daemon, so it is built on first use.
+/// The lone sender's program. Its release build takes about as long as the daemon's, so it is built on first use.
 static SENDBENCH: LazyLock<Result<PathBuf, String>> =
     LazyLock::new(|| crate::compile::rust_program("evensong-sendbench"));
 

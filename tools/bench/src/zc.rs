@@ -1,4 +1,5 @@
-//! The `zc` section: `cpg_zcb_mcast_joined` beside corosync's, and beside evensong's `cpg_mcast_joined`.
+//! The `zc` section, which compares evensong's zero-copy call `cpg_zcb_mcast_joined` with corosync's, and with
+//! evensong's own `cpg_mcast_joined`.
 
 use evensong_lab::lab::Config;
 
@@ -54,7 +55,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
             })?;
         }
         for (row, size) in rows.into_iter().zip(sizes) {
-            // Never slower, within the noise of two runs of the same code.
+            // Zero-copy must not be slower. The 5 % allow for measurement noise.
             session.add(row, Goal::RatioAtLeast { must: 0.95, aim: if *size >= 65_536 { 1.3 } else { 1.0 } }, report);
         }
     }

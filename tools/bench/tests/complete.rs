@@ -1,5 +1,5 @@
-//! The tool as a whole, on a staged tree (`make stage`): a report without the comparison fails
-//! where one is required, and otherwise is a success with its files.
+//! End-to-end tests of the benchmark tool, which need `make stage`. They check its output files, its exit code when a
+//! comparison is missing, and its handling of a failed section.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -19,41 +19,41 @@ fn bench(output: &Path, arguments: &[&str]) -> Output {
 fn an_absent_comparison_is_a_failure_only_where_it_is_required() {
     let daemon = root().join("target/stage/usr/sbin/evensongd");
     assert!(daemon.exists(), "nothing is staged: run make stage");
-    let folder = std::env::temp_dir().join(format!("evensong-bench-test-{}", std::process::id()));
+    let directory = std::env::temp_dir().join(format!("evensong-bench-test-{}", std::process::id()));
 
-    let done = bench(&folder, &["--only", "cpg,lat"]);
+    let done = bench(&directory, &["--only", "cpg,lat"]);
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     let table = String::from_utf8_lossy(&done.stdout);
     let classic = table.lines().filter(|line| line.contains(" messages received ") && line.ends_with(" MB/s."));
     assert_eq!(classic.count(), 9, "the classic line of each size:\n{table}");
     for file in ["bench.json", "bench.md", "bench.svg"] {
-        assert!(folder.join(file).exists(), "{file}");
+        assert!(directory.join(file).exists(), "{file}");
     }
-    let report = std::fs::read_to_string(folder.join("bench.json")).expect("a report");
+    let report = std::fs::read_to_string(directory.join("bench.json")).expect("a report");
     let report: serde_json::Value = serde_json::from_str(&report).expect("JSON");
     assert_eq!((report["compared"].as_bool(), report["rows"].as_array().map(Vec::len)), (Some(false), Some(17)));
 
-    let done = bench(&folder, &["--only", "cpg,lat", "--require-vs"]);
-    std::fs::remove_dir_all(&folder).expect("the folder was made");
+    let done = bench(&directory, &["--only", "cpg,lat", "--require-vs"]);
+    std::fs::remove_dir_all(&directory).expect("the directory was created");
     assert_eq!(done.status.code(), Some(3));
-    let complaints = String::from_utf8_lossy(&done.stderr);
-    assert!(complaints.contains("the comparison with corosync"), "{complaints}");
-    assert!(complaints.contains("cpg 1000 B: the ratio to corosync"), "{complaints}");
+    let stderr = String::from_utf8_lossy(&done.stderr);
+    assert!(stderr.contains("the comparison with corosync"), "{stderr}");
+    assert!(stderr.contains("cpg 1000 B: the ratio to corosync"), "{stderr}");
 }
 
 #[test]
 fn a_failed_section_loses_no_other_and_can_be_added_later() {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-sections");
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-sections");
     let report = || -> serde_json::Value {
-        serde_json::from_slice(&std::fs::read(folder.join("bench.json")).expect("a report")).expect("JSON")
+        serde_json::from_slice(&std::fs::read(directory.join("bench.json")).expect("a report")).expect("JSON")
     };
-    let done = bench(&folder, &["--only", "zc,lat", "--case", "no such case"]);
+    let done = bench(&directory, &["--only", "zc,lat", "--case", "no such case"]);
     assert_eq!(done.status.code(), Some(1));
     let first = report();
     assert_eq!(["zc", "lat"].map(|key| first["sections"][key]["complete"].as_bool()), [Some(false), Some(true)]);
 
     let stage = root().join("target/stage");
-    let done = bench(&folder, &["--only", "zc", "--update", "--baseline", &stage.to_string_lossy()]);
+    let done = bench(&directory, &["--only", "zc", "--update", "--baseline", &stage.to_string_lossy()]);
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     let second = report();
     let [before, after] = [&first, &second].map(|report| report["rows"].as_array().expect("rows"));
@@ -66,8 +66,8 @@ fn the_failover_section_reports_a_fault_and_its_checks() {
     if evensong_lab::lab::Lab::new(1).is_none() {
         return;
     }
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-failover");
-    let done = bench(&folder, &["--only", "failover", "--case", "daemon killed", "--sched", "other"]);
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-failover");
+    let done = bench(&directory, &["--only", "failover", "--case", "daemon killed", "--sched", "other"]);
     let table = String::from_utf8_lossy(&done.stdout);
     assert!(done.status.success(), "{table}{}", String::from_utf8_lossy(&done.stderr));
     for row in ["daemon killed, new membership |", "healthy nodes that lost quorum or each other | 0.00 |"] {

@@ -1,4 +1,5 @@
-//! The faults, the rings that they are applied to, and the floor of each result.
+//! Defines the cases of the `failover` section: the faults, the rings that they are applied to, and the goal for each
+//! result. *Service* is the percentage of test messages (probes) that reach all healthy nodes in time during a fault.
 
 use evensong_lab::lab::Config;
 
@@ -9,14 +10,15 @@ use crate::target::Build;
 pub const VICTIM: usize = 2;
 /// The second node of [`Case::TwoSilent`].
 pub const SECOND_VICTIM: usize = 3;
-/// A flapping node is watched this many times as long as other faults, since it first uses up its stall budget.
+/// A flapping node is observed this many times as long as other faults, because evensong keeps it out only after it has
+/// caused enough stalls.
 const FLAPPING_WINDOWS: f64 = 5.0;
-/// The seconds for which its floor holds.
+/// The minimum observation time, in seconds, for the goal of the flapping case to apply.
 const FLAPPING_SECONDS: f64 = 300.0;
 const TOKEN_MS: u32 = 3000;
 const SHORT_TIMEOUT_MS: u32 = 1000;
 
-/// One row of the table, for each ring.
+/// A fault. Each gives one row of results per ring; [`Case::name`] describes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Case {
     Killed,
@@ -31,7 +33,7 @@ pub enum Case {
     Idle,
 }
 
-/// A further figure of a case.
+/// An additional result of a case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extra {
     /// The longest time in which a healthy node delivered nothing.
@@ -41,7 +43,7 @@ pub enum Extra {
 }
 
 impl Extra {
-    /// The row's name and its floor, which the membership contract sets.
+    /// The row's name and its goal, which the membership contract (`docs/CONTRACT.md`) sets.
     pub fn row(self, ring: Ring, case: Case) -> (String, Goal) {
         let (figure, seconds) = match self {
             Extra::Gap => ("longest gap", ((ring.failure_timeout() + 2.0) * 100.0).round() / 100.0),
@@ -109,12 +111,12 @@ impl Ring {
         }
     }
 
-    /// Seconds of [`Case::ShortCut`].
+    /// The duration of [`Case::ShortCut`] in seconds.
     pub fn short_cut(self) -> f64 {
         self.failure_timeout() * if self.variant == Variant::Short { 0.4 } else { 0.75 }
     }
 
-    /// Seconds of [`Case::Stopped`].
+    /// The duration of [`Case::Stopped`] in seconds.
     pub fn stop(self) -> f64 {
         if self.nodes > 3 {
             12.0
@@ -158,7 +160,7 @@ impl Case {
         window * if self == Case::Flapping { FLAPPING_WINDOWS } else { 1.0 }
     }
 
-    /// The floor, where service is measured for `window` seconds.
+    /// The goal, for a section that measures service for `window` seconds.
     pub fn goal(self, ring: Ring, window: f64) -> Goal {
         let (timeout, short) = (ring.failure_timeout(), ring.variant == Variant::Short);
         let within = |seconds: f64| Goal::ValueAtMost((seconds * 100.0).round() / 100.0);
@@ -175,7 +177,8 @@ impl Case {
         }
     }
 
-    /// Seconds from this fault to the next one in another ring.
+    /// How many seconds the next trial's fault, in another ring, must wait after this one, so that it does not disturb
+    /// this measurement.
     pub fn head_start(self, ring: Ring) -> f64 {
         match (self, ring.variant) {
             (Case::Idle, _) | (_, Variant::Corosync) => 0.0,
@@ -206,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn floors_follow_the_failure_timeout() {
+    fn goals_follow_the_failure_timeout() {
         let rings = [(3, Variant::Default), (16, Variant::Default), (16, Variant::Short)];
         let goals = |case: Case| rings.map(|(nodes, variant)| case.goal(Ring { nodes, variant }, 60.0));
         assert_eq!(goals(Case::Silent), [8.53, 27.12, 1.5].map(Goal::ValueAtMost));

@@ -1,7 +1,8 @@
-//! The `failover` section: what one failed or faulty node costs the others, with default timers.
+//! The `failover` section, which measures how one failed or faulty node affects the others.
 //!
-//! Every trial has a new ring, so that no fault is remembered in the next. The trials mostly wait, and run side by side
-//! in batches. Starting daemons takes much CPU time, so all rings of a batch form before its first fault.
+//! A *trial* applies one fault to a new ring, so that the daemons remember no earlier fault. Trials mostly wait, so
+//! they run concurrently in batches. Starting daemons takes much CPU time, so all rings of a batch form before its
+//! first fault. *Service* is the percentage of test messages that reach all healthy nodes in time during a fault.
 
 mod case;
 mod trial;
@@ -47,7 +48,7 @@ const BATCHES: [&[Case]; 8] = [
 const SETTLE: f64 = 1.0;
 const BULK_MBIT: u32 = 20;
 
-/// The nodes that break a rule in one trial.
+/// Returns the nodes for which a trial violated a rule.
 type Check = fn(&Histories) -> Vec<usize>;
 const CHECKS: [(&str, Check); 2] = [
     ("healthy nodes that lost quorum or each other", Histories::harmed),
@@ -59,7 +60,7 @@ const CHECKS: [(&str, Check); 2] = [
 struct Results {
     /// Seconds for which service is measured.
     window: f64,
-    figures: BTreeMap<(Ring, Case), Vec<f64>>,
+    results: BTreeMap<(Ring, Case), Vec<f64>>,
     extras: BTreeMap<(Ring, Case, Extra), Vec<f64>>,
     /// By ring and index into [`CHECKS`]: the sum over all cases, for each run.
     violations: BTreeMap<(Ring, usize), BTreeMap<usize, f64>>,
@@ -86,7 +87,8 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
     Ok(())
 }
 
-/// The selected trials of a batch. Corosync comes first, because its start would disturb rings with a short timeout.
+/// The selected trials of a batch. corosync's rings start first, because their start would disturb rings with a short
+/// timeout.
 fn plans(session: &Session, sizes: &[usize], cases: &[Case], report: &mut Report) -> Vec<(Ring, Case)> {
     let mut plans = Vec::new();
     for &case in cases {
@@ -118,15 +120,15 @@ fn launch(session: &Session, ring: Ring, case: Case) -> Result<Lab, String> {
     Ok(lab)
 }
 
-/// Starts the load of `--bulk`. The victim is the sender's successor.
+/// Starts the load of `--bulk`. The faulty node is the sender's successor, so it has to relay the data.
 fn flood(session: &Session, lab: &Lab) -> Running {
     (1..=lab.nodes().len()).for_each(|node| lab.uplink(node).shape(BULK_MBIT, DEEP_QUEUE));
     let sender = lab.node(1).client(session.program("cpgflood")).args(["-m", "send", "-s", "20000"]);
     sender.spawn()
 }
 
-/// Seconds until the fault of each trial. A stalled ring of 16 takes much of a small host's CPU time, so the trials that
-/// measure fractions of a second come first, one at a time.
+/// Seconds until the fault of each trial. A stalled ring of 16 takes much of a small host's CPU time, so the trials
+/// that measure fractions of a second come first, one at a time.
 fn delays(plans: &[(Ring, Case)]) -> Vec<f64> {
     let rank = |&(ring, case): &(Ring, Case)| (Reverse(ring.variant), case, Reverse(ring.nodes));
     let earlier = |plan| plans.iter().filter(move |other| rank(other) < rank(plan));
@@ -164,7 +166,7 @@ fn run_batch(session: &Session, plans: &[(Ring, Case)], window: f64) -> Result<V
 }
 
 impl Results {
-    /// Adds a trial. If evensong failed in it or missed a floor, shows the logs.
+    /// Records a trial. Prints the daemons' logs if evensong failed in it or missed a goal.
     fn record(&mut self, session: &Session, plan: (Ring, Case), run: usize, finished: Finished, report: &mut Report) {
         let ((ring, case), (outcome, logs)) = (plan, finished);
         let label = format!("{}: {}", ring.name(), case.name());
@@ -189,7 +191,7 @@ impl Results {
             row.judge(case.goal(ring, self.window));
             row.met == Some(false)
         });
-        let samples = self.figures.entry(plan).or_default();
+        let samples = self.results.entry(plan).or_default();
         match figure {
             Ok(value) => {
                 session.screen.line(&format!("{label}: {value:.2} {}", case.row(ring).1));
@@ -207,7 +209,7 @@ impl Results {
         report.notes.extend(notes);
     }
 
-    /// For each ring of evensong: its cases, then the checks over all of them.
+    /// The rows for each evensong ring: first its cases, and then each check summed over all cases.
     fn rows(&self) -> Vec<(Row, Goal)> {
         let row = |name: &str, unit, [ours, reference]: [Vec<f64>; 2]| {
             let mut row = Row { reference_optional: true, ..Row::new(SPEC.key, name, unit, "corosync") };
@@ -215,14 +217,14 @@ impl Results {
             reference.into_iter().for_each(|value| row.reference.push(value));
             row
         };
-        let rings = BTreeSet::from_iter(self.figures.keys().map(|(ring, _)| *ring));
+        let rings = BTreeSet::from_iter(self.results.keys().map(|(ring, _)| *ring));
         let mut rows = Vec::new();
         for ring in rings.into_iter().filter(|ring| ring.variant != Variant::Corosync) {
             let both = [ring, Ring { variant: Variant::Corosync, ..ring }];
-            for &(_, case) in self.figures.keys().filter(|(of, _)| *of == ring) {
-                let mut samples = both.map(|ring| self.figures.get(&(ring, case)).cloned().unwrap_or_default());
+            for &(_, case) in self.results.keys().filter(|(of, _)| *of == ring) {
+                let mut samples = both.map(|ring| self.results.get(&(ring, case)).cloned().unwrap_or_default());
                 if case == Case::ShortCut && ring.variant == Variant::Short {
-                    // Corosync's cut was a longer one.
+                    // corosync's network outage was longer in this case, so the results are not comparable.
                     samples[1].clear();
                 }
                 let (name, unit) = case.row(ring);

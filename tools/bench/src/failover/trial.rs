@@ -1,4 +1,5 @@
-//! One fault on one formed ring.
+//! One trial of the `failover` section: applies one fault to a formed ring and measures the effect. An *observer*
+//! client on each node records the memberships, quorum and test messages (probes) that it receives.
 
 use std::iter;
 
@@ -20,13 +21,13 @@ const FLAP: f64 = 4.0;
 /// Seconds for which a ring is watched after the last change that is expected.
 const AFTERMATH: f64 = 2.0;
 
-/// What a trial found.
+/// The results of a trial.
 pub struct Outcome {
-    /// In the unit of the case's row.
+    /// The main result, in the unit of the case's row.
     pub figure: Result<f64, String>,
-    /// In seconds.
+    /// Additional results, in seconds.
     pub extras: Vec<(Extra, f64)>,
-    /// Until the repair.
+    /// The observers' records up to the repair of the fault.
     pub histories: Histories,
 }
 
@@ -104,7 +105,7 @@ impl<'a> Trial<'a> {
         self.interrupt.sleep((time - now()).max(0.0))
     }
 
-    /// Cuts these nodes off, each by itself.
+    /// Isolates each of these nodes from all other nodes.
     fn isolate(&self, victims: &[usize]) {
         let rest = Vec::from_iter((1..=self.ring.nodes).filter(|node| !victims.contains(node)));
         self.lab.split(&Vec::from_iter(victims.chunks(1).chain(iter::once(&rest[..]))));
@@ -146,7 +147,7 @@ impl<'a> Trial<'a> {
         Err(format!("the node is not back within {limit:.0} s"))
     }
 
-    /// The removals that a brief fault causes.
+    /// Counts the node removals that a brief fault causes.
     fn outage(&mut self) -> Result<f64, String> {
         let start = now();
         if self.case == Case::Stopped {
@@ -158,7 +159,7 @@ impl<'a> Trial<'a> {
             self.sleep_until(start + self.ring.short_cut())?;
             self.lab.heal();
         }
-        // A ring that hangs removes nobody either, so it must also deliver again.
+        // A hung ring would not remove any node either, so check that it delivers again.
         self.observers[0].send(1);
         self.sleep_until(start + self.ring.token_and_consensus() + AFTERMATH)?;
         let histories = self.histories();
@@ -190,7 +191,7 @@ impl<'a> Trial<'a> {
         Ok(self.histories().service(probes))
     }
 
-    /// Milliseconds of CPU time per second and daemon, including its sentinel.
+    /// Milliseconds of CPU time per second and daemon, including its helper process (the sentinel).
     fn idle(&self, seconds: f64) -> Result<f64, String> {
         let cpu = CpuMeter::start(&self.lab);
         self.interrupt.sleep(seconds)?;

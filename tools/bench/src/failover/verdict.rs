@@ -1,10 +1,11 @@
-//! The figures of one trial, from what the clients on its nodes were told.
+//! Computes the results of one failover trial from the memberships, quorum states and test messages (probes) that the
+//! clients on its nodes received. A *victim* is a node that the fault is applied to.
 
 use evensong_lab::observer::{History, View};
 
 use super::case::Case;
 
-/// A probe that takes more seconds than this does not count as service.
+/// A probe is on time if it is delivered within this many seconds.
 pub const TIMELY: f64 = 0.5;
 
 /// The history of each node, from just before the fault.
@@ -102,9 +103,9 @@ mod tests {
 
     #[test]
     fn healthy_nodes_must_keep_each_other_but_a_minority_need_not_keep_quorum() {
-        let apart = |case| after(case, [(8.0, &[1]), (9.0, &[2]), (8.0, &[3])]);
-        assert_eq!((apart(Case::Deaf).harmed(), apart(Case::Deaf).recovered()), (vec![1, 3], None));
-        assert_eq!((apart(Case::TwoSilent).harmed(), apart(Case::TwoSilent).recovered()), (vec![], Some(8.0)));
+        let separated = |case| after(case, [(8.0, &[1]), (9.0, &[2]), (8.0, &[3])]);
+        assert_eq!((separated(Case::Deaf).harmed(), separated(Case::Deaf).recovered()), (vec![1, 3], None));
+        assert_eq!((separated(Case::TwoSilent).harmed(), separated(Case::TwoSilent).recovered()), (vec![], Some(8.0)));
     }
 
     #[test]
@@ -116,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_back_when_the_last_one_sees_all() {
+    fn the_ring_is_complete_when_the_last_node_reports_all_members() {
         let back = |last: &[usize]| after(Case::Silent, [(8.0, &[1, 2, 3]), (9.0, last), (8.0, &[1, 2, 3])]);
         let mut histories = back(&[2]);
         assert_eq!(histories.reunited(), None);

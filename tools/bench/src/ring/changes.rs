@@ -1,4 +1,5 @@
-//! What a ring costs at rest, and how long it takes to notice that nodes come and go.
+//! The membership tests of the `ring` section: the CPU time of an idle ring, the time for a node to leave or join, and
+//! the memory after many membership changes.
 
 use std::time::{Duration, Instant};
 
@@ -11,31 +12,31 @@ use crate::process::CpuMeter;
 use crate::report::Row;
 use crate::section::Level;
 
-/// Seconds in which the processor time of a ring at rest is counted.
-const REST: f64 = 10.0;
-/// Changes of membership after which memory must not have grown.
+/// The longest time for which the CPU time of an idle ring is measured, in seconds.
+const IDLE_SECONDS: f64 = 10.0;
+/// How often a full run restarts a node to check that memory does not grow. Each restart is two membership changes.
 const CHANGES: usize = 300;
 /// Longest wait for a ring.
-const PATIENCE: Duration = Duration::from_secs(30);
-/// The sentinel reports a crash, so no timeout is involved.
+const RING_TIMEOUT: Duration = Duration::from_secs(30);
+/// The goal for removing a killed daemon. Its helper process (the sentinel) reports the crash, so no timeout applies.
 const NOTICED_MS: f64 = 500.0;
 
 impl Bench<'_> {
     pub(super) fn changes(&mut self) -> Result<(), String> {
-        self.rest()?;
+        self.idle()?;
         let [mut killed, mut stopped, mut started]: [Samples; 3] = Default::default();
         for run in 1..=self.extent.runs {
             for (n, side) in self.sides.iter().enumerate() {
                 self.session.interrupt.check()?;
                 self.session.screen.now(&format!("{} membership changes, run {run}", side.name));
                 let last = side.lab.node(NODES);
-                killed[n].push(until(side, &[1, 2], || last.signal(Signal::SIGKILL))?);
+                killed[n].push(time_until_ring(side, &[1, 2], || last.signal(Signal::SIGKILL))?);
                 last.kill();
-                started[n].push(until(side, &[1, 2, 3], || last.launch(side.engine))?);
+                started[n].push(time_until_ring(side, &[1, 2, 3], || last.launch(side.engine))?);
                 last.ready();
-                stopped[n].push(until(side, &[1, 2], || last.signal(Signal::SIGTERM))?);
+                stopped[n].push(time_until_ring(side, &[1, 2], || last.signal(Signal::SIGTERM))?);
                 last.start(side.engine);
-                side.lab.ring_within(&[1, 2, 3], PATIENCE)?;
+                side.lab.ring_within(&[1, 2, 3], RING_TIMEOUT)?;
             }
         }
         self.row("SIGKILL of a node to the new ring", "ms", Goal::ValueAtMost(NOTICED_MS), killed);
@@ -44,8 +45,8 @@ impl Bench<'_> {
         self.memory()
     }
 
-    fn rest(&mut self) -> Result<(), String> {
-        let seconds = if self.extent.is_full() { REST } else { (self.extent.seconds * 10.0).min(REST) };
+    fn idle(&mut self) -> Result<(), String> {
+        let seconds = if self.extent.is_full() { IDLE_SECONDS } else { (self.extent.seconds * 10.0).min(IDLE_SECONDS) };
         self.session.screen.now("idle ring");
         self.session.interrupt.sleep(seconds.min(1.0))?;
         let cpu: Vec<_> = self.sides.iter().map(|side| CpuMeter::start(&side.lab)).collect();
@@ -57,7 +58,8 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Only ours: the original would need an hour.
+    /// Checks that memory does not grow with membership changes. Only evensong is measured; corosync would need an
+    /// hour.
     fn memory(&mut self) -> Result<(), String> {
         let changes = match self.extent {
             Extent { level: Level::Full, .. } => CHANGES,
@@ -66,19 +68,20 @@ impl Bench<'_> {
         };
         let side = &self.sides[0];
         let lab = &side.lab;
-        // The flight recorder keeps the lines of the last changes: it would fill up to its limit meanwhile.
+        // Disable the blackbox, whose log buffer would grow to its limit during the test.
         lab.configure(Config::default().realtime().section("logging {\n  blackbox: off\n}"));
         lab.form(&[side.engine; NODES]);
         let (first, last) = (lab.node(1), lab.node(NODES));
-        // A block that frames are packed into is touched from end to end first, some hundred bytes with each change.
+        // Take the first reading halfway. At first, each change touches a few hundred new bytes of the buffer that
+        // frames are packed into, which raises the resident size without being a leak.
         let mut early = 0;
         for change in 1..=changes {
             self.session.interrupt.check()?;
             self.session.screen.now(&format!("memory after {} membership changes", change * 2));
             last.stop();
-            lab.ring_within(&[1, 2], PATIENCE)?;
+            lab.ring_within(&[1, 2], RING_TIMEOUT)?;
             last.restart();
-            lab.ring_within(&[1, 2, 3], PATIENCE)?;
+            lab.ring_within(&[1, 2, 3], RING_TIMEOUT)?;
             if change == changes / 2 {
                 early = first.resident_kib();
             }
@@ -94,10 +97,10 @@ impl Bench<'_> {
     }
 }
 
-/// Milliseconds from what `happens` until these nodes are a ring.
-fn until(side: &Cluster, nodes: &[usize], happens: impl FnOnce()) -> Result<f64, String> {
+/// Runs `action`, and returns the milliseconds until these nodes form a ring.
+fn time_until_ring(side: &Cluster, nodes: &[usize], action: impl FnOnce()) -> Result<f64, String> {
     let began = Instant::now();
-    happens();
-    side.lab.ring_within(nodes, PATIENCE).map_err(|seen| format!("{}: no ring of {nodes:?}: {seen}", side.name))?;
+    action();
+    side.lab.ring_within(nodes, RING_TIMEOUT).map_err(|seen| format!("{}: no ring of {nodes:?}: {seen}", side.name))?;
     Ok(began.elapsed().as_secs_f64() * 1000.0)
 }

@@ -1,10 +1,10 @@
-//! Throughput, three senders at once, round trips, loss.
+//! The load tests of the `ring` section: throughput with one and with three senders, round-trip time, and packet loss.
 
 use super::{Bench, Samples, NODES};
 use crate::cluster::Flood;
 use crate::plan::{Extent, Goal};
 
-/// write size, must, aim
+/// The write size, and the required and the desired ratio to corosync's rate.
 const SIZES: [(usize, f64, f64); 9] = [
     (64, 12.0, 20.0),
     (320, 10.0, 18.0),
@@ -18,7 +18,7 @@ const SIZES: [(usize, f64, f64); 9] = [
 ];
 /// Sizes of a quick run.
 const QUICK: [usize; 3] = [64, 1400, 200_000];
-/// Rounds with three senders: the original once collapsed in one.
+/// The rounds with three senders in a full run. There are many, because corosync's rate can collapse in a single round.
 const ROUNDS: usize = 10;
 
 fn rounds(extent: Extent) -> usize {
@@ -30,7 +30,7 @@ fn rounds(extent: Extent) -> usize {
 }
 
 impl Bench<'_> {
-    /// One sender, all sizes.
+    /// Measures one sender at each size.
     pub(super) fn throughput(&mut self) -> Result<(), String> {
         let quick = self.extent.quick;
         for (size, must, aim) in SIZES.into_iter().filter(|(size, ..)| !quick || QUICK.contains(size)) {
@@ -38,7 +38,7 @@ impl Bench<'_> {
             let rates = runs.each_ref().map(|runs| runs.iter().map(|run| run.per_second).collect());
             self.row(&format!("{size} B"), "msg/s", Goal::RatioAtLeast { must, aim }, rates);
             if size == 1400 {
-                let costs = runs.map(|runs| runs.iter().map(|run| run.processor).collect());
+                let costs = runs.map(|runs| runs.iter().map(|run| run.cpu_us).collect());
                 let goal = Goal::RatioAtMost { must: 0.1, aim: 0.05 };
                 self.row("processor time of all daemons per message of 1400 B", "us", goal, costs);
             }
@@ -49,7 +49,7 @@ impl Bench<'_> {
     pub(super) fn load(&mut self) -> Result<(), String> {
         for size in [64, 1400] {
             let (mut one, mut all): ([Vec<Flood>; 2], [Vec<Flood>; 2]) = Default::default();
-            // In turn, so that whatever else the machine does concerns both alike.
+            // Alternate, so that other load on the machine affects both cases equally.
             for _ in 0..rounds(self.extent) {
                 for (senders, results) in [(1, &mut one), (NODES as u32, &mut all)] {
                     let round = self.floods(senders, size, 1)?;
@@ -97,7 +97,8 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Every datagram by itself, so that not whole runs of them are lost; then one in a hundred.
+    /// Compares the rates without loss and with 1 % loss. Offload is disabled first, because the filter would otherwise
+    /// drop whole GSO batches.
     fn loss(&mut self) -> Result<(), String> {
         self.sides.iter().for_each(|side| side.lab.single());
         let none = self.floods(1, 1400, self.extent.runs)?;
@@ -121,7 +122,7 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Alternating runs on all sides.
+    /// Measures throughput `runs` times, alternating between evensong and corosync.
     fn floods(&mut self, senders: u32, size: usize, runs: usize) -> Result<[Vec<Flood>; 2], String> {
         let mut results: [Vec<Flood>; 2] = Default::default();
         for run in 1..=runs {

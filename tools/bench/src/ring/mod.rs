@@ -1,7 +1,7 @@
-//! The ring: three daemons with networks of their own, next to three of the original that read the
-//! same configuration file. Both rings are up at once, and the runs alternate.
+//! The `ring` section: three evensong daemons in network namespaces, compared with three corosync daemons that have the
+//! same configuration. Both rings run at the same time, and the measurements alternate between them.
 //!
-//! Every node has a reader that checks every byte, and a message counts when all three have it.
+//! A client on every node verifies every byte, and a message counts only when all three have received it.
 
 mod changes;
 mod load;
@@ -28,15 +28,15 @@ pub const SPEC: Spec = Spec {
 /// Transports, each of which is measured with rings of its own.
 const TRANSPORTS: [&str; 2] = ["udpu", "udp"];
 
-/// Figures of ours, and of the original if it is there.
+/// The results of evensong, and of corosync if it takes part.
 type Samples = [Vec<f64>; 2];
 
-/// What the parts of the section work with.
+/// The state that the section's tests share.
 struct Bench<'a> {
     session: &'a mut Session,
     report: &'a mut Report,
     extent: Extent,
-    /// ours, then the original if it is there
+    /// Evensong's ring, and then corosync's if it takes part.
     sides: Vec<Cluster>,
     transport: &'static str,
 }
@@ -50,7 +50,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
         bench.facts()?;
         bench.throughput()?;
         bench.load()?;
-        // how soon a ring changes is a matter of its timers
+        // The speed of membership changes depends on timers and not on the transport, so measure it once.
         if transport == "udpu" {
             bench.changes()?;
         }
@@ -83,7 +83,7 @@ pub fn record_daemon(report: &mut Report, name: &str, engine: Engine, lab: &Lab)
     });
 }
 
-/// Both rings, formed.
+/// Forms one ring for each daemon.
 fn rings(transport: &str, compare: bool) -> Result<Vec<Cluster>, String> {
     Cluster::form(engines(compare).into_iter().map(|daemon| (daemon, Config::default().transport(transport))))
 }
