@@ -22,7 +22,7 @@ impl<'a> Body<'a> {
         Body { start: NonNull::from(bytes).cast(), len, memory: PhantomData }
     }
 
-    /// Bytes at an offset in the mapping; panics unless they are inside it and behind the control page.
+    /// Bytes at an offset in the mapping; panics unless they are inside it and after the control page.
     #[inline]
     pub fn of_memory(memory: &'a Memory, at: u32, len: u32) -> Body<'a> {
         let area = memory.data();
@@ -48,18 +48,18 @@ impl<'a> Body<'a> {
         self.len
     }
 
-    /// Whether there are none.
+    /// Whether the length is 0.
     #[inline]
     pub fn is_empty(self) -> bool {
         self.len == 0
     }
 
-    /// Takes the first `len` bytes off; panics when there are not so many.
+    /// Splits off the first `len` bytes; panics if the body is shorter.
     #[inline]
     pub fn split_to(&mut self, len: u32) -> Body<'a> {
         assert!(len <= self.len, "split beyond the end");
         let first = Body { len, ..*self };
-        // SAFETY: `len` bytes on is inside the range, or at its end.
+        // SAFETY: `start + len` is inside the range, or at its end.
         self.start = unsafe { self.start.add(len as usize) };
         self.len -= len;
         first

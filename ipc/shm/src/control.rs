@@ -1,4 +1,7 @@
-//! Named access to the words of the control page.
+//! Named access to the control page: the first page of a connection's shared memory.
+//!
+//! Its 32-bit atomic words hold the positions of the two ring buffers and the flags of the wake-up handshakes (see
+//! [`crate::signal`]). [`evensong_proto::offset`] has their offsets.
 
 use std::sync::atomic::AtomicU32;
 
@@ -41,19 +44,20 @@ words! {
     event_tail = EVENT_TAIL;
     /// Events: where the client reads next.
     event_head = EVENT_HEAD;
-    /// Events: 1 while the socket is drained, so that the next event needs a wake-up.
+    /// Events: 1 while the socket is armed: it is empty, so the daemon must send a wake-up byte for the next event.
     event_armed = EVENT_ARMED;
     /// Events: 1 while the client dispatches without waiting for the socket; a hint.
     event_polling = EVENT_LOOKS;
-    /// Events: 1 while the daemon has a backlog, 2 while the client must read before it sends.
+    /// Events: 1 while the daemon has queued events that did not fit, 2 while it has so many that the client must read
+    /// before it sends.
     event_backlog = EVENT_FOLLOWS;
     /// Events: 1 while the daemon waits for free space.
     event_space_wanted = EVENT_ROOM_WANTED;
-    /// Number of the request answered last.
+    /// Sequence number of the last synchronous request that the daemon answered.
     reply_seq = REPLY_SEQ;
     /// 1 while a client thread sleeps on the reply.
     reply_waiting = REPLY_WAITING;
-    /// Number of the request begun last; only the client uses it.
+    /// Sequence number of the last synchronous request that the client started; only the client uses it.
     call_seq = CALL_SEQ;
     /// 1 while a client thread waits in a call.
     call_waits = CALL_WAITS;
@@ -61,17 +65,17 @@ words! {
     flow_state = FLOW_STATE;
     /// CPU from which the client last woke the daemon, plus one; a hint.
     client_cpu = CLIENT_CPU;
-    /// 1 while the daemon delivers the client's own messages in place.
+    /// 1 while the daemon can deliver the client's own messages back to it from the zero-copy area.
     zero_copy_enabled = LOANS_OPEN;
     /// Changes when half of the zero-copy units are free.
     zero_copy_freed = LOANS_FREED;
-    /// 1 while a client thread waits for that change.
+    /// 1 while a client thread waits for `zero_copy_freed` to change.
     zero_copy_wanted = LOANS_WANTED;
-    /// Smallest message that the client should offer; 0: none.
+    /// Smallest message that the client should send through [`crate::offer`]; 0: no offers.
     offer_min = OFFER_MIN;
-    /// See [`crate::offer`].
+    /// State of the handshake in [`crate::offer`].
     offer_state = OFFER_STATE;
-    /// 1 while a client thread sleeps on that state.
+    /// 1 while a client thread sleeps on `offer_state`.
     offer_waiting = OFFER_WAITING;
     /// 1 when the daemon closed the connection.
     closed = CLOSED;

@@ -1,4 +1,4 @@
-//! One sealed memfd, mapped: created by the daemon, received by the client.
+//! The shared memory of one connection: a sealed memfd that the daemon creates and passes to the client.
 //!
 //! The seals prevent a peer from truncating the memory, which would raise SIGBUS in the other process. The memfd has no
 //! name, so a killed process leaves nothing behind.
@@ -19,7 +19,7 @@ use crate::copy::copy;
 
 /// A mapping of the whole shared memory of one connection; unmapped on drop.
 ///
-/// Its copies are not atomic, so threads cannot share it without an order of their own:
+/// Its copies are not atomic, so threads cannot share it without their own synchronization:
 ///
 /// ```compile_fail,E0277
 /// fn shared<T: Sync>() {}
@@ -37,7 +37,8 @@ unsafe impl Send for Memory {}
 
 /// A part of a [`Memory`]: a ring buffer, the reply area or the zero-copy area.
 ///
-/// It never covers the control page, whose words are accessed only atomically. So it cannot be made up:
+/// It never covers the control page, whose words are accessed only atomically. To keep that true, code outside this
+/// module cannot construct one:
 ///
 /// ```compile_fail,E0451
 /// let control_page = evensong_shm::Area { offset: 0, size: 4096 };
@@ -90,7 +91,8 @@ impl Memory {
         let seals = SealFlag::F_SEAL_SHRINK | SealFlag::F_SEAL_GROW | SealFlag::F_SEAL_SEAL;
         fcntl(fd.as_raw_fd(), FcntlArg::F_ADD_SEALS(seals))?;
         let memory = Memory::map(fd.as_fd(), layout)?;
-        // The ring waits for a crashed daemon until its core is written, so the clients' memory stays out of that.
+        // The other nodes wait for a crashed daemon until its core dump is written, so exclude the clients' memory from
+        // the dump.
         // SAFETY: the range was just mapped, and the advice changes no contents.
         unsafe { libc::madvise(memory.base.as_ptr().cast(), memory.size, libc::MADV_DONTDUMP) };
         let words = [
@@ -170,7 +172,7 @@ impl Memory {
         Area { offset: self.layout.loan_offset, size: self.layout.loan_size }
     }
 
-    /// Everything behind the control page.
+    /// Everything after the control page.
     #[inline]
     pub(crate) fn data(&self) -> Area {
         Area { offset: CONTROL_SIZE, size: self.layout.size - CONTROL_SIZE }

@@ -1,8 +1,9 @@
-//! The handshake for a message that the daemon reads from a buffer that the client wants back at once.
+//! The handshake for sending a message straight from a shared buffer, such as one from `cpg_zcb_alloc`.
 //!
-//! The client offers the buffer and waits. Either the daemon claims it, copies the message and completes the offer, or
-//! the client withdraws first and sends a copy. So a call never waits for flow control, and the message is sent once.
-//! A connection has one offer at a time; a withdrawn one lasts until the daemon has skipped its request.
+//! The client may reuse the buffer as soon as the send call returns, so it offers the buffer and waits. Either the
+//! daemon claims the offer, copies the message and completes the offer, or the client withdraws the offer first and
+//! sends a copy. So a call never waits for flow control, and the message is sent exactly once. A connection has one
+//! offer at a time; a withdrawn offer lasts until the daemon has skipped its request.
 
 #[cfg(loom)]
 use loom::sync::atomic::{AtomicU32, Ordering};
@@ -36,7 +37,7 @@ impl Offer<'_> {
         self.0.swap(IDLE, Ordering::Release);
     }
 
-    /// Client: true if the daemon will never read the buffer.
+    /// Client: tries to cancel the offer. True if the daemon will never read the buffer.
     pub fn withdraw(self) -> bool {
         self.change(OFFERED, WITHDRAWN)
     }
@@ -51,7 +52,7 @@ impl Offer<'_> {
         self.0.load(Ordering::Relaxed) == WITHDRAWN
     }
 
-    /// Daemon: true if it may read the buffer. Otherwise the request must be skipped.
+    /// Daemon: tries to claim the offer. True if it may read the buffer. Otherwise the request must be skipped.
     pub fn claim(self) -> bool {
         let claimed = self.change(OFFERED, CLAIMED);
         if !claimed {

@@ -22,38 +22,37 @@ pub enum Place {
     Start,
 }
 
-/// When a producer goes back to the start before it has to.
+/// The conditions under which a producer wraps to offset 0 before it reaches the end of the buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Return {
-    /// At least so many bytes are free there,
+    /// At least this many bytes must be free at the start of the buffer.
     pub free: u32,
-    /// and at most so many are unread.
+    /// At most this many bytes may be unread.
     pub unread: u32,
 }
 
 impl Return {
-    /// For a pair that keeps pace in a part of `size` bytes.
+    /// Conditions that keep a producer within the first `size` bytes while its consumer keeps up.
     pub const fn within(size: u32) -> Return {
         Return { free: size / 4 * 3, unread: size / 4 }
     }
 }
 
-/// Decides the place of a record of `need` bytes, or `None` while there is no room.
+/// Decides the place of a record of `need` bytes, or `None` while there is no free space.
 ///
-/// `back` says when the producer goes back to the start early: with the consumer close behind, so that a
-/// pair that keeps pace works in memory that stays in the cache and the rest of the buffer is never touched. Not with
-/// records so large that few of them have room there: several must fit that the consumer does not
-/// see yet (the pieces of a message).
+/// `back` lets the producer wrap early if the consumer is close behind. Both then work in memory that stays in the
+/// cache, and the rest of the buffer is never touched. The producer does not wrap early unless four such records fit at
+/// the start, because it must be able to write several (the fragments of a message) before it publishes any.
 pub fn place(tail: u32, head: u32, need: u32, size: u32, back: Return) -> Option<Place> {
     if tail < head {
         return (u64::from(tail) + u64::from(need) + u64::from(RECORD_HEADER) <= u64::from(head))
             .then_some(Place::Here);
     }
-    // One header's room stays free at the end for the filler.
+    // Space for one header stays free at the end, for the filler record.
     let forward = u64::from(tail) + u64::from(need) + u64::from(RECORD_HEADER) <= u64::from(size);
     let fits = u64::from(need) + u64::from(RECORD_HEADER) <= u64::from(head);
-    let roomy = u64::from(need) * 4 <= u64::from(head);
-    if fits && (!forward || (roomy && head >= back.free && tail - head <= back.unread)) {
+    let several_fit = u64::from(need) * 4 <= u64::from(head);
+    if fits && (!forward || (several_fit && head >= back.free && tail - head <= back.unread)) {
         return Some(Place::Start);
     }
     forward.then_some(Place::Here)
@@ -68,7 +67,7 @@ mod tests {
     const EARLY: Return = Return::within(1024);
 
     #[test]
-    fn empty_buffer_takes_a_record_of_nearly_half_its_size_wherever_it_stands() {
+    fn empty_buffer_takes_a_record_of_nearly_half_its_size_at_any_position() {
         for at in (0..SIZE).step_by(16) {
             assert!(place(at, at, SIZE / 2 - 32, SIZE, NEVER).is_some(), "at {at}");
         }
@@ -83,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn goes_back_early_only_when_the_consumer_is_close() {
+    fn wraps_early_only_when_the_consumer_is_close() {
         assert_eq!(place(2048, 2000, 64, SIZE, EARLY), Some(Place::Start));
         assert_eq!(place(2048, 512, 64, SIZE, EARLY), Some(Place::Here));
         assert_eq!(place(512, 512, 64, SIZE, EARLY), Some(Place::Here));

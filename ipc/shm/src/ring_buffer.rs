@@ -1,4 +1,5 @@
-//! The two ends of a ring buffer.
+//! The producer and the consumer of a ring buffer in shared memory. The producer writes at the tail, and the consumer
+//! reads at the head.
 //!
 //! Each end keeps its own position privately and publishes it. It reads only the peer's position from shared memory,
 //! and validates it, so a peer can corrupt only its own stream.
@@ -95,11 +96,11 @@ pub struct Producer {
     back: Return,
     /// Bytes at the start of the ring buffer that [`Reach::Quota`] allows.
     quota: u32,
-    /// Where the next record goes; may be ahead of what is published.
+    /// Where the next record goes; may be ahead of the published position.
     tail: u32,
     /// The consumer's position as last read.
     head: u32,
-    /// Up to where there were records when this end went back to the start.
+    /// Where the records ended when this producer last wrapped to the start.
     end: u32,
 }
 
@@ -114,7 +115,7 @@ impl Producer {
         self.tail
     }
 
-    /// Adopts the position of another process that has this end after a fork.
+    /// Adopts the position that another process has published. After a fork, parent and child share this end.
     #[inline]
     pub fn follow(&mut self, tail: u32, head: &AtomicU32) -> Result<(), Corrupt> {
         if tail == self.tail {
@@ -128,7 +129,7 @@ impl Producer {
         self.refresh(head)
     }
 
-    /// When this end goes back to the start from now on.
+    /// Changes the conditions for wrapping early.
     pub fn set_return(&mut self, back: Return) {
         self.back = back;
     }
@@ -139,7 +140,7 @@ impl Producer {
         self.quota = if quota == 0 { self.area.size() } else { quota.min(self.area.size()) };
     }
 
-    /// A record may need more than the quota: four of its size always have a place.
+    /// Finds a place for `need` bytes. For a large record, the quota is raised to four times the record's size.
     fn place(&self, need: u32, reach: Reach) -> Option<Place> {
         let quota = self.quota.max(need.saturating_mul(4)).min(self.area.size());
         let placed = place(self.tail, self.head, need, quota, self.back);
@@ -170,19 +171,19 @@ impl Producer {
         Ok(self.place(need, reach).is_some())
     }
 
-    /// Whether the consumer has read everything, as of now.
+    /// Reloads the consumer's position, and returns whether it has read everything.
     pub fn is_drained(&mut self, head: &AtomicU32) -> Result<bool, Corrupt> {
         self.refresh(head)?;
         Ok(self.head == self.tail)
     }
 
-    /// The consumer's position, as of now.
+    /// Reloads the consumer's position and returns it.
     pub fn consumed(&mut self, head: &AtomicU32) -> Result<u32, Corrupt> {
         self.refresh(head)?;
         Ok(self.head)
     }
 
-    /// Bytes that are unread or cannot be used before the consumer is back at the start, as of now.
+    /// The bytes that the producer cannot use: unread records, and the space that it skipped when it wrapped.
     pub fn occupied(&mut self, head: &AtomicU32) -> Result<u32, Corrupt> {
         self.refresh(head)?;
         if self.tail >= self.head {
@@ -192,8 +193,7 @@ impl Producer {
         Ok(size - (self.head - self.tail))
     }
 
-    /// Bytes that are unread, as of now. There may be no free space though they are few: this end may have gone back to the
-    /// start early.
+    /// The unread bytes. Even if they are few, the buffer can be full, because the producer may have wrapped early.
     #[inline]
     pub fn unread(&mut self, head: &AtomicU32) -> Result<u32, Corrupt> {
         self.refresh(head)?;
@@ -201,7 +201,8 @@ impl Producer {
         Ok(before.saturating_add(self.tail).saturating_sub(self.head))
     }
 
-    /// Writes a record made of `parts`; `Ok(false)` if it does not fit. The consumer sees it once the tail is published.
+    /// Writes a record made of `parts`; `Ok(false)` if it does not fit. The consumer sees it once the tail is
+    /// published.
     ///
     /// # Panics
     /// If the lengths of `parts` do not add up to `header.len`.
@@ -229,8 +230,8 @@ impl Producer {
     ) -> Result<bool, Corrupt> {
         let need = record_size(header.len);
         let Some(target) = self.reserve(memory, head, need, reach)? else { return Ok(false) };
-        // SAFETY: `reserve` checked `need` bytes. No area is large enough for a saturated size, so they cover the header
-        // and the body. A byte array needs no alignment.
+        // SAFETY: `reserve` checked `need` bytes. No area is large enough for a saturated size, so they cover the
+        // header and the body. A byte array needs no alignment.
         let next = unsafe {
             target.cast().write(header.to_bytes());
             target.add(RECORD_HEADER as usize)
@@ -242,7 +243,7 @@ impl Producer {
         Ok(true)
     }
 
-    /// Copies consecutive records in one piece and replaces their headers, whose lengths must match the layout.
+    /// Copies consecutive records with a single copy and replaces their headers, whose lengths must match the layout.
     #[inline]
     pub fn push_records(
         &mut self,
@@ -260,7 +261,7 @@ impl Producer {
             // SAFETY: the record lies inside the reserved range, and a byte array needs no alignment.
             unsafe { target.add(at as usize).cast().write(header.to_bytes()) };
             at += record_size(header.len);
-            // The padding holds earlier messages of the sender, perhaps to other groups.
+            // Clear the padding: it holds bytes of the sender's earlier messages, perhaps to other groups.
             let padding = header.len.wrapping_neg() % RECORD_HEADER;
             if padding != 0 {
                 // SAFETY: the last 16 bytes of the same record.
@@ -306,7 +307,7 @@ impl Producer {
 #[derive(Clone, Debug)]
 pub struct Consumer {
     area: Area,
-    /// Where the next record is; may be ahead of what is published.
+    /// Where the next record is; may be ahead of the published position.
     head: u32,
     /// The producer's position as last read.
     tail: u32,
@@ -318,7 +319,7 @@ impl Consumer {
         Consumer { area, head, tail: head }
     }
 
-    /// Adopts the position of another process that has this end after a fork.
+    /// Adopts the position that another process has published. After a fork, parent and child share this end.
     #[inline]
     pub fn follow(&mut self, head: u32) -> Result<(), Corrupt> {
         if !is_position(head, self.area) {
@@ -329,12 +330,12 @@ impl Consumer {
         Ok(())
     }
 
-    /// Position of the next record: everything before it has been taken.
+    /// Position of the next record: everything before it has been consumed.
     pub fn head(&self) -> u32 {
         self.head
     }
 
-    /// Whether nothing is left, looking at the producer's position if needed.
+    /// Whether no record is left. Reloads the producer's position if needed.
     #[inline]
     pub fn is_empty(&mut self, tail: &AtomicU32) -> bool {
         if self.head == self.tail {
@@ -343,7 +344,7 @@ impl Consumer {
         self.head == self.tail
     }
 
-    /// Looks at the next record without taking it.
+    /// Returns the next record without consuming it.
     #[inline]
     pub fn peek(&mut self, memory: &Memory, tail: &AtomicU32) -> Result<Option<Record>, Corrupt> {
         if self.is_empty(tail) {
@@ -395,12 +396,12 @@ impl Consumer {
         Ok(RecordHeader::from_bytes(&memory.read_header(self.area, self.head)))
     }
 
-    /// Takes the record that `peek` showed.
+    /// Consumes the record that `peek` returned.
     pub fn advance(&mut self, record: &Record) {
         self.head = record.end;
     }
 
-    /// Takes `size` bytes of adjacent records that a clone has peeked.
+    /// Consumes `size` bytes of adjacent records that a clone of this consumer has peeked.
     pub fn skip(&mut self, size: u32) {
         self.head += size;
     }
@@ -423,20 +424,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ring_buffer_is_full_after_an_early_return_though_little_is_unread() {
+    fn a_ring_buffer_can_be_full_after_an_early_wrap_though_little_is_unread() {
         let (memory, _fd) = Memory::create(Welcome::accept(2 << 20)).expect("shared memory");
         let area = memory.events();
         let mut producer = Producer::new(area, Return::within(256 << 10));
         let (head, data) = (AtomicU32::new(0), vec![0; 60_000]);
         let header = RecordHeader { len: data.len() as u32, ..RecordHeader::default() };
         let push = |producer: &mut Producer| {
-            producer.push(&memory, &head, header, &[Body::of_slice(&data)], Reach::All).expect("positions are right")
+            producer.push(&memory, &head, header, &[Body::of_slice(&data)], Reach::All).expect("valid positions")
         };
         (0..5).for_each(|_| assert!(push(&mut producer)));
         head.store(4 * record_size(header.len), Ordering::Release);
         assert!(push(&mut producer) && producer.tail() == record_size(header.len), "back at the start");
         while push(&mut producer) {}
-        assert!(producer.unread(&head).expect("right") < area.size() / 2);
-        assert!(producer.occupied(&head).expect("right") > area.size() / 2);
+        assert!(producer.unread(&head).expect("a valid head") < area.size() / 2);
+        assert!(producer.occupied(&head).expect("a valid head") > area.size() / 2);
     }
 }

@@ -1,7 +1,7 @@
 //! The allocator of the zero-copy area, which holds a client's own large messages.
 //!
-//! On a single node the sender receives its message in place, and the daemon copies it only for other members. The
-//! buffers of `cpg_zcb_alloc` are allocated here too.
+//! On a single node, the daemon delivers such a message back to its sender by reference, and copies it only for the
+//! other members of the group. The buffers of `cpg_zcb_alloc` are allocated here too.
 //!
 //! Only the client allocates and frees. The area consists of small and large units, with a bitmap in the control page.
 //! The lowest free units are used first, so that they stay in the cache. Blocks are freed in any order, so a slow
@@ -23,11 +23,11 @@ pub struct Block {
     pub len: u32,
 }
 
-/// Units of one size, one behind the other.
+/// A size class: consecutive units of one size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Class {
     unit: u32,
-    /// The first word with a bit for each, and how many there are.
+    /// The class's first word in the bitmap, and its number of words.
     first: u32,
     words: u32,
     /// Offset of the first unit.
@@ -38,7 +38,7 @@ const SMALL: Class = Class { unit: LOAN_SMALL, first: 0, words: LOAN_SMALL_WORDS
 const LARGE: Class = Class { unit: LOAN_LARGE, first: LOAN_SMALL_WORDS, words: LOAN_LARGE_WORDS, at: SMALL.end() };
 /// The number of large units that [`reserve`] uses.
 pub const RESERVABLE_UNITS: u32 = 32;
-/// The offset of the first.
+/// The offset of the first of those units.
 pub const RESERVABLE_AT: u32 = LARGE.end() - RESERVABLE_UNITS * LOAN_LARGE;
 const RESERVABLE: Class = Class { first: LARGE.first + LARGE.words - 1, words: 1, at: RESERVABLE_AT, ..LARGE };
 /// Largest message in small units.
@@ -53,14 +53,14 @@ impl Class {
         self.first..self.first + self.words
     }
 
-    /// The bits of units that `len` bytes need, before they are shifted to their place.
+    /// A mask with one low bit for each unit that `len` bytes need.
     fn bits(self, len: u32) -> u32 {
         u32::MAX.checked_shr(32 - len.div_ceil(self.unit).min(32)).unwrap_or(0)
     }
 }
 
-/// The first of `count` consecutive free units.
-fn first_run(used: u32, count: u32) -> Option<u32> {
+/// Finds `count` consecutive free units in a bitmap word, and returns the index of the first.
+fn find_free_units(used: u32, count: u32) -> Option<u32> {
     let mut starts = !used;
     for further in 1..count.min(33) {
         starts &= (!used).checked_shr(further).unwrap_or(0);
@@ -85,7 +85,7 @@ fn allocate_from(memory: &Memory, class: Class, len: u32) -> Option<Block> {
     for word in class.words() {
         let bits = Control(memory).zero_copy_bitmap(word);
         let mut used = bits.load(Ordering::Relaxed);
-        while let Some(first) = first_run(used, len.div_ceil(class.unit)) {
+        while let Some(first) = find_free_units(used, len.div_ceil(class.unit)) {
             let taken = used | class.bits(len) << first;
             match bits.compare_exchange_weak(used, taken, Ordering::Acquire, Ordering::Relaxed) {
                 Ok(_) => {
@@ -99,7 +99,8 @@ fn allocate_from(memory: &Memory, class: Class, len: u32) -> Option<Block> {
     None
 }
 
-/// Frees units. True: half of those of their size are free now, not counting `reserved` large ones.
+/// Frees a block. Returns whether at least half of the units of its size class are free, not counting the `reserved`
+/// large units.
 pub fn free(memory: &Memory, block: Block, reserved: u32) -> bool {
     let class = if block.at < SMALL.end() { SMALL } else { LARGE };
     let first = (block.at - class.at) / class.unit;
@@ -119,15 +120,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runs_are_found_between_others() {
-        assert_eq!(first_run(0, 1), Some(0));
-        assert_eq!(first_run(0, 32), Some(0));
-        assert_eq!(first_run(0, 33), None);
-        assert_eq!(first_run(0b1011, 1), Some(2));
-        assert_eq!(first_run(0b1011, 2), Some(4));
-        assert_eq!(first_run(u32::MAX, 1), None);
-        assert_eq!(first_run(u32::MAX >> 1, 1), Some(31));
-        assert_eq!(first_run(u32::MAX >> 1, 2), None, "no run goes over the end");
+    fn free_units_are_found_between_used_ones() {
+        assert_eq!(find_free_units(0, 1), Some(0));
+        assert_eq!(find_free_units(0, 32), Some(0));
+        assert_eq!(find_free_units(0, 33), None);
+        assert_eq!(find_free_units(0b1011, 1), Some(2));
+        assert_eq!(find_free_units(0b1011, 2), Some(4));
+        assert_eq!(find_free_units(u32::MAX, 1), None);
+        assert_eq!(find_free_units(u32::MAX >> 1, 1), Some(31));
+        assert_eq!(find_free_units(u32::MAX >> 1, 2), None, "a block does not cross the end of a word");
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Arguments with which safe code could reach memory outside an area, or copy a range onto itself.
+//! Tests that the safe API stays memory-safe with bad arguments: lengths that overflow, ranges outside an area, and a
+//! copy of a range onto itself.
 
 use std::io::ErrorKind;
 use std::os::fd::AsFd;
@@ -49,7 +50,7 @@ fn parts_cannot_exceed_their_record() {
     let _ = push(&memory(), 16, Body::of_slice(&[0; 17]));
 }
 
-/// Debug builds abort if a copy that requires distinct ranges gets these.
+/// Source and destination overlap here. A debug build would abort if the copy required disjoint ranges.
 #[test]
 fn a_record_may_be_copied_from_its_own_place() {
     let memory = memory();
@@ -98,7 +99,7 @@ mod slices_above_4_gib {
 
     use super::*;
 
-    /// Address space without memory behind it. Its length truncates to 8.
+    /// Address space without backing memory. Its length would be 8 if truncated to 32 bits.
     fn slice() -> &'static mut [u8] {
         const LEN: usize = (1 << 32) + 8;
         let access = ProtFlags::PROT_READ | ProtFlags::PROT_WRITE;
@@ -126,7 +127,7 @@ mod slices_above_4_gib {
 
     #[test]
     #[should_panic = "shorter than 4 GiB"]
-    fn are_no_body() {
+    fn are_rejected_as_a_body() {
         Body::of_slice(slice());
     }
 }

@@ -1,4 +1,4 @@
-//! Every interleaving of the ring's positions and of its two sleep handshakes, by loom.
+//! Model checks with loom: every interleaving of a ring buffer's position updates and of the wake-up handshakes.
 //!
 //! Run with `RUSTFLAGS="--cfg loom" cargo test -p evensong-shm --test loom --profile plain`.
 //! The model uses the real handshake (`signal`) and the real placement (`plan`); record
@@ -13,19 +13,19 @@ use loom::sync::atomic::{AtomicU32, Ordering};
 use loom::sync::Arc;
 use loom::thread;
 
-/// Four records of one header each, and a header's room for the filler.
+/// Four slots of one header each. One of them always stays free for the filler record.
 const SIZE: u32 = 16 * 4;
-/// The producer goes back to the start when it has to.
+/// The producer wraps only at the end of the buffer.
 const NEVER: Return = Return { free: SIZE, unread: 0 };
 
 struct Shared {
     tail: AtomicU32,
     head: AtomicU32,
     asleep: AtomicU32,
-    room_wanted: AtomicU32,
-    /// Doorbells: what would be a byte in the socket, a futex wake.
-    bell: AtomicU32,
-    room_bell: AtomicU32,
+    space_wanted: AtomicU32,
+    /// Pending wake-ups of the consumer and of the producer. They stand for a byte in the socket and a futex wake.
+    wakeups: AtomicU32,
+    space_wakeups: AtomicU32,
     cells: Vec<UnsafeCell<u32>>,
 }
 
@@ -35,15 +35,15 @@ impl Shared {
             tail: AtomicU32::new(0),
             head: AtomicU32::new(0),
             asleep: AtomicU32::new(0),
-            room_wanted: AtomicU32::new(0),
-            bell: AtomicU32::new(0),
-            room_bell: AtomicU32::new(0),
+            space_wanted: AtomicU32::new(0),
+            wakeups: AtomicU32::new(0),
+            space_wakeups: AtomicU32::new(0),
             cells: (0..SIZE / 16).map(|_| UnsafeCell::new(0)).collect(),
         })
     }
 
     fn write(&self, at: u32, value: u32) {
-        // SAFETY: the protocol under test says that nobody else has this cell now; loom checks.
+        // SAFETY: the protocol under test gives this thread exclusive use of the cell; loom checks that.
         self.cells[(at / 16) as usize].with_mut(|cell| unsafe { *cell = value });
     }
 
@@ -55,7 +55,7 @@ impl Shared {
 
 const JUMP: u32 = u32::MAX;
 
-/// Sends 1..=count; when full announces and waits for the room bell.
+/// Sends the values `1..=count`. Sleeps until woken when the buffer is full.
 fn produce(shared: &Shared, count: u32) {
     let (mut tail, mut value) = (0, 1);
     while value <= count {
@@ -70,24 +70,24 @@ fn produce(shared: &Shared, count: u32) {
                 tail += record_size(0);
                 value += 1;
                 if signal::publish(&shared.tail, tail, &shared.asleep) {
-                    shared.bell.fetch_add(1, Ordering::Release);
+                    shared.wakeups.fetch_add(1, Ordering::Release);
                 }
             }
             None => {
-                let now = signal::announce(&shared.room_wanted, &shared.head);
+                let now = signal::announce(&shared.space_wanted, &shared.head);
                 if now == head {
-                    while shared.room_bell.swap(0, Ordering::Acquire) == 0 {
+                    while shared.space_wakeups.swap(0, Ordering::Acquire) == 0 {
                         thread::yield_now();
                     }
                 } else {
-                    signal::withdraw(&shared.room_wanted);
+                    signal::withdraw(&shared.space_wanted);
                 }
             }
         }
     }
 }
 
-/// Takes `count` values; when empty announces and sleeps until rung.
+/// Receives `count` values. Sleeps until woken when the buffer is empty.
 fn consume(shared: &Shared, count: u32) {
     let (mut head, mut expected) = (0, 1);
     while expected <= count {
@@ -95,7 +95,7 @@ fn consume(shared: &Shared, count: u32) {
         if tail == head {
             let now = signal::announce(&shared.asleep, &shared.tail);
             if now == head {
-                while shared.bell.swap(0, Ordering::Acquire) == 0 {
+                while shared.wakeups.swap(0, Ordering::Acquire) == 0 {
                     thread::yield_now();
                 }
             } else {
@@ -111,8 +111,8 @@ fn consume(shared: &Shared, count: u32) {
         assert_eq!(value, expected, "order or content lost");
         expected += 1;
         head += record_size(0);
-        if signal::publish(&shared.head, head, &shared.room_wanted) {
-            shared.room_bell.fetch_add(1, Ordering::Release);
+        if signal::publish(&shared.head, head, &shared.space_wanted) {
+            shared.space_wakeups.fetch_add(1, Ordering::Release);
         }
     }
 }
@@ -132,19 +132,19 @@ fn explore(count: u32, preemptions: usize) {
 }
 
 #[test]
-fn two_messages_arrive_and_nobody_sleeps_for_ever() {
+fn two_messages_arrive_without_a_lost_wake_up() {
     explore(2, 3);
 }
 
 #[test]
-fn a_ring_that_fills_and_jumps_loses_nothing() {
+fn a_ring_buffer_that_fills_and_wraps_loses_nothing() {
     explore(5, 2);
 }
 
-/// The descriptor's readiness: after any interleaving of one event and one dispatch that finds
-/// the ring empty, either the byte is there or the client knows that it must ask for it.
+/// One event races with a dispatch call that finds the ring buffer empty. Afterwards, either the socket holds the
+/// wake-up byte, or the client knows that it must request one.
 #[test]
-fn descriptor_is_never_quiet_while_an_event_is_due() {
+fn descriptor_is_readable_while_an_event_is_pending() {
     loom::model(|| {
         let tail = Arc::new(AtomicU32::new(0));
         let armed = Arc::new(AtomicU32::new(0));
@@ -157,20 +157,21 @@ fn descriptor_is_never_quiet_while_an_event_is_due() {
                 }
             })
         };
-        // The client has drained its byte and arms again.
+        // The client has read the wake-up byte, and arms the socket again.
         let seen = signal::announce(&armed, &tail);
-        let asks = seen != 0 && signal::withdraw(&armed);
+        let client_requests_byte = seen != 0 && signal::withdraw(&armed);
         daemon.join().expect("the daemon ends");
-        let rung = byte.load(Ordering::Acquire) == 1;
+        let notified = byte.load(Ordering::Acquire) == 1;
         let still_armed = armed.load(Ordering::Acquire) == 1;
-        assert!(rung || asks, "an event is due, no byte, and nobody knows");
-        assert!(!(rung && asks), "two bytes for one event");
-        assert!(!still_armed, "armed while an event is due");
+        assert!(notified || client_requests_byte, "an event is pending, but no byte is sent or requested");
+        assert!(!(notified && client_requests_byte), "two bytes for one event");
+        assert!(!still_armed, "armed while an event is pending");
     });
 }
 
-/// The client's side of the descriptor, as `ipc/connection` keeps it: what was taken is told, then the
-/// byte is read back and the descriptor armed; an event that came in between leaves the byte missing.
+/// A model of the client's side of the socket (`ipc/connection/src/readiness.rs`). The client publishes its head, reads
+/// the wake-up byte, and arms the socket. If an event arrives in between, the socket has no byte for it, and
+/// `byte_missing` is set. The descriptor is "exact" if it is readable just when an event is pending.
 struct Descriptor {
     head: u32,
     byte_missing: bool,
@@ -180,7 +181,7 @@ struct Words {
     tail: AtomicU32,
     head: AtomicU32,
     armed: AtomicU32,
-    room_wanted: AtomicU32,
+    space_wanted: AtomicU32,
     bytes: AtomicU32,
 }
 
@@ -190,14 +191,14 @@ impl Words {
             tail: AtomicU32::new(0),
             head: AtomicU32::new(0),
             armed: AtomicU32::new(1),
-            room_wanted: AtomicU32::new(0),
+            space_wanted: AtomicU32::new(0),
             bytes: AtomicU32::new(0),
         })
     }
 
-    /// The daemon's side: what was published before is rung for, if need be.
-    fn ring(&self, shown: u32) {
-        if signal::must_notify(&self.armed, &self.head, shown) {
+    /// The daemon's side: sends a wake-up byte for the published events, if one is needed.
+    fn notify(&self, published: u32) {
+        if signal::must_notify(&self.armed, &self.head, published) {
             self.bytes.fetch_add(1, Ordering::Release);
         }
     }
@@ -208,7 +209,7 @@ impl Descriptor {
         let taken = words.tail.load(Ordering::Acquire);
         if taken != self.head {
             self.head = taken;
-            signal::publish(&words.head, taken, &words.room_wanted);
+            signal::publish(&words.head, taken, &words.space_wanted);
         }
         if words.armed.load(Ordering::Acquire) != 0 || (!self.byte_missing && !self.drain(words)) {
             return;
@@ -220,8 +221,9 @@ impl Descriptor {
         }
     }
 
-    /// The byte is there, or the daemon stands between taking the announcement and sending. False: it
-    /// gave the announcement back, which must not be repeated: the daemon may have taken it again.
+    /// Reads the wake-up byte, which the daemon has sent or is about to send. False if the daemon has set the `armed`
+    /// flag again instead. The client must then not set it too, because the daemon may already have cleared it once
+    /// more.
     fn drain(&self, words: &Words) -> bool {
         loop {
             if words.bytes.load(Ordering::Acquire) != 0 {
@@ -235,9 +237,9 @@ impl Descriptor {
         }
     }
 
-    /// Hands out one event, if there is one; its place is given back later. What is due besides has to show
-    /// while its callback runs.
-    fn hand_out(&mut self, words: &Words) {
+    /// Passes one event to a callback, if there is one, without publishing the head yet. If more events are pending,
+    /// the socket must be readable while the callback runs.
+    fn deliver_one(&mut self, words: &Words) {
         if words.tail.load(Ordering::Acquire) == self.head {
             return;
         }
@@ -251,18 +253,18 @@ impl Descriptor {
                 return;
             }
         }
-        // The daemon is asked for the byte.
+        // The client requests the byte from the daemon.
         words.bytes.fetch_add(1, Ordering::Release);
     }
 
-    /// After both sides are done: a due event has a byte or the client knows that it must ask for one,
-    /// never both; and a program that polls is not woken for nothing.
+    /// Checks the final state. For a pending event, either the socket has a byte or the client knows that it must
+    /// request one, never both. Without a pending event, the socket is not readable.
     fn check(&self, words: &Words) {
-        let due = words.tail.load(Ordering::Acquire) != self.head;
+        let pending = words.tail.load(Ordering::Acquire) != self.head;
         let readable = words.bytes.load(Ordering::Acquire);
         assert!(readable <= 1, "two bytes at a time");
-        assert!(!due || readable == 1 || self.byte_missing, "due, no byte, and nobody knows");
-        assert!(due || readable == 0, "readable, and nothing is due");
+        assert!(!pending || readable == 1 || self.byte_missing, "an event is pending, but the byte is lost");
+        assert!(pending || readable == 0, "the socket is readable without a pending event");
         assert!(!(readable == 1 && self.byte_missing), "a second byte would be asked for");
         assert!(readable == 0 || words.armed.load(Ordering::Acquire) == 0, "armed while the byte is there");
     }
@@ -289,26 +291,27 @@ fn descriptor_stays_exact_over_several_dispatches() {
     let daemon = |words: &Words| {
         for end in [16, 32] {
             words.tail.store(end, Ordering::Release);
-            words.ring(end);
+            words.notify(end);
         }
     };
     explore_descriptor(daemon, 2);
 }
 
-/// A program that looks by itself is left alone at first: the bell for two events comes later, if at all.
+/// The daemon defers the wake-up for a client that dispatches without waiting for the socket, so one notification
+/// covers two events.
 #[test]
-fn descriptor_stays_exact_for_who_is_left_alone() {
+fn descriptor_stays_exact_with_a_deferred_wake_up() {
     let daemon = |words: &Words| {
         words.tail.store(16, Ordering::Release);
         words.tail.store(32, Ordering::Release);
-        words.ring(32);
+        words.notify(32);
     };
     explore_descriptor(daemon, 2);
 }
 
-/// A callback polls, and so does another thread meanwhile.
+/// A callback or another thread may poll the descriptor while an event is being delivered.
 #[test]
-fn descriptor_is_exact_while_an_event_is_handed_out() {
+fn descriptor_is_exact_during_a_callback() {
     let mut model = loom::model::Builder::new();
     model.preemption_bound = Some(3);
     model.check(|| {
@@ -318,18 +321,18 @@ fn descriptor_is_exact_while_an_event_is_handed_out() {
             thread::spawn(move || {
                 for end in [16, 32, 48] {
                     words.tail.store(end, Ordering::Release);
-                    words.ring(end);
+                    words.notify(end);
                 }
             })
         };
         let mut descriptor = Descriptor { head: 0, byte_missing: false };
         descriptor.dispatch(&words);
-        descriptor.hand_out(&words);
+        descriptor.deliver_one(&words);
         daemon.join().expect("the daemon ends");
         assert!(!descriptor.byte_missing);
-        let due = words.tail.load(Ordering::Acquire) != descriptor.head;
+        let pending = words.tail.load(Ordering::Acquire) != descriptor.head;
         let readable = words.bytes.load(Ordering::Acquire);
-        assert!(readable <= 1 && (!due || readable == 1), "due {due}, {readable} bytes");
+        assert!(readable <= 1 && (!pending || readable == 1), "pending {pending}, {readable} bytes");
     });
 }
 
