@@ -9,7 +9,8 @@ use crate::sys;
 
 #[derive(Default)]
 pub struct Activity {
-    /// A request was sent, and so the daemon's liveness checked, since a dispatch call last asked.
+    /// A request was sent since the last `take_sent`. Sending checks that the daemon is alive, so a dispatch call can
+    /// skip that check.
     sent: AtomicBool,
     /// The thread that dispatched last ([`sys::thread_id`]); 0: none.
     dispatcher: AtomicUsize,
@@ -41,7 +42,7 @@ impl Activity {
     #[inline]
     pub fn note_message(&self) -> bool {
         let before = self.messages.load(Relaxed);
-        // The count saturates because the dispatching thread reads this cache line.
+        // Stop counting at 2, to avoid further writes to a cache line that the dispatching thread reads.
         if before < 2 {
             self.messages.store(before + 1, Relaxed);
         }

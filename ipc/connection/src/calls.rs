@@ -32,12 +32,13 @@ impl Calls {
         if nested && !self.0.is_held_by_this_thread() {
             return Err(Status::TryAgain);
         }
-        // One atomic step, because of such handlers. 0 is not a valid number.
+        // Take the call number atomically, because such a handler may interrupt this code. 0 is not a valid number.
         let next = || channel.control().call_seq().fetch_add(1, Ordering::Relaxed).wrapping_add(1);
         let number = Some(next()).filter(|number| *number != 0).unwrap_or_else(next);
         request.header.b = number;
-        // This may be the only thread that dispatches, and earlier requests may need space for their events. The flag
-        // makes the daemon queue those in its backlog.
+        // This may be the only thread that dispatches, and the events of earlier requests may not fit into the ring
+        // buffer. The flag makes the daemon queue those events in its backlog instead of waiting for the client to
+        // read.
         let waits = channel.control().call_waits();
         waits.store(1, Ordering::Relaxed);
         let reply = requests.send_blocking(channel, request, deadline).and_then(|()| {
@@ -67,7 +68,7 @@ fn wait_for_reply(channel: &Channel, number: u32, deadline: Deadline) -> Result<
         futex_wait(seq, now, LIVENESS_INTERVAL);
         if !is_answered(seq.load(Ordering::Acquire), number) {
             channel.check_alive().then_some(()).ok_or(Status::Library)?;
-            // A late reply has this number, so the next call does not take it for its own.
+            // A late reply carries this call's number, so the next call cannot mistake it for its own.
             deadline.check()?;
         }
     }

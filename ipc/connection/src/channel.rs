@@ -107,7 +107,7 @@ impl Channel {
 
     /// Wakes the daemon. A full socket buffer is no error: the daemon has bytes to read.
     pub fn wake_daemon(&self, reason: Wakeup) {
-        // A daemon that wakes up on this thread's CPU would preempt the thread.
+        // A daemon that wakes up on this thread's CPU would preempt the thread, so report the CPU to the daemon.
         self.control().client_cpu().store(sys::cpu() + 1, Ordering::Relaxed);
         if let Err(error) = sys::send_byte(self.fd(), reason as u8) {
             if !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) {

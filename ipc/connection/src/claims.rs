@@ -1,6 +1,7 @@
-//! The events that dispatch calls are using.
+//! Tracks the events that dispatch calls are still using.
 //!
-//! Several threads may dispatch and finish in any order, but the ring buffer is freed in order.
+//! A callback reads its event in place, so a dispatch call holds a claim on the event's record until the callback
+//! returns. Several threads may dispatch and finish in any order, but the ring buffer is freed in order.
 
 use std::collections::VecDeque;
 
@@ -14,7 +15,7 @@ struct Claim {
     /// The position after the event's record.
     end: u32,
     released: bool,
-    /// Where the message is, if not in the record.
+    /// The zero-copy block that holds the message, if the record does not.
     block: Option<Block>,
 }
 
@@ -51,8 +52,8 @@ impl Claims {
         ClaimId(self.first + self.queue.len() as u64 - 1)
     }
 
-    /// The fast path for one dispatching thread: if `id` is the only claim and has no block, moves it to the record
-    /// that `next` finds, which returns the record's end and a result.
+    /// The fast path for one dispatching thread: if `id` is the only claim and has no block, moves it to the next
+    /// record. `next` finds that record, and returns its end and a value to pass on.
     #[inline(always)]
     pub fn move_only<T>(&mut self, id: &ClaimId, next: impl FnOnce() -> Option<(u32, T)>) -> Option<T> {
         if self.queue.len() != 1 {

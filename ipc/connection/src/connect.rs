@@ -1,4 +1,4 @@
-//! Reaching the daemon: the socket of the instance and the handshake.
+//! Connects to the daemon's socket, performs the handshake and maps the shared memory.
 
 use std::ffi::OsString;
 use std::io::{self, IoSliceMut};
@@ -29,7 +29,8 @@ pub fn run_dir() -> PathBuf {
 pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) -> Result<(OwnedFd, Memory), Status> {
     let address = UnixAddr::new(&run_dir.join(SOCKET_NAME)).map_err(|_| Status::Library)?;
     let fd = socket(AddressFamily::Unix, SockType::Stream, SockFlag::SOCK_CLOEXEC, None).map_err(error_code)?;
-    // A daemon that does not run leaves its backlog full, and `connect` then waits for as long as a send may.
+    // The listen backlog of a stalled daemon fills up, and `connect` then blocks for as long as the send timeout
+    // allows.
     if let Some(timeout) = timeout {
         let milliseconds = i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX).max(1);
         setsockopt(&fd, SendTimeout, &TimeVal::milliseconds(milliseconds.into())).map_err(error_code)?;
@@ -53,7 +54,7 @@ pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) ->
     }
     let memory = Memory::receive(memory.ok_or(Status::Library)?.as_fd(), welcome);
     let memory = memory.map_err(|error| match error.raw_os_error() {
-        // EAGAIN: the program locks all its memory, and may not lock that much.
+        // EAGAIN: the client uses `mlockall`, and the mapping exceeds its limit of locked memory.
         Some(libc::ENOMEM | libc::EAGAIN) => Status::NoMemory,
         _ => Status::Library,
     })?;
@@ -65,7 +66,7 @@ fn becomes_readable(fd: &OwnedFd, timeout: Duration) -> bool {
     let start = Instant::now();
     loop {
         let left = timeout.saturating_sub(start.elapsed());
-        // 0 is also a wait that a signal ended.
+        // `poll_in` also returns 0 when a signal interrupts it.
         if sys::poll_in(fd.as_raw_fd(), left) != 0 {
             return true;
         }
@@ -85,7 +86,7 @@ fn receive_welcome(fd: &OwnedFd) -> Result<(Welcome, Option<OwnedFd>), Status> {
         let message = recvmsg::<UnixAddr>(fd.as_raw_fd(), &mut parts, Some(&mut space), flags)?;
         for control in message.cmsgs()? {
             if let ControlMessageOwned::ScmRights(fds) = control {
-                // SAFETY: the kernel has just made these descriptors for us; nobody else owns them.
+                // SAFETY: the kernel has just created these descriptors, so they have no other owner.
                 memory = fds.into_iter().map(|fd| unsafe { OwnedFd::from_raw_fd(fd) }).fold(None, |_, fd| Some(fd));
             }
         }
@@ -107,7 +108,7 @@ fn retry<T>(mut call: impl FnMut() -> nix::Result<T>) -> nix::Result<T> {
     }
 }
 
-/// The errors of corosync's libraries for a failed connect: no daemon is `CS_ERR_LIBRARY`.
+/// Maps a failed connect to the error that corosync's libraries return. An absent daemon is `CS_ERR_LIBRARY`.
 fn error_code(error: Errno) -> Status {
     match io::Error::from(error).kind() {
         io::ErrorKind::WouldBlock => Status::TryAgain,

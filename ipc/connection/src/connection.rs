@@ -3,7 +3,7 @@
 //! Sending, synchronous calls and receiving are independent, and each has its own lock.
 //!
 //! After a fork, parent and child may use the connection alternately, as with corosync. So the positions and the call
-//! number are in shared memory, and a process trusts its private copies only while they agree.
+//! number are in shared memory, and a process trusts its private copies only while they match the shared ones.
 
 use std::io::IoSlice;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd, RawFd};
@@ -147,7 +147,7 @@ impl Connection {
         self.calls.call(&self.channel, &self.requests, Request::new(kind, 0, 0, arguments, &[])?)
     }
 
-    /// Calls a control service. An answer without a value is `None`.
+    /// Calls a control service, such as cmap, cfg or quorum. An answer without a value is `None`.
     pub fn ask(&self, service: Service, request: &ControlRequest) -> Result<Option<ControlAnswer>, Status> {
         match self.call(request.kind(), &fields(|writer| request.write_fields(writer)))? {
             (Status::Ok, body) if body.is_empty() => Ok(None),

@@ -16,7 +16,7 @@ use crate::{readiness, Connection};
 
 /// How often [`Mode::All`] continues because an event arrived just as it was about to end.
 const EXTENSIONS_MAX: u32 = 64;
-/// Longest wait for the daemon's backlog before a recheck; another thread may take the events meanwhile.
+/// Longest wait for the daemon's backlog before a recheck, because another thread may take the events meanwhile.
 const BACKLOG_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// How many events a dispatch call delivers, and whether it waits for them.
@@ -68,7 +68,7 @@ impl<E> Next<E> {
 /// }
 /// ```
 ///
-/// A copy would release the event early, so there is none:
+/// It is not `Clone`, because a clone could release the event early:
 ///
 /// ```compile_fail,E0277
 /// fn cloned<T: Clone>() {}
@@ -113,7 +113,8 @@ impl<'c> Dispatch<'c> {
     ///
     /// # Errors
     /// [`Status::Library`] if the connection has ended and all its events are delivered, or if the event is not an `E`.
-    /// [`Status::NoMemory`] if a large message was dropped. [`Status::TryAgain`] as [`Mode::OneNonblocking`] says.
+    /// [`Status::NoMemory`] if a large message was dropped. [`Status::TryAgain`] if [`Mode::OneNonblocking`] finds no
+    /// event.
     #[inline(always)]
     pub fn next_event<'e, E: Decode<'e>>(&'e mut self) -> Result<Next<E>, Status> {
         match self.next_record(|record| record)? {

@@ -1,4 +1,5 @@
-//! The client's end of the event ring buffer: claims records, releases them, and reports the freed space.
+//! The client's end of the event ring buffer: claims records while callbacks use them (see `claims.rs`), releases them,
+//! and reports the freed space to the daemon.
 
 use std::ptr::NonNull;
 use std::sync::atomic::Ordering;
@@ -87,7 +88,7 @@ impl EventQueue {
             };
             let Some(record) = record else {
                 match self.check_liveness(channel) {
-                    // The daemon has published more between that look and its hangup.
+                    // The daemon has published more between the check above and its hangup.
                     Err(_) if !self.is_empty(channel) => continue,
                     liveness => return liveness.map(|()| None),
                 }
@@ -113,7 +114,8 @@ impl EventQueue {
         }
     }
 
-    /// A client that sends between its dispatch calls polls the socket only when the coarse clock has moved.
+    /// Fails if the daemon is gone. To save system calls, a client that sends between its dispatch calls polls the
+    /// socket only once per tick of the coarse clock.
     #[inline]
     fn check_liveness(&mut self, channel: &Channel) -> Result<(), Status> {
         if channel.is_disconnected() {
@@ -137,7 +139,8 @@ impl EventQueue {
 
     #[inline(always)]
     fn report_progress(&mut self, channel: &Channel) {
-        // With a backlog every event is reported, or the daemon would take a slow reader for a stalled one.
+        // While the daemon has a backlog, publish after every event. Otherwise the daemon would mistake a slow reader
+        // for a stalled one.
         if self.claims.freed().abs_diff(self.published) >= PUBLISH_STEP || channel.has_backlog() {
             self.publish_head(channel);
         }
@@ -177,8 +180,8 @@ impl EventQueue {
         self.readiness.arm(channel, &mut self.consumer)
     }
 
-    /// Ends a dispatch call that has drained the queue; false if an event has arrived. Taking that event is cheaper than
-    /// having the daemon make the socket readable again.
+    /// Ends a dispatch call that has drained the queue; false if an event has arrived. Taking that event is cheaper
+    /// than having the daemon make the socket readable again.
     #[inline]
     pub fn try_finish(&mut self, channel: &Channel) -> bool {
         channel.activity.note_dispatcher();

@@ -1,8 +1,8 @@
 //! Locking in the child of a fork.
 //!
-//! A child has only the thread that forked. A lock that another thread held stays locked forever, and cannot be broken
-//! because its data may be inconsistent. So the process that created a connection waits for a lock without limit, and
-//! a child gives up after a timeout.
+//! A child has only the thread that called `fork`. A lock that another thread held stays locked forever, and cannot be
+//! broken because its data may be inconsistent. So the process that created a connection waits for a lock without
+//! limit, and a child gives up after a timeout.
 
 use std::time::Duration;
 

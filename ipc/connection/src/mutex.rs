@@ -1,6 +1,8 @@
-//! An error-checking mutex: locking it again from the same thread, as a signal handler might, fails and does not deadlock.
+//! An error-checking mutex: locking it again from the same thread, as a signal handler might, fails and does not
+//! deadlock.
 //!
-//! The lock word is the holder's thread id. With a separate field, a signal could arrive between the two writes.
+//! The lock word is the holder's thread id. If the holder were a separate field, a signal could arrive between the two
+//! writes.
 
 use std::cell::UnsafeCell;
 use std::marker::PhantomData;
@@ -16,7 +18,7 @@ use crate::sys;
 /// Attempts to lock, each after a longer spin, before sleeping.
 const ATTEMPTS: u32 = 30;
 /// Longest sleep before a recheck.
-const SLICE: Duration = Duration::from_millis(100);
+const MAX_SLEEP: Duration = Duration::from_millis(100);
 
 /// A mutex that knows its holder. [`crate::Connection::lock_checked`] locks it.
 #[derive(Default)]
@@ -67,7 +69,7 @@ impl<T> CheckedMutex<T> {
             return false;
         }
         // An unlock that misses this flag has already issued its store, which the loop below or, at worst, the check
-        // after one `SLICE` sees.
+        // after one `MAX_SLEEP` sees.
         self.contended.store(true, Ordering::SeqCst);
         for attempt in 0..ATTEMPTS {
             for _ in 0..attempt {
@@ -87,7 +89,7 @@ impl<T> CheckedMutex<T> {
             if deadline.is_some_and(|end| Instant::now() >= end) {
                 return false;
             }
-            futex_wait(&self.sleepers, 1, SLICE);
+            futex_wait(&self.sleepers, 1, MAX_SLEEP);
         }
     }
 }
@@ -114,14 +116,14 @@ impl<T> Deref for CheckedGuard<'_, T> {
     type Target = T;
 
     fn deref(&self) -> &T {
-        // SAFETY: this thread holds it.
+        // SAFETY: this thread holds the lock.
         unsafe { &*self.0.item.get() }
     }
 }
 
 impl<T> DerefMut for CheckedGuard<'_, T> {
     fn deref_mut(&mut self) -> &mut T {
-        // SAFETY: this thread holds it, by this value alone.
+        // SAFETY: this thread holds the lock, and the guard is borrowed exclusively.
         unsafe { &mut *self.0.item.get() }
     }
 }
@@ -159,16 +161,16 @@ mod tests {
     }
 
     #[test]
-    fn one_thread_at_a_time_has_it() {
+    fn only_one_thread_holds_the_lock() {
         let (mutex, creator) = (CheckedMutex::new(0), Creator::current());
         std::thread::scope(|scope| {
             for _ in 0..4 {
                 scope.spawn(|| {
                     for round in 0..20_000 {
-                        let mut held = mutex.lock(&creator).expect("this is no child");
+                        let mut held = mutex.lock(&creator).expect("the creating process waits without a timeout");
                         let before = *held;
                         if round % 1000 == 0 {
-                            // long enough for the others to fall asleep
+                            // Hold the lock long enough for the other threads to go to sleep.
                             std::thread::yield_now();
                         }
                         *held = before + 1;

@@ -2,6 +2,9 @@
 //!
 //! The daemon sends one byte for the first event after the client has armed the socket. The client reads that byte only
 //! when it has drained the ring buffer; it then arms the socket again and rechecks.
+//!
+//! "Armed" means that the client has set the `event_armed` flag in the control page. The daemon clears that flag before
+//! it sends the byte.
 
 use std::io::ErrorKind;
 use std::sync::atomic::Ordering;
@@ -17,7 +20,8 @@ const BYTE_ATTEMPTS: u32 = 40;
 const BYTE_SPINS: u32 = 8;
 /// Longest sleep for that byte before a recheck.
 const BYTE_TIMEOUT: Duration = Duration::from_millis(2);
-/// Consecutive round trips after which the client counts as playing ping-pong.
+/// Consecutive round trips after which the client counts as a ping-pong client: one that waits for an event after each
+/// message that it sends.
 const PING_PONG_ROUNDS: u32 = 4;
 
 pub struct Readiness {
@@ -34,7 +38,7 @@ enum Drained {
     Byte,
     /// The daemon found no event to notify of, and has armed the socket again.
     Rearmed,
-    /// The daemon does not run. Its byte will make the socket readable when it continues.
+    /// The daemon is stalled. Its byte will make the socket readable when it continues.
     Late,
     /// An event has arrived, or the connection has ended.
     Interrupted,
@@ -50,7 +54,7 @@ impl Readiness {
         self.byte_missing
     }
 
-    /// An armed socket is not readable, so a client that dispatches then has not waited for it.
+    /// An armed socket is not readable, so a client that dispatches while the socket is armed has not waited for it.
     #[inline]
     pub fn detect_polling(&mut self, channel: &Channel) {
         self.set_polling(channel, channel.control().event_armed().load(Ordering::Relaxed) != 0);
@@ -138,17 +142,20 @@ fn drain(channel: &Channel, consumer: &mut Consumer) -> Drained {
         match sys::receive_byte(channel.fd()) {
             Ok(0) => channel.set_disconnected(),
             Ok(_) => return Drained::Byte,
-            // The daemon has disarmed the socket and not yet sent the byte. Sleeping would cost more than the wait.
+            // The daemon has disarmed the socket and not yet sent the byte. Spin at first, because sleeping would take
+            // longer.
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
                 if channel.control().event_armed().load(Ordering::Acquire) != 0 {
                     return Drained::Rearmed;
                 }
-                // A requested byte can take long if the daemon is busy.
+                // A byte that the client has requested can take long if the daemon is busy, so do not delay a new
+                // event.
                 if !consumer.is_empty(channel.control().event_tail()) {
                     return Drained::Interrupted;
                 }
                 attempts += 1;
-                // A C program may block in a dispatch call when its socket is readable, so that waits here.
+                // Only a connection with a timeout gives up. A C client must keep waiting: a late byte would make its
+                // socket readable without an event, and its next dispatch call could then block.
                 if attempts > BYTE_ATTEMPTS + 1 && channel.timeout.is_some() {
                     return Drained::Late;
                 } else if attempts > BYTE_ATTEMPTS {

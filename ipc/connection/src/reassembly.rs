@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn adds_add_up() {
+    fn fragments_are_reassembled() {
         let mut message = PartialMessage::default();
         assert_eq!(message.add(Part::First, 5, b"ab"), Progress::Incomplete);
         assert_eq!(message.add(Part::Continued, 5, b"cd"), Progress::Incomplete);

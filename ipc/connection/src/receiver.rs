@@ -1,4 +1,4 @@
-//! A dispatch call that owns its connection and lasts as long.
+//! An endless dispatch call that owns its connection. `evensong-client` receives its events through it.
 
 use std::ptr::NonNull;
 use std::sync::Arc;
@@ -36,7 +36,8 @@ impl Receiver {
         &self.connection
     }
 
-    /// Releases the event that was taken last, and looks for the next. After `false`, wait for the descriptor.
+    /// Releases the event that was taken last, and returns whether there is another. After `false`, wait for the
+    /// descriptor.
     #[inline(always)]
     pub fn find(&mut self) -> Result<bool, Status> {
         if self.found.is_none() {

@@ -15,9 +15,10 @@ use crate::sys;
 const SPACE_TIMEOUT: Duration = Duration::from_micros(400);
 /// How often a sender checks that the daemon is alive.
 pub const LIVENESS_INTERVAL: Duration = Duration::from_millis(100);
-/// The part of the ring buffer that is reused while the daemon keeps up.
+/// While the daemon keeps up, only this first part of the ring buffer is used, so that it stays in the cache.
 const WARM: Return = Return::within(256 * 1024);
-/// How often a ping-pong client checks for the next event in memory, and then on the socket.
+/// How often a ping-pong client (one that waits for an event after each message) checks for the next event in memory,
+/// and then on the socket.
 const EVENT_SPINS: u32 = 200;
 const EVENT_POLLS: u32 = 40;
 
@@ -73,7 +74,7 @@ impl Writer {
 
 pub struct RequestQueue {
     writer: CheckedMutex<Writer>,
-    /// A synchronous call waits for space. Other senders stand back, or it might never get any.
+    /// A synchronous call waits for space. Other senders pause meanwhile, so that they do not starve it.
     call_waiting: AtomicBool,
 }
 
@@ -105,7 +106,8 @@ impl RequestQueue {
         is_sent.then_some(()).ok_or(Status::TryAgain)
     }
 
-    /// Takes the request apart so that the fast path need not store it.
+    /// The slow path of `send`. It takes the request's fields separately, so that the fast path need not store the
+    /// request in memory.
     #[cold]
     fn retry(
         &self,
@@ -164,7 +166,7 @@ impl RequestQueue {
 
     #[cold]
     fn reject_for_backlog(&self, channel: &Channel) -> Result<(), Status> {
-        // A dead daemon never clears the word.
+        // A dead daemon never clears `event_backlog`, so check that it is alive.
         self.writer.lock(&channel.creator).ok_or(Status::TryAgain)?.check_liveness(channel)?;
         Err(Status::TryAgain)
     }

@@ -1,7 +1,7 @@
 //! System calls that must not be cancellation points, one per function.
 //!
-//! libc's `send`, `recv`, `poll`, `close`, ... let pthread_cancel unwind out of them, which no
-//! Rust frame under a guard survives. The raw calls do not.
+//! `pthread_cancel` unwinds the stack out of libc's `send`, `recv`, `poll` and `close`. Such an unwind must not cross
+//! the Rust frames under a C entry point's panic guard. Raw system calls are not cancellation points.
 
 use std::ffi::{CStr, OsStr, OsString};
 use std::io;
@@ -10,7 +10,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
-/// A number that tells the running threads of a process apart, never 0. Cheap, and good in signal handlers.
+/// A non-zero number that identifies a running thread within its process. Cheap, and safe in signal handlers.
 #[inline]
 pub fn thread_id() -> usize {
     // SAFETY: takes no pointer; always succeeds.
@@ -23,16 +23,16 @@ pub fn cpu() -> u32 {
     u32::try_from(unsafe { libc::sched_getcpu() }).unwrap_or(u32::MAX - 1)
 }
 
-/// A socket whose closing is not a cancellation point: any call can hold the last reference.
+/// A socket whose closing is not a cancellation point: any library call may drop the last reference to the connection.
 pub struct Socket(RawFd);
 
 impl Socket {
-    /// Takes the descriptor over.
+    /// Takes ownership of the descriptor.
     pub fn new(fd: OwnedFd) -> Socket {
         Socket(fd.into_raw_fd())
     }
 
-    /// The descriptor, ours as long as `self` lives.
+    /// The descriptor, valid as long as `self` lives.
     pub fn fd(&self) -> RawFd {
         self.0
     }
@@ -40,7 +40,7 @@ impl Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // SAFETY: the descriptor is ours and nobody uses it after this.
+        // SAFETY: `self` owns the descriptor, which is not used after this.
         unsafe { libc::syscall(libc::SYS_close, self.0) };
     }
 }
@@ -55,7 +55,7 @@ fn check(result: libc::c_long) -> io::Result<usize> {
 /// Sends one byte without blocking and without SIGPIPE.
 pub fn send_byte(fd: RawFd, byte: u8) -> io::Result<()> {
     let flags = libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL;
-    // SAFETY: one byte of our stack is read.
+    // SAFETY: one byte on the stack is read.
     check(unsafe { libc::syscall(libc::SYS_sendto, fd, &raw const byte, 1usize, flags, 0usize, 0usize) })?;
     Ok(())
 }
@@ -63,7 +63,7 @@ pub fn send_byte(fd: RawFd, byte: u8) -> io::Result<()> {
 /// Receives one byte if there is one: `Ok(0)` is the end of the stream.
 pub fn receive_byte(fd: RawFd) -> io::Result<usize> {
     let mut byte = 0u8;
-    // SAFETY: at most one byte of our stack is written.
+    // SAFETY: at most one byte on the stack is written.
     check(unsafe { libc::syscall(libc::SYS_recvfrom, fd, &raw mut byte, 1usize, libc::MSG_DONTWAIT, 0usize, 0usize) })
 }
 
@@ -92,7 +92,7 @@ pub fn hung_up(fd: RawFd) -> bool {
 #[inline]
 pub fn coarse_now() -> Duration {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: writes to our stack.
+    // SAFETY: the call writes only to `time`.
     unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC_COARSE, &raw mut time) };
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }

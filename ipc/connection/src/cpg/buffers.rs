@@ -1,7 +1,7 @@
-//! Long-lived buffers in a connection's zero-copy area, which are known by their address.
+//! The buffers of `cpg_zcb_alloc`: long-lived blocks in a connection's zero-copy area, identified by their address.
 //!
-//! A fork shares them. Neither process can then tell when the other has finished with a buffer, so its memory is not
-//! reused for the life of the connection.
+//! After a fork, parent and child share them. Neither process can then tell when the other has finished with a buffer,
+//! so its memory is not reused for the life of the connection.
 
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};

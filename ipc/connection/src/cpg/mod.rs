@@ -50,7 +50,7 @@ fn call_until_accepted(connection: &Connection, kind: u16, arguments: &[u8]) -> 
             Status::Busy => std::thread::sleep(BUSY_PAUSE),
             error => return Err(error),
         }
-        // Each answer shows that the daemon runs, and a change of the ring may last longer than one call.
+        // Each answer shows that the daemon runs, so a slow membership change yields `CS_ERR_TRY_AGAIN`, not a timeout.
         deadline.check().map_err(|_| Status::TryAgain)?;
     }
 }

@@ -59,7 +59,8 @@ fn send_atomic<const WAITS: bool>(
     enqueue::<WAITS>(connection, Request { header, arguments: &[], message })
 }
 
-/// Copies a message into a zero-copy block, which the daemon returns with an event.
+/// Copies a message into a zero-copy block, and sends a request that names the block. A later event returns the block
+/// to the client.
 fn send_in_block<const WAITS: bool>(
     connection: &Connection,
     flags: u16,
