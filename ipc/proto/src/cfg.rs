@@ -6,7 +6,7 @@ use crate::ids::{LinkId, NodeId};
 use crate::{coded, coded_struct};
 
 coded! {
-    /// What a program asks.
+    /// A client's request.
     pub enum Request {
         /// corosync_cfg_local_get.
         0x0101 => LocalGet,
@@ -26,7 +26,7 @@ coded! {
         0x0105 => Kill {
             /// The node.
             node: NodeId,
-            /// For its log; any bytes but NUL.
+            /// The reason for that node's log; any bytes but NUL.
             reason: Vec<u8>,
         },
         /// corosync_cfg_try_shutdown.
@@ -36,7 +36,7 @@ coded! {
         },
         /// corosync_cfg_replyto_shutdown.
         0x0107 => ReplyShutdown {
-            /// Whether this program agrees.
+            /// Whether the client agrees to the shutdown.
             yes: bool,
         },
         /// corosync_cfg_trackstart.
@@ -50,75 +50,75 @@ coded! {
     }
 }
 
-/// Whether carrying out a request of this kind puts a message on the ring.
+/// Whether executing a request of this kind sends a message on the ring.
 pub fn goes_to_the_ring(kind: u16) -> bool {
     matches!(kind, 0x0105 | 0x0106 | 0x010a)
 }
 
 coded_struct! {
-    /// A link as `corosync_cfg_ring_status_get` tells it.
+    /// A link as `corosync_cfg_ring_status_get` reports it.
     pub struct LinkText {
-        /// Number and address of this node.
+        /// The link's number and this node's address on it.
         pub name: String,
-        /// `OK`, or a character for each node.
+        /// `OK`, or one status character for each node.
         pub status: String,
     }
 }
 
 coded_struct! {
-    /// A link to a node as `corosync_cfg_node_status_get` tells it.
+    /// A link to a node as `corosync_cfg_node_status_get` reports it.
     pub struct LinkStatus {
-        /// Which link.
+        /// The link number.
         pub number: LinkId,
         /// Whether it can be used.
         pub enabled: bool,
         /// Whether the other end answers.
         pub connected: bool,
-        /// Whether the other end told its address itself.
+        /// Whether the peer's address was learned from the peer instead of being configured.
         pub dynamic: bool,
-        /// Most bytes that go in one packet.
+        /// The MTU, in bytes.
         pub mtu: u32,
-        /// Where packets start from; where links are not told apart, the address of the node.
+        /// The source address. Except with knet, this is the address of the queried node.
         pub source: String,
-        /// Where they go.
+        /// The destination address; empty except with knet.
         pub destination: String,
     }
 }
 
 coded! {
-    /// What is answered.
+    /// The daemon's answer to a request.
     pub enum Answer {
-        /// To `LocalGet`.
+        /// Answers `LocalGet`.
         1 => Node {
             /// This node.
             node: NodeId,
         },
-        /// To `RingStatus`.
+        /// Answers `RingStatus`.
         2 => Links {
             /// The links.
             links: Vec<LinkText>,
         },
-        /// To `NodeStatus`.
+        /// Answers `NodeStatus`.
         3 => NodeStatus {
-            /// Whether it is a member.
+            /// Whether it is reachable: over a connected link with knet, and otherwise as a ring member.
             reachable: bool,
-            /// Versions of the transport's packets: the lowest and highest it knows, the one in use.
+            /// The transport's wire format versions: the lowest and highest supported, and the one in use.
             versions: Vec<u8>,
             /// Its links.
             links: Vec<LinkStatus>,
         },
-        /// To `Addresses`.
+        /// Answers `Addresses`.
         4 => Addresses {
-            /// One for each link that has one.
+            /// The node's address on each link that has one.
             addresses: Vec<IpAddr>,
         },
     }
 }
 
 coded! {
-    /// What a program is told.
+    /// An event for a client.
     pub enum Event {
-        /// corosync_cfg_shutdown_callback_t: may the node stop?
+        /// corosync_cfg_shutdown_callback_t: asks whether the node may shut down.
         0x0181 => ShutdownAsked {
             /// `COROSYNC_CFG_SHUTDOWN_FLAG_*`.
             flags: u32,

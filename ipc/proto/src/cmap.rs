@@ -3,7 +3,7 @@
 use crate::{coded, coded_struct, Value};
 
 coded! {
-    /// What a program asks of the map that its connection is for.
+    /// A client's request. It applies to the map that the connection has selected with `UseMap`.
     pub enum Request {
         /// cmap_set.
         0x0001 => Set {
@@ -26,36 +26,36 @@ coded! {
         0x0004 => Adjust {
             /// The key.
             key: String,
-            /// What is added.
+            /// The amount to add.
             step: i32,
         },
         /// cmap_iter_init.
         0x0005 => IterationStart {
-            /// What the keys begin with.
+            /// The key prefix.
             prefix: String,
         },
         /// cmap_iter_next.
         0x0006 => IterationNext {
-            /// Number that the start answered.
+            /// The id that `IterationStart` returned.
             iteration: u64,
         },
         /// cmap_iter_finalize.
         0x0007 => IterationEnd {
-            /// Number that the start answered.
+            /// The id that `IterationStart` returned.
             iteration: u64,
         },
         /// cmap_track_add.
         0x0008 => TrackAdd {
-            /// The key, or what the keys begin with; nothing: all keys.
+            /// The key or key prefix; empty for all keys.
             key: String,
-            /// Sum of `CMAP_TRACK_*`.
+            /// Bitwise OR of `CMAP_TRACK_*`.
             events: u32,
-            /// What the library calls it; comes back in events.
+            /// The library's id for this tracker, which the daemon returns in each event.
             mark: u64,
         },
         /// cmap_track_delete.
         0x0009 => TrackDelete {
-            /// What the library calls it.
+            /// The library's id for the tracker.
             mark: u64,
         },
         /// cmap_initialize_map.
@@ -63,24 +63,26 @@ coded! {
             /// 0: the configuration, 1: statistics.
             map: u32,
         },
-        /// Figures as programs of corosync 1 track them, on a connection for either map.
+        /// Tracks statistics by prefix for confdb clients of corosync 1, whichever map the connection has selected.
         0x000b => TrackFigures {
-            /// What the keys begin with.
+            /// The key prefix.
             prefix: String,
-            /// Whether their values are wanted too: they are read now and then.
+            /// Whether the daemon should also poll the statistics periodically, to report changed values.
             values: bool,
-            /// What the library calls it; comes back in events.
+            /// The library's id for this tracker, which the daemon returns in each event.
             mark: u64,
         },
-        /// As many further keys of an iteration as fit into a reply. Only a daemon with [`BULK_KEY`] knows this.
+        /// Fetches as many further keys of an iteration as fit into a reply. Only a daemon that has [`BULK_KEY`]
+        /// supports this request.
         0x000c => IterationBulk {
-            /// Number that the start answered.
+            /// The id that `IterationStart` returned.
             iteration: u64,
         },
     }
 }
 
-/// A key of the statistics map. An earlier daemon lacks it, and would close the connection for `IterationBulk`.
+/// A statistics key that advertises `IterationBulk`. An older daemon lacks the key, and would close the connection on
+/// that request.
 pub const BULK_KEY: &str = "stats.api.bulk_iteration";
 
 coded_struct! {
@@ -94,26 +96,26 @@ coded_struct! {
 }
 
 coded! {
-    /// What is answered.
+    /// The daemon's answer to a request.
     pub enum Answer {
-        /// To `Get`; to `Adjust`, what it is then.
+        /// Answers `Get`, and `Adjust` with the new value.
         1 => Value {
             /// The value.
             value: Value,
         },
-        /// To `IterationStart`.
+        /// Answers `IterationStart`.
         2 => Iteration {
-            /// Its number.
+            /// The iteration's id.
             iteration: u64,
         },
-        /// To `IterationNext`.
+        /// Answers `IterationNext`.
         3 => Item {
             /// The key.
             key: String,
             /// Its value.
             value: Value,
         },
-        /// To `IterationBulk`.
+        /// Answers `IterationBulk`.
         4 => Items {
             /// The keys; none at the end of the iteration.
             entries: Vec<Entry>,
@@ -122,19 +124,19 @@ coded! {
 }
 
 coded! {
-    /// What a program is told.
+    /// An event for a client.
     pub enum Event {
         /// A tracked key has changed.
         0x0081 => Changed {
-            /// What the library calls the tracking.
+            /// The library's id for the tracker.
             mark: u64,
             /// One of `CMAP_TRACK_ADD` (4), `CMAP_TRACK_MODIFY` (2), `CMAP_TRACK_DELETE` (1).
             event: u32,
             /// The key.
             key: String,
-            /// Its value before, if it was there.
+            /// The old value; `None` if the key was added.
             old: Option<Value>,
-            /// Its value now, if it is there.
+            /// The new value; `None` if the key was deleted.
             new: Option<Value>,
         },
     }

@@ -1,19 +1,18 @@
-//! Codecs for what is not on the message path: cmap, cfg, quorum and votequorum.
+//! Codecs for the control services, such as cmap, cfg, quorum and votequorum.
 //!
-//! Their requests, answers and events are plain enums, declared once with `coded!`: a number for
-//! each variant, and its fields, which are written one behind the other without padding. The
-//! declaration is the layout. Lists and text start with a count of 32 bits. A later version may
-//! add variants; a variant that changes gets a new number.
+//! Their requests, answers and events are plain enums, declared once with `coded!`: a number for each variant, and its
+//! fields, which are written consecutively without padding. The declaration is the layout. Lists and text start with a
+//! count of 32 bits. A later version may add variants; a variant that changes gets a new number.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::cursor::{DecodeError, Fault, Reader, Writer};
 use crate::ids::{LinkId, NodeId, RingId};
 
-/// Most items of a list, most bytes of a text.
+/// The maximum number of items in a list, and of bytes in a string.
 const ITEMS_MAX: usize = 1 << 20;
 
-/// Something that can be a field.
+/// A type that can be encoded as a field.
 pub trait Field: Sized {
     /// Appends it.
     fn write(&self, writer: &mut Writer<'_>);
@@ -21,7 +20,7 @@ pub trait Field: Sized {
     fn read(reader: &mut Reader<'_>, field: &'static str) -> Result<Self, DecodeError>;
 }
 
-/// One of several variants, each with a number.
+/// An enum whose variants have numbers.
 pub trait Coded: Sized {
     /// Number of the variant.
     fn kind(&self) -> u16;
@@ -82,7 +81,7 @@ impl<T: Field> Field for Vec<T> {
     }
 
     fn read(reader: &mut Reader<'_>, field: &'static str) -> Result<Self, DecodeError> {
-        // Every item has a byte at least, so the count is no larger than what is there.
+        // Every item takes at least one byte, so the count cannot exceed the remaining bytes.
         let count = reader.count(1, ITEMS_MAX, field)?;
         (0..count).map(|_| T::read(reader, field)).collect()
     }

@@ -1,4 +1,4 @@
-//! What the libraries of cmap, cfg, quorum and votequorum say to the daemon, and hear from it.
+//! Requests, answers and events of the control services: all services except cpg and evs.
 //!
 //! All their requests are synchronous. The number of a request or an event is the kind of its
 //! record, whose high byte is the service's number; the answer to a request starts with its own
@@ -12,7 +12,7 @@ use super::layout::{Service, KIND_JUMP};
 use super::{cfg, cmap, pload, quorum, saf, votequorum};
 use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
-/// Most bytes of a request's fields: a key and the largest value, with room to spare.
+/// The maximum size of a request's fields, in bytes. It is well above a key plus the largest value.
 pub const ARGUMENTS_MAX: u32 = 32 * 1024;
 
 /// Declares an enum with one variant for each service.
@@ -56,7 +56,7 @@ macro_rules! by_service {
                 }
             }
 
-            /// Reads the fields of what has this number.
+            /// Decodes the fields of the variant with this `kind`.
             pub fn read_fields(service: Service, kind: u16, reader: &mut Reader<'_>) -> Result<$name, DecodeError> {
                 let bad = reader.error("kind", Fault::Value);
                 let part = match service {
@@ -78,7 +78,7 @@ by_service!(
     Saf in saf, #[cfg(feature = "test-service")] Counter in counter
 );
 by_service!(
-    /// The answer to a request that was successful and asked for something.
+    /// The answer to a successful request that returns data.
     ControlAnswer of Answer: Cmap in cmap, Cfg in cfg, Quorum in quorum, Votequorum in votequorum,
     Saf in saf, #[cfg(feature = "test-service")] Counter in counter
 );
@@ -87,10 +87,10 @@ by_service!(
     ControlEvent of Event: Cmap in cmap, Cfg in cfg, Quorum in quorum, Votequorum in votequorum, Saf in saf
 );
 
-/// The service that requests and events of this kind belong to, if it is one of these.
+/// The control service that requests and events of this kind belong to, if any.
 pub fn service(kind: u16) -> Option<Service> {
     let service = Service::from_number(u32::from(kind >> 8))?;
-    // Nothing has the number 0 of cmap: that is the kind of a filler record.
+    // Kind 0 would belong to cmap (service 0), but it marks a filler record.
     (!matches!(service, Service::Cpg | Service::Evs) && kind != KIND_JUMP).then_some(service)
 }
 
@@ -127,7 +127,7 @@ impl ControlEvent {
     }
 }
 
-/// The fields of something, as they stand in a record.
+/// Returns the bytes that `write` encodes, in host byte order.
 pub fn fields(write: impl FnOnce(&mut Writer<'_>)) -> Vec<u8> {
     let mut out = Vec::new();
     write(&mut Writer::new(&mut out, Order::NATIVE));
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_come_back_as_they_were_and_no_prefix_does() {
+    fn requests_round_trip_and_truncated_ones_are_rejected() {
         for request in requests() {
             let bytes = fields(|writer| request.write_fields(writer));
             assert_eq!(service(request.kind()), Some(request.service()));
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_say_which_they_are() {
+    fn an_answer_decodes_only_for_its_own_service() {
         let answer = ControlAnswer::from(cmap::Answer::Value { value: Value::text("udpu") });
         let body = fields(|writer| {
             writer.u16(answer.kind());

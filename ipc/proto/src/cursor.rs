@@ -1,8 +1,8 @@
 //! Reading and writing fixed-width fields with every bound checked.
 //!
-//! The reader never panics and never trusts a count: whoever takes a list asks for its bytes
-//! first and allocates after. The writer appends to a vector and cannot fail. Both know the byte
-//! order, because on the ring every sender uses its own and receivers convert.
+//! The reader never panics and never trusts a count: it checks that a list's bytes are present before the caller
+//! allocates. The writer appends to a vector and cannot fail. Both know the byte order, because on the ring every
+//! sender uses its own and receivers convert.
 
 /// Byte order of a sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,13 +36,13 @@ impl Order {
     }
 }
 
-/// Why bytes could not be decoded. No state has changed; whoever sent the bytes is to blame.
+/// Why bytes could not be decoded. The sender is at fault, and no state has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field} at byte {offset} {fault}")]
 pub struct DecodeError {
     /// Name of the field.
     pub field: &'static str,
-    /// Where it starts, in bytes from the start of what was decoded.
+    /// Where it starts, in bytes from the start of the input.
     pub offset: u32,
     /// What is wrong with it.
     pub fault: Fault,
@@ -51,16 +51,16 @@ pub struct DecodeError {
 /// What is wrong with a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// The bytes end before it does.
+    /// The input ends inside the field.
     #[error("is truncated")]
     Short,
     /// Its value is not one of those allowed.
     #[error("has an invalid value")]
     Value,
-    /// It counts more than the limit.
+    /// It is a count above the limit.
     #[error("exceeds the limit")]
     TooMany,
-    /// Bytes are left over behind it.
+    /// Unexpected bytes follow it.
     #[error("is followed by unexpected bytes")]
     Trailing,
 }
@@ -136,14 +136,14 @@ impl<'a> Reader<'a> {
         Ok(if self.order == Order::Little { u64::from_le_bytes(bytes) } else { u64::from_be_bytes(bytes) })
     }
 
-    /// Steps over `len` bytes of no meaning.
+    /// Skips `len` bytes of padding.
     #[inline]
     pub fn skip(&mut self, len: usize, field: &'static str) -> Result<(), DecodeError> {
         self.take(len, field).map(|_| ())
     }
 
-    /// A 32-bit count of items of `size` bytes each that follow at once: checked against `limit`
-    /// and against the bytes left, so that the caller may allocate.
+    /// Reads the 32-bit count of a list whose items of `size` bytes follow directly. The count is checked against
+    /// `limit` and against the remaining bytes, so the caller may allocate for it.
     pub fn count(&mut self, size: usize, limit: usize, field: &'static str) -> Result<usize, DecodeError> {
         let start = self.clone();
         let count = self.u32(field)? as usize;
@@ -156,7 +156,7 @@ impl<'a> Reader<'a> {
         Ok(count)
     }
 
-    /// Demands that everything was read.
+    /// Fails if any bytes are unread.
     pub fn finish(&self, field: &'static str) -> Result<(), DecodeError> {
         if self.left() == 0 {
             Ok(())
@@ -217,8 +217,7 @@ impl<'a> Writer<'a> {
         self.out.resize(self.out.len() + len, 0);
     }
 
-    /// Appends the number of items of a list; a list longer than a 32-bit number can say does
-    /// not fit into any message.
+    /// Appends the length of a list as 32 bits. Panics on overflow, which no list that fits into a message can cause.
     pub fn count(&mut self, len: usize) {
         self.u32(u32::try_from(len).expect("lists of messages are bounded"));
     }
@@ -259,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn short_bytes_name_the_field() {
+    fn a_truncation_error_names_the_field() {
         let mut reader = Reader::new(&[1, 2, 3], Order::Big);
         assert_eq!(reader.u16("first"), Ok(0x0102));
         assert_eq!(reader.u32("second"), Err(DecodeError { field: "second", offset: 2, fault: Fault::Short }));

@@ -1,17 +1,23 @@
-//! Events: what the daemon writes into the event ring, and what client libraries dispatch.
+//! The cpg and evs events that the daemon writes into a client's event ring buffer.
+//!
+//! The columns are the fields of the [`RecordHeader`], and the record's body. In names, "lent" and "loan" refer to a
+//! message in the client's zero-copy area: only its offset and length pass through the ring buffer.
 //!
 //! | kind | flags | a | b | body |
 //! |---|---|---|---|---|
 //! | `CPG_DELIVER` | | node | pid | message |
-//! | the same, lent | [`LENT`] | node | pid | offset u32 in the memory that the client lends, length u32 |
-//! | `LOAN_BACK` | | offset | length | nothing: the message was copied, its memory is free again |
-//! | `CPG_PARTIAL_DELIVER` | part | node | pid | prefix (16 bytes: total length u32, zeros), piece |
+//! | the same, zero-copy | [`LENT`] | node | pid | offset u32 in the zero-copy area, length u32 |
+//! | `LOAN_BACK` | | offset | length | empty; the daemon has copied the message, so the client may free the block |
+//! | `CPG_PARTIAL_DELIVER` | part | node | pid | prefix (16 bytes: total length u32, zeros), fragment |
 //! | `CPG_CONFCHG` | | | | name; counts of members, left, joined u32 each; the lists (node, pid, reason) |
-//! | `CPG_TOTEM_CONFCHG`, `EVS_CONFCHG` | | | | transitional u32, representative u32, ring seq u64, counts of members, left, joined, 0 u32 each; the lists (node) |
+//! | `CPG_TOTEM_CONFCHG`, `EVS_CONFCHG` | | | | see below |
 //! | `EVS_DELIVER` | | node | | message |
 //!
-//! A cpg handle is in one group at a time, so deliveries do not repeat its name: it is that of
-//! the configuration change consumed last.
+//! The body of a ring's configuration change is: transitional u32, representative u32, ring sequence number u64, the
+//! counts of members, left and joined (u32 each), 0 u32, and then the three lists of node ids.
+//!
+//! A cpg handle is in one group at a time, so deliveries do not repeat its name. The library takes the name from the
+//! last configuration change that it dispatched.
 
 use super::fields;
 use super::layout::RecordHeader;
@@ -31,9 +37,9 @@ pub mod kind {
     pub const EVS_CONFCHG: u16 = 0x1482;
 }
 
-/// Most members that a list of processes shows (`CPG_MEMBERS_MAX`).
+/// The maximum length of a member list (`CPG_MEMBERS_MAX`).
 pub const CPG_MEMBERS_MAX: usize = 128;
-/// Bytes before the piece in the body of `CPG_PARTIAL_DELIVER`.
+/// Bytes before the fragment in the body of `CPG_PARTIAL_DELIVER`.
 pub const PARTIAL_PREFIX: usize = 16;
 
 /// Header of a `CPG_DELIVER` record.
@@ -41,24 +47,23 @@ pub fn cpg_deliver(node: NodeId, pid: u32, len: u32) -> RecordHeader {
     RecordHeader { len, kind: kind::CPG_DELIVER, flags: 0, a: node.0, b: pid }
 }
 
-/// Flag of a `CPG_DELIVER` whose message the client itself has lent.
+/// Flag of a `CPG_DELIVER` whose message is the client's own, still in its zero-copy area.
 pub const LENT: u16 = 0x100;
 
-/// Bytes of the body of such an event: where the message lies.
+/// The body size of such an event, which holds the message's offset and length.
 pub const PLACE: usize = 8;
 
-/// Whether the message of an event lies in the memory that the client lends.
+/// Whether the message of an event is in the client's zero-copy area.
 pub fn is_lent(header: &RecordHeader) -> bool {
     header.kind == kind::CPG_DELIVER && header.flags & LENT != 0
 }
 
-/// Where a lent message lies: offset and length.
+/// Decodes the offset and length of a zero-copy message.
 pub fn place([at0, at1, at2, at3, len0, len1, len2, len3]: [u8; PLACE]) -> (u32, u32) {
     (u32::from_ne_bytes([at0, at1, at2, at3]), u32::from_ne_bytes([len0, len1, len2, len3]))
 }
 
-/// Header and body of a `CPG_DELIVER` record for a message of the client's own, as it lies in the memory
-/// that it lends.
+/// Header and body of a `CPG_DELIVER` record that refers to the client's own message in its zero-copy area.
 pub fn cpg_deliver_lent(node: NodeId, pid: u32, at: u32, len: u32) -> (RecordHeader, [u8; PLACE]) {
     let mut body = [0; PLACE];
     body[..4].copy_from_slice(&at.to_ne_bytes());
@@ -66,12 +71,12 @@ pub fn cpg_deliver_lent(node: NodeId, pid: u32, at: u32, len: u32) -> (RecordHea
     (RecordHeader { len: PLACE as u32, kind: kind::CPG_DELIVER, flags: LENT, a: node.0, b: pid }, body)
 }
 
-/// Header of a `LOAN_BACK` record.
+/// Header of a `LOAN_BACK` record, which returns a zero-copy block to the client.
 pub fn loan_back(at: u32, len: u32) -> RecordHeader {
     RecordHeader { len: 0, kind: kind::LOAN_BACK, flags: 0, a: at, b: len }
 }
 
-/// Header of a `CPG_PARTIAL_DELIVER` record with a piece of `len` bytes.
+/// Header of a `CPG_PARTIAL_DELIVER` record with a fragment of `len` bytes.
 pub fn cpg_partial_deliver(node: NodeId, pid: u32, part: Part, len: u32) -> RecordHeader {
     let flags = u16::from(part as u8);
     RecordHeader { len: len + PARTIAL_PREFIX as u32, kind: kind::CPG_PARTIAL_DELIVER, flags, a: node.0, b: pid }
@@ -82,15 +87,15 @@ pub fn evs_deliver(node: NodeId, len: u32) -> RecordHeader {
     RecordHeader { len, kind: kind::EVS_DELIVER, flags: 0, a: node.0, b: 0 }
 }
 
-/// The bytes before the piece of a partial delivery.
+/// The bytes before the fragment of a partial delivery.
 pub fn partial_prefix(total: u32) -> [u8; PARTIAL_PREFIX] {
     let mut out = [0; PARTIAL_PREFIX];
     out[..4].copy_from_slice(&total.to_ne_bytes());
     out
 }
 
-/// Reads the length of the whole message out of the body of a partial delivery, and which
-/// piece it is out of the record's flags.
+/// Decodes a partial delivery: the kind of fragment from the record's flags, and the total message length from its
+/// body.
 pub fn decode_partial(flags: u16, body: &[u8]) -> Result<(Part, u32), DecodeError> {
     let mut reader = Reader::new(body, Order::NATIVE);
     let part = super::request::part(flags).ok_or(reader.error("part", Fault::Value))?;

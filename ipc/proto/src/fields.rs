@@ -34,7 +34,7 @@ pub(super) fn write_members(writer: &mut Writer<'_>, members: &[CpgMember]) {
     }
 }
 
-/// Reads `count` members; their bytes must be checked to be there by the list itself.
+/// Reads `count` members. Their bytes are checked to be present before anything is allocated.
 pub(super) fn read_members(reader: &mut Reader<'_>, count: usize) -> Result<Vec<CpgMember>, DecodeError> {
     let bytes = reader.take(count.saturating_mul(MEMBER_SIZE), "members")?;
     let word = |at: &[u8]| u32::from_ne_bytes([at[0], at[1], at[2], at[3]]);
@@ -55,7 +55,7 @@ pub(super) fn read_nodes(reader: &mut Reader<'_>, count: usize) -> Result<Vec<No
     Ok(bytes.chunks_exact(4).map(|at| NodeId(u32::from_ne_bytes([at[0], at[1], at[2], at[3]]))).collect())
 }
 
-/// Reads a count that its list does not follow at once.
+/// Reads the count of a list that comes later in the record, so only `limit` can be checked.
 pub(super) fn read_count(reader: &mut Reader<'_>, limit: usize, field: &'static str) -> Result<usize, DecodeError> {
     reader.count(0, limit, field)
 }

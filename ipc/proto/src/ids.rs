@@ -1,4 +1,4 @@
-//! Identities: nodes, rings, links, local clients, groups.
+//! Identifiers of nodes, rings, links, local clients, groups.
 
 /// Maximum number of nodes in a ring (corosync's `PROCESSOR_COUNT_MAX`).
 pub const NODES_MAX: usize = 384;
@@ -8,8 +8,8 @@ pub const NODES_MAX: usize = 384;
 #[repr(transparent)]
 pub struct NodeId(pub u32);
 
-/// Identity of one membership epoch: the representative (lowest node id) and an ever-growing
-/// number, 4 apart between rings as in the original.
+/// Identity of one membership epoch: the representative (lowest node id) and a ring sequence number, which grows in
+/// steps of 4 as in corosync.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RingId {
     /// Node id of the representative.
@@ -30,8 +30,8 @@ pub struct LinkId(pub u8);
 /// Longest name of a process group, in bytes (`CPG_MAX_NAME_LENGTH`).
 pub const GROUP_NAME_MAX: usize = 128;
 
-/// Name of a process group: a length and that many bytes, not text, not NUL-ended.
-/// Bytes beyond the length do not take part in comparisons.
+/// Name of a process group: a length and that many bytes, not text, not NUL-terminated. Bytes beyond the length do not
+/// take part in comparisons.
 #[derive(Clone, Copy)]
 pub struct GroupName {
     len: u8,
@@ -82,6 +82,6 @@ impl std::fmt::Debug for GroupName {
     }
 }
 
-/// Key of an evs group: 32 bytes, compared as such.
+/// Key of an evs group: 32 bytes, all of which are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EvsGroup(pub [u8; 32]);

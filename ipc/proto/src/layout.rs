@@ -1,38 +1,38 @@
-//! Shape of the memory that a client and the daemon share, and of the socket handshake.
+//! Layout of the memory that a client and the daemon share, and of the socket handshake.
 //!
-//! Everything is little pieces of fixed width at fixed offsets, the same for 32-bit and 64-bit
-//! programs, in host byte order (both ends run on one machine). The memory is one sealed
-//! memfd: a control page, the request ring, the event ring, the reply area, and memory that the
-//! client lends for large messages of its own.
+//! All fields have fixed widths and offsets, the same for 32-bit and 64-bit clients, in host byte order (both ends run
+//! on one machine). The memory is one sealed memfd: a control page, the request ring buffer, the event ring buffer, the
+//! reply area, and the zero-copy area for the client's own large messages. Names with "loan" refer to that last area.
+//! The control page has these 32-bit words:
 //!
 //! | offset | written by | word |
 //! |---|---|---|
 //! | 0 | daemon, once | magic, version, then offsets and sizes of the three areas |
-//! | 64 | client | request ring: tail |
-//! | 128 | daemon | request ring: head |
-//! | 192 | both | request ring: 1 = the daemon does not look, ring the socket |
-//! | 256 | both | request ring: 1 = a client thread waits for room (futex on the head) |
-//! | 320 | daemon | event ring: tail |
-//! | 384 | client | event ring: head |
-//! | 448 | both | event ring: 1 = the descriptor is quiet, ring it when something is due |
-//! | 512 | daemon | reply: number of the request answered last (futex) |
+//! | 64 | client | requests: tail |
+//! | 128 | daemon | requests: head |
+//! | 192 | both | requests: 1 = the daemon is not polling, so the client must wake it through the socket |
+//! | 256 | both | requests: 1 = a client thread waits for free space (futex on the head) |
+//! | 320 | daemon | events: tail |
+//! | 384 | client | events: head |
+//! | 448 | both | events: 1 = the socket is empty, so the daemon must send a byte for the next event |
+//! | 512 | daemon | reply: sequence number of the last answered request (futex) |
 //! | 576 | client | reply: 1 = a client thread sleeps on the word above |
-//! | 580 | client | number of the synchronous request begun last; the daemon does not look |
-//! | 584 | client | 1 = a thread waits in a call, and may be the only one that could read |
-//! | 640 | daemon | flow control state: 1 = senders of the group are held back |
+//! | 580 | client | sequence number of the last synchronous request; the daemon does not read it |
+//! | 584 | client | 1 = a thread waits in a call, and may be the only one that dispatches |
+//! | 640 | daemon | flow control state: 1 = senders of the group are blocked |
 //! | 704 | daemon | 1 = connection closed by the daemon, see the log |
-//! | 768 | both | event ring: 1 = the daemon waits for room, ring it when half is free |
-//! | 832 | client | processor on which it rang last, plus one; 0: not said |
-//! | 836 | client | 1 while another thread reads than the one that last had no room to send |
-//! | 896 | daemon | request ring: how much of it the client should use, in bytes; 0: all |
-//! | 960 | client | event ring: 1 = the program dispatches without being told that something is due |
-//! | 1024 | daemon | event ring: 1 = more is due, and follows when there is room; 2 = so much that the program has to read before it sends |
-//! | 1088 | daemon | loans: 1 = the client gets its own messages back as they lie there |
-//! | 1092 | daemon | smallest message that the client should offer in place; 0 (always in 0.1.0): none |
-//! | 1152 | client | loans: which units are in use, a bit for each, several words |
-//! | 1216 | client | loans: number that changes when half are free (futex) |
-//! | 1220 | client | loans: 1 = a client thread waits for that |
-//! | 1280 | both | state of the offer (futex) |
+//! | 768 | both | events: 1 = the daemon waits for free space, so the client must wake it when half is free |
+//! | 832 | client | CPU from which the client last woke the daemon, plus one; 0: unknown |
+//! | 836 | client | reserved: clients of 0.1.0 write a scheduling hint here |
+//! | 896 | daemon | requests: the quota, in bytes of the ring buffer that the client should use; 0: all |
+//! | 960 | client | events: 1 = the client dispatches without waiting for the socket |
+//! | 1024 | daemon | events: 1 = the daemon has a backlog; 2 = the client must read before it sends |
+//! | 1088 | daemon | zero-copy: 1 = the daemon delivers the client's own messages by reference |
+//! | 1092 | daemon | smallest message that the client should offer for reading in place; 0 (always in 0.1.0): none |
+//! | 1152 | client | zero-copy: bitmap of the allocated units (several words) |
+//! | 1216 | client | zero-copy: a counter that changes when half of the units are free (futex) |
+//! | 1220 | client | zero-copy: 1 = a client thread sleeps on the word above |
+//! | 1280 | both | state of the offer (futex); see `ipc/shm/src/offer.rs` |
 //! | 1284 | both | 1 = a client thread sleeps on the word above |
 
 /// First word of a handshake and of the control page ("evs1").
@@ -49,7 +49,7 @@ pub const DEFAULT_RUN_DIR: &str = "/run/evensong";
 
 /// Size of the control page in bytes.
 pub const CONTROL_SIZE: u32 = 4096;
-/// Offsets of the control words, see the table in the module's head.
+/// Offsets of the control words, see the table at the top of `layout.rs`.
 #[allow(missing_docs)]
 pub mod offset {
     pub const MAGIC: usize = 0;
@@ -89,25 +89,25 @@ pub mod offset {
     pub const OFFER_WAITING: usize = 1284;
 }
 
-/// Largest message that travels unfragmented, in bytes: what `cpg_max_atomic_msgsize_get`
-/// of the original answers (1 MiB less 1024).
+/// Largest message that travels unfragmented, in bytes: the value of corosync's `cpg_max_atomic_msgsize_get` (1 MiB
+/// less 1024).
 pub const MAX_ATOMIC: u32 = 1024 * 1024 - 1024;
-/// Largest body of one request or event record, in bytes: an atomic message with room for
-/// the longest header of a service (evs group lists).
+/// Largest body of one request or event record, in bytes: an unfragmented message plus the longest header of a service
+/// (evs group lists).
 pub const MAX_BODY: u32 = 1024 * 1024 + 16 * 1024;
-/// Default size of the request ring and of the event ring, each, in bytes.
+/// Default size of each of the two ring buffers, in bytes.
 pub const DEFAULT_RING: u32 = 8 * 1024 * 1024;
-/// Bytes of a small unit of the memory that a client lends; a message takes whole ones.
+/// Bytes of a small allocation unit in the zero-copy area. A message occupies whole units.
 pub const LOAN_SMALL: u32 = 8 * 1024;
-/// Words with a bit for each of them.
+/// 32-bit words in the bitmap of the small units.
 pub const LOAN_SMALL_WORDS: u32 = 4;
-/// Bytes of a large unit, behind the small ones.
+/// Bytes of a large allocation unit. The large units follow the small ones.
 pub const LOAN_LARGE: u32 = 64 * 1024;
-/// Words with a bit for each of them.
+/// 32-bit words in the bitmap of the large units.
 pub const LOAN_LARGE_WORDS: u32 = 2;
-/// Bytes of all units together.
+/// Size of the zero-copy area in bytes.
 pub const LOANS_SIZE: u32 = (LOAN_SMALL * LOAN_SMALL_WORDS + LOAN_LARGE * LOAN_LARGE_WORDS) * 32;
-/// Least bytes of a message that is lent: smaller ones are copied as fast.
+/// Smallest message that is sent through the zero-copy area, in bytes. Copying a smaller one is just as fast.
 pub const LOAN_LEAST: u32 = 4 * 1024;
 
 /// Size of the reply area in bytes.
@@ -116,7 +116,7 @@ pub const REPLY_SIZE: u32 = 64 * 1024;
 /// Bytes of a record header; records start at multiples of this.
 pub const RECORD_HEADER: u32 = 16;
 
-/// Header of a record in the request ring or the event ring.
+/// Header of a record in either ring buffer.
 ///
 /// | offset | width | field |
 /// |---|---|---|
@@ -129,7 +129,7 @@ pub const RECORD_HEADER: u32 = 16;
 pub struct RecordHeader {
     /// Body length in bytes, without padding.
     pub len: u32,
-    /// What the record is.
+    /// The type of request or event.
     pub kind: u16,
     /// Kind-specific flags.
     pub flags: u16,
@@ -140,7 +140,7 @@ pub struct RecordHeader {
 }
 
 impl RecordHeader {
-    /// The header as it stands in memory.
+    /// Encodes the header.
     #[inline]
     pub fn to_bytes(self) -> [u8; RECORD_HEADER as usize] {
         let mut out = [0; RECORD_HEADER as usize];
@@ -161,7 +161,7 @@ impl RecordHeader {
     }
 }
 
-/// Kind of the filler record that sends the reader back to the start of a ring.
+/// Kind of the filler record that sends the reader back to the start of a ring buffer.
 pub const KIND_JUMP: u16 = 0;
 
 /// First message on the socket, client to daemon.
@@ -180,9 +180,9 @@ pub struct Hello {
     pub version_min: u32,
     /// Highest version the client speaks.
     pub version_max: u32,
-    /// Number of the service wanted; unknown numbers are for the daemon to refuse.
+    /// Number of the requested service. The daemon rejects an unknown number.
     pub service: u32,
-    /// The client's own idea of its process id.
+    /// The client's process id in its own pid namespace.
     pub pid: u32,
 }
 
@@ -200,7 +200,7 @@ impl Hello {
         out
     }
 
-    /// Reads the message; `None` when the magic is not ours.
+    /// Reads the message; `None` when the magic is wrong.
     #[inline]
     pub fn from_bytes(bytes: &[u8; HELLO_SIZE]) -> Option<Hello> {
         let word = |n: usize| u32::from_ne_bytes([bytes[n * 4], bytes[n * 4 + 1], bytes[n * 4 + 2], bytes[n * 4 + 3]]);
@@ -216,15 +216,15 @@ impl Hello {
 /// | 4 | 4 | version chosen |
 /// | 8 | 4 | status, a `cs_error_t` value, 1 = OK |
 /// | 12 | 4 | size of the shared memory |
-/// | 16 | 4 | offset of the request ring |
+/// | 16 | 4 | offset of the request ring buffer |
 /// | 20 | 4 | its size |
-/// | 24 | 4 | offset of the event ring |
+/// | 24 | 4 | offset of the event ring buffer |
 /// | 28 | 4 | its size |
 /// | 32 | 4 | offset of the reply area |
 /// | 36 | 4 | its size |
 /// | 40 | 4 | largest atomic message |
-/// | 44 | 4 | offset of the memory that the client lends |
-/// | 48 | 4 | its size; 0 from a daemon that knows of none |
+/// | 44 | 4 | offset of the zero-copy area |
+/// | 48 | 4 | its size; 0 if there is none |
 /// | 52 | 12 | zero |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
@@ -265,13 +265,13 @@ impl Welcome {
         }
     }
 
-    /// Acceptance, with the layout that `ring` bytes for each ring give.
+    /// Accepts a client, with a layout in which each ring buffer has `ring` bytes.
     pub fn accept(ring: u32) -> Welcome {
         let request_offset = CONTROL_SIZE;
         let event_offset = request_offset + ring;
         let reply_offset = event_offset + ring;
         let loan_offset = reply_offset + REPLY_SIZE;
-        // A small ring says that memory is short.
+        // Small ring buffers indicate that memory is scarce, so the zero-copy area is left out.
         let loan_size = if ring >= LOANS_SIZE { LOANS_SIZE } else { 0 };
         Welcome {
             version: VERSION,
@@ -325,7 +325,7 @@ impl Welcome {
         out
     }
 
-    /// Reads the message; `None` when the magic is not ours or an area lies outside the memory.
+    /// Reads the message; `None` when the magic is wrong or an area lies outside the memory.
     #[inline]
     pub fn from_bytes(bytes: &[u8; WELCOME_SIZE]) -> Option<Welcome> {
         let word = |n: usize| u32::from_ne_bytes([bytes[n * 4], bytes[n * 4 + 1], bytes[n * 4 + 2], bytes[n * 4 + 3]]);
@@ -345,13 +345,13 @@ impl Welcome {
         };
         let inside =
             |at: u32, size: u32| at.checked_add(size).is_some_and(|end| end <= welcome.size) && at.is_multiple_of(64);
-        let sound = welcome.status != 1
+        let valid = welcome.status != 1
             || (welcome.size >= CONTROL_SIZE
                 && inside(welcome.request_offset, welcome.request_size)
                 && inside(welcome.event_offset, welcome.event_size)
                 && inside(welcome.reply_offset, welcome.reply_size)
                 && inside(welcome.loan_offset, welcome.loan_size));
-        (word(0) == MAGIC && sound).then_some(welcome)
+        (word(0) == MAGIC && valid).then_some(welcome)
     }
 }
 
@@ -381,7 +381,7 @@ pub enum Service {
 }
 
 impl Service {
-    /// All that this build has.
+    /// The services that clients can connect to.
     pub const ALL: [Service; 8] = [
         Service::Cmap,
         Service::Cfg,
@@ -399,13 +399,13 @@ impl Service {
     }
 }
 
-/// How much of an event ring of `size` bytes is filled for a client that may use `share` bytes of its request ring;
-/// 0: all of it. That is more than it may send at a time: members of a group hear all of its senders.
+/// The quota of an event ring buffer of `size` bytes, given the client's request quota `share` (0: unlimited). It is
+/// larger than the request quota, because a group member receives the messages of all senders.
 #[inline]
 pub fn event_share(share: u32, size: u32) -> u32 {
-    const HEARD: u32 = 16;
+    const FACTOR: u32 = 16;
     if share == 0 {
         return size;
     }
-    share.saturating_mul(HEARD).min(size)
+    share.saturating_mul(FACTOR).min(size)
 }

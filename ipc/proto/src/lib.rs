@@ -1,7 +1,8 @@
-//! What a client library and the daemon say to one another: the layout of the shared memory,
-//! the handshake, and codecs for requests, events and replies. Codecs only; whoever calls
-//! them owns the memory and the sockets. All numbers are in host byte order: both ends run on
-//! one machine.
+//! The native IPC protocol between client libraries and the daemon: the layout of the shared memory, the handshake, and
+//! codecs for requests, events and replies.
+//!
+//! This crate does no I/O; its callers own the memory and the sockets. Numbers are in host byte order, because both
+//! ends run on one machine.
 
 #![forbid(unsafe_code)]
 
@@ -32,7 +33,8 @@ pub use status::Status;
 pub use types::*;
 pub use value::{Value, VALUE_MAX};
 
-/// The corosync release whose interfaces evensong has. Scripts compare the versions that the commands and pkg-config print.
+/// The corosync release whose interfaces evensong implements. Scripts compare the versions that the commands and
+/// pkg-config print.
 pub const COROSYNC_VERSION: &str = "3.1.10";
 
 #[cfg(test)]

@@ -1,15 +1,15 @@
-//! Requests of pload clients.
+//! Requests to pload, corosync's built-in load generator.
 
 use crate::coded;
 
 coded! {
-    /// What a program asks.
+    /// A client's request.
     pub enum Request {
         /// pload_start.
         0x0401 => Start {
             /// How many messages each node sends.
             count: u32,
-            /// Bytes of each.
+            /// The size of each message in bytes.
             size: u32,
         },
     }

@@ -4,18 +4,18 @@ use crate::coded;
 use crate::ids::{NodeId, RingId};
 
 coded! {
-    /// What a program asks.
+    /// A client's request.
     pub enum Request {
         /// quorum_getquorate.
         0x0301 => Quorate,
         /// quorum_trackstart.
         0x0302 => TrackStart {
-            /// Sum of `CS_TRACK_*`.
+            /// Bitwise OR of `CS_TRACK_*`.
             flags: u32,
         },
         /// quorum_trackstop.
         0x0303 => TrackStop,
-        /// quorum_initialize: which kind of events, and whether there is a provider.
+        /// quorum_initialize: selects the callback model, and asks whether a quorum provider is configured.
         0x0304 => Model {
             /// 0 or 1, `QUORUM_MODEL_*`.
             model: u32,
@@ -24,14 +24,14 @@ coded! {
 }
 
 coded! {
-    /// What is answered.
+    /// The daemon's answer to a request.
     pub enum Answer {
-        /// To `Quorate`.
+        /// Answers `Quorate`.
         1 => Quorate {
             /// Whether this partition has quorum.
             quorate: bool,
         },
-        /// To `Model`.
+        /// Answers `Model`.
         2 => Provider {
             /// Whether there is a quorum provider: `QUORUM_SET` or `QUORUM_FREE`.
             there: bool,
@@ -40,9 +40,9 @@ coded! {
 }
 
 coded! {
-    /// What a program is told.
+    /// An event for a client.
     pub enum Event {
-        /// quorum_v1_quorum_notification_fn_t, and that of model 0.
+        /// quorum_v1_quorum_notification_fn_t, or the quorum callback of model 0.
         0x0381 => Quorum {
             /// Whether this partition has quorum.
             quorate: bool,
@@ -57,9 +57,9 @@ coded! {
             ring: RingId,
             /// Its members.
             members: Vec<NodeId>,
-            /// Those that were not on the ring before, or were away since.
+            /// The nodes that are new, or that left and have rejoined.
             joined: Vec<NodeId>,
-            /// Those that were on the ring before and went away.
+            /// The members of the previous ring that left.
             left: Vec<NodeId>,
         },
     }

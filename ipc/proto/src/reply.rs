@@ -1,4 +1,4 @@
-//! Replies: what the daemon puts into the reply area, one synchronous request at a time.
+//! Replies to synchronous requests. The daemon writes one at a time into the reply area of the shared memory.
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -8,9 +8,15 @@
 //! | 12 | 4 | zero |
 //! | 16 | | body |
 //!
-//! Bodies: members (count u32, then node, pid, reason u32 each); a node id u32; an iteration
-//! u64; an item (node u32, pid u32, name); local node u32, count u32, nodes u32 each;
-//! an answer of cmap (see `control.rs`).
+//! The body depends on the request:
+//!
+//! - cpg membership: count u32, then node, pid and reason (u32 each) for each member
+//! - local node: node id u32
+//! - start of an iteration: iteration id u64
+//! - item of an iteration: node u32, pid u32, group name
+//! - evs membership: local node u32, count u32, nodes (u32 each)
+//! - evs addresses: count u32, then a node id and an address for each node
+//! - control services: see `control.rs`
 
 use std::net::IpAddr;
 
@@ -25,7 +31,7 @@ use crate::{CpgMember, Reply, ReplyBody};
 /// Size of a reply's header.
 pub const REPLY_HEADER: usize = 16;
 
-/// Largest reply: the item of an iteration, a full list of members or of nodes.
+/// An upper bound on the size of an iteration item, a full member list or a full node list.
 const LARGEST: usize = REPLY_HEADER + 8 + 12 * CPG_MEMBERS_MAX + 4 * NODES_MAX + fields::NAME_SIZE;
 const _: () = assert!(LARGEST <= REPLY_SIZE as usize);
 
@@ -110,7 +116,7 @@ pub fn decode_node(body: &[u8]) -> Result<NodeId, DecodeError> {
     Ok(node)
 }
 
-/// Reads the number of an iteration.
+/// Reads the id of an iteration.
 pub fn decode_iteration(body: &[u8]) -> Result<u64, DecodeError> {
     let mut reader = Reader::new(body, Order::NATIVE);
     let iteration = reader.u64("iteration")?;

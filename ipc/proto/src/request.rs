@@ -1,4 +1,7 @@
-//! Requests: what client libraries write into the request ring, and what the daemon reads.
+//! The requests that a client writes into its request ring buffer, and their decoding in the daemon.
+//!
+//! In names, "lent" and "loan" refer to a message in the client's zero-copy area: only its offset and length pass
+//! through the ring buffer.
 //!
 //! The high byte of a kind is the service's number. Fields of the record header and layout of
 //! the body, per kind ("name" is a group name of 132 bytes: length u32, then 128 bytes):
@@ -8,20 +11,20 @@
 //! | `CPG_JOIN` | | | pid u32, model flags u32, name |
 //! | `CPG_LEAVE` | | | pid u32, 0 u32, name |
 //! | `CPG_MCAST` | guarantee | | message |
-//! | the same, lent | guarantee, [`LENT`] | offset in the memory that is lent | nothing; `b` is the length |
+//! | the same, zero-copy | guarantee, [`LENT`] | offset in the zero-copy area | nothing; `b` is the length |
 //! | the same, offered | guarantee, [`LENT`], [`OFFERED`] | as above | as above |
-//! | `CPG_PARTIAL_MCAST` | guarantee, part << 8 | total length | piece of the message |
+//! | `CPG_PARTIAL_MCAST` | guarantee, part << 8 | total length | fragment of the message |
 //! | `CPG_MEMBERSHIP` | | | name |
-//! | `CPG_ITERATION_START` | | | what u32, 0 u32, name |
+//! | `CPG_ITERATION_START` | | | iteration kind u32, 0 u32, name |
 //! | `CPG_ITERATION_NEXT`, `CPG_ITERATION_END` | | | iteration u64 |
 //! | `CPG_FINALIZE`, `CPG_LOCAL_GET`, `EVS_MEMBERSHIP`, `EVS_ADDRESSES` | | | nothing |
 //! | `EVS_JOIN`, `EVS_LEAVE` | | | groups, 32 bytes each |
 //! | `EVS_MCAST_JOINED` | guarantee | | message |
 //! | `EVS_MCAST_GROUPS` | guarantee | number of groups | groups, then message |
-//! | those of cmap | | | see `control.rs` |
+//! | control services | | | see `control.rs` |
 //!
-//! Synchronous requests carry their number, not 0, in `b`. The daemon copies header and
-//! arguments out of the shared memory before it decodes them; messages it need not copy.
+//! Synchronous requests carry their non-zero sequence number in `b`. The daemon copies header and arguments out of the
+//! shared memory before it decodes them. It does not decode messages, so it need not copy those.
 
 use super::control::{self, ControlRequest};
 use super::fields::{self, EVS_GROUP_SIZE};
@@ -56,31 +59,31 @@ pub mod kind {
     pub const EVS_ADDRESSES: u16 = 0x1406;
 }
 
-/// Most groups that one evs_join may name; more is answered with `TOO_MANY_GROUPS`.
+/// The maximum number of groups in one `evs_join`; more yield `CS_ERR_TOO_MANY_GROUPS`.
 pub const EVS_JOIN_GROUPS_MAX: usize = 50;
-/// Most bytes that groups (32 each) and message of one evs message take together: what a
-/// request of the original, 1 MiB with its header of 48 bytes, has room for.
+/// The maximum size of an evs message together with its groups (32 bytes each). It matches corosync's limit: a request
+/// of 1 MiB, less a header of 48 bytes.
 pub const EVS_BYTES_MAX: u32 = 1024 * 1024 - 48;
-/// Most groups that one evs_mcast_groups may name, then without a message.
+/// The maximum number of groups in one `evs_mcast_groups`. They leave almost no space for a message.
 pub const EVS_MCAST_GROUPS_MAX: usize = EVS_BYTES_MAX as usize / EVS_GROUP_SIZE;
-/// Most bytes of arguments that any request has.
+/// The maximum size of any request's arguments, in bytes.
 pub const ARGS_MAX: u32 = super::layout::MAX_BODY;
 
 /// Flag of a `CPG_JOIN`: the group can do without this client, so one that stops reading is disconnected early instead
 /// of blocking the senders. Only native clients can set it, and daemons up to 0.3.0 ignore it.
 pub const JOIN_EXPENDABLE: u32 = 1 << 16;
 
-/// Flag of a `CPG_MCAST` whose message lies in the memory that the client lends.
+/// Flag of a `CPG_MCAST` whose message is in the client's zero-copy area.
 pub const LENT: u16 = 0x100;
 /// With [`LENT`]: the client keeps the buffer, and waits until the daemon has copied the message.
 pub const OFFERED: u16 = 0x200;
 
-/// Whether a request has both flags.
+/// Whether a request has both [`LENT`] and [`OFFERED`].
 pub fn is_offered(header: &RecordHeader) -> bool {
     header.kind == kind::CPG_MCAST && header.flags & (LENT | OFFERED) == LENT | OFFERED
 }
 
-/// Where in the memory that the client lends the message of a request lies: offset and length.
+/// The offset and length of a request's message in the zero-copy area; `None` for any other request.
 pub fn lent(header: &RecordHeader) -> Result<Option<(u32, u32)>, BadRequest> {
     match (header.kind == kind::CPG_MCAST && header.flags & LENT != 0, header.len, header.b) {
         (false, ..) => Ok(None),
@@ -90,12 +93,12 @@ pub fn lent(header: &RecordHeader) -> Result<Option<(u32, u32)>, BadRequest> {
     }
 }
 
-/// The fault of a request whose message does not lie in the memory that the client lends.
+/// The error for a zero-copy request that points outside the zero-copy area.
 pub fn outside_the_loans() -> BadRequest {
     header_fault("offset of the zero-copy buffer", Fault::Value)
 }
 
-/// Why a request is refused. The client is to blame; nothing has changed.
+/// Why a request is refused. The client is at fault, and no state has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadRequest {
     /// No request has this kind.
@@ -137,8 +140,8 @@ pub fn is_synchronous(kind: u16) -> bool {
         && !matches!(kind, kind::CPG_MCAST | kind::EVS_MCAST_JOINED | kind::EVS_MCAST_GROUPS | crate::saf::PUBLISH)
 }
 
-/// Where in the body the message starts: `None` when the whole body is arguments, else the
-/// bytes before it are arguments. Checks everything that the header alone can tell.
+/// Validates a request header, and returns the offset of the message in the body. The bytes before that offset are
+/// arguments. `None`: the whole body is arguments.
 #[inline]
 pub fn payload_offset(header: &RecordHeader) -> Result<Option<u32>, BadRequest> {
     let Some(service) = service(header.kind) else { return Err(BadRequest::Kind(header.kind)) };
@@ -172,8 +175,8 @@ pub fn payload_offset(header: &RecordHeader) -> Result<Option<u32>, BadRequest> 
     }
 }
 
-/// Decodes a request out of its header, a copy of its arguments, and where its message is
-/// (not looked at for requests that carry none).
+/// Decodes a request from its header and a copy of its arguments. `payload` locates the message, and is ignored for
+/// requests without one.
 pub fn decode(header: &RecordHeader, args: &[u8], payload: Payload) -> Result<Request, BadRequest> {
     let mut reader = Reader::new(args, Order::NATIVE);
     let request = match header.kind {
@@ -232,7 +235,7 @@ fn iteration_kind(value: u32) -> Result<IterationKind, BadRequest> {
     }
 }
 
-/// The part with this number.
+/// Decodes a fragment's position in its message.
 pub fn part(value: u16) -> Option<Part> {
     [Part::First, Part::Continued, Part::Last].into_iter().find(|part| *part as u16 == value)
 }
@@ -258,8 +261,7 @@ fn decode_mcast_groups(
     Ok(Request::EvsMcastGroups { guarantee: guarantee(header)?, groups, payload })
 }
 
-/// Reads all that is left as groups and keeps the first `limit`: enough to see that there
-/// are too many.
+/// Reads the remaining bytes as groups, and keeps the first `limit`. That is enough to detect a request with too many.
 fn decode_groups(reader: &mut Reader<'_>, limit: usize) -> Result<Vec<EvsGroup>, BadRequest> {
     let whole = reader.left() / EVS_GROUP_SIZE * EVS_GROUP_SIZE;
     Ok(fields::read_groups(reader.take(whole, "groups")?, limit))
@@ -276,7 +278,7 @@ pub fn mcast_flags(guarantee: Guarantee) -> u16 {
     guarantee as u32 as u16
 }
 
-/// Flags of a piece of a large message.
+/// Flags of a fragment of a large message.
 pub fn partial_flags(guarantee: Guarantee, part: Part) -> u16 {
     mcast_flags(guarantee) | u16::from(part as u8) << 8
 }

@@ -1,4 +1,4 @@
-//! Both directions of every record, limits at their edges, hostile bytes.
+//! Tests of the codecs: round trips of every record, boundary values, and random input.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -89,7 +89,7 @@ fn requests_round_trip() {
         assert!(request::service(kind).is_some());
         for len in (0..args.len()).filter(|_| kind != kind::EVS_JOIN && kind != kind::EVS_LEAVE) {
             let header = RecordHeader { len: len as u32, kind, flags, a, b: 1 };
-            assert!(request::decode(&header, &args[..len], PAYLOAD).is_err(), "{kind:#x} cut at {len}");
+            assert!(request::decode(&header, &args[..len], PAYLOAD).is_err(), "{kind:#x} truncated at {len}");
         }
         let longer = [&args[..], &[0]].concat();
         let header = RecordHeader { len: longer.len() as u32, kind, flags, a, b: 1 };
@@ -107,7 +107,7 @@ fn limits_at_their_edges() {
     assert_eq!(request::lent(&header(kind::CPG_MCAST, 5, 64)), Ok(None));
     assert_eq!(request::lent(&lent(0, MAX_ATOMIC)), Ok(Some((64, MAX_ATOMIC))));
     assert_eq!(request::lent(&lent(0, MAX_ATOMIC + 1)), Err(BadRequest::MessageSize(MAX_ATOMIC + 1)));
-    assert!(request::lent(&lent(5, 5)).is_err(), "both lent and sent");
+    assert!(request::lent(&lent(5, 5)).is_err(), "a zero-copy request has no inline body");
     let most = request::EVS_MCAST_GROUPS_MAX as u32;
     assert_eq!(most, 32766);
     for (len, groups) in [(most * 32, most), (request::EVS_BYTES_MAX, most), (request::EVS_BYTES_MAX, 512)] {
@@ -125,13 +125,13 @@ fn limits_at_their_edges() {
     assert!(request::payload_offset(&RecordHeader { kind: kind::CPG_JOIN, ..RecordHeader::default() }).is_err());
     let many = request::evs_groups(&[EvsGroup([0; 32]); 60]);
     let Ok(Request::EvsJoin { groups }) = decode(kind::EVS_JOIN, 0, 0, &many) else { panic!("a join expected") };
-    assert_eq!(groups.len(), request::EVS_JOIN_GROUPS_MAX + 1, "enough to refuse it");
+    assert_eq!(groups.len(), request::EVS_JOIN_GROUPS_MAX + 1, "one more than the limit is kept");
     let mut long = request::cpg_join(1, &name(128), 0);
     long[8..12].copy_from_slice(&129u32.to_ne_bytes());
     assert!(decode(kind::CPG_JOIN, 0, 0, &long).is_err());
     assert!(decode(kind::CPG_MCAST, 4, 0, &[]).is_err(), "no such guarantee");
     assert!(decode(kind::CPG_PARTIAL_MCAST, 0x402, 9, &[]).is_err(), "no such part");
-    assert!(decode(kind::CPG_PARTIAL_MCAST, 0x102, 4, &[]).is_err(), "a piece longer than the whole");
+    assert!(decode(kind::CPG_PARTIAL_MCAST, 0x102, 4, &[]).is_err(), "a fragment longer than its message");
 }
 
 fn members(count: usize) -> Vec<CpgMember> {
@@ -167,7 +167,7 @@ fn events_round_trip() {
     let mut body = Vec::new();
     let change = CpgConfchg { group: name(1), members: members(129), left: vec![], joined: vec![] };
     event::encode_cpg_confchg(&change, &mut body);
-    assert!(event::decode_cpg_confchg(&body).is_err(), "more than a library can show");
+    assert!(event::decode_cpg_confchg(&body).is_err(), "more than CPG_MEMBERS_MAX members");
     let header = event::cpg_partial_deliver(NodeId(1), 2, Part::Continued, 5);
     assert_eq!(header.len, 21);
     assert_eq!(event::decode_partial(header.flags, &event::partial_prefix(77)), Ok((Part::Continued, 77)));

@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use crate::coded::Field;
 use crate::cursor::{DecodeError, Fault, Reader, Writer};
 
-/// Most bytes of a value, as in the original.
+/// The maximum size of a value in bytes, as in corosync.
 pub const VALUE_MAX: usize = 16 * 1024;
 
-/// A typed value. Fractions are kept as their bits, so that values can be compared.
+/// A typed value. Floating-point numbers are stored as their bits, so that values can be compared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are the types")]
 pub enum Value {
@@ -61,7 +61,7 @@ impl Value {
         }
     }
 
-    /// Its bytes as a C program has them, a text without its final NUL.
+    /// Its C representation, but a text lacks its final NUL.
     pub fn bytes(&self) -> Cow<'_, [u8]> {
         Cow::Owned(match self {
             Value::I8(value) => value.to_ne_bytes().to_vec(),
@@ -76,7 +76,7 @@ impl Value {
         })
     }
 
-    /// Its bytes as a C program has them.
+    /// Its C representation, including the final NUL of a text.
     pub fn c_bytes(&self) -> Cow<'_, [u8]> {
         let mut bytes = self.bytes();
         if let Value::Text(_) = self {
@@ -85,8 +85,8 @@ impl Value {
         bytes
     }
 
-    /// A value out of a C program's bytes: `None` when there is no such type, or the length is not
-    /// that of the type. A text ends at its first NUL.
+    /// Decodes a C representation. `None` if the type is unknown or the length does not match it. A text ends at its
+    /// first NUL.
     pub fn from_bytes(kind: u8, bytes: &[u8]) -> Option<Value> {
         Some(match kind {
             1 => Value::I8(i8::from_ne_bytes(bytes.try_into().ok()?)),
@@ -105,7 +105,7 @@ impl Value {
         })
     }
 
-    /// This number plus `step`, wrapping at its width; `None` for what is no whole number.
+    /// This number plus `step`, wrapping at its width; `None` if the value is not an integer.
     pub fn plus(&self, step: i32) -> Option<Value> {
         Some(match self {
             Value::I8(value) => Value::I8(value.wrapping_add(step as i8)),
@@ -120,7 +120,7 @@ impl Value {
         })
     }
 
-    /// A whole number of any width, if it is one and not negative.
+    /// The value, if it is a non-negative integer of any width.
     pub fn as_u64(&self) -> Option<u64> {
         match *self {
             Value::I8(value) => value.try_into().ok(),
@@ -135,7 +135,7 @@ impl Value {
         }
     }
 
-    /// A text, if it is one and can be read.
+    /// The value, if it is a text in valid UTF-8.
     pub fn as_text(&self) -> Option<&str> {
         match self {
             Value::Text(bytes) => std::str::from_utf8(bytes).ok(),
@@ -195,7 +195,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn c_bytes_lead_back_to_the_value() {
+    fn values_round_trip_through_their_c_representation() {
         let values = [
             Value::I8(-1),
             Value::U16(65_535),

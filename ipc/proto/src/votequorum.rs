@@ -3,7 +3,7 @@
 use crate::ids::{NodeId, RingId};
 use crate::{coded, coded_struct};
 
-/// Most bytes of a quorum device's extra information.
+/// The maximum size of a quorum device's extra information.
 pub const EXTRA_INFO_MAX: usize = 4096;
 
 coded_struct! {
@@ -27,13 +27,13 @@ coded_struct! {
         pub votes: u32,
         /// The votes that it expects.
         pub expected: u32,
-        /// The most that any member expects.
+        /// The highest expected votes of any member.
         pub highest_expected: u32,
         /// Votes in this partition.
         pub total: u32,
         /// Votes needed.
         pub quorum: u32,
-        /// Sum of `VOTEQUORUM_INFO_*`.
+        /// Bitwise OR of `VOTEQUORUM_INFO_*`.
         pub flags: u32,
         /// Votes of the quorum device.
         pub device_votes: u32,
@@ -43,17 +43,17 @@ coded_struct! {
 }
 
 coded! {
-    /// What a program asks.
+    /// A client's request.
     pub enum Request {
         /// votequorum_trackstop.
         0x0501 => TrackStop,
         /// votequorum_trackstart.
         0x0502 => TrackStart {
-            /// Comes back in every event.
+            /// The client's value, which the daemon returns in every event.
             context: u64,
-            /// Sum of `CS_TRACK_*`.
+            /// Bitwise OR of `CS_TRACK_*`.
             flags: u32,
-            /// Whether lists of members are wanted: programs of before corosync 2.4 do not know them.
+            /// Whether the client wants [`Event::Nodes`]. Libraries before corosync 2.4 lack that callback.
             lists: bool,
         },
         /// votequorum_getinfo.
@@ -87,7 +87,7 @@ coded! {
         0x0508 => Rename {
             /// Name of the device.
             old: Vec<u8>,
-            /// Its name from now on.
+            /// Its new name.
             new: Vec<u8>,
         },
         /// votequorum_qdevice_poll.
@@ -96,17 +96,18 @@ coded! {
             name: Vec<u8>,
             /// Whether it votes for this node's partition.
             votes: bool,
-            /// The ring that it knows of; devices of before corosync 2.3.4 know of none.
+            /// The ring that the vote is for. Devices built for corosync before 2.3.4 pass none.
             ring: Option<RingId>,
         },
         /// votequorum_qdevice_master_wins.
         0x050a => MasterWins {
             /// Name of the device.
             name: Vec<u8>,
-            /// Whether its vote is enough.
+            /// Whether the device's vote alone makes the partition quorate.
             wins: bool,
         },
-        /// votequorum_set_qdevice_extra_info. After this or the next request, a client also gets [`Event::ExtraInfo`].
+        /// votequorum_set_qdevice_extra_info. After this request or [`Request::ExtraInfo`], a client also gets
+        /// [`Event::ExtraInfo`].
         0x050b => SetExtraInfo {
             /// Empty to remove it.
             info: Vec<u8>,
@@ -120,14 +121,14 @@ coded! {
 }
 
 coded! {
-    /// What is answered.
+    /// The daemon's answer to a request.
     pub enum Answer {
-        /// To `Info`.
+        /// Answers `Info`.
         1 => Info {
-            /// What is known of the node.
+            /// The node's votes and state.
             info: Info,
         },
-        /// To `ExtraInfo`.
+        /// Answers `ExtraInfo`.
         2 => ExtraInfo {
             /// Empty if there is none.
             info: Vec<u8>,
@@ -136,11 +137,11 @@ coded! {
 }
 
 coded! {
-    /// What a program is told.
+    /// An event for a client.
     pub enum Event {
         /// votequorum_quorum_notification_fn_t.
         0x0581 => Quorum {
-            /// What the program gave when it started tracking.
+            /// The context from `TrackStart`.
             context: u64,
             /// Whether this partition has quorum.
             quorate: bool,
@@ -151,7 +152,7 @@ coded! {
         },
         /// votequorum_nodelist_notification_fn_t.
         0x0582 => Nodes {
-            /// What the program gave when it started tracking.
+            /// The context from `TrackStart`.
             context: u64,
             /// The ring.
             ring: RingId,
@@ -160,14 +161,14 @@ coded! {
         },
         /// votequorum_expectedvotes_notification_fn_t.
         0x0583 => Expected {
-            /// What the program gave when it started tracking.
+            /// The context from `TrackStart`.
             context: u64,
             /// Votes expected in the whole cluster.
             votes: u32,
         },
         /// votequorum_qdevice_extra_info_fn_t.
         0x0584 => ExtraInfo {
-            /// What the program gave when it started tracking.
+            /// The context from `TrackStart`.
             context: u64,
             /// The node whose device has set it.
             node: NodeId,

@@ -24,7 +24,7 @@ const CALL: u32 = 0x5152_5354;
 const MESSAGE: &[u8] = b"hello";
 const PAYLOAD: Payload = Payload::Caller { key: 0, len: 5 };
 
-/// Today's encodings of one section of the fixture. Each test also decodes what it adds.
+/// The current encodings of one section of the fixture. Each test also decodes what it adds.
 #[derive(Default)]
 struct Samples(Vec<String>);
 

@@ -8,7 +8,7 @@ pub const ALL_REPLICAS: u32 = 1;
 pub const ACTIVE_REPLICA: u32 = 2;
 pub const ACTIVE_REPLICA_WEAK: u32 = 4;
 pub const COLLOCATED: u32 = 8;
-/// Most elements of a vector.
+/// The maximum number of elements in a read or write vector.
 pub const ELEMENTS_MAX: usize = 65_536;
 
 coded_struct! {
@@ -26,7 +26,7 @@ coded_struct! {
 coded_struct! {
     /// When a section expires.
     pub struct Expiry {
-        /// The wall-clock time, for iteration.
+        /// The wall-clock time, which a section iteration reports and filters by.
         pub time: i64,
         /// The duration from now, or `FOREVER`.
         pub after: u64,
@@ -44,7 +44,7 @@ coded_struct! {
 }
 
 coded_struct! {
-    /// An element of a read vector. The result ends with the section.
+    /// An element of a read vector. The result is truncated at the end of the section.
     pub struct Read { pub id: Blob, pub offset: u64, pub size: u64 }
 }
 

@@ -17,7 +17,7 @@ coded_struct! {
         pub address: Option<IpAddr>,
         /// The time since the local node saw it join.
         pub age: u64,
-        /// The view in which it did.
+        /// The number of the view in which it joined.
         pub initial_view: u64,
         pub change: u8,
     }

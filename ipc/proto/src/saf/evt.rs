@@ -7,9 +7,9 @@ use std::ffi::CStr;
 use super::{Blob, NAME_MAX};
 use crate::{coded, coded_struct};
 
-/// Most data of an event.
+/// The maximum size of an event's data, in bytes.
 pub const DATA_MAX: usize = 64 * 1024;
-/// Most bytes of an event's patterns or a subscription's filters, counting 4 more for each.
+/// The maximum size of an event's patterns or a subscription's filters, including a 4-byte length for each.
 pub const PATTERNS_MAX: usize = 64 * 1024;
 /// The lowest priority; 0 is the highest.
 pub const LOWEST_PRIORITY: u8 = 3;
@@ -28,13 +28,14 @@ coded_struct! {
     pub struct Filter { pub kind: u32, pub pattern: Blob }
 }
 
-/// A filter or pattern without its first NUL and what follows, which openais ignores too.
+/// A filter or pattern up to its first NUL. openais also ignores the rest.
 #[inline]
 pub fn text(bytes: &[u8]) -> &[u8] {
     CStr::from_bytes_until_nul(bytes).map_or(bytes, CStr::to_bytes)
 }
 
-/// Compares filters and patterns by position, after [`text`]. As in openais, surplus ones are ignored.
+/// Matches each filter against the pattern at the same index; both must be trimmed with [`text`]. As in openais,
+/// surplus filters or patterns are ignored.
 #[inline]
 pub fn matches<'a>(filters: &[Filter], patterns: impl Iterator<Item = &'a [u8]>) -> bool {
     filters.iter().zip(patterns).all(|(filter, pattern)| match filter.kind {
@@ -145,7 +146,7 @@ pub struct Delivery<'a> {
 }
 
 impl<'a> Delivery<'a> {
-    /// The bytes of its record.
+    /// The size of its record in bytes.
     #[inline]
     pub fn size(&self) -> usize {
         16 + self.event.len()

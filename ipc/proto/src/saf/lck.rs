@@ -3,7 +3,7 @@
 use super::Blob;
 use crate::coded;
 
-/// Most locks in the cluster, granted or waiting.
+/// The maximum number of locks in the cluster, granted or waiting.
 pub const LOCKS_MAX: usize = 65_536;
 
 coded! {

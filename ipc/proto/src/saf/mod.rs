@@ -20,11 +20,11 @@ use crate::{coded, coded_field};
 
 /// Longest name (`SA_MAX_NAME_LENGTH`).
 pub const NAME_MAX: usize = 256;
-/// Durations from this one on (`SA_TIME_END`) never end.
+/// A duration of this value (`SA_TIME_END`) or more is infinite.
 pub const FOREVER: u64 = i64::MAX as u64;
-/// Most data in one call, section or message.
+/// The maximum bytes of data in one call, section or message.
 pub const DATA_MAX: usize = 64 << 20;
-/// Most bytes of an encoded request.
+/// The maximum size of an encoded request.
 pub const REQUEST_MAX: usize = DATA_MAX + (1 << 20);
 /// The record kind of [`Request::Publish`], the only request without a reply.
 pub const PUBLISH: u16 = 0x1508;
@@ -42,11 +42,11 @@ coded! {
 }
 
 coded! {
-    /// An operation on the replicated state. It has no answer unless one is named.
+    /// An operation on the replicated state. It has no answer unless its variant's comment names one.
     pub enum Op {
         /// Closes a handle of any kind.
         1 => Close { handle: u64 },
-        /// Frees a name; open handles keep the object. Deletes a queue group.
+        /// Removes a name; open handles keep the object alive. For a queue group, deletes the group.
         2 => Unlink { kind: Kind, name: Blob },
         /// Sets the retention of a checkpoint or queue.
         3 => SetRetention { handle: u64, retention: u64 },
@@ -64,8 +64,8 @@ coded! {
     pub enum Request {
         /// Answered with [`Answer::Session`].
         0x1501 => Session,
-        /// Makes this new connection act for another's session, so that a blocking call does not block other
-        /// threads. Events still go to the session's own connection.
+        /// Makes this new connection act for the session of another connection, so that a blocking call does not block
+        /// other threads. Events still go to the session's own connection.
         0x1502 => Attach { session: u64 },
         /// Replies when the operation has completed.
         0x1503 => Call { op: Op },

@@ -1,4 +1,4 @@
-//! Operations of the message service. Lists by priority have [`PRIORITIES`] items.
+//! Operations of the message service. Lists such as `sizes` and `used` have one item for each of the [`PRIORITIES`].
 
 use super::Blob;
 use crate::{coded, coded_struct};

@@ -6,7 +6,7 @@ use crate::control::fields;
 use crate::cursor::{DecodeError, Order, Reader, Writer};
 use crate::Status;
 
-/// Most bytes of a request or answer that travels whole, and of each part of a larger one.
+/// The maximum size of an unfragmented request or answer, and of each part of a larger one.
 pub const PART_MAX: usize = 255 * 1024;
 
 /// A byte string that is encoded with one copy.

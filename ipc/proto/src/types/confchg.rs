@@ -22,9 +22,9 @@ pub struct CpgConfchg {
     pub group: GroupName,
     /// Members after the change, sorted by node and pid.
     pub members: Vec<CpgMember>,
-    /// Who left.
+    /// The processes that left.
     pub left: Vec<CpgMember>,
-    /// Who joined.
+    /// The processes that joined.
     pub joined: Vec<CpgMember>,
 }
 
@@ -37,8 +37,8 @@ pub struct TotemConfchg {
     pub ring: RingId,
     /// Its members, sorted.
     pub members: Vec<NodeId>,
-    /// Who left (transitional only).
+    /// The nodes that left (transitional only).
     pub left: Vec<NodeId>,
-    /// Who joined (regular only).
+    /// The nodes that joined (regular only).
     pub joined: Vec<NodeId>,
 }

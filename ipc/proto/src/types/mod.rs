@@ -1,4 +1,5 @@
-//! Typed requests, replies and configuration changes. Every IPC dialect decodes to and encodes from these.
+//! Typed requests, replies and configuration changes. Every IPC dialect (the native protocol, and the protocols of
+//! corosync's libraries) decodes to and encodes from these.
 
 mod confchg;
 mod reply;

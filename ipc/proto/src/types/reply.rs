@@ -1,4 +1,4 @@
-//! Replies to synchronous requests, independent of the IPC dialect.
+//! Replies to synchronous requests, independent of the IPC protocol that carries them.
 
 use std::net::IpAddr;
 
@@ -6,12 +6,12 @@ use crate::control::ControlAnswer;
 use crate::ids::{GroupName, NodeId};
 use crate::{CpgMember, Status};
 
-/// Answer to a synchronous request: an error code and what belongs to it.
+/// Answer to a synchronous request: an error code and the result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reply {
     /// A `cs_error_t` value, 1 = OK.
     pub error: u32,
-    /// What was asked for.
+    /// The result.
     pub body: ReplyBody,
 }
 
@@ -39,7 +39,7 @@ pub enum ReplyBody {
     CpgMembership(Vec<CpgMember>),
     /// The local node id.
     NodeId(NodeId),
-    /// Number of a new iteration.
+    /// The id of a new iteration.
     Iteration(u64),
     /// One step of an iteration.
     IterationItem {
@@ -50,9 +50,9 @@ pub enum ReplyBody {
         /// Process, 0 when only names are wanted.
         pid: u32,
     },
-    /// The answer of cmap.
+    /// The answer of a control service, such as cmap or quorum.
     Control(Box<ControlAnswer>),
-    /// Local node and members of the last configuration that evs clients were told.
+    /// Local node and members of the last configuration delivered to evs clients.
     EvsMembership {
         /// Local node id.
         local: NodeId,

@@ -1,4 +1,4 @@
-//! Client requests as typed values, independent of the IPC dialect that carried them.
+//! Client requests as typed values, independent of the IPC protocol that carried them.
 
 use crate::control::ControlRequest;
 use crate::ids::{EvsGroup, GroupName};
@@ -33,18 +33,18 @@ impl Guarantee {
 /// Where the bytes of a message are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payload {
-    /// With the caller of `Node::submit`, until the outputs of that call are drained.
+    /// In a buffer of the caller of `Node::submit`, which keeps it valid until the outputs of that call are drained.
     Caller {
-        /// The caller's name for the bytes; comes back in the outputs.
+        /// The caller's id for the buffer, which the outputs refer to.
         key: u64,
-        /// How many bytes.
+        /// Length in bytes.
         len: u32,
     },
     /// In frames that the node holds; read it with `Node::payload`.
     Frame {
-        /// The node's name for the bytes.
+        /// The node's id for the message.
         key: u64,
-        /// How many bytes.
+        /// Length in bytes.
         len: u32,
     },
 }
@@ -63,19 +63,19 @@ impl Payload {
     }
 }
 
-/// Which piece of a message larger than the atomic limit this is.
+/// The position of a fragment in a message that exceeds the atomic limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Part {
-    /// The first piece.
+    /// The first fragment.
     First = 1,
     /// Neither first nor last.
     Continued = 2,
-    /// The last piece.
+    /// The last fragment.
     Last = 3,
 }
 
-/// What an iteration over groups goes through.
+/// The scope of a cpg iteration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub enum IterationKind {
@@ -110,20 +110,20 @@ pub enum Request {
     CpgFinalize,
     /// cpg_mcast_joined (no reply).
     CpgMcast {
-        /// Guarantee asked for.
+        /// The requested guarantee.
         guarantee: Guarantee,
         /// The message.
         payload: Payload,
     },
-    /// A piece of a large message (synchronous, as in the original).
+    /// A fragment of a large message (synchronous, as in corosync).
     CpgPartialMcast {
-        /// Guarantee asked for.
+        /// The requested guarantee.
         guarantee: Guarantee,
-        /// Which piece.
+        /// The fragment's position in the message.
         part: Part,
         /// Length of the whole message.
         total: u32,
-        /// The piece.
+        /// The fragment.
         payload: Payload,
     },
     /// cpg_membership_get (synchronous).
@@ -135,19 +135,19 @@ pub enum Request {
     CpgLocalGet,
     /// cpg_iteration_initialize (synchronous).
     CpgIterationStart {
-        /// What to go through.
+        /// The scope of the iteration.
         kind: IterationKind,
         /// The group, for [`IterationKind::OneGroup`].
         group: Box<GroupName>,
     },
     /// cpg_iteration_next (synchronous).
     CpgIterationNext {
-        /// Number that the start returned.
+        /// The id that `CpgIterationStart` returned.
         iteration: u64,
     },
     /// cpg_iteration_finalize (synchronous).
     CpgIterationEnd {
-        /// Number that the start returned.
+        /// The id that `CpgIterationStart` returned.
         iteration: u64,
     },
     /// evs_join (synchronous).
@@ -162,14 +162,14 @@ pub enum Request {
     },
     /// evs_mcast_joined (no reply).
     EvsMcastJoined {
-        /// Guarantee asked for.
+        /// The requested guarantee.
         guarantee: Guarantee,
         /// The message.
         payload: Payload,
     },
     /// evs_mcast_groups (no reply).
     EvsMcastGroups {
-        /// Guarantee asked for.
+        /// The requested guarantee.
         guarantee: Guarantee,
         /// Groups to send to.
         groups: Vec<EvsGroup>,
@@ -178,9 +178,9 @@ pub enum Request {
     },
     /// evs_membership_get (synchronous).
     EvsMembership,
-    /// Addresses of the nodes, for the oldest generation of evs (synchronous).
+    /// Addresses of the nodes, for the oldest version of the evs library (synchronous).
     EvsAddresses,
-    /// A request of a cmap client (synchronous).
+    /// A request to a control service, such as cmap or quorum (synchronous).
     Control(Box<ControlRequest>),
 }
 
