@@ -50,7 +50,7 @@ fn run() -> Result<(), Box<dyn std::error::Error>> {
         };
         match result {
             Ok(value) => println!("counter: {value}"),
-            // These pass when the cluster recovers. After the last, the number may have been added.
+            // These errors end when the cluster recovers. After `UnknownOutcome`, the number may have been added.
             Err(error @ (Error::Unavailable(_) | Error::UnknownOutcome)) => println!("{error}"),
             Err(error) => return Err(error.into()),
         }

@@ -1,4 +1,4 @@
-//! Leader election with a fencing token. Run it on every node: each prints who leads, whenever that changes.
+//! Leader election with a fencing token. Run it on every node: each prints the leader, whenever that changes.
 //!
 //! A leader that is cut off learns of that only after a timeout, so two processes can believe that they lead. The
 //! later one has the greater token. A leader passes its token with each request to a shared resource, and the resource
@@ -21,7 +21,8 @@ impl StateMachine for Election {
         self.0.get_or_insert((update.sender, update.stamp));
     }
 
-    // A leader that has departed loses its office. So does one from an earlier history, whose token may be outdated.
+    // A leader that has departed is deposed. So is one that was elected before a loss of updates (an earlier
+    // `history`), because its token may be outdated.
     fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
         self.0.take_if(|(leader, token)| !members.contains(leader) || token.history != stamp.history);
     }
@@ -46,7 +47,7 @@ impl StateMachine for Election {
     }
 }
 
-/// Asks the majority who leads, and runs for the office if it is vacant.
+/// Reads the leader through a majority, and stands for election if there is none.
 fn leader(election: &Replica<Election>) -> Result<(ReplicaId, Stamp), Error> {
     loop {
         match election.read(|election| election.0)? {
@@ -57,8 +58,8 @@ fn leader(election: &Replica<Election>) -> Result<(ReplicaId, Stamp), Error> {
 }
 
 fn run() -> Result<(), Error> {
-    // If the state is lost, the replicas simply elect again, with a greater token. If all have stopped, that needs
-    // synchronized clocks.
+    // If the state is lost, the replicas simply elect again, with a greater token. If all replicas have stopped, the
+    // token is greater only if the clocks are synchronized.
     let options = ReplicaOptions::new(|_| OnLoss::Continue).timeout(Duration::from_secs(2));
     let election = Replica::join_with(&Daemon::from_env(), "election", Election::default(), options)?;
     let mut shown = String::new();

@@ -1,4 +1,4 @@
-//! Where the daemon is, and the questions that need no lasting handle.
+//! The address of the local daemon, connections to it, and queries of its node id, ring, quorum and groups.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use crate::{event, Error, Member, Quorum, Result, Ring, Watch};
 
 /// How long the daemon may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a call is repeated while the ring changes, or a message while the group is blocked.
+/// How long a call is retried during a membership change, and a send during backpressure.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
 const RETRY_PAUSE: Duration = Duration::from_millis(2);
 /// `CS_TRACK_CURRENT | CS_TRACK_CHANGES`.
@@ -23,9 +23,9 @@ const TRACK_CURRENT_AND_CHANGES: u32 = 3;
 
 /// The address of a local daemon. Each handle that is made from it has its own connection.
 ///
-/// Connecting fails with [`Error::NoDaemon`], [`Error::PermissionDenied`] or [`Error::Incompatible`]. Every call of every
-/// handle returns [`Error::Timeout`] if the daemon does not answer for 10 s, or if a change of the ring or backpressure
-/// holds it up for two minutes. [`Daemon::with_timeout`] changes both.
+/// Connecting fails with [`Error::NoDaemon`], [`Error::PermissionDenied`] or [`Error::Incompatible`]. Every call of
+/// every handle returns [`Error::Timeout`] if the daemon does not answer for 10 s, or if a change of the ring or
+/// backpressure holds it up for two minutes. [`Daemon::with_timeout`] changes both.
 ///
 /// ```
 /// # let _daemon = evensong_lab::Daemon::for_example();
@@ -81,7 +81,7 @@ impl Daemon {
         self.first(&mut self.watch_quorum()?)
     }
 
-    /// The current quorum, and then each new verdict. A partition keeps its verdict until it has noticed a failure.
+    /// The current quorum, and then each change. A partition keeps its quorum state until it has noticed a failure.
     pub fn watch_quorum(&self) -> Result<Watch<Quorum>> {
         self.track(|event| match event {
             ControlEvent::Quorum(quorum::Event::Quorum { quorate, ring, members }) => {

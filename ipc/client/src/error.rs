@@ -22,7 +22,7 @@ pub enum Error {
     /// The user may not connect.
     #[error("permission denied: only root and the users and groups in uidgid of corosync.conf may connect")]
     PermissionDenied,
-    /// The daemon has stopped or restarted, or has dropped a client that did not receive.
+    /// The daemon has stopped or restarted, or has disconnected this client because it did not read its events.
     #[error("the connection to the daemon has ended: see its log, and connect again")]
     Disconnected,
     /// The local daemon has not answered or taken a message in time. Nothing was sent, but a daemon that was frozen may
@@ -55,7 +55,8 @@ pub enum Error {
     /// The message was not sent, because the group is under backpressure.
     #[error("the send queue is full: receive, and try again in a millisecond")]
     Full,
-    /// The replica cannot serve the call, because it waits for this. An update was not applied, and never will be.
+    /// The replica cannot serve the call, because it waits for the given condition. An update was not applied, and
+    /// never will be.
     #[error("the replica waits for {0}")]
     Unavailable(Wait),
     /// As [`Error::Unavailable`], for a replica from [`Replica::join`](crate::Replica::join) that lacks a majority.
@@ -85,7 +86,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// The error that the programs of [`Replica::join`](crate::Replica::join) expect in its place.
+    /// The less detailed error that callers of the deprecated [`Replica::join`](crate::Replica::join) expect instead.
     pub(crate) fn without_details(self) -> Error {
         match self {
             Error::Unavailable(Wait::Quorum | Wait::MoreReplicas { .. } | Wait::AbsentNodes(_)) => Error::NoQuorum,
@@ -95,7 +96,7 @@ impl Error {
     }
 }
 
-/// The error for a status that the caller has no better meaning for.
+/// The default mapping from a status to an error.
 #[cold]
 pub(crate) fn from_status(status: Status) -> Error {
     match status {

@@ -1,4 +1,4 @@
-//! What groups and watches deliver.
+//! The events that groups and watches deliver.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -59,7 +59,7 @@ pub struct Membership {
 /// Identifies a ring. Each ring that a node joins has a higher `sequence` than its previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RingId {
-    /// The ring's number.
+    /// The ring sequence number.
     pub sequence: u64,
     /// Its lowest node id.
     pub representative: u32,
@@ -75,13 +75,13 @@ pub struct Ring {
     pub nodes: Vec<u32>,
 }
 
-/// The verdict of the quorum provider.
+/// The state of the quorum provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Quorum {
     /// Whether the partition has quorum. Always true if no provider is configured.
     pub quorate: bool,
-    /// The ring that the verdict is for. Without a provider, it has no nodes.
+    /// The ring that this state applies to. Without a provider, it has no nodes.
     pub ring: Ring,
 }
 

@@ -17,12 +17,13 @@ use crate::{event, Daemon, Error, Event, Member, Result, Sender};
 /// `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`.
 const DELIVER_INITIAL_RING: u32 = 1;
 
-/// This process's membership of a group. C programs share it through `cpg_join`. Dropping it leaves the group.
+/// This process's membership of a group. C clients can join the same group with `cpg_join`. Dropping it leaves the
+/// group.
 ///
 /// - Members receive messages and membership changes in the same order, their own messages included.
 /// - A new member receives nothing from before its join.
-/// - After a partition, **each side goes on delivering**, with or without quorum, and a merge replays nothing. A message
-///   that was in flight may reach only one side. [`Replica`](crate::Replica) handles all of this.
+/// - After a partition, **each side goes on delivering**, with or without quorum, and a merge replays nothing. A
+///   message that was in flight may reach only one side. [`Replica`](crate::Replica) handles all of this.
 ///
 /// Keep receiving: a member that falls far behind blocks the senders, and is finally disconnected.
 ///
@@ -50,7 +51,7 @@ pub struct Group {
     pub(crate) sender: Sender,
     name: GroupName,
     member: Member,
-    /// A connection also gets the rings that form before its join is ordered, which are not this group's events.
+    /// Whether the join has been delivered. Ring events that precede it are skipped.
     has_joined: bool,
 }
 
@@ -62,7 +63,7 @@ impl Group {
         Group::connect(daemon, name.as_ref())?.enter(0)
     }
 
-    /// The first half of a join, which the other members do not see.
+    /// Connects to the daemon. This is the first half of a join, which the other members do not see.
     pub(crate) fn connect(daemon: &Daemon, name: &[u8]) -> Result<Group> {
         let name = group_name(name)?;
         let connection = daemon.connect(Service::Cpg)?;
@@ -72,7 +73,7 @@ impl Group {
         Ok(Group { sender, receiver, name, member, has_joined: false })
     }
 
-    /// The second half, with further `flags` for the daemon.
+    /// The second half of a join: sends the request, with further `flags` for the daemon.
     pub(crate) fn enter(self, flags: u32) -> Result<Group> {
         let join = || cpg::join(self.receiver.connection(), &self.name, DELIVER_INITIAL_RING | flags);
         match retry(self.sender.timeout, join) {
@@ -92,8 +93,8 @@ impl Group {
         self.sender.clone()
     }
 
-    /// As [`Sender::send`]. Nothing can receive meanwhile, so it returns [`Error::Unread`] if only that would help:
-    /// by default after 256 MiB of unread events.
+    /// As [`Sender::send`]. The group cannot receive during the call, so it returns [`Error::Unread`] if the send is
+    /// blocked by its own unread events. By default, that happens at 256 MiB of unread events.
     #[inline]
     pub fn send(&self, message: &[u8]) -> Result<()> {
         if self.sender.offer(message)? {

@@ -24,20 +24,22 @@
 //! # Ok::<(), evensong_client::Error>(())
 //! ```
 //!
-//! To try it without a cluster and without root, run `evensong sandbox --nodes 1 -- cargo run`. For several nodes, start
-//! `evensong sandbox`, and then `evensong sandbox run NODE cargo run` for each. On a real node, the user must be root or
-//! be listed in `uidgid` of `corosync.conf`.
+//! To try it without a cluster and without root, run `evensong sandbox --nodes 1 -- cargo run`. For several nodes,
+//! start `evensong sandbox`, and then `evensong sandbox run NODE cargo run` for each. On a real node, the user must be
+//! root or be listed in `uidgid` of `corosync.conf`.
 //!
 //! # Blocking, polling and async
 //!
-//! Calls block by default, and a send waits during backpressure. For an event loop, [`Group`] and [`Watch`] have a descriptor to poll,
-//! with `try_recv` and `send_now`. The feature `tokio` adds `AsyncDaemon`, `AsyncGroup`, `AsyncMap`, `AsyncReplica` and
-//! `AsyncWatch`, whose calls never block the runtime. Only a call that waits for the next event has no [timeout](Daemon).
+//! Calls block by default, and a send waits during backpressure. For an event loop, [`Group`] and [`Watch`] have a
+//! descriptor to poll, with `try_recv` and `send_now`. The feature `tokio` adds `AsyncDaemon`, `AsyncGroup`,
+//! `AsyncMap`, `AsyncReplica` and `AsyncWatch`, whose calls never block the runtime. Only a call that waits for the
+//! next event has no [timeout](Daemon).
 //!
 //! # When the daemon goes away
 //!
-//! After the daemon has stopped or restarted, each handle returns its remaining events and then [`Error::Disconnected`].
-//! The process has then left its groups and missed messages, so nothing reconnects by itself: drop the handle and join again.
+//! After the daemon has stopped or restarted, each handle returns its remaining events and then
+//! [`Error::Disconnected`]. The process has then left its groups and missed messages, so nothing reconnects by itself:
+//! drop the handle and join again.
 
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]

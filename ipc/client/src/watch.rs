@@ -1,4 +1,4 @@
-//! Notifications of one kind.
+//! A stream of changes of one kind: of the ring, the quorum state or cmap keys.
 
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, RawFd};
 use std::time::{Duration, Instant};

@@ -47,7 +47,8 @@ pub struct AsyncGroup(Source<Group>);
 pub struct AsyncWatch<T>(Source<Watch<T>>);
 
 impl AsyncGroup {
-    /// As [`Group::join`]. If it is cancelled, the others may see this process join and leave, and it can join again at once.
+    /// As [`Group::join`]. If it is cancelled, the others may see this process join and leave, and it can join again at
+    /// once.
     pub async fn join(daemon: &Daemon, name: impl AsRef<[u8]>) -> Result<AsyncGroup> {
         let (daemon, name) = (daemon.clone(), name.as_ref().to_vec());
         let group = unblock(move || Group::connect(&daemon, &name)).await?;
@@ -140,7 +141,7 @@ impl<H: AsFd> Source<H> {
                 return Poll::Ready(item);
             }
             ready!(self.socket.poll_read_ready(context)).map_err(refused)?;
-            // This clears the readiness, before the next attempt.
+            // Clear tokio's cached readiness before the next attempt.
             let _: io::Result<()> = self.socket.try_io(Interest::READABLE, || Err(ErrorKind::WouldBlock.into()));
         }
     }

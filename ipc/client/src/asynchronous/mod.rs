@@ -1,7 +1,7 @@
 //! The handles for tokio.
 //!
-//! Messages, events and updates never leave the task. The rare calls that wait for the daemon's answer run on tokio's
-//! threads for blocking work.
+//! Sending, receiving and submitting updates run directly in the calling task. The rare calls that wait for the
+//! daemon's answer run on tokio's blocking thread pool.
 
 mod group;
 mod queries;

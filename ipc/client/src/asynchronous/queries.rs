@@ -1,4 +1,4 @@
-//! Questions to the daemon and its maps, for tokio.
+//! Queries of the daemon and its maps, for tokio.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

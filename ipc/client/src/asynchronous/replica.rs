@@ -15,7 +15,7 @@ const LOCK_PAUSE: Duration = Duration::from_millis(1);
 /// A [`Replica`](crate::Replica) for a tokio runtime with time enabled. Share it between tasks with an `Arc`.
 ///
 /// The state still changes on the replica's own thread, and neither a call nor the drop waits for that thread on the
-/// runtime. All futures are cancel-safe, but an update that has been submitted takes its course.
+/// runtime. All futures are cancel-safe, but an update that has been submitted is not cancelled.
 ///
 /// ```
 /// # let _daemon = evensong_lab::Daemon::for_example();
@@ -77,7 +77,8 @@ impl<S: StateMachine> AsyncReplica<S> {
         self.submit(update).await?.finish().await
     }
 
-    /// As [`Replica::submit`](crate::Replica::submit). If the future is dropped before it completes, nothing is submitted.
+    /// As [`Replica::submit`](crate::Replica::submit). If the future is dropped before it completes, nothing is
+    /// submitted.
     pub async fn submit(&self, update: &[u8]) -> Result<Pending<S::Output>> {
         let (request, pending) = self.shared.prepare_update(update, self.timeout)?;
         self.push(request).await.map(|()| pending)
@@ -100,7 +101,8 @@ impl<S: StateMachine> AsyncReplica<S> {
         }
     }
 
-    /// As [`Replica::read_local`](crate::Replica::read_local). It fails only if the state is locked for the whole timeout.
+    /// As [`Replica::read_local`](crate::Replica::read_local). It fails only if the state is locked for the whole
+    /// timeout.
     pub async fn read_local<R>(&self, read: impl FnOnce(&S) -> R) -> Result<R> {
         self.inspect(|current| read(&current.state)).await
     }
@@ -140,7 +142,7 @@ impl<S: StateMachine> AsyncReplica<S> {
     async fn wait<T>(&self, mut attempt: impl FnMut(&mut Inbox<S::Output>) -> Option<Result<T>>) -> Result<T> {
         tokio::task::coop::consume_budget().await;
         loop {
-            // It gets every notification from its creation on.
+            // This future gets every notification from its creation on, so none is lost during the attempt.
             let changed = self.shared.tasks.notified();
             if let Some(result) = self.shared.attempt(&mut attempt) {
                 return result;

@@ -1,4 +1,4 @@
-//! The collection of reports at the start of a view.
+//! The start of a view (see `protocol`): collects each member's report, and times out members that stay silent.
 
 use std::time::{Duration, Instant};
 
@@ -6,9 +6,10 @@ use super::report::{Report, Reports};
 use super::view::{Cluster, View};
 use crate::Member;
 
-/// How long the members wait for another report if they have enough, at first. A member that is left out has departed
-/// for the state machine and needs a snapshot, so this must be much longer than a busy host delays a thread.
-pub const PATIENCE: Duration = Duration::from_secs(1);
+/// The initial timeout for further reports once there are enough to form a view. The state machine treats a member that
+/// is left out as departed, and that member later needs a snapshot. So this must be much longer than the scheduling
+/// delays on a busy host.
+pub const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub struct Forming {
@@ -22,12 +23,13 @@ impl Forming {
         &self.reports
     }
 
-    pub fn add(&mut self, sender: Member, report: Report, patience: Duration, now: Instant) {
+    pub fn add(&mut self, sender: Member, report: Report, timeout: Duration, now: Instant) {
         self.reports.insert(sender, report);
-        self.close_at = now.checked_add(patience);
+        self.close_at = now.checked_add(timeout);
     }
 
-    /// Whether a member that has reported is to propose that now.
+    /// Whether the timeout has passed and the reports suffice, so that this member should propose a view without the
+    /// silent members.
     pub fn must_close(&self, cluster: &Cluster, now: Instant) -> bool {
         self.close_at.is_some_and(|at| at <= now) && View::form(&self.reports, cluster).is_ok()
     }

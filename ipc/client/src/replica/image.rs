@@ -1,5 +1,7 @@
-//! What a donor sends: the snapshot of its applied state, that state's place, the entries from there to the start of the
-//! view, and the snapshot's length. A recipient has collected the later entries itself.
+//! The encoding of a state transfer. The donor is the member that sends its state to members that lack it.
+//!
+//! An image consists of a snapshot of the donor's applied state, that state's version, the log entries from there to
+//! the start of the view, and the snapshot's length. The recipient collects later entries from the group itself.
 
 use std::sync::Arc;
 
@@ -12,7 +14,7 @@ const UPDATE: u64 = 1;
 const BARRIER: u64 = 2;
 const ROSTER: u64 = 3;
 
-/// How the place and the entries are encoded.
+/// How the version and the entries are encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     /// For a view with a replica of release 0.3.0: a position, and each entry as a length and a frame.
@@ -21,7 +23,7 @@ pub enum Format {
     Extended,
 }
 
-/// Completes the image of a `snapshot`. `log` starts at that state, and the view at `base`.
+/// Extends a `snapshot` to an image. `log` starts at the snapshot's state, and the view starts at log index `base`.
 pub fn build(mut snapshot: Vec<u8>, log: &Log, base: u64, format: Format) -> Vec<u8> {
     let (len, image) = (snapshot.len() as u64, &mut snapshot);
     match format {

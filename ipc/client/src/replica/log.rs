@@ -1,4 +1,4 @@
-//! The entries that are ordered and not applied yet.
+//! A replica's log: the entries that the group has ordered and the replica has not applied yet.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -6,10 +6,10 @@ use std::sync::Arc;
 use super::version::{Epoch, Position, Version};
 use super::ReplicaId;
 
-/// What an entry costs in memory beside its update.
+/// The memory that an entry needs in addition to its update, in bytes.
 const ENTRY_OVERHEAD: usize = 64;
 
-/// The first entry of a view. It is not sent: every member derives it from the reports.
+/// The member list, which is the first entry of a view. It is not sent: every member derives it from the reports.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Roster {
     pub history: u64,
@@ -23,14 +23,14 @@ pub enum Content {
         sender: ReplicaId,
         data: Vec<u8>,
     },
-    /// Marks the place of a read.
+    /// Marks the position of a linearizable read in the order.
     Barrier,
     Roster(Arc<Roster>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Unique among all replicas, each of which counts from a random number.
+    /// Unique among all replicas, because each counts from a random number.
     pub id: u64,
     pub content: Content,
 }
@@ -129,7 +129,7 @@ impl Log {
         }
     }
 
-    /// Moves the entries of `later` that follow this log's end. That must be a position of `later`.
+    /// Moves the entries of `later` that follow this log's end. `later` must contain that position.
     pub fn append(&mut self, later: &mut Log) {
         while later.pop_until(self.end().index).is_some() {}
         while let Some(entry) = later.pop_until(u64::MAX) {

@@ -1,10 +1,11 @@
-//! What an application implements to have its state replicated.
+//! The traits that an application implements to have its state replicated.
 
 use std::{fmt, io};
 
 use crate::Member;
 
-/// A value that a [`Replica`](crate::Replica) keeps identical on several nodes. Its methods run on the replica's thread.
+/// A value that a [`Replica`](crate::Replica) keeps identical on several nodes. Its methods run on the replica's
+/// thread.
 ///
 /// Implement [`StateMachine`] instead if the value has local parts, or depends on which replicas there are.
 pub trait State: Sized + Send + 'static {
@@ -24,11 +25,12 @@ pub trait State: Sized + Send + 'static {
 
 /// The general form of [`State`], for services such as locks, sessions and elections.
 ///
-/// It learns who has sent each update and which replicas have departed, in the same order on all replicas. It also loads
-/// a snapshot in place, so it can keep local parts, such as a channel that tells the program about changes.
+/// It learns which replica has sent each update and which replicas have departed, in the same order on all replicas. It
+/// also loads a snapshot in place, so it can keep local parts, such as a channel that tells the program about changes.
 ///
-/// A replica of release 0.3.0 knows nothing of this. While one is in the group, [`StateMachine::set_members`] is not
-/// called, and senders and stamps may differ between replicas. Rely on them only after all replicas are upgraded.
+/// A replica of release 0.3.0 does not support these notifications. While one is in the group,
+/// [`StateMachine::set_members`] is not called, and senders and stamps may differ between replicas. Rely on them only
+/// after all replicas are upgraded.
 pub trait StateMachine: Send + 'static {
     /// The result of an update, for the caller that made it.
     type Output: Send + 'static;
@@ -36,10 +38,11 @@ pub trait StateMachine: Send + 'static {
     /// As [`State::apply`].
     fn execute(&mut self, update: Update<'_>) -> Self::Output;
 
-    /// The group now consists of these `members`, which are sorted. Any other replica has departed: release what it holds.
+    /// The group now consists of these `members`, which are sorted. Any other replica has departed: release its locks
+    /// or sessions.
     ///
-    /// A replica departs when it ends, when it is cut off from the majority, or when it does not answer for a second or more
-    /// during a change of the group. In the last two cases it may return with the same id.
+    /// A replica departs when it ends, when it is cut off from the majority, or when it does not answer for a second or
+    /// more during a change of the group. In the last two cases it may return with the same id.
     fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
         let _ = (members, stamp);
     }
@@ -47,7 +50,8 @@ pub trait StateMachine: Send + 'static {
     /// As [`State::snapshot`].
     fn save(&self) -> io::Result<Vec<u8>>;
 
-    /// Replaces the replicated parts by a snapshot. After an error they must be unchanged, and the transfer is repeated.
+    /// Replaces the replicated parts by a snapshot. After an error they must be unchanged, and the transfer is
+    /// repeated.
     fn load(&mut self, snapshot: Vec<u8>) -> io::Result<()>;
 }
 
@@ -67,7 +71,7 @@ impl<S: State> StateMachine for S {
     }
 }
 
-/// An update in its place in the order.
+/// An update, with its sender and its position in the total order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Update<'a> {
@@ -75,7 +79,7 @@ pub struct Update<'a> {
     pub data: &'a [u8],
     /// The replica that has submitted it.
     pub sender: ReplicaId,
-    /// Its place.
+    /// Its position in the order.
     pub stamp: Stamp,
 }
 
@@ -103,11 +107,12 @@ impl fmt::Display for ReplicaId {
     }
 }
 
-/// A place in the order of updates and changes of the group. Later places are greater, so it can be a fencing token.
+/// A position in the order of updates and membership changes. Later stamps are greater, so it can be a fencing token.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Stamp {
-    /// Grows whenever the replicas may have [lost updates](crate::Loss). If no replica remembers the last
-    /// one, that depends on the system clocks: they must differ by less than the time since the previous start.
+    /// Grows whenever the replicas may have [lost updates](crate::Loss). If no replica remembers the previous value,
+    /// the new one comes from the system clocks. It is then greater only if the clocks differ by less than the time
+    /// since the previous start.
     pub history: u64,
     /// Grows with each update, read and change of the group.
     pub position: u64,

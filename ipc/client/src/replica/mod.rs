@@ -1,7 +1,8 @@
 //! Replicated state.
 //!
-//! [`Replica`] is a handle to a thread (`worker`), with which it shares the state and its requests (`shared`). The thread
-//! feeds the group's events to `protocol`, which explains the algorithm. `version` explains how losses are recognized.
+//! [`Replica`] is a handle to a thread (`worker`), with which it shares the state and its requests (`shared`). The
+//! thread feeds the group's events to `protocol`, which explains the algorithm. `version` explains how losses are
+//! recognized.
 
 mod forming;
 mod image;
@@ -87,28 +88,31 @@ use crate::{Daemon, Error, Result};
 /// // A real program writes both to one file, and reads them at its next start.
 /// let (bytes, version) = journal.read_with_version(|journal, version| (journal.0.clone(), version.to_string()))?;
 /// drop(journal);
-/// let journal = Replica::join_with(&Daemon::from_env(), "journal", Journal(bytes), options().resume(version.parse()?))?;
+/// let resumed = options().resume(version.parse()?);
+/// let journal = Replica::join_with(&Daemon::from_env(), "journal", Journal(bytes), resumed)?;
 /// assert_eq!(journal.read(|journal| journal.0.clone())?, b"pipelined");
 /// # Ok::<(), evensong_client::Error>(())
 /// ```
 ///
 /// # Guarantee
 ///
-/// *Nodes* are those of the nodelist, or of the `member` list, or else `quorum.expected_votes`. Votes and quorum devices
-/// do not count, so a cluster of two needs both. Add or remove one node at a time, and let an update succeed in between.
+/// *Nodes* are those of the nodelist, or of the `member` list, or else `quorum.expected_votes`. Votes and quorum
+/// devices do not count, so a cluster of two needs both. Add or remove one node at a time, and let an update succeed in
+/// between.
 ///
 /// - An update **succeeds** once replicas on more than half of the nodes hold it in memory. Successful updates and
 ///   [`Replica::read`] are linearizable, and one replica's updates keep their order.
 /// - It **survives while fewer than half of the nodes have lost their state** or are unreachable. A node has lost it
 ///   from the end of its replicas until a new one is ready.
 /// - After [`Error::UnknownOutcome`], the update takes effect once or never. After any other error, it never does.
-/// - A partition without quorum, or with replicas on at most half of the nodes, returns [`Error::Unavailable`] and keeps
-///   its state. After a merge it adopts the state of the side that went on.
-/// - A majority also waits while an absent node may have updates that it lacks: when the replicas that have just
-///   started are on fewer than half of the nodes, and so are the others. [`Wait::AbsentNodes`] names the nodes.
+/// - A partition without quorum, or with replicas on at most half of the nodes, returns [`Error::Unavailable`] and
+///   keeps its state. After a merge it adopts the state of the side that went on.
+/// - A majority also waits while an absent node may have updates that the majority lacks. That is the case if fewer
+///   than half of the nodes have a replica that kept its state, and fewer than half have a freshly started one.
+///   [`Wait::AbsentNodes`] names the nodes.
 /// - Replicas that are stopped or hang on a minority of the nodes hold up the others for about a second at each change
-///   of the group, and a new replica for a minute if one stops while it sends the snapshot. The daemon disconnects
-///   one that falls 160 MiB behind and then reads nothing for `evensong.replica_timeout_ms`, a second by default.
+///   of the group. A new replica waits for a minute if the sender of its snapshot stops. The daemon disconnects a
+///   replica that falls 160 MiB behind and then reads nothing for `evensong.replica_timeout_ms`, a second by default.
 ///
 /// # When the guarantee ends
 ///
@@ -121,7 +125,7 @@ use crate::{Daemon, Error, Result};
 ///   case it has to discard its own. [`ReplicaOptions::wait_for_all`] prevents that.
 ///
 /// A group with a replica of release 0.3.0 follows that release's rules: it waits for every member, and may not notice
-/// a loss. The second holds until the first update after the last such replica has left.
+/// a loss. A loss can go unnoticed until the first update after the last such replica has left.
 ///
 /// # Rolling restart
 ///
@@ -174,7 +178,8 @@ impl<S: StateMachine> Replica<S> {
         self.shared.status()
     }
 
-    /// Waits until the state or the status has changed since `seen`, and returns the new status. `None` after `timeout`.
+    /// Waits until the state or the status has changed since `seen`, and returns the new status. `None` after
+    /// `timeout`.
     ///
     /// Several changes may be reported as one. A [`StateMachine`] that holds a channel can report each.
     pub fn wait_for_change(&self, seen: &Status, timeout: Duration) -> Result<Option<Status>> {
@@ -211,7 +216,8 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// Reads this replica's state without asking the others, also without quorum. It may be out of date, or still `initial`.
+    /// Reads this replica's state without asking the others, also without quorum. It may be out of date, or still
+    /// `initial`.
     ///
     /// It waits for as long as a method of the state runs; [`Replica::read_with_version`] is the form with a timeout.
     /// Updates wait while `read` runs, so it must not call this replica.
@@ -240,7 +246,7 @@ impl<S: StateMachine> Replica<S> {
 impl<S: StateMachine> Drop for Replica<S> {
     fn drop(&mut self) {
         self.shared.close(Error::Stopped("it was dropped"));
-        // A panic of the thread has been reported to the callers.
+        // Ignore the result of the join: a panic of the thread has already been reported to the callers.
         let other = self.thread.take().filter(|thread| thread.thread().id() != std::thread::current().id());
         let _ = other.map(JoinHandle::join);
     }

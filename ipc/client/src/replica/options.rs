@@ -72,19 +72,20 @@ pub struct ReplicaOptions {
     pub(super) saved: Option<Version>,
     pub(super) waits_for_all: Option<bool>,
     pub(crate) timeout: Duration,
-    /// Errors say what the replica waits for.
+    /// Whether errors report what the replica waits for. False for the deprecated `Replica::join`.
     pub(super) has_details: bool,
 }
 
 impl ReplicaOptions {
-    /// `on_loss` is called on the replica's thread before the replica takes part in any [`Loss`], and may be called again
-    /// for the same one if the group changes meanwhile. Each replica decides for itself, so give all the same rule.
+    /// `on_loss` is called on the replica's thread before the replica takes part in any [`Loss`], and may be called
+    /// again for the same one if the group changes meanwhile. Each replica decides for itself, so give all the same
+    /// rule.
     pub fn new(on_loss: impl FnMut(&Loss) -> OnLoss + Send + 'static) -> ReplicaOptions {
         let on_loss = Box::new(on_loss);
         ReplicaOptions { on_loss, saved: None, waits_for_all: None, timeout: DEFAULT_TIMEOUT, has_details: true }
     }
 
-    /// Says that the initial state was saved with this version, by
+    /// Declares that the initial state was saved with this version, by
     /// [`Replica::read_with_version`](crate::Replica::read_with_version). It must be exactly that state: replicas with
     /// equal versions exchange no snapshot.
     pub fn resume(self, version: Version) -> ReplicaOptions {
@@ -94,7 +95,8 @@ impl ReplicaOptions {
     /// Whether a group that has lost most of its state waits for a replica on every node, and not just for a majority.
     /// Only then is it certain to find the newest copy. It waits if any replica asks for that.
     ///
-    /// The default is to wait after [`ReplicaOptions::resume`]. If a node is gone for good, start the others with `false`.
+    /// The default is to wait after [`ReplicaOptions::resume`]. If a node is gone for good, start the others with
+    /// `false`.
     pub fn wait_for_all(self, wait: bool) -> ReplicaOptions {
         ReplicaOptions { waits_for_all: Some(wait), ..self }
     }

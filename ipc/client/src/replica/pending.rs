@@ -10,8 +10,8 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::{Error, Result};
 
-/// The replica's thread fails a call at its deadline, and says why. If it has not done so this much later, it is held up
-/// by the state.
+/// The replica's thread fails a call at its deadline, with the reason. If it has not done so this much later, it is
+/// blocked in the application's state, and the caller stops waiting.
 const GRACE: Duration = Duration::from_millis(500);
 
 /// An update from [`Replica::submit`](super::Replica::submit). Wait for it, or await it on any executor. As a future it
@@ -21,12 +21,13 @@ const GRACE: Duration = Duration::from_millis(500);
 #[must_use = "the update may fail"]
 pub struct Pending<T> {
     slot: Arc<Slot<T>>,
-    /// When the caller gives up on the thread, and with which error.
+    /// When the caller stops waiting for the replica's thread, and with which error.
     limit: Option<Instant>,
     overdue: Error,
 }
 
-/// The replica's end. Dropping it without a result reports an unknown outcome.
+/// The sending half of a [`Pending`], which the replica's thread holds. Dropping it without a result reports an unknown
+/// outcome.
 pub struct Promise<T>(Option<Arc<Slot<T>>>);
 
 struct Slot<T> {

@@ -1,18 +1,20 @@
 //! The replication protocol. It does no I/O and reads no clock.
 //!
-//! It is viewstamped replication with the group's order in place of a leader. Every change of the group or the ring
-//! starts a view, in which each member reports the rank of its log. All then continue the latest log (`view`), and
-//! those that lack it get a snapshot (`transfer`). Members acknowledge the entries that they hold, and apply those
-//! that a majority has acknowledged. Two properties of the group make that safe:
+//! The algorithm is viewstamped replication, with the group's total order in place of a leader. Every change of the
+//! group or the ring starts a new *view*. Each member first sends a *report* with the *rank* of its log, which states
+//! how recent that log is. The member with the highest rank is the *donor*, and the position in its report is the
+//! view's *base*. All members continue from the base (see `view`), and those that lack it get a snapshot from the donor
+//! (see `transfer`). Members acknowledge the entries that they hold, and apply those that a majority has acknowledged.
+//! Two properties of the group make that safe:
 //!
-//! - A member's messages keep their order, and it takes part in a view only with its report. So whatever it sent in an
-//!   earlier view arrives before it takes part in this one, and is ignored. Messages need no view number.
-//! - When a ring breaks, members may miss different messages just before they are told. But a message that is sent
-//!   after such a gap arrives only in the next view. So a rank covers only what some member has acknowledged in the
-//!   same view: that prefix has no gap anywhere.
+//! - A member's messages keep their order, and it takes part in a view only from its report on. So any message that it
+//!   sent in an earlier view arrives before that report, and is ignored. Messages therefore need no view number.
+//! - When a ring breaks, members may miss different messages just before the configuration change. But a message that
+//!   is sent after such a gap is delivered only in the next view. So a rank covers only the entries that some member
+//!   has acknowledged in the same view, because that prefix has no gap on any member.
 //!
-//! A member that is stopped does not report. The others then close the view without it (`forming`), and its late report
-//! starts the next one.
+//! A member that is stopped does not report. The others then *close* the view, which means that they form it without
+//! that member (see `forming`). Its late report starts the next view.
 
 use std::time::{Duration, Instant};
 
@@ -28,17 +30,18 @@ use super::wire::Frame;
 use super::{Loss, OnLoss, ReplicaId, ReplicaOptions, StateMachine, Update, Wait};
 use crate::{Error, Member, Result};
 
-/// What a replica collects while it waits for a snapshot.
+/// The maximum bytes of entries that a replica buffers while it waits for a snapshot.
 const RECEPTION_MAX: usize = 256 << 20;
-/// No entries are sent while this much is not committed. With the next limit, that bounds every member's log.
+/// No entries are sent while this many bytes are uncommitted. Together with `IN_FLIGHT_MAX`, that bounds every member's
+/// log.
 const UNCOMMITTED_MAX: usize = 64 << 20;
-/// The updates that all members together have sent and not received back.
+/// The maximum bytes of updates that all members together have sent and not received back.
 const IN_FLIGHT_MAX: usize = 128 << 20;
 /// How long a recipient waits for a silent donor before it starts a view, which leaves a stopped donor out. The time
 /// doubles with each attempt, because the donor may just need long for its snapshot.
-const DONOR_PATIENCE: Duration = Duration::from_secs(60);
+const DONOR_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A state, and what has happened to it.
+/// The application's state, with its version and change counters.
 pub struct Current<S> {
     pub state: S,
     pub version: Version,
@@ -48,8 +51,9 @@ pub struct Current<S> {
 }
 
 impl<S> Current<S> {
-    /// The state for a read whose barrier has passed after this many `restores`. One that was restored since can be
-    /// older than the barrier, until the entries after its snapshot are applied again.
+    /// The state for a read whose barrier entry was applied when the counter was `restores`. `None` if a snapshot has
+    /// replaced the state since: it can then be older than the barrier, until the entries after the snapshot are
+    /// applied again.
     pub fn state_after(&self, restores: u64) -> Option<&S> {
         (self.restores == restores).then_some(&self.state)
     }
@@ -58,14 +62,14 @@ impl<S> Current<S> {
 /// How a call has ended.
 pub enum Outcome<O> {
     Applied(O),
-    /// A barrier has passed, after this many restores.
+    /// The barrier entry of a read was applied. The value is [`Current::restores`] at that time.
     Passed(u64),
     Failed(Error),
 }
 
 enum Phase {
     Forming(Forming),
-    /// The members are too few.
+    /// All members have reported, but they are too few to form a view.
     Blocked(Wait),
     /// The others have closed the view before this replica's report.
     Outside,
@@ -74,10 +78,10 @@ enum Phase {
 
 struct Active {
     view: View,
-    /// Until this replica holds the view's log.
+    /// The incoming state transfer, until this replica holds the view's log.
     reception: Option<Reception>,
     donation: Donation,
-    /// One acknowledgement is in flight at a time, so they cover more entries as the load rises.
+    /// One acknowledgement is in flight at a time, so each covers more entries as the load rises.
     sent_ack: Option<u64>,
 }
 
@@ -87,17 +91,17 @@ pub struct Protocol<T> {
     cluster: Cluster,
     quorate: bool,
     phase: Phase,
-    /// What this replica reports, except that the version is taken from the log each time.
+    /// The contents of this replica's report. The extension's version is taken from the log for each report.
     rank: Rank,
     witnessed: Option<Rank>,
     extension: Extension,
-    /// A report counts in the view that delivers it: its sender's rank cannot change until then.
+    /// A report is valid for whichever view delivers it, because its sender's rank cannot change while it is in flight.
     report_in_flight: bool,
     restart_is_due: bool,
     /// How long it waits for a silent member's report, and for a silent donor.
-    report_patience: Duration,
-    donor_patience: Duration,
-    /// Bytes of its own updates.
+    report_timeout: Duration,
+    donor_timeout: Duration,
+    /// Bytes of its own updates that are sent and not delivered yet.
     in_flight: usize,
     /// Starts at the applied state, and includes `rank.position`.
     log: Log,
@@ -131,8 +135,8 @@ impl<T> Protocol<T> {
             },
             report_in_flight: false,
             restart_is_due: false,
-            report_patience: forming::PATIENCE,
-            donor_patience: DONOR_PATIENCE,
+            report_timeout: forming::REPORT_TIMEOUT,
+            donor_timeout: DONOR_TIMEOUT,
             in_flight: 0,
             queue: Queue::new(seed),
             on_loss: options.on_loss,
@@ -175,7 +179,8 @@ impl<T> Protocol<T> {
         self.quorate = quorate;
     }
 
-    /// Takes the size of the cluster after a reload. A new one needs a new view, at the same point for all members.
+    /// Sets the size of the cluster after a reload. A changed size needs a new view, which a `Restart` message starts
+    /// at the same point for all members.
     pub fn set_nodes(&mut self, nodes: u64, listed: &[u32]) {
         self.restart_is_due |= std::mem::replace(&mut self.cluster.nodes, nodes) != nodes;
         listed.clone_into(&mut self.cluster.listed);
@@ -212,7 +217,7 @@ impl<T> Protocol<T> {
             Frame::Ack(index) => {
                 view.on_ack(sender, index);
                 if view.is_held_by_all() {
-                    self.report_patience = forming::PATIENCE;
+                    self.report_timeout = forming::REPORT_TIMEOUT;
                 }
                 self.raise_rank();
             }
@@ -230,13 +235,13 @@ impl<T> Protocol<T> {
     fn on_report(&mut self, sender: Member, report: Report, now: Instant) -> Result<()> {
         self.report_in_flight &= sender != self.me;
         if matches!(&self.phase, Phase::Outside) || matches!(&self.phase, Phase::Active(it) if it.view.is_partial()) {
-            // The member was only slow. If donors need long for their snapshots, each would otherwise be left out in
-            // turn, and abort the next one's transfer when it returns.
-            self.report_patience = self.report_patience.saturating_mul(2);
+            // A member that was left out has reported, so it was only slow. Double the timeout: if snapshots take long,
+            // each donor would otherwise be left out in turn, and its return would abort the next donor's transfer.
+            self.report_timeout = self.report_timeout.saturating_mul(2);
             self.phase = Phase::Forming(Forming::default());
         }
         let Phase::Forming(forming) = &mut self.phase else { return Ok(()) };
-        forming.add(sender, report, self.report_patience, now);
+        forming.add(sender, report, self.report_timeout, now);
         if forming.reports().len() == self.cluster.members.len() {
             match View::form(forming.reports(), &self.cluster) {
                 Ok(view) => self.enter(view, now)?,
@@ -246,8 +251,9 @@ impl<T> Protocol<T> {
         Ok(())
     }
 
-    /// Several members may close the same view, and their messages may arrive in a later one. A replica of release 0.3.0
-    /// restarts its view for each, so the others must too, unless they have a view without any such replica.
+    /// Handles a proposal to form the view without the silent members. Several members may send one for the same view,
+    /// and it may arrive in a later view. A replica of release 0.3.0 restarts its view for each such message, so the
+    /// others must too, unless their active view has no such replica.
     fn on_close(&mut self, now: Instant) -> Result<()> {
         let view = match &self.phase {
             Phase::Forming(forming) => View::form(forming.reports(), &self.cluster).ok(),
@@ -280,7 +286,7 @@ impl<T> Protocol<T> {
             self.log.truncate(base.index);
             self.queue.resend_missing(&self.log);
         } else {
-            self.queue.give_up_sent_updates();
+            self.queue.fail_sent_updates();
         }
         if let Some(entry) = view.first_entry() {
             reception.as_mut().map_or(&mut self.log, |reception| &mut reception.log).push(entry);
@@ -290,7 +296,8 @@ impl<T> Protocol<T> {
         Ok(())
     }
 
-    /// A replica that holds the view's log ranks with the view's latest acknowledgement, or else with its base.
+    /// Once this replica holds the view's log, its rank is the view's highest acknowledged position, or else the view's
+    /// base.
     fn raise_rank(&mut self) {
         let Phase::Active(active) = &self.phase else { return };
         let Active { view, reception: None, .. } = &**active else { return };
@@ -298,7 +305,8 @@ impl<T> Protocol<T> {
         self.rank = acknowledged.map_or(view.base, |position| Rank { epoch: view.epoch, position });
     }
 
-    /// Does all that needs the state: restores it, applies committed entries, and takes a requested snapshot.
+    /// Performs the steps that need the application's state: restores it, applies committed entries, and takes a
+    /// requested snapshot.
     pub fn advance<S: StateMachine>(
         &mut self,
         current: &mut Current<S>,
@@ -307,7 +315,7 @@ impl<T> Protocol<T> {
     ) {
         if let Phase::Active(active) = &mut self.phase {
             if let Some(log) = active.reception.as_mut().and_then(|it| it.restore(&mut current.state, now)) {
-                (self.log, active.reception, self.donor_patience) = (log, None, DONOR_PATIENCE);
+                (self.log, active.reception, self.donor_timeout) = (log, None, DONOR_TIMEOUT);
                 (current.restores, current.changes) = (current.restores + 1, current.changes + 1);
                 self.raise_rank();
             }
@@ -367,7 +375,7 @@ impl<T> Protocol<T> {
         Err(Error::Unavailable(self.obstacle()))
     }
 
-    /// What a call without a result waits for.
+    /// The reason why pending calls have no result yet.
     pub fn obstacle(&self) -> Wait {
         let members = match &self.phase {
             _ if !self.quorate => return Wait::Quorum,
@@ -386,7 +394,7 @@ impl<T> Protocol<T> {
         }
     }
 
-    /// Sends what is due, until `send` returns false. Returns whether all was sent.
+    /// Sends pending messages until `send` returns false. Returns whether all were sent.
     pub fn flush(&mut self, now: Instant, mut send: impl FnMut(&[u8]) -> Result<bool>) -> Result<bool> {
         let mut is_open = true;
         let mut offer = |frame: Frame<'_>| -> Result<bool> {
@@ -415,8 +423,8 @@ impl<T> Protocol<T> {
                 Active { reception: Some(reception), .. } => {
                     if reception.must_request(now) && offer(Frame::Request)? {
                         reception.mark_requested(now);
-                    } else if reception.silence(now) >= self.donor_patience && offer(Frame::Restart)? {
-                        self.donor_patience = self.donor_patience.saturating_mul(2);
+                    } else if reception.silence(now) >= self.donor_timeout && offer(Frame::Restart)? {
+                        self.donor_timeout = self.donor_timeout.saturating_mul(2);
                     }
                 }
                 Active { view, donation, sent_ack, .. } => {

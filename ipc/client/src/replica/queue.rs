@@ -6,7 +6,7 @@ use std::time::Instant;
 use super::log::Log;
 use crate::Error;
 
-/// An update or read. `T` is how its caller is told.
+/// An update or read. `T` delivers the outcome to its caller.
 pub struct Call<T> {
     pub id: u64,
     /// `None` for the barrier of a read.
@@ -50,20 +50,22 @@ impl<T> Queue<T> {
         self.sent.extend(self.unsent.pop_front().map(|call| Call { was_sent: true, ..call }));
     }
 
-    /// The call of an entry that is being applied, if it is one of these.
+    /// Removes and returns the call for an entry that is being applied, if this replica submitted it.
     pub fn take(&mut self, id: u64) -> Option<Call<T>> {
         (self.sent.front()?.id == id).then(|| self.sent.pop_front())?
     }
 
-    /// A new view continues `log`. What that lacks was dropped by all its members, and is sent again.
+    /// Called when a new view continues `log`. All members have dropped the entries that it lacks, so their calls are
+    /// queued for sending again.
     pub fn resend_missing(&mut self, log: &Log) {
         let kept = BTreeSet::from_iter(log.until(u64::MAX).map(|entry| entry.id));
         let missing = self.sent.iter().position(|call| !kept.contains(&call.id)).unwrap_or(self.sent.len());
         self.sent.drain(missing..).rev().for_each(|call| self.unsent.push_front(call));
     }
 
-    /// A snapshot will hide which updates it includes. Reads can be repeated.
-    pub fn give_up_sent_updates(&mut self) {
+    /// Called before a snapshot replaces the state. The replica cannot tell which of its sent updates the snapshot
+    /// includes, so they fail with `UnknownOutcome`. Reads are queued again.
+    pub fn fail_sent_updates(&mut self) {
         self.sent.drain(..).rev().for_each(|call| self.unsent.push_front(call));
         self.fail(&Error::UnknownOutcome, |call| call.was_sent && call.update.is_some());
     }

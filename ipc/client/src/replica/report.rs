@@ -1,4 +1,6 @@
-//! What each member sends at the start of a view, and whose log the view continues.
+//! The report that each member sends at the start of a view, and the choice of the log that the view continues.
+//!
+//! `protocol` explains views and ranks, and `version` explains histories and epochs.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +11,7 @@ use crate::Member;
 /// How recent a replica's log is within its history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rank {
-    /// The default for a replica that has only its initial or saved state.
+    /// The view that the log comes from. It has the default value if the replica has only its initial or saved state.
     pub epoch: Epoch,
     pub position: Position,
 }
@@ -28,11 +30,13 @@ impl Rank {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
     pub rank: Rank,
-    /// The base of its last view. That includes all that earlier replicas on its node have acknowledged.
+    /// The base of the last view in which the sender took part. That base includes every entry that earlier replicas on
+    /// its node have acknowledged.
     pub witnessed: Option<Rank>,
     /// The size of the cluster.
     pub nodes: u64,
-    /// `None` from a replica of release 0.3.0. A view with one follows that release's rules.
+    /// The fields that later releases have added; `None` from a replica of release 0.3.0. A view with such a replica
+    /// follows that release's rules.
     pub extension: Option<Extension>,
 }
 
@@ -62,7 +66,7 @@ impl Report {
 
     /// Its version, if that can be compared with those of other histories.
     fn known_version(&self) -> Option<&Version> {
-        Some(&self.extension.as_ref()?.version).filter(|it| it.is_placed())
+        Some(&self.extension.as_ref()?.version).filter(|it| it.has_known_history())
     }
 }
 

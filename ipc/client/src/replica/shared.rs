@@ -1,7 +1,7 @@
-//! What the replica's thread shares with the callers: the state, their requests, and its status.
+//! The data that the replica's thread shares with the callers: the state, their requests, and its status.
 //!
-//! Every wait of a caller is an *attempt* on the [`Inbox`] that is repeated after each change, so threads and tasks
-//! share the same code.
+//! A caller waits by running a closure (an *attempt*) on the [`Inbox`] after each change, until the closure returns a
+//! result. So blocking threads and async tasks share the same code.
 
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ use crate::{Error, Result, MAX_MESSAGE_SIZE};
 pub const MAX_UPDATE_SIZE: usize = MAX_MESSAGE_SIZE - wire::UPDATE_HEADER;
 const PENDING_MAX: usize = 4096;
 const PENDING_BYTES_MAX: usize = 16 << 20;
-/// Calls that have had no result for this long show in the status, and so does a thread that has not come back.
+/// After this long without a result for any call, or without a call of `exchange`, the status reports a stall.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
 
 pub enum Caller<O> {
@@ -43,14 +43,14 @@ pub struct Load {
 
 pub struct Inbox<O> {
     requests: Vec<Request<O>>,
-    /// The calls without a result, and since when none has had one.
+    /// The calls without a result, and the last time that they made progress.
     pending: Load,
     progressed: Instant,
     readiness: Result<()>,
     status: Status,
-    /// [`Current::changes`] and the time at the thread's last visit.
+    /// [`Current::changes`] and the time at the last `exchange`.
     state_changes: u64,
-    visited: Instant,
+    exchanged_at: Instant,
     is_closed: bool,
     /// The thread needs a wake-up for the next request.
     is_asleep: bool,
@@ -85,7 +85,7 @@ impl<O> Inbox<O> {
     }
 
     fn is_held_up(&self) -> bool {
-        !self.is_closed && self.visited.elapsed() >= STALLED_AFTER
+        !self.is_closed && self.exchanged_at.elapsed() >= STALLED_AFTER
     }
 
     /// Returns whether anything has changed.
@@ -136,7 +136,7 @@ impl<S: StateMachine> Shared<S> {
             readiness: protocol.readiness(),
             status,
             state_changes: 0,
-            visited: Instant::now(),
+            exchanged_at: Instant::now(),
             is_closed: false,
             is_asleep: false,
         };
@@ -175,7 +175,7 @@ impl<S: StateMachine> Shared<S> {
         (Request { update: None, deadline, caller: Caller::Barrier(promise) }, pending)
     }
 
-    /// Makes one attempt, and wakes the thread if that has left it a request.
+    /// Runs one attempt, and wakes the replica's thread if a request is queued for it.
     pub fn attempt<R>(&self, attempt: impl FnOnce(&mut Inbox<S::Output>) -> Option<R>) -> Option<R> {
         let mut inbox = self.inbox.lock();
         let result = attempt(&mut inbox);
@@ -228,7 +228,8 @@ impl<S: StateMachine> Shared<S> {
         self.wake();
     }
 
-    /// The thread's visit: it takes the requests, and tells the callers what has changed. Fails once the replica is closed.
+    /// Called regularly by the replica's thread: takes the queued requests, and publishes the status to the callers.
+    /// Fails once the replica is closed.
     pub fn exchange(
         &self,
         protocol: &mut Protocol<Caller<S::Output>>,
@@ -242,7 +243,7 @@ impl<S: StateMachine> Shared<S> {
         if finished.calls > 0 || inbox.pending.calls == inbox.requests.len() {
             inbox.progressed = now;
         }
-        inbox.visited = now;
+        inbox.exchanged_at = now;
         for Request { update, deadline, caller } in inbox.requests.drain(..) {
             protocol.submit(update, deadline, caller);
         }
@@ -258,7 +259,8 @@ impl<S: StateMachine> Shared<S> {
         Ok(())
     }
 
-    /// Lets the thread `sleep` until the descriptor is readable, unless it has a request. `sleep` says whether it was.
+    /// Calls `sleep` with the wake-up eventfd, unless a request is queued. `sleep` returns whether the eventfd is
+    /// readable.
     pub fn rest(&self, sleep: impl FnOnce(BorrowedFd<'_>) -> bool) {
         let mut inbox = self.inbox.lock();
         if !inbox.requests.is_empty() {
@@ -269,7 +271,7 @@ impl<S: StateMachine> Shared<S> {
         let is_woken = sleep(self.wakeup.as_fd());
         self.inbox.lock().is_asleep = false;
         if is_woken {
-            // An empty counter is what the read was for.
+            // The read only resets the counter, so it does not matter if that is already 0.
             let _ = self.wakeup.read();
         }
     }
@@ -281,7 +283,7 @@ impl<S: StateMachine> Shared<S> {
     }
 
     fn wake(&self) {
-        // Only a counter that is about to overflow refuses, and that is readable anyway.
+        // The write fails only if the counter is about to overflow, and the eventfd is then readable anyway.
         let _ = self.wakeup.write(1);
     }
 }

@@ -1,4 +1,4 @@
-//! What a replica reports about itself.
+//! The status that a replica reports to its application.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! What a replica asks its daemon beside the group: the quorum, and the size of the cluster.
+//! The information that a replica needs from its daemon besides the group: the quorum state and the size of the
+//! cluster.
 
 use std::collections::BTreeSet;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -38,12 +39,12 @@ impl Surroundings {
         Ok((Surroundings { daemon, quorum, is_quorate, reloads, size, refresh_at: None }, group))
     }
 
-    /// Becomes readable when there may be a new verdict.
+    /// Becomes readable when there may be a new quorum state.
     pub fn quorum_fd(&self) -> BorrowedFd<'_> {
         self.quorum.as_fd()
     }
 
-    /// The latest verdict.
+    /// The latest quorum state.
     pub fn is_quorate(&mut self) -> Result<bool> {
         while let Some(quorum) = self.quorum.try_recv()? {
             self.is_quorate = quorum.quorate;
@@ -55,7 +56,7 @@ impl Surroundings {
         &self.size
     }
 
-    /// Reads the size again after a reload. Returns whether it has.
+    /// Rereads the size if a reload or `invalidate` calls for it. Returns whether it was read.
     pub fn refresh(&mut self, now: Instant) -> Result<bool> {
         while self.reloads.try_recv()?.is_some() {
             self.refresh_at.get_or_insert(now);
@@ -66,19 +67,20 @@ impl Surroundings {
         match Map::configuration(&self.daemon).and_then(|map| read_size(&map)) {
             Ok(size) => self.size = size,
             Err(Error::UnknownSize) => return Err(Error::UnknownSize),
-            // The group's connection shows whether the daemon is gone.
+            // Retry later. If the daemon is gone, the group's connection reports that.
             Err(_) => self.refresh_at = Some(now + REFRESH_RETRY),
         }
         Ok(self.refresh_at.is_none())
     }
 
-    /// Has the next refresh read the size, which can also be set in the map without a reload.
-    pub fn outdate(&mut self, now: Instant) {
+    /// Makes the next `refresh` reread the size, which can also change in cmap without a reload.
+    pub fn invalidate(&mut self, now: Instant) {
         self.refresh_at.get_or_insert(now);
     }
 }
 
-/// The size of the ring is no substitute: each side of a partition would take itself for the whole cluster.
+/// Reads the configured size of the cluster. The size of the ring is no substitute: each side of a partition would
+/// consider itself the whole cluster.
 fn read_size(configuration: &Map) -> Result<Size> {
     let nodelist = configuration.entries("nodelist.node.")?;
     let ids = nodelist.iter().filter(|(key, _)| key.ends_with(".nodeid")).filter_map(|(_, id)| id.as_u64());

@@ -1,4 +1,5 @@
-//! State transfer within one view: the donor multicasts an `image` in chunks.
+//! State transfer within one view. The donor (the member with the latest log) multicasts its snapshot, encoded as an
+//! `image`, in chunks to the members that lack that log.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +10,8 @@ use super::wire::Frame;
 use super::StateMachine;
 
 const CHUNK: usize = 256 * 1024;
-/// The donor's own updates and acknowledgements queue behind at most this much.
+/// The maximum bytes of chunks in flight. It limits how long the donor's own updates and acknowledgements queue behind
+/// them.
 const IN_FLIGHT: usize = 16 * CHUNK;
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LAST_RETRY: Duration = Duration::from_secs(64);
@@ -37,7 +39,7 @@ impl Donation {
         }
     }
 
-    /// Takes the snapshot, if one was requested. `log` starts at `state`, and the view at `base`.
+    /// Takes the snapshot, if one was requested. `log` starts at `state`, and the view starts at log index `base`.
     pub fn prepare(&mut self, state: &impl StateMachine, log: &Log, base: u64, format: Format) {
         if matches!(self, Donation::Requested) {
             *self = match state.save() {
@@ -115,7 +117,7 @@ impl Reception {
         (self.request_at, self.progressed) = (None, now);
     }
 
-    /// For how long the donor has owed a chunk.
+    /// How long this member has been waiting for the next chunk.
     pub fn silence(&self, now: Instant) -> Duration {
         if self.request_at.is_none() && !self.is_complete {
             now.duration_since(self.progressed)
@@ -124,11 +126,13 @@ impl Reception {
         }
     }
 
-    /// Takes a chunk of any transfer whose start it has seen, also one that another member has requested.
+    /// Accepts a chunk of any transfer whose start this member has seen, even if another member requested that
+    /// transfer.
     pub fn on_chunk(&mut self, total: u64, offset: u64, data: &[u8], now: Instant) {
         self.progressed = now;
         if self.is_complete || offset != self.image.len() as u64 {
-            // The donor has taken a request during this transfer for served.
+            // This member missed the start of the transfer. The donor ignores requests during a transfer, so request
+            // again after the last chunk.
             if !self.is_complete && offset.saturating_add(data.len() as u64) >= total {
                 self.request_at.get_or_insert(now);
             }

@@ -1,8 +1,8 @@
 //! Versions of the state: which of two is newer, and whether one includes the updates of the other.
 //!
-//! While most nodes keep their state, all updates form one *history*, in which a position says everything. When that
-//! guarantee has ended, the replicas found a new history, with a higher id. It branches off the best copy that they have,
-//! and a version remembers where its last branches were.
+//! While most nodes keep their state, all updates form one *history*, in which a log position identifies a state. If
+//! too many nodes lose their state, the replicas start a new history with a higher id. It branches off the most recent
+//! copy that they have, and a version records its latest branch points.
 //!
 //! ```text
 //! history 1   a - b - c - d        a copy with c or d must discard them to follow history 2
@@ -10,7 +10,8 @@
 //! history 2         x - y
 //! ```
 //!
-//! A history without an update of its own counts as its parent. So it gives way to a copy with `c` that turns up late.
+//! A history without an update of its own is only as recent as its branch point. So until `x` is applied, a copy with
+//! `c` that returns late replaces history 2.
 
 use std::fmt;
 use std::str::FromStr;
@@ -20,12 +21,13 @@ use super::wire::take_u64;
 use super::Stamp;
 use crate::Error;
 
-/// The branches that a version remembers. A copy from before them is taken to have updates that were lost.
+/// How many branch points a version records. A copy that predates them all is assumed to have updates that were lost.
 const ANCESTORS_MAX: usize = 8;
 /// The first word of the text form, which names its format.
 const FORMAT: &str = "v1";
 
-/// Orders the views of one history that have had a majority. Two of them share a node, whose ring numbers only rise.
+/// Orders the views of one history that have had a majority. Any two such views share a node, and a node's ring
+/// sequence numbers only increase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Epoch {
     pub ring: u64,
@@ -37,7 +39,7 @@ pub struct Epoch {
 pub struct Position {
     /// The number of entries so far.
     pub index: u64,
-    /// A hash of their ids, and of the replica whose initial state came first.
+    /// A hash of their ids, seeded with the id of the replica that supplied the initial state.
     pub digest: u64,
 }
 
@@ -48,7 +50,7 @@ impl Position {
     }
 }
 
-/// How far a version follows one history.
+/// The last view and the last update that a version has from one history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Tip {
     /// 0 if it is unknown: replicas of release 0.3.0 have no histories.
@@ -66,12 +68,12 @@ struct Tip {
 pub struct Version {
     pub(super) position: Position,
     tip: Tip,
-    /// Where it has left earlier histories that had updates, oldest first.
+    /// Its branch points in earlier histories that had updates, oldest first.
     ancestors: Arc<[Tip]>,
 }
 
 impl Version {
-    /// The place of the last update, read or change of the group that the state has seen.
+    /// The position of the last update, read or change of the group that the state has seen.
     pub fn stamp(&self) -> Stamp {
         Stamp { history: self.tip.history, position: self.position.index }
     }
@@ -101,21 +103,21 @@ impl Version {
     }
 
     /// Whether the history of its last update is known. It is not if that came through a replica of release 0.3.0.
-    pub(super) fn is_placed(&self) -> bool {
+    pub(super) fn has_known_history(&self) -> bool {
         !self.has_updates() || self.last_written().history != 0
     }
 
     /// The index of the last update whose history is unknown, or 0.
-    pub(super) fn unplaced_until(&self) -> u64 {
+    pub(super) fn last_update_of_unknown_history(&self) -> u64 {
         self.ancestors.iter().chain([&self.tip]).rfind(|tip| tip.history == 0).map_or(0, |tip| tip.written.index)
     }
 
-    /// The entry at its position is an update.
+    /// Records that the entry at its position is an update.
     pub(super) fn mark_written(&mut self) {
         self.tip.written = self.position;
     }
 
-    /// The entry at its position begins a view.
+    /// Records that the entry at its position begins a view.
     pub(super) fn enter(&mut self, history: u64, epoch: Epoch) {
         if history != self.tip.history && self.has_own_updates() {
             let kept = &self.ancestors[self.ancestors.len().saturating_sub(ANCESTORS_MAX - 1)..];
@@ -165,7 +167,7 @@ impl Version {
         [self.position.index, self.position.digest, self.ancestors.len() as u64].into_iter().chain(tips)
     }
 
-    /// Reads those fields.
+    /// Decodes the output of `fields`.
     pub(super) fn take(bytes: &mut &[u8]) -> Option<Version> {
         let mut field = || take_u64(bytes);
         let position = Position { index: field()?, digest: field()? };
@@ -177,7 +179,7 @@ impl Version {
         Some(Version { position, tip: tip()?, ancestors: (0..count).map(|_| tip()).collect::<Option<_>>()? })
     }
 
-    /// A damaged version could outrank the newest copy.
+    /// Protects the text form, because a damaged version could outrank the newest copy.
     fn checksum(&self) -> u64 {
         self.fields().fold(Position::default(), Position::after).digest
     }

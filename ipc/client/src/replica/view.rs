@@ -1,4 +1,8 @@
-//! One membership of the replicas: whether it may go on, from whose log, and how much of that is committed.
+//! A view: one membership of the replicas (see `protocol`).
+//!
+//! This module decides from the members' reports whether the view may accept updates and which log it continues. It
+//! then tracks how much of that log is committed. A view is *guaranteed* if its base is certain to contain every
+//! committed entry; otherwise it starts a new history (see `version`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,12 +17,12 @@ use crate::Member;
 /// A history's id has a random part of up to this many nanoseconds, which makes it unique.
 const HISTORY_SPREAD: u64 = 1_000_000;
 
-/// What a replica knows of the others.
+/// The group and the cluster, as this replica sees them.
 #[derive(Clone, Debug, Default)]
 pub struct Cluster {
     /// The group, sorted.
     pub members: Vec<Member>,
-    /// The ring's number.
+    /// The ring sequence number.
     pub ring: u64,
     /// How many nodes are configured, and their ids if those are known.
     pub nodes: u64,
@@ -42,7 +46,7 @@ pub struct View {
     pub donor: Member,
     pub base: Rank,
     base_version: Version,
-    /// `None` beside a replica of release 0.3.0.
+    /// `None` if the view has a replica of release 0.3.0.
     pub roster: Option<Arc<Roster>>,
     /// Whether the base is certain to have every committed entry.
     is_guaranteed: bool,
@@ -57,14 +61,14 @@ pub struct View {
 }
 
 impl View {
-    /// Decides from the reports, which some members may lack.
+    /// Forms a view from the reports received so far, or returns what it must wait for.
     pub fn form(reports: &Reports, cluster: &Cluster) -> Result<View, Wait> {
         let silent = cluster.silent(reports);
         let (donor, best) = report::latest(reports).ok_or(Wait::Daemon)?;
         let nodes = reports.values().map(|report| report.nodes).max().unwrap_or(0);
         let extensions: Option<Vec<&Extension>> = reports.values().map(|report| report.extension.as_ref()).collect();
         let base_version = best.version();
-        // A silent member may speak for its node in the next view, so that node does not count.
+        // A silent member may represent its node in the next view, so that node does not count.
         let count = |selected: &dyn Fn(&Report) -> bool| {
             let found = reports.iter().filter(|(_, report)| selected(report)).map(|(member, _)| member.node);
             BTreeSet::from_iter(found.filter(|node| silent.iter().all(|it| it.node != *node))).len() as u64
@@ -77,7 +81,7 @@ impl View {
             other.rank.is_live() || other.witnessed.is_some_and(is_covered)
         };
         let (present, vouching) = (count(&|_| true), count(&vouches));
-        // Half of the nodes include one of every majority.
+        // Any half of the nodes overlaps every majority, so it includes a node that acknowledged each committed entry.
         let (is_majority, is_guaranteed) = (present > nodes / 2, 2 * vouching >= nodes);
         let waits_for_all = present < nodes && extensions.iter().flatten().any(|it| it.waits_for_all);
         // A silent member may hold the only copy, and a replica of release 0.3.0 waits for every report.
@@ -87,11 +91,13 @@ impl View {
         } else if !is_majority {
             return Err(Wait::MoreReplicas { present, nodes });
         } else if !is_guaranteed && (waits_for_all || 2 * (present - vouching) < nodes) {
-            // Once half of the nodes have lost their state, waiting guarantees nothing.
+            // Wait for the absent nodes. By default that ends once half of the nodes have lost their state, because
+            // waiting can then no longer guarantee anything.
             let absent = cluster.listed.iter().copied().filter(|node| reports.keys().all(|it| it.node != *node));
             return Err(Wait::AbsentNodes(absent.collect()));
         }
-        // A silent member may have a rank from the last view, which the participants only took part in.
+        // The new epoch must exceed every epoch in which a participant took part, not only their ranks: a silent member
+        // may have a rank from such a view.
         let epochs = extensions.iter().flatten().map(|it| it.last_epoch);
         let last = epochs.chain([best.rank.epoch]).fold(Epoch { ring: cluster.ring, count: 0 }, Epoch::max);
         let epoch = Epoch { count: last.count.saturating_add(1), ..last };
@@ -152,10 +158,10 @@ impl View {
 
     /// The loss of a participant that replaces its `own` state by a snapshot.
     pub fn loss_of(&self, own: &Version) -> Option<Loss> {
-        // With the guarantee, the base has all committed entries of its history. Updates that came through release 0.3.0
-        // may belong to any history.
-        let is_same_history = own.history() == self.base_version.history() || !own.is_placed();
-        let covered = if is_same_history { self.base.position.index } else { self.base_version.unplaced_until() };
+        // In a guaranteed view, the base has all committed entries of its history. Updates that came through release
+        // 0.3.0 may belong to any history.
+        let is_same_history = own.history() == self.base_version.history() || !own.has_known_history();
+        let covered = if is_same_history { self.base.position.index } else { self.base_version.last_update_of_unknown_history() };
         let is_included = self.base_version.includes(own) || self.is_guaranteed && own.last_update() <= covered;
         (!is_included).then(|| Loss::Discards { own: own.clone(), adopted: self.base_version.clone() })
     }
@@ -173,7 +179,8 @@ impl View {
     pub fn on_ack(&mut self, member: Member, index: u64) {
         self.acks.insert(member, Some(index));
         self.acknowledged = self.acknowledged.max(Some(index));
-        // A node holds what all its replicas do, since any one of them may speak for it in the next view.
+        // A node counts with the lowest acknowledgement of its replicas, since any of them may represent it in the next
+        // view.
         let mut by_node: BTreeMap<u32, Option<u64>> = BTreeMap::new();
         for (member, ack) in &self.acks {
             by_node.entry(member.node).and_modify(|least| *least = (*least).min(*ack)).or_insert(*ack);
@@ -184,18 +191,20 @@ impl View {
     }
 }
 
-/// The history of a view: the one that it `continues` with a guarantee, unless a member has been in another. That one may
-/// have used the same positions.
+/// Chooses the history id of a view. A guaranteed view `continues` the history of its base, unless a member has been in
+/// another history, which may have used the same positions. Otherwise the view starts a new history.
 ///
-/// Ring numbers start again if the daemons lose their state directories, so only clocks can order two histories that
-/// have never met. Wrong clocks decide which side has to discard its updates, and that side is told in any case.
+/// Ring sequence numbers start again if the daemons lose their state directories, so only clocks can order two
+/// histories that have never met. Wrong clocks decide which side has to discard its updates, and that side is told in
+/// any case.
 fn history(members: &[&Extension], continues: Option<u64>, epoch: Epoch) -> u64 {
     let highest = |field: fn(&Extension) -> u64| members.iter().copied().map(field).max().unwrap_or(0);
     let last = highest(|it| it.last_history.max(it.version.history()));
     if last != 0 && continues == Some(last) && members.iter().all(|it| [0, last].contains(&it.last_history)) {
         return last;
     }
-    // A member that has missed the last report of a view offers the same time to the next one.
+    // A member that missed the last report of a view reports the same start time in the next view. The salt keeps the
+    // ids of the two histories distinct.
     let incarnations = members.iter().map(|it| it.incarnation);
     let salt = incarnations.chain([epoch.ring, epoch.count]).fold(Position::default(), Position::after).digest;
     last.max(highest(|it| it.started)).saturating_add(1 + salt % HISTORY_SPREAD)

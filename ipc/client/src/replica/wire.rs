@@ -1,6 +1,6 @@
 //! The messages between replicas: a version byte, a type byte, and little-endian 64-bit fields.
 //!
-//! Replicas of release 0.3.0 ignore what follows the fields that they know, so extensions are appended.
+//! Replicas of release 0.3.0 ignore any bytes after the fields that they know, so extensions are appended.
 
 use super::report::{Extension, Rank, Report};
 use super::version::{Epoch, Position, Version};
@@ -8,14 +8,15 @@ use super::version::{Epoch, Position, Version};
 const VERSION: u8 = 1;
 /// Bytes in front of an update.
 pub const UPDATE_HEADER: usize = 10;
-/// Takes the place of a missing witnessed rank before an extension. It is later than any log, so it vouches for none.
+/// Encodes `Report::witnessed == None`, so that an extension can follow. It is later than any log, so a replica of
+/// release 0.3.0 never counts it as evidence that a log is complete.
 const NOT_WITNESSED: Rank =
     Rank { epoch: Epoch { ring: u64::MAX, count: u64::MAX }, position: Position { index: u64::MAX, digest: 0 } };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame<'a> {
-    /// Type 1: the number of nodes, the rank, the witnessed rank, and the extension in the order of its fields. A rank is
-    /// the ring number and count of its epoch, its index and its digest.
+    /// Type 1: the number of nodes, the rank, the witnessed rank, and the extension in the order of its fields. A rank
+    /// is the ring number and count of its epoch, its index and its digest.
     Report(Box<Report>),
     /// Type 2: the id and the update. Type 3, a barrier: the id.
     Entry { id: u64, update: Option<&'a [u8]> },
@@ -29,8 +30,8 @@ pub enum Frame<'a> {
     Failure(&'a [u8]),
     /// Type 8: starts a view.
     Restart,
-    /// Type 8 with the field 1: forms the view from the reports so far. A silent replica of release 0.3.0 takes it for a
-    /// restart, and so does not form a view of its own when it continues.
+    /// Type 8 with the field 1: forms the view from the reports so far. A silent replica of release 0.3.0 reads it as
+    /// `Restart`, and so does not form a view of its own when it resumes.
     Close,
 }
 

@@ -30,7 +30,7 @@ pub struct Worker<S: StateMachine> {
     surroundings: Surroundings,
     /// The size of the current ring; 0 until that is known.
     ring_nodes: u64,
-    /// The calls that have ended since the callers were last told.
+    /// The calls that have ended since the last `exchange`.
     finished: Load,
     state_changes: u64,
     ticked: Instant,
@@ -85,7 +85,8 @@ impl<S: StateMachine> Worker<S> {
     fn step(&mut self) -> Result<()> {
         let now = Instant::now();
         let is_drained = self.receive(now)?;
-        // The verdict on a ring precedes the reports in it, so an active view has the current one.
+        // A ring's quorum event precedes the reports sent on that ring. So reading the quorum while the replica is not
+        // ready ensures that an active view has the current state.
         let is_due = now.duration_since(self.ticked) >= Duration::from_millis(TICK_MS.into());
         if is_due || self.protocol.readiness().is_err() {
             self.protocol.set_quorate(self.surroundings.is_quorate()?);
@@ -98,7 +99,7 @@ impl<S: StateMachine> Worker<S> {
                 self.protocol.set_nodes(self.nodes(), &self.surroundings.size().listed);
             }
         }
-        // The others need not wait for the updates to be applied here.
+        // Acknowledge before applying, so that the other replicas need not wait for this one's state machine.
         self.protocol.flush(now, |frame| self.group.sender.offer(frame))?;
         let mut current = self.shared.current.lock();
         self.protocol.advance(&mut current, now, |call, outcome| finish(call, outcome, &mut self.finished));
@@ -127,7 +128,7 @@ impl<S: StateMachine> Worker<S> {
                     }
                 }
                 Some(Event::Membership(change)) => {
-                    self.surroundings.outdate(now);
+                    self.surroundings.invalidate(now);
                     self.protocol.on_change(|cluster| cluster.members = change.members)?;
                 }
                 Some(Event::Ring(ring)) => {
@@ -140,7 +141,7 @@ impl<S: StateMachine> Worker<S> {
         Ok(false)
     }
 
-    /// The size of the cluster; 0 while that of the ring is not known.
+    /// The size of the cluster; 0 until the size of the ring is known.
     fn nodes(&self) -> u64 {
         match self.ring_nodes {
             0 => 0,
@@ -159,17 +160,17 @@ impl<S: StateMachine> Worker<S> {
     }
 
     fn sleep(&mut self, milliseconds: u8) -> Result<()> {
-        let mut has_verdict = false;
+        let mut has_quorum_event = false;
         self.shared.rest(|wakeup: BorrowedFd<'_>| {
             let sources = [self.group.as_fd(), self.surroundings.quorum_fd(), wakeup];
             let mut fds = sources.map(|fd| PollFd::new(fd, PollFlags::POLLIN));
-            // An interrupted wait is only a short one.
+            // An interrupted poll is harmless: it only shortens the wait.
             let _ = poll(&mut fds, milliseconds);
-            let [_, verdict, is_woken] = fds.map(|fd| fd.any().unwrap_or(true));
-            has_verdict = verdict;
+            let [_, quorum_readable, is_woken] = fds.map(|fd| fd.any().unwrap_or(true));
+            has_quorum_event = quorum_readable;
             is_woken
         });
-        if has_verdict {
+        if has_quorum_event {
             self.protocol.set_quorate(self.surroundings.is_quorate()?);
         }
         Ok(())

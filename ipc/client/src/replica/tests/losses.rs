@@ -1,15 +1,15 @@
-//! What happens when most replicas restart or stop: the cases of `docs/CASES.md`.
+//! Tests in which most replicas restart or stop, including the cases of `docs/CASES.md`.
 
 use std::collections::BTreeSet;
 
 use super::world::{Delivery, World};
 use crate::{Error, Loss, Wait};
 
-/// Three replicas with some updates, for which the guarantee may end.
+/// Three replicas with some updates, in a simulation that permits the loss of updates.
 fn written() -> (World, Vec<u8>) {
     let mut world = World::new(1, 3);
     assert!(world.update(0));
-    world.has_disasters = true;
+    world.allows_loss = true;
     let written = world.applied.clone();
     (world, written)
 }

@@ -18,11 +18,11 @@ fn seeds() -> u64 {
     std::env::var("EVENSONG_REPLICA_SEEDS").map_or(300, |count| count.parse().expect("a number"))
 }
 
-/// Plays random faults, and heals the partitions.
-fn play(seed: u64, has_disasters: bool) -> World {
+/// Injects random faults, and heals the partitions.
+fn play(seed: u64, allows_loss: bool) -> World {
     println!("seed {seed}");
     let mut world = World::new(seed, 2 + seed as usize % 4);
-    world.has_disasters = has_disasters;
+    world.allows_loss = allows_loss;
     (0..2000).for_each(|_| world.step());
     // One process misses the last change of the ring.
     let sleeper = world.any();
@@ -153,7 +153,8 @@ fn entries_after_a_gap_do_not_outrank_a_committed_update() {
     (1..=3).for_each(|value| submit(&mut world, second, value));
     submit(&mut world, third, 4);
     order(&mut world, third, &[first, second, third]);
-    // The second misses this update, and then gets its own three and its acknowledgement of the one before.
+    // The second replica misses this update. It then receives its own three updates, and its acknowledgement of update
+    // 4.
     submit(&mut world, third, 5);
     [third, first].repeat(3).into_iter().for_each(|sender| order(&mut world, sender, &[first, third]));
     order(&mut world, second, &[second]);
@@ -174,7 +175,7 @@ fn form(reports: &[(Member, Rank, Option<Rank>)]) -> Option<View> {
 }
 
 #[test]
-fn a_node_holds_only_what_all_its_replicas_hold() {
+fn a_node_counts_with_the_lowest_acknowledgement_of_its_replicas() {
     let members = [(1, 1), (2, 1), (2, 2)].map(|(node, pid)| Member { node, pid });
     let mut view = form(&members.map(|member| (member, rank(4, 0), None))).expect("a majority");
     let committed = [(0, 5), (1, 5), (2, 3)].map(|(at, index)| {
@@ -194,7 +195,8 @@ fn a_replica_without_state_vouches_only_for_a_log_as_late_as_its_last_view() {
 
 #[test]
 fn a_stale_replica_neither_outranks_nor_is_alarmed_by_a_state_that_came_through_release_0_3_0() {
-    // A state of that release at `from`, a view of this history and ring, and so many updates.
+    // Builds the report of a replica that took over a 0.3.0 state at index `from`, entered a view with this history and
+    // ring, and then applied `updates` updates.
     let report = |from: u64, history: u64, ring: u64, updates: u64| {
         let (mut version, epoch) = (Version::at(rank(0, from).position), Epoch { ring, count: 1 });
         version.position = version.position.after(history);

@@ -1,4 +1,7 @@
 //! A simulated group with partitions, gaps, crashes, stopped processes, backpressure and failing snapshots.
+//!
+//! The simulation runs the real `Protocol` for each process, and checks after every step that the replicas agree and
+//! that no update is lost without a report to the application.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -15,7 +18,7 @@ use crate::{Error, Loss, Member, OnLoss, ReplicaId, ReplicaOptions, Result, Stam
 thread_local!(static TRANSFERS_FAIL: Cell<bool> = const { Cell::new(false) });
 thread_local!(pub static SNAPSHOTS: Cell<usize> = const { Cell::new(0) });
 
-/// The updates so far, and a hash of all that the machine was told.
+/// The updates so far, and a hash of all senders, stamps and member lists that the state machine received.
 #[derive(Clone, Default)]
 pub struct History {
     pub bytes: Vec<u8>,
@@ -86,15 +89,15 @@ pub struct Process {
 pub struct World {
     pub dice: Dice,
     pub now: Instant,
-    /// Whether the guarantee may end: any process may crash, and daemons may lose their ring numbers.
-    pub has_disasters: bool,
-    /// What the next process with a saved state asks for.
+    /// Whether updates may be lost: any process may crash, and daemons may lose their ring numbers.
+    pub allows_loss: bool,
+    /// The `wait_for_all` option of the next process that resumes a saved state.
     waits_for_all: bool,
     /// Each node's partition, and its ring number.
     parts: Vec<u64>,
     numbers: Vec<u64>,
     pub processes: BTreeMap<Member, Process>,
-    /// What the application on each node has saved.
+    /// The state that the application on each node has saved.
     saved: BTreeMap<u32, (History, Version)>,
     counter: u32,
     /// The longest history, while there is only one.
@@ -114,7 +117,7 @@ impl World {
         let mut world = World {
             dice: Dice(seed),
             now: Instant::now(),
-            has_disasters: false,
+            allows_loss: false,
             waits_for_all: false,
             parts: vec![4; nodes],
             numbers: vec![4; nodes],
@@ -131,9 +134,9 @@ impl World {
         };
         (0..nodes).for_each(|node| world.start(node as u32));
         // The first start is the only loss that is expected.
-        world.has_disasters = true;
+        world.allows_loss = true;
         world.settle();
-        world.has_disasters = false;
+        world.allows_loss = false;
         world.losses.clear();
         world
     }
@@ -174,9 +177,9 @@ impl World {
     /// Starts a process, from the state that its node has saved if there is one.
     pub fn start(&mut self, node: u32) {
         self.counter += 1;
-        let (member, (teller, losses)) = (Member { node, pid: self.counter }, mpsc::channel());
+        let (member, (loss_sender, losses)) = (Member { node, pid: self.counter }, mpsc::channel());
         let options =
-            ReplicaOptions::new(move |loss| teller.send(loss.clone()).map_or(OnLoss::Stop, |()| OnLoss::Continue));
+            ReplicaOptions::new(move |loss| loss_sender.send(loss.clone()).map_or(OnLoss::Stop, |()| OnLoss::Continue));
         let (state, options) = match self.saved.get(&node).cloned() {
             Some((state, version)) => (state, options.resume(version).wait_for_all(self.waits_for_all)),
             None => (History::default(), options),
@@ -211,7 +214,7 @@ impl World {
     fn crash(&mut self, member: Member) -> bool {
         let others = self.processes.iter().filter(|(other, process)| **other != member && process.has_recovered);
         let keeps_guarantee = 2 * BTreeSet::from_iter(others.map(|(other, _)| other.node)).len() > self.nodes();
-        (keeps_guarantee || self.has_disasters && self.processes.len() > 1) && self.processes.remove(&member).is_some()
+        (keeps_guarantee || self.allows_loss && self.processes.len() > 1) && self.processes.remove(&member).is_some()
     }
 
     pub fn end(&mut self, node: u32) {
@@ -240,7 +243,8 @@ impl World {
         }
     }
 
-    /// Breaks all rings. Nodes that stay together get the same last events: after a gap, only their own.
+    /// Breaks all rings. Nodes that stay together receive the same last events. Once they have missed one, they receive
+    /// only those of senders that stay with them.
     pub fn repartition(&mut self, count: usize) {
         let mut last = Vec::new();
         for _ in 0..self.dice.below(12) {
@@ -344,18 +348,18 @@ impl World {
     fn check_state(&mut self, member: Member) {
         let process = self.processes.get_mut(&member).expect("a process");
         for loss in process.losses.try_iter() {
-            assert!(self.has_disasters, "a false alarm: {loss}");
+            assert!(self.allows_loss, "a false alarm: {loss}");
             process.is_warned |= matches!(loss, Loss::Discards { .. });
             self.losses.push((member, loss));
         }
         let Current { state: History { bytes, digest }, version, .. } = &process.current;
         let known = self.digests.entry(version.stamp()).or_insert(*digest);
-        assert_eq!(known, digest, "the machines were told different things under one stamp");
+        assert_eq!(known, digest, "two state machines differ at the same stamp");
         if process.protocol.readiness().is_ok() {
             assert!(bytes.starts_with(&process.held) || process.is_warned, "{member} has discarded updates silently");
             (process.held, process.is_warned, process.has_recovered) = (bytes.clone(), false, true);
         }
-        if !self.has_disasters {
+        if !self.allows_loss {
             assert!(bytes.starts_with(&self.applied) || self.applied.starts_with(bytes), "the replicas diverge");
             self.applied.extend(bytes.get(self.applied.len()..).unwrap_or_default());
         }
@@ -377,7 +381,8 @@ impl World {
         }
     }
 
-    /// Each of the first updates that have succeeded is in this history, or an application was told since its call.
+    /// Checks the first `count` successful updates: each is in `history`, or a loss was reported after it was
+    /// submitted.
     pub fn check_survival(&self, history: &[u8], count: usize) {
         for (prefix, losses) in &self.succeeded[..count] {
             assert!(history.starts_with(prefix) || self.losses.len() > *losses, "an update was lost silently");
@@ -396,7 +401,8 @@ impl World {
         }
     }
 
-    /// The same until a failed transfer, a silent donor and a silent member have all been waited for.
+    /// Repeats `pump` and advances the time, until the timeouts for a failed transfer, a silent donor and a silent
+    /// member have all passed.
     pub fn settle(&mut self) {
         TRANSFERS_FAIL.set(false);
         for _ in 0..5 {
@@ -430,7 +436,7 @@ impl World {
                 self.saved.remove(&node);
                 self.waits_for_all = self.dice.below(3) == 0;
             }
-            51 | 52 if self.has_disasters => self.disaster(),
+            51 | 52 if self.allows_loss => self.restart_most_nodes(),
             53..=55 => self.pump(),
             56..=160 => self.call(member),
             161..=500 => self.order(member),
@@ -442,7 +448,7 @@ impl World {
     }
 
     /// Restarts most or all nodes, with or without their state directories.
-    fn disaster(&mut self) {
+    fn restart_most_nodes(&mut self) {
         let spared = self.dice.below(self.nodes() + 1) as u32;
         let nodes = Vec::from_iter((0..self.nodes() as u32).filter(|node| *node != spared));
         match self.dice.below(2) {
