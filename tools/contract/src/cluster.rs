@@ -1,4 +1,4 @@
-//! The cluster of a scenario, and the timeouts that its configuration promises.
+//! The cluster of a scenario, and the timeouts that follow from its configuration.
 
 use std::fmt;
 use std::time::Duration;
@@ -62,10 +62,10 @@ pub enum Transport {
     Udpu,
 }
 
-/// The configuration that all nodes share, and where they stand.
+/// The configuration that all nodes share, and their network delays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cluster {
-    /// How many there are.
+    /// The number of nodes.
     pub nodes: usize,
     /// The options of votequorum.
     pub quorum: Quorum,
@@ -107,7 +107,8 @@ impl Cluster {
         self.arbiter().unwrap_or(self.nodes)
     }
 
-    /// Whether these nodes have quorum, with or without the vote of the device. `last_man_standing` can lower the need.
+    /// Whether these nodes have quorum, with or without the vote of the device. `last_man_standing` can lower the real
+    /// threshold.
     pub(crate) fn has_quorum(&self, nodes: Nodes, has_device: bool) -> bool {
         let sum = |nodes: Nodes| nodes.iter().map(|node| self.quorum.votes(node)).sum::<u32>();
         let votes = sum(nodes) + u32::from(has_device);
@@ -121,7 +122,7 @@ impl Cluster {
         with_consensus(self.token + TOKEN_COEFFICIENT * self.nodes.saturating_sub(2) as u32)
     }
 
-    /// *F* without the setting.
+    /// The failure timeout *F* if `failure_timeout_ms` is not set.
     pub(crate) fn default_failure_timeout(&self) -> Duration {
         self.corosync_timeout().min(CAP.max(with_consensus(self.token)))
     }

@@ -1,4 +1,7 @@
-//! Never worse than corosync: who is removed, who loses quorum, the longest gap, and how long each node is out.
+//! Checks that evensong is never worse than corosync in the same scenario. It measures which nodes are removed, which
+//! lose quorum, the longest gap in delivery, and how long each node is without quorum.
+//!
+//! The crate documentation defines engines, stall budgets and promises.
 //!
 //! Timers and random loss make one run differ from the next, also on corosync. A measure therefore counts as worse only
 //! if it is worse in each of several runs than in each of several runs of corosync. Most comparisons end after one run
@@ -23,23 +26,23 @@ const SAME_GAP: Duration = Duration::from_millis(500);
 /// How many runs must agree before a measure counts as worse.
 #[derive(Clone, Copy, Debug)]
 pub struct Repeats {
-    ours: u32,
+    evensong: u32,
     reference: u32,
 }
 
 impl Repeats {
-    /// If the two sides are the same, a random measure raises at most one false alarm in 4,845 comparisons.
-    pub const SIMULATOR: Repeats = Repeats { ours: 4, reference: 16 };
-    /// The same figure is one in 84, since each run takes a minute.
-    pub const LAB: Repeats = Repeats { ours: 3, reference: 6 };
+    /// If both engines behave alike, a random measure raises at most one false alarm in 4,845 comparisons.
+    pub const SIMULATOR: Repeats = Repeats { evensong: 4, reference: 16 };
+    /// Fewer repeats, because each run takes a minute. At most one comparison in 84 raises a false alarm.
+    pub const LAB: Repeats = Repeats { evensong: 3, reference: 6 };
 }
 
-/// What is measured.
+/// A quantity that is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
     Overlap,
     Gap,
-    /// These three are about one node, or about several of which any may be chosen as the faulty one.
+    /// This and the next two variants concern one node, or a set of nodes of which any could be the faulty one.
     Removed(Nodes),
     LostQuorum(Nodes),
     Out(Nodes),
@@ -54,7 +57,7 @@ struct Measure {
 }
 
 impl Subject {
-    /// What can be compared in a scenario.
+    /// The quantities that can be compared in a scenario.
     pub fn all(scenario: &Scenario) -> Vec<Subject> {
         let conditions = crate::Conditions::of(scenario);
         let explanations = conditions.faults(Duration::ZERO..scenario.end()).explanations();
@@ -70,7 +73,7 @@ impl Subject {
         Subject::overlap(scenario).into_iter().chain([Subject::Gap]).chain(of_nodes).collect()
     }
 
-    /// The time between the changes of two sides, unless the contract allows none.
+    /// The overlap: how long both sides of a split are quorate. `None` if the contract allows no overlap at all.
     pub fn overlap(scenario: &Scenario) -> Option<Subject> {
         (!scenario.cluster.quorum.decides_the_winner()).then_some(Subject::Overlap)
     }
@@ -127,19 +130,20 @@ fn gap(run: &Run<'_>) -> Measure {
     let faults = run.conditions.faults(run.whole()).explanations()[0].len() as u32;
     let margin = if is_bounded_by_corosync(run) { SAME_GAP } else { GAP_MARGIN };
     // The contract sets no limit for the stall of a node that is being removed.
-    let allowance = value - gap + margin + extra_patience(run) * faults;
+    let allowance = value - gap + margin + extra_timeout(run) * faults;
     Measure { value: value.as_secs_f64(), allowance: allowance.as_secs_f64() }
 }
 
 /// An operator who sets a longer failure timeout than corosync's asks for longer waits.
-fn extra_patience(run: &Run<'_>) -> Duration {
+fn extra_timeout(run: &Run<'_>) -> Duration {
     run.cluster.failure().saturating_sub(run.cluster.corosync_timeout())
 }
 
-/// 1 if anything happened to the node at one of these times, with an allowance of 1 if all are excused.
+/// A yes/no measure: 1 if the node was removed or lost quorum at any of `times`. The allowance is 1 if all those events
+/// are excused.
 ///
-/// A node that is without quorum for long counts as an excused 1, because that engine has not kept it either. Otherwise
-/// the engine that readmits a node sooner would be blamed for meeting the next fault.
+/// A node that is without quorum for long also counts as 1, with an allowance, because the engine has not kept it
+/// either. Otherwise an engine that readmits a node sooner would be blamed when the next fault hits that node.
 fn once(run: &Run<'_>, node: usize, times: &[Duration], is_excused: impl Fn(Duration) -> bool) -> Measure {
     // With `two_node`, a node that waits for the other one cannot remove it.
     let concerned = if run.cluster.quorum.two_node { run.cluster.all() } else { Nodes::one(node) };
@@ -156,7 +160,8 @@ fn removed(run: &Run<'_>, node: usize) -> Measure {
     once(run, node, &run.removals(node), |time| may_be_removed(run, node, time))
 }
 
-/// Whether a node lacks the votes of a daemon that has ended lately. corosync may notice that only once it is back.
+/// Whether a node lacks the votes of a daemon that has exited recently. corosync may notice the exit only when the
+/// daemon is back.
 fn follows_an_exit(run: &Run<'_>, node: usize, time: Duration) -> bool {
     let is_recent = |step: &&Step| (step.at..=step.at + run.cluster.failure() + GAP_MARGIN).contains(&time);
     run.scenario.steps().iter().filter(is_recent).any(|step| {
@@ -165,8 +170,8 @@ fn follows_an_exit(run: &Run<'_>, node: usize, time: Duration) -> bool {
     })
 }
 
-/// A removed node has lost quorum even if it is never told, which corosync allows and the contract does not. A node
-/// also loses quorum with the removal of another one whose votes it needs.
+/// A removed node has lost quorum even if it never learns of that, which corosync allows and the contract does not. A
+/// node also loses quorum with the removal of another one whose votes it needs.
 fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
     let losses = run.losses_of_quorum(node).into_iter().map(|period| period.start);
     let times = Vec::from_iter(losses.chain(run.removals(node)));
@@ -177,8 +182,9 @@ fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
     })
 }
 
-/// The time without quorum counts only while the network would allow it, since corosync tells a node that it is out
-/// later than the contract permits. Each such time may be as long as the contract allows for a return.
+/// Measures a node's time without quorum. That time counts only while the network would allow quorum, because corosync
+/// notifies a removed node later than the contract permits. Each such period has the allowance that the contract gives
+/// a node to rejoin.
 fn time_out(run: &Run<'_>, node: usize) -> Measure {
     let deserving = |state: &State| state.deserving_quorum(&run.cluster);
     let needless = |loss: Period| run.conditions.spans(loss, |state| deserving(state).contains(node));
@@ -186,7 +192,7 @@ fn time_out(run: &Run<'_>, node: usize) -> Measure {
     let allowance = |period: &Period| {
         let wait = if has_used_up_budget(run, node, period.end) { LONGEST_WAIT } else { BACK_WITHIN };
         let promises_end = run.promises_end(deserving(run.conditions.at(period.start)), period.start);
-        length(period).min(wait + promises_end.saturating_sub(period.start) + extra_patience(run))
+        length(period).min(wait + promises_end.saturating_sub(period.start) + extra_timeout(run))
     };
     let total = |of: &dyn Fn(&Period) -> Duration| periods.iter().map(of).sum::<Duration>().as_secs_f64();
     Measure { value: total(&length), allowance: total(&allowance) }
@@ -195,8 +201,8 @@ fn time_out(run: &Run<'_>, node: usize) -> Measure {
 /// A measure that has been worse than corosync's so far.
 struct Suspect {
     subject: Subject,
-    /// Our best and corosync's worst.
-    ours: Measure,
+    /// evensong's best result and corosync's worst.
+    evensong: Measure,
     reference: f64,
 }
 
@@ -206,12 +212,14 @@ impl Measure {
     }
 }
 
-/// After a gamble, the same schedule is no longer the same fault for both engines.
+/// If the ring had to choose between the ends of a bad link before a further fault, the engines may have chosen
+/// differently. Only the overlap is then still comparable.
 fn retain_comparable(suspects: &mut Vec<Suspect>, run: &Run<'_>) {
-    suspects.retain(|suspect| suspect.subject == Subject::Overlap || !run.has_gambled());
+    suspects.retain(|suspect| suspect.subject == Subject::Overlap || !run.has_fault_after_link_choice());
 }
 
-/// Compares a `first` history with those of `reference`. Both functions get the number of the run.
+/// Compares evensong's `first` run with corosync. `again` plays another run on evensong and `reference` one on
+/// corosync; both get the number of the run.
 pub fn compare(
     first: &Run<'_>,
     subjects: impl IntoIterator<Item = Subject>,
@@ -219,8 +227,8 @@ pub fn compare(
     mut again: impl FnMut(u32) -> History,
     mut reference: impl FnMut(u32) -> History,
 ) -> Vec<Violation> {
-    let suspect = |subject: Subject| Suspect { subject, ours: subject.measure(first), reference: 0.0 };
-    let is_worse = |suspect: &Suspect| suspect.ours.excess() > suspect.reference;
+    let suspect = |subject: Subject| Suspect { subject, evensong: subject.measure(first), reference: 0.0 };
+    let is_worse = |suspect: &Suspect| suspect.evensong.excess() > suspect.reference;
     let mut suspects = Vec::from_iter(subjects.into_iter().map(suspect).filter(is_worse));
     retain_comparable(&mut suspects, first);
     for number in 0..repeats.reference {
@@ -237,7 +245,7 @@ pub fn compare(
             suspect.reference = suspect.reference.max(suspect.subject.measure(&run).value);
         }
         suspects.retain(is_worse);
-        if number + 1 < repeats.ours && !suspects.is_empty() {
+        if number + 1 < repeats.evensong && !suspects.is_empty() {
             let history = again(number + 1);
             if let Some(text) = &history.broken {
                 return vec![Violation { property: Property::Invariant, text: text.clone() }];
@@ -245,17 +253,17 @@ pub fn compare(
             let run = Run::new(first.scenario, &history);
             for suspect in &mut suspects {
                 let measure = suspect.subject.measure(&run);
-                suspect.ours = if measure.excess() < suspect.ours.excess() { measure } else { suspect.ours };
+                suspect.evensong = if measure.excess() < suspect.evensong.excess() { measure } else { suspect.evensong };
             }
             suspects.retain(is_worse);
         }
     }
-    let violation = |Suspect { subject, ours, reference }: Suspect| Violation {
+    let violation = |Suspect { subject, evensong, reference }: Suspect| Violation {
         property: subject.property(first),
         text: format!(
             "{}: {} or more, and at most {} on corosync",
             subject.name(),
-            round(ours.value),
+            round(evensong.value),
             round(reference)
         ),
     };

@@ -1,4 +1,4 @@
-//! What is true of the hosts and the network at each time of a scenario, whatever the daemons believe.
+//! The actual state of the hosts and the network at each time of a scenario, independent of what the daemons observe.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -30,7 +30,7 @@ pub struct State {
     health: Vec<Health>,
     /// When each host's daemon was started.
     started: Vec<Duration>,
-    /// Percentages by sender and receiver.
+    /// Packet loss in percent, by sender and receiver.
     loss: Vec<Vec<u8>>,
 }
 
@@ -46,7 +46,7 @@ impl State {
         }
     }
 
-    /// Takes a step, or says why it is impossible.
+    /// Applies a step, or returns why it is impossible.
     pub fn apply(&mut self, Step { at, action }: Step) -> Result<(), &'static str> {
         match action {
             Action::Loss(percent, paths) => {
@@ -106,7 +106,7 @@ impl State {
         nodes.pairs().all(|(from, to)| self.runs(from) && self.loss(from, to) == 0)
     }
 
-    /// Whether the node stands still, is off, or has a link to another daemon that loses packets.
+    /// Whether the node is paused, hung or off, or has a link to another daemon that loses packets.
     pub(crate) fn is_impaired(&self, node: usize) -> bool {
         let is_lossy = |other: usize| self.has_daemon(other) && self.loss(node, other).max(self.loss(other, node)) > 0;
         match self.health(node) {
@@ -136,7 +136,7 @@ impl State {
     }
 }
 
-/// What was wrong during some time.
+/// The faults during some period.
 #[derive(Clone, Debug)]
 pub(crate) struct Faults {
     hosts: usize,
@@ -148,7 +148,7 @@ pub(crate) struct Faults {
 }
 
 impl Faults {
-    /// The smallest sets of hosts that account for everything. A single bad link has two: one for each end.
+    /// The smallest sets of hosts that account for all faults. A single bad link has two: one for each end.
     pub fn explanations(&self) -> Vec<Nodes> {
         let explains =
             |blamed: &Nodes| blamed.includes(self.nodes) && self.links.iter().all(|ends| !(*ends & *blamed).is_empty());
@@ -157,7 +157,7 @@ impl Faults {
         all.filter(|blamed| Some(blamed.len()) == least).collect()
     }
 
-    /// The same, if this is at most a fault of one node or link.
+    /// The explanations, if at most one node or link is faulty.
     pub fn single(&self) -> Option<Vec<Nodes>> {
         Some(self.explanations()).filter(|all| all.iter().all(|blamed| blamed.len() <= 1))
     }
@@ -177,7 +177,7 @@ pub struct Conditions {
 }
 
 impl Conditions {
-    /// Follows the steps.
+    /// Computes the state after each step.
     pub fn of(scenario: &Scenario) -> Conditions {
         let mut state = State::new(&scenario.cluster);
         let mut states = vec![state.clone()];
@@ -197,13 +197,13 @@ impl Conditions {
         self.states.partition_point(|state| state.since <= time) - 1
     }
 
-    /// The states that were in force during this time. The first is the one before any step at its start.
+    /// The states that applied during this time. The first is the one before any step at its start.
     pub(crate) fn during(&self, time: Range<Duration>) -> &[State] {
         let first = self.states.partition_point(|state| state.since < time.start).max(1) - 1;
         &self.states[first..=self.index(time.end)]
     }
 
-    /// The unbroken parts of this time in which the state has some quality.
+    /// The contiguous parts of this time in which the state satisfies `holds`.
     pub(crate) fn spans(&self, time: Range<Duration>, holds: impl Fn(&State) -> bool) -> Vec<Range<Duration>> {
         let ends = self.states.iter().skip(1).map(|state| state.since).chain([self.end]);
         let mut spans: Vec<Range<Duration>> = Vec::new();
@@ -224,7 +224,7 @@ impl Conditions {
         ended.map_or(self.end, |state| state.since).max(time)
     }
 
-    /// Whether a new fault follows one that leaves open which node goes.
+    /// Whether a new fault follows a bad link of which the ring could remove either end.
     pub(crate) fn has_fault_after_choice(&self) -> bool {
         let first = self.states.windows(2).find(|pair| pair[0].since < pair[1].since && pair[0].has_choice());
         first.is_some_and(|pair| {
@@ -233,7 +233,7 @@ impl Conditions {
         })
     }
 
-    /// What was wrong during this time. A node that has been down since before it is no fault any more.
+    /// The faults during this time. A node that was already down before it does not count.
     pub(crate) fn faults(&self, time: Range<Duration>) -> Faults {
         let states = self.during(time);
         let hosts = states[0].hosts();

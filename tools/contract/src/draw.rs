@@ -30,7 +30,7 @@ pub fn draw(seed: u64) -> Scenario {
 fn draw_cluster(rng: &mut Rng) -> Cluster {
     let nodes = rng.pick(&[2, 2, 2, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
     let mut cluster = Cluster { quorum: draw_quorum(rng, nodes), ..Cluster::new(nodes) };
-    // The defaults of corosync 2 and of pcs, and the advice of cloud vendors.
+    // These token timeouts are the defaults of corosync 2 and of pcs, and the values that cloud vendors recommend.
     if rng.one_in(5) {
         cluster.token = Duration::from_secs(rng.pick(&[1, 5, 10, 10, 30]));
     }
@@ -65,7 +65,7 @@ fn draw_quorum(rng: &mut Rng, nodes: usize) -> Quorum {
 struct Script {
     rng: Rng,
     cluster: Cluster,
-    /// The shorter of the times after which the two engines remove a silent node.
+    /// The shorter of the times after which evensong and corosync remove a silent node.
     timeout: u64,
     steps: Vec<Step>,
 }
@@ -119,7 +119,7 @@ impl Script {
         }
     }
 
-    /// A hiccup, or up to most of the timeout.
+    /// The duration of a short fault: up to 1.5 s, half the timeout, or the whole timeout.
     fn short_time(&mut self) -> u64 {
         let most = self.rng.pick(&[1500, 1500, self.timeout / 2, self.timeout]);
         self.rng.between(most / 4, most)
@@ -181,7 +181,7 @@ impl Script {
         now + lasts
     }
 
-    /// Something else that happens while the ring deals with the main fault. It may be the `repair` of an earlier one.
+    /// Adds a second event during the main fault: another fault, or the `repair` of an earlier one.
     fn second_fault(&mut self, at: u64, repair: Option<Action>) {
         let (node, (one, other), lasts) = (self.node(), self.pair(), self.short_time());
         match (repair.filter(|_| self.rng.one_in(2)), self.rng.below(4)) {

@@ -1,4 +1,4 @@
-//! The events that a scenario file expects.
+//! The `expect` lines of a scenario file, and their checks against a run.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use crate::run::{length, seconds, Run};
 use crate::scenario::Seconds;
 use crate::verdict::Engine;
 
-/// What must be true of a run.
+/// A statement that must be true of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Claim {
     /// The view of a node at a time.
@@ -21,7 +21,7 @@ pub enum Claim {
     Gap(Duration, Duration),
 }
 
-/// A claim about one engine, or about both.
+/// A claim about evensong, corosync or, with `None`, both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Expectation {
     pub engine: Option<Engine>,
@@ -29,7 +29,7 @@ pub struct Expectation {
 }
 
 impl Expectation {
-    /// Says what happened instead, if the claim applies and is false.
+    /// Describes what happened instead, if the claim applies and is false.
     pub fn check(&self, run: &Run<'_>, engine: Engine) -> Option<String> {
         if self.engine.is_some_and(|only| only != engine) {
             return None;

@@ -1,4 +1,4 @@
-//! What the clients saw while a scenario was played.
+//! The history of a run: the quorum notifications, deliveries and departures that the client on each node recorded.
 
 use std::fmt;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub struct Record {
 /// The records of all nodes.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// That of node 1 first.
+    /// In the order of the node numbers.
     pub records: Vec<Record>,
     /// How far the recorded times may be off.
     pub resolution: Duration,

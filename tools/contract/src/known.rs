@@ -1,4 +1,6 @@
-//! The list of known faults, `known-faults.txt`. A check fails for a violation that it lacks, and for an entry that passes.
+//! Reads and updates `known-faults.txt`, the list of runs that are known to violate the contract.
+//!
+//! A check fails for a violation that is not listed, and for a listed run that passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -74,7 +76,7 @@ impl Findings {
         self.runs.iter().map(|(property, runs)| (property.as_str(), runs.len()))
     }
 
-    /// The list with these findings in place of its entries for the runs that `was_played`.
+    /// Returns `list` with these findings in place of its entries for the runs that `was_played` selects.
     pub fn recorded_in(&self, list: &str, was_played: impl Fn(u64) -> bool) -> String {
         let mut all = Findings::listed(&self.suite, list);
         all.runs.values_mut().for_each(|runs| runs.retain(|run| !was_played(*run)));

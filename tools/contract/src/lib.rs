@@ -1,11 +1,22 @@
-//! What membership must do, as checks that know nothing of the protocol.
+//! The membership contract: the behaviour that cluster software needs from membership, as checks that are independent
+//! of the protocol.
 //!
-//! A [`Scenario`] is a cluster and a list of timed faults. The simulator or the lab plays it, and returns a [`History`]
-//! of what a client on each node saw: rings, quorum and deliveries. [`judge`] checks that history against the five
-//! properties of the contract, and against the histories of corosync in the same scenario.
+//! A [`Scenario`] is a cluster and a list of timed faults. The simulator or the lab (real daemons in network
+//! namespaces) plays it, and returns a [`History`] of what a client on each node saw: rings, quorum and deliveries.
+//! [`judge`] checks that history against the five properties of the contract, and against the histories of corosync in
+//! the same scenario.
 //!
-//! This crate does not depend on the core, so that no bound can follow from the implementation. `docs/CONTRACT.md`
+//! This crate does not depend on the core, so that no bound can be derived from the implementation. `docs/CONTRACT.md`
 //! describes the contract and the format of scenario files.
+//!
+//! Terms used throughout the crate:
+//!
+//! - An *engine* is the daemon under test: evensong, or corosync as the reference.
+//! - *F* is the failure timeout, and *S* the timeout for a hung daemon.
+//! - A *stall* is a period in which a ring delays a message by 0.6 s or more.
+//! - A node has used up its *stall budget* once it has caused three or more stalls that total 20 s.
+//! - A *promise* is a node's timed commitment not to be quorate in a ring without another node. A restarted daemon
+//!   honours the promises of its predecessor, which can delay its quorum by up to *F*.
 
 mod cluster;
 mod comparison;

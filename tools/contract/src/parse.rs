@@ -1,4 +1,4 @@
-//! Reads the text of a scenario.
+//! The parser for scenario files. `docs/CONTRACT.md` describes their format.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use crate::verdict::Engine;
 /// The longest time in a scenario.
 const DAY: f64 = 86_400.0;
 
-/// What is wrong with a text.
+/// An error in a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ParseError {
     /// Counted from 1.
@@ -232,7 +232,7 @@ fn time(word: &str) -> Result<Duration, String> {
     Ok(Duration::from_nanos((seconds * 1e9).round() as u64))
 }
 
-/// The range of the failure timeout that the daemons accept.
+/// Parses a timeout, within the range of the failure timeout that the daemons accept.
 fn timeout(word: &str) -> Result<Duration, String> {
     let timeout = Some(time(word)?).filter(|timeout| (0.5..=3600.0).contains(&timeout.as_secs_f64()));
     timeout.ok_or(format!("write a timeout from 0.5 to 3600 seconds, not {word}"))

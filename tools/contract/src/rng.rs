@@ -1,5 +1,6 @@
-//! Chance, from a seed: xoshiro256** (Blackman and Vigna), seeded through splitmix64. Only
-//! integers, so that a seed means the same on every machine.
+//! A seeded random number generator: xoshiro256** (Blackman and Vigna), seeded through splitmix64.
+//!
+//! It uses only integer arithmetic, so a seed gives the same numbers on every machine.
 
 /// A generator of random numbers.
 #[derive(Clone, Debug)]
@@ -7,7 +8,7 @@ pub struct Rng {
     state: [u64; 4],
 }
 
-/// Mixes a number well; also the step of the seeding generator.
+/// The splitmix64 hash of a number.
 #[inline]
 pub fn mix(value: u64) -> u64 {
     let mut z = value.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -59,23 +60,23 @@ impl Rng {
         low + self.below(high - low + 1)
     }
 
-    /// True so many times in a million.
+    /// True with a probability of `per_million` in a million.
     #[inline]
     pub fn chance(&mut self, per_million: u32) -> bool {
         per_million > 0 && self.below(1_000_000) < u64::from(per_million)
     }
 
-    /// True every `n`-th time.
+    /// True with a probability of 1 in `n`.
     pub fn one_in(&mut self, n: u64) -> bool {
         self.below(n) == 0
     }
 
-    /// One of several.
+    /// A random element.
     pub fn pick<T: Copy>(&mut self, of: &[T]) -> T {
         of[self.index(of.len())]
     }
 
-    /// A waiting time around `mean`, from nothing to twice as long.
+    /// A uniformly distributed number from 0 to twice `mean`.
     pub fn around(&mut self, mean: u64) -> u64 {
         self.below(mean.saturating_mul(2).max(1))
     }

@@ -1,4 +1,5 @@
-//! A history beside the conditions under which it was recorded, and the facts that several checks need.
+//! One run of a scenario: the recorded history together with the scenario's faults. It derives the facts that several
+//! checks need, such as stalls, removals and losses of quorum.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use crate::nodes::Nodes;
 use crate::properties::GAP_MARGIN;
 use crate::scenario::{Action, Scenario};
 
-/// A message that is delayed for this long has met a stall.
+/// A delay of a message by this much is a stall of the ring.
 const STALL: Duration = Duration::from_millis(600);
 /// A shorter time between two deliveries is no stall.
 pub const SHORTEST_STALL: Duration = STALL.saturating_add(PROBE_INTERVAL);
@@ -26,12 +27,12 @@ pub fn overlap(one: &Period, other: &Period) -> Duration {
     one.end.min(other.end).saturating_sub(one.start.max(other.start))
 }
 
-/// For messages.
+/// Formats a time for a violation message.
 pub fn seconds(time: Duration) -> String {
     format!("{:.3} s", time.as_secs_f64())
 }
 
-/// One playing of a scenario.
+/// One run of a scenario.
 pub struct Run<'a> {
     pub scenario: &'a Scenario,
     pub cluster: Cluster,
@@ -97,7 +98,7 @@ impl<'a> Run<'a> {
         self.gaps(node, node)
     }
 
-    /// The longest stall of any node, without the time for which that node itself stood still.
+    /// The longest stall of any node, without the time for which that node itself was not running.
     pub fn longest_stall(&self) -> Period {
         self.longest_stall_where(|_, _| true)
     }
@@ -119,9 +120,9 @@ impl<'a> Run<'a> {
         stalls.into_iter().max_by_key(length).unwrap_or_default()
     }
 
-    /// Whether a ring has chosen between the ends of a bad link, and another fault follows that link's. No engine can
-    /// know which choice will pay off.
-    pub fn has_gambled(&self) -> bool {
+    /// Whether a ring has removed one end of a bad link, and another fault follows. Neither evensong nor corosync can
+    /// know in advance which end is better to keep.
+    pub fn has_fault_after_link_choice(&self) -> bool {
         let mut departures = self.history.records.iter().flat_map(|record| &record.departures);
         let is_choice = |at: Duration| {
             self.conditions.during(at.saturating_sub(self.cluster.corosync_timeout())..at).iter().any(State::has_choice)
@@ -129,7 +130,8 @@ impl<'a> Run<'a> {
         self.conditions.has_fault_after_choice() && departures.any(|(at, _)| is_choice(*at))
     }
 
-    /// Until when a restarted daemon among `nodes` may honour its predecessor's promises to a node that it cannot reach.
+    /// Until when a restarted daemon among `nodes` may delay quorum, because its predecessor may have promised an
+    /// unreachable node not to be quorate without it.
     pub fn promises_end(&self, nodes: Nodes, time: Duration) -> Duration {
         let state = self.conditions.at(time);
         let is_partitioned = (self.cluster.all() - nodes).iter().any(|it| !state.in_contact(nodes | Nodes::one(it)));
@@ -156,7 +158,8 @@ impl<'a> Run<'a> {
         removals
     }
 
-    /// The periods from each loss of quorum, and from each start of a daemon, until the node has quorum or its daemon ends.
+    /// The periods from each loss of quorum, and from each start of a daemon, until the node has quorum or its daemon
+    /// ends.
     pub fn losses_of_quorum(&self, node: usize) -> Vec<Period> {
         let views = &self.record(node).views;
         let is_loss = |next: &usize| {

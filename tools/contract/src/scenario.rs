@@ -45,7 +45,7 @@ pub enum Action {
     Kill(usize),
     /// The host fails silently.
     PowerOff(usize),
-    /// The daemon is stopped in order.
+    /// The daemon is shut down cleanly.
     Stop(usize),
     /// The daemon is started.
     Start(usize),

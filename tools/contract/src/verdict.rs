@@ -18,7 +18,7 @@ pub enum Engine {
     Corosync,
 }
 
-/// What a run can violate: the five properties of the contract, and four other checks.
+/// The checks that a run can fail: the five properties of the contract, and four other checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Property {
     /// A running node loses quorum before a quorate ring removes it.
@@ -37,7 +37,7 @@ pub enum Property {
     Expectation,
     /// Another checker failed, or a daemon crashed.
     Invariant,
-    /// One of the last two happened in a run of corosync, so the scenario or the model of corosync is wrong.
+    /// An expectation or invariant failed in a run of corosync, so the scenario or the model of corosync is wrong.
     Reference,
 }
 
@@ -46,7 +46,7 @@ pub enum Property {
 pub struct Violation {
     /// Which one.
     pub property: Property,
-    /// What was seen.
+    /// A description of the violation.
     pub text: String,
 }
 
@@ -55,7 +55,8 @@ pub fn judge(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32
     judge_by(scenario, Subject::all(scenario), repeats, play)
 }
 
-/// Applies the checks that one run decides. It plays more only if two sides change too far apart.
+/// Applies the checks that one run decides. It plays further runs only to compare how long both sides of a split were
+/// quorate.
 pub fn judge_once(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
     judge_by(scenario, Vec::from_iter(Subject::overlap(scenario)), repeats, play)
 }
@@ -79,8 +80,8 @@ fn judge_by(
     violations
 }
 
-/// Checks the checks: corosync must meet the scenario's expectations of it, and must not be worse than itself. `play`
-/// gets a different number for each run.
+/// Validates the checks themselves: corosync must meet the scenario's expectations of it, and must not be worse than
+/// itself. `play` gets a different number for each run.
 pub fn judge_reference(scenario: &Scenario, repeats: Repeats, mut play: impl FnMut(u32) -> History) -> Vec<Violation> {
     let history = play(0);
     if let Some(text) = history.broken {

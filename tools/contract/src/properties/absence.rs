@@ -1,5 +1,7 @@
-//! No needless absence: a node that has two-way contact with all members is back within 3 s. One that has used up its
-//! stall budget waits for at most 15 s of contact, and nobody waits if the ring needs it for quorum, or is about to.
+//! The property "no needless absence": a node that has two-way contact with all members rejoins within 3 s.
+//!
+//! A node that has used up its stall budget (three or more stalls of the ring that total 20 s) may have to wait for 15
+//! s of contact. No node may be kept waiting if the ring needs its vote for quorum, or is about to.
 
 use std::time::Duration;
 
@@ -9,7 +11,7 @@ use crate::history::View;
 use crate::nodes::Nodes;
 use crate::run::{length, overlap, seconds, Period, Run};
 
-/// The contact after which a node is back.
+/// A node must have rejoined after this much contact.
 pub const BACK_WITHIN: Duration = Duration::from_secs(3);
 /// The same for a node that has used up its stall budget.
 pub const LONGEST_WAIT: Duration = Duration::from_secs(15);
@@ -41,13 +43,14 @@ fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
     })
 }
 
-/// Whether a node's previous daemon has ended so recently that its promises can still be valid.
+/// Whether a node's previous daemon has ended so recently that its promises (see the crate documentation) can still be
+/// valid.
 fn may_have_old_promises(run: &Run<'_>, node: usize, time: Duration) -> bool {
     let since = time.saturating_sub(run.cluster.failure() + GAP_MARGIN);
     run.conditions.during(since..time).windows(2).any(|pair| pair[0].runs(node) && pair[1].started(node).is_none())
 }
 
-/// Follows the time for which `node` is missing from the ring of `member`.
+/// Checks the time for which `node` is missing from the ring of `member`.
 fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> Option<String> {
     // The contact without any disturbance, and the contact since the last fault of the node itself.
     let (mut undisturbed, mut total) = (Duration::ZERO, Duration::ZERO);
@@ -83,8 +86,9 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
     None
 }
 
-/// Whether the node has contact with all members of a ring. It leaves its own ring only for a better one, and never
-/// waits for a worse one: there it is the other side that is absent.
+/// Whether the node could join `ring`, because it has contact with all members. A quorate node need not join a ring
+/// without quorum; the members of that ring count as absent instead. If both rings have the same quorum state, the
+/// node's whole ring must have contact.
 fn can_join(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> bool {
     let companions = match run.view_at(node, time) {
         Some(own) if own.quorate && !ring.quorate => return false,

@@ -1,5 +1,6 @@
-//! A bounded gap: a fault of one node or link stops delivery among the others for at most *F* + 2 s, counted from the
-//! last delivery, and a hung daemon for at most *S* + 2 s.
+//! The property "bounded gap": a fault of one node or link stops delivery among the others for at most *F* + 2 s,
+//! counted from the last delivery, and a hung daemon for at most *S* + 2 s. *F* is the failure timeout, and *S* the
+//! timeout for a hung daemon.
 //!
 //! Proxmox HA resets a node that delivers nothing for 50 s. With two faults, and with a quorum device, whose arbiter
 //! has timeouts of its own, the bound is corosync's gap.
@@ -18,7 +19,7 @@ struct Gap {
 }
 
 impl Gap {
-    /// The part that the contract allows. A fault that comes after it neither causes nor excuses the rest.
+    /// The part of the gap that the contract allows. A later fault neither causes nor excuses the rest of the gap.
     fn allowed(&self, run: &Run<'_>) -> Period {
         let until = |timeout: Duration| self.period.start..self.period.start + timeout + GAP_MARGIN;
         let silence = until(run.cluster.failure());
@@ -42,7 +43,8 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     };
     let is_too_long = |gap: &Gap| gap.period.end > gap.allowed(run).end;
     let long = Vec::from_iter(run.cluster.all().pairs().flat_map(of_pair).filter(is_too_long));
-    // Either end of a bad link may be the one that is removed, so the others must have suffered in both cases.
+    // Either end of a bad link may be the one that is removed, so a gap counts only if it affects the remaining nodes
+    // whichever end is blamed.
     let hits_the_others = |gap: &&Gap| {
         let simultaneous = || long.iter().filter(|other| !overlap(&other.period, &gap.allowed(run)).is_zero());
         run.causes(&gap.allowed(run)).single().is_some_and(|explanations| {

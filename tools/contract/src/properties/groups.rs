@@ -1,5 +1,5 @@
-//! Groups stay together: nodes that reach each other and are on the same side of a split never see each other leave,
-//! even in a minority.
+//! The property "groups stay together": nodes that reach each other and are on the same side of a split never see each
+//! other leave, even in a minority.
 //!
 //! dlm kills a node that leaves and returns with its lockspaces, however short its absence was.
 
@@ -21,14 +21,15 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     })
 }
 
-/// Whether two nodes have had contact, and nothing has told them apart, for as long as any fault can take effect.
+/// Whether two nodes have had contact, and no fault has affected them differently, for as long as any fault can take
+/// effect.
 fn are_on_one_side(run: &Run<'_>, one: usize, other: usize, time: Duration) -> bool {
     // A timeout can expire during a change that an earlier one has started.
     let recently = time.saturating_sub(2 * (run.cluster.stall_limit() + GAP_MARGIN))..time;
     let (both, states) = (Nodes::from_iter([one, other]), run.conditions.during(recently.clone()));
     let have_same_reach = |state: &State| {
         let paths = |node: usize, third: usize| [state.loss(node, third), state.loss(third, node)];
-        // Random loss can hit one of them harder.
+        // Random loss can hit one of them harder, so only 0 % and 100 % count as equal.
         let is_steady = |loss: &u8| [0, 100].contains(loss);
         let is_same =
             |third: usize| paths(one, third) == paths(other, third) && paths(one, third).iter().all(is_steady);

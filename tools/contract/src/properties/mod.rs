@@ -1,4 +1,4 @@
-//! The five properties of the membership contract. Their numbers come from what clients need, and are fixed.
+//! The five properties of the membership contract. Their time limits come from what clients need, and are fixed.
 //!
 //! Where a property refers to corosync, its module provides the measure and `comparison` applies it.
 
@@ -13,12 +13,12 @@ use std::time::Duration;
 use crate::run::Run;
 use crate::verdict::{Property, Violation};
 
-/// What a membership change may add to the timeout of a fault.
+/// The time that a membership change may take, in addition to the timeout that detects the fault.
 pub const GAP_MARGIN: Duration = Duration::from_secs(2);
 /// The time in which a crashed daemon is removed.
 pub const OUT_AFTER_CRASH: Duration = Duration::from_millis(500);
 
-/// The first violation of each property, as far as that needs no comparison.
+/// The first violation of each property, as far as it can be found without a comparison with corosync.
 pub fn check(run: &Run<'_>) -> Vec<Violation> {
     let found = [
         (Property::OneQuorateSide, quorum::check(run)),

@@ -1,4 +1,5 @@
-//! One quorate side: when a quorate ring without X is installed, a running X has already lost quorum.
+//! The property "one quorate side": when a quorate ring without node X is installed, a running X has already lost
+//! quorum.
 //!
 //! Fencing by watchdog relies on this. With `two_node` or a quorum device the configuration does not decide the winner,
 //! and the property is only that both sides change at nearly the same time.
@@ -23,7 +24,7 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     let is_forbidden =
         |overlap: &Overlap| run.cluster.quorum.decides_the_winner() && length(&overlap.period) > run.resolution();
     let Overlap { winner, loser, period } =
-        overlaps(run).into_iter().find(is_forbidden).or_else(|| oversleeper(run))?;
+        overlaps(run).into_iter().find(is_forbidden).or_else(|| stale_after_resume(run))?;
     Some(format!(
         "node {winner} has a quorate ring without node {loser} at {}, and node {loser} stays quorate for {}",
         seconds(period.start),
@@ -31,8 +32,8 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     ))
 }
 
-/// Finds a node that was removed while it stood still, and that keeps its old quorum long after it has resumed.
-fn oversleeper(run: &Run<'_>) -> Option<Overlap> {
+/// Finds a node that was removed while it was paused or hung, and that keeps its old quorum long after it has resumed.
+fn stale_after_resume(run: &Run<'_>) -> Option<Overlap> {
     run.cluster.all().pairs().find_map(|(winner, loser)| {
         let mut rings = run.record(winner).views.iter().filter(|ring| ring.quorate && !ring.members.contains(loser));
         rings.find_map(|ring| {
@@ -74,7 +75,7 @@ fn overlap(run: &Run<'_>, winner: usize, ring: &View, loser: usize) -> Option<Pe
     };
     run.view_at(loser, ring.at).filter(|view| conflicts(view))?;
     let ended = run.record(loser).views.iter().find(|view| view.at > ring.at && !conflicts(view));
-    let given_up = run.record(winner).views.iter().find(|view| view.at > ring.at && !view.quorate);
-    let end = ended.into_iter().chain(given_up).map(|view| view.at).min().unwrap_or(Duration::MAX);
+    let winner_lost_quorum = run.record(winner).views.iter().find(|view| view.at > ring.at && !view.quorate);
+    let end = ended.into_iter().chain(winner_lost_quorum).map(|view| view.at).min().unwrap_or(Duration::MAX);
     Some(ring.at..end.min(run.conditions.life_end(loser, ring.at)))
 }

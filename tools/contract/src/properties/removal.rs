@@ -1,5 +1,6 @@
-//! No needless removal: a node that corosync keeps is kept, unless it has used up its stall budget or the configured
-//! failure timeout is shorter than corosync's. A node that keeps stalling the ring half of the time is out within 90 s.
+//! The property "no needless removal": a node that corosync keeps is kept, unless it has used up its stall budget
+//! (three or more stalls of the ring that total 20 s) or the configured failure timeout is shorter than corosync's. A
+//! node that keeps stalling the ring half of the time must be removed within 90 s.
 //!
 //! Every removal gets a node fenced, but a node that is never removed can stop the whole cluster.
 
@@ -7,33 +8,34 @@ use std::time::Duration;
 
 use crate::run::{length, overlap, seconds, Period, Run, SHORTEST_STALL};
 
-/// With the default failure timeout, stalls that total less than this remove nobody.
+/// With the default failure timeout, stalls that total less than this must not cause a removal.
 const BUDGET: Duration = Duration::from_secs(20);
-/// Nor do this many, whatever their length.
+/// This many stalls must not cause a removal either, whatever their length.
 const FREE_STALLS: usize = 2;
 /// The longest time for which a member may stall the ring half of the time.
-const PATIENCE: Duration = Duration::from_secs(90);
+const STALLING_LIMIT: Duration = Duration::from_secs(90);
 
-/// Checks that no member stalls the ring for too long. Whether a removal was needless, only corosync can show.
+/// Checks that no member stalls the ring for too long. Only the comparison with corosync can show whether a removal was
+/// needless.
 pub fn check(run: &Run<'_>) -> Option<String> {
-    let patience = run.cluster.scaled(PATIENCE).max(PATIENCE);
+    let limit = run.cluster.scaled(STALLING_LIMIT).max(STALLING_LIMIT);
     for (witness, node) in run.cluster.all().pairs().filter(|(witness, node)| witness != node) {
         // On a very slow ring every rotation is a stall, also while the node has no fault.
         let mut stalls = run.stalls(witness);
         stalls.retain(|stall| run.causes(stall).involve(node));
-        let periods = stalls.iter().map(|stall| stall.start..stall.start + patience);
+        let periods = stalls.iter().map(|stall| stall.start..stall.start + limit);
         for period in periods.filter(|period| period.end <= run.scenario.end()) {
-            // A stall that still lasts may be a silence, which has its own timeout.
+            // Count only stalls that have ended. One that continues may be a silent node, which has its own timeout.
             let ended = stalls.iter().filter(|stall| period.start <= stall.start && stall.end <= period.end);
             let stalled: Duration = ended.clone().map(length).sum();
             if ended.count() > FREE_STALLS
-                && 2 * stalled >= patience
+                && 2 * stalled >= limit
                 && is_kept_and_to_blame(run, witness, node, &period)
             {
                 return Some(format!(
                     "node {node} stalls the ring for {} of the {} after {}, and stays",
                     seconds(stalled),
-                    seconds(patience),
+                    seconds(limit),
                     seconds(period.start)
                 ));
             }
@@ -42,7 +44,8 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     None
 }
 
-/// Whether the witness keeps one ring with a node that caused all faults of a period, although the rest is a majority.
+/// Whether the node `witness` stays in one ring with a node that caused all faults of a period, although the rest is a
+/// majority.
 fn is_kept_and_to_blame(run: &Run<'_>, witness: usize, node: usize, period: &Period) -> bool {
     let Some(view) = run.view_at(witness, period.start).filter(|view| view.members.contains(node)) else {
         return false;
@@ -62,7 +65,7 @@ pub fn has_used_up_budget(run: &Run<'_>, node: usize, time: Duration) -> bool {
     run.cluster.all().without(node).iter().any(|witness| {
         let mut stalls = run.stalls(witness);
         stalls.retain(|stall| stall.start < time && run.conditions.faults(stall.clone()).involve(node));
-        // The messages of the clients are too far apart to show these.
+        // Also count faults that are too brief for the clients' messages to reveal as stalls.
         let faults = run.conditions.spans(Duration::ZERO..time, |state| state.is_impaired(node));
         let is_unseen = |fault: &Period| stalls.iter().all(|stall| overlap(stall, fault).is_zero());
         let brief = Vec::from_iter(faults.into_iter().filter(|it| length(it) < SHORTEST_STALL && is_unseen(it)));

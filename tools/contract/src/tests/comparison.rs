@@ -1,4 +1,4 @@
-//! The comparison with corosync: what counts as worse, and what must not.
+//! Tests of the comparison with corosync: what counts as worse, and what must not.
 
 use super::Story;
 use crate::{judge, judge_reference, Engine, Property, Repeats};
@@ -54,8 +54,8 @@ fn a_broken_run_is_never_judged_as_good() {
 #[test]
 fn a_node_may_learn_sooner_than_on_corosync_that_it_is_out() {
     let start = Story::of("nodes 3; at 0: cut 2 - 3; end at 40");
-    let ours = start.clone().ring(7.0, &[3], false).ring(8.0, &[1, 2], true);
-    assert_eq!(ours.beside(&start.ring(11.0, &[1, 2], true).ring(15.0, &[3], false)), []);
+    let evensong = start.clone().ring(7.0, &[3], false).ring(8.0, &[1, 2], true);
+    assert_eq!(evensong.beside(&start.ring(11.0, &[1, 2], true).ring(15.0, &[3], false)), []);
 }
 
 #[test]

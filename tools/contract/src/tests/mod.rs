@@ -1,4 +1,4 @@
-//! The checks on made-up histories, so that each bound is tested from both sides.
+//! Tests of the checks on synthetic histories, so that each bound is tested from both sides.
 
 mod comparison;
 mod format;
@@ -56,7 +56,7 @@ impl Story {
         self
     }
 
-    /// What is violated if corosync does the same.
+    /// The violated properties if corosync has the same history.
     fn violated(&self) -> Vec<Property> {
         self.beside(self)
     }

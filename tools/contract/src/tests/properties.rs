@@ -1,4 +1,4 @@
-//! The five properties, just inside and just outside each bound.
+//! Tests of the contract's five properties, just inside and just outside each bound.
 
 use super::Story;
 use crate::Property::*;
@@ -60,7 +60,7 @@ fn pauses(times: u32, lasts: f64) -> Story {
     starts.iter().fold(story, |story, at| story.stall(*at, at + lasts))
 }
 
-/// It is removed during its last pause.
+/// As `pauses`, but node 3 is removed during its last pause.
 fn removed_after(times: u32, lasts: f64, back_after: f64) -> Story {
     let resumed = 10.0 * f64::from(times - 1) + lasts;
     let story = pauses(times, lasts).ring(resumed - 0.1, &[1, 2], true).ring(resumed, &[3], false);
