@@ -1,4 +1,4 @@
-//! Tells the tests for which target they are built: the cc crate asks for it outside build scripts.
+//! Passes the target triple to the crate. The cc crate needs it, and cannot find it outside a build script.
 
 fn main() {
     let target = std::env::var("TARGET").unwrap_or_default();

@@ -1,4 +1,4 @@
-//! C programs, compiled with the compiler that the cc crate finds and all warnings as errors.
+//! Compiles the C and C++ test programs, with the compiler that the cc crate finds and with all warnings as errors.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -10,22 +10,22 @@ use std::time::SystemTime;
 
 use crate::{decoys, stage};
 
-/// The libraries that the original has too.
+/// The libraries that corosync also has.
 const LIBRARIES: &[&str] = &["-lcpg", "-lcmap", "-lcfg", "-lsam", "-lquorum", "-lvotequorum", "-lcorosync_common"];
 
-/// Whose headers and libraries a program is compiled with.
+/// The headers and libraries that a program is compiled with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Against {
-    /// Ours, shared objects.
+    /// evensong's shared libraries, from the staged tree (`make stage`).
     Staged,
-    /// Ours, archives: the program needs no library of ours to run.
+    /// evensong's static libraries.
     Archives,
-    /// The system's packages (Debian's libcpg-dev and the like). There is no evs among them.
+    /// The system's packages (Debian's libcpg-dev and the like). They do not include libevs.
     System,
 }
 
 impl Against {
-    fn folder(self) -> &'static str {
+    fn dir(self) -> &'static str {
         match self {
             Against::Staged => "staged",
             Against::Archives => "archives",
@@ -53,7 +53,8 @@ impl Against {
     }
 }
 
-/// The C compiler, with the options that the cc crate gives it for this target. It finds no file of an installed corosync.
+/// The C compiler, with the options that the cc crate gives it for this target. It finds no file of an installed
+/// corosync.
 pub fn compiler(cpp: bool) -> Command {
     // Detecting it takes six processes, which is more work than most compilations here.
     static TOOLS: [OnceLock<cc::Tool>; 2] = [OnceLock::new(), OnceLock::new()];
@@ -78,27 +79,28 @@ fn guarded(tool: &cc::Tool) -> Command {
     command
 }
 
-/// Compiles one C or C++ file into a program of the same name, unless that was done already. Headers
-/// beside the source are found. Panics with what the compiler says when it does not compile.
+/// Compiles one C or C++ file into a program of the same name, unless that was done already. Headers beside the source
+/// are found. Panics with the compiler's messages if it does not compile.
 pub fn compile(source: &Path, against: Against) -> PathBuf {
-    compile_as(source, against.folder(), |command| against.arguments(&stage::usr(), command))
+    compile_as(source, against.dir(), |command| against.arguments(&stage::usr(), command))
 }
 
-/// The same with arguments of the caller's, which belong to a folder of this name.
-pub fn compile_as(source: &Path, folder: &str, arguments: impl Fn(&mut Command)) -> PathBuf {
-    let folder = stage::scratch().join(folder);
+/// As [`compile()`], with the caller's compiler arguments. The program goes into the subdirectory `dir`, which must be
+/// unique to those arguments.
+pub fn compile_as(source: &Path, dir: &str, arguments: impl Fn(&mut Command)) -> PathBuf {
+    let dir = stage::scratch().join(dir);
     let family = source.parent().and_then(Path::file_name).unwrap_or(OsStr::new(""));
     let name = source.file_stem().unwrap_or_else(|| panic!("{}: not a C file", source.display()));
-    let folder = folder.join(family);
-    let output = folder.join(name);
+    let dir = dir.join(family);
+    let output = dir.join(name);
     if is_fresh(&output, source) {
         return output;
     }
-    fs::create_dir_all(&folder).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
-    // Another test may compile the same: each writes its own file and renames it.
+    fs::create_dir_all(&dir).unwrap_or_else(|e| panic!("{}: {e}", dir.display()));
+    // Another test may compile the same source at the same time, so each writes its own file and renames it.
     static NUMBER: AtomicU32 = AtomicU32::new(0);
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
-    let own = folder.join(format!("{}.{}.{number}", name.to_string_lossy(), std::process::id()));
+    let own = dir.join(format!("{}.{}.{number}", name.to_string_lossy(), std::process::id()));
     let cpp = is_cpp(source);
     let mut command = compiler(cpp);
     command.arg(if cpp { "-std=gnu++17" } else { "-std=gnu11" });
@@ -129,16 +131,16 @@ pub fn try_run(mut command: Command, what: &Path) -> Result<(), String> {
     ))
 }
 
-/// Newer than everything that goes in: the source, the headers, and what is staged.
+/// Whether the program is newer than all its inputs: the source, the headers, and the staged files.
 fn is_fresh(output: &Path, source: &Path) -> bool {
     let Some(made) = modified(output) else { return false };
     let beside = source.parent().map(Path::to_owned).unwrap_or_default();
-    let newer = |folder: &Path| {
-        let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let newer = |dir: &Path| {
+        let entries = fs::read_dir(dir).into_iter().flatten().flatten();
         entries.filter_map(|entry| modified(&entry.path())).any(|time| time >= made)
     };
     !newer(&beside)
-        && !newer(&source_folder("behaviour"))
+        && !newer(&source_dir("behaviour"))
         && !newer(&stage::lib())
         && !newer(&stage::include().join("corosync"))
 }
@@ -151,21 +153,21 @@ fn is_cpp(source: &Path) -> bool {
     source.extension() == Some(OsStr::new("cc"))
 }
 
-/// The C and C++ files of a folder below `c-tests/c`, in order of their names.
-pub fn sources(folder: &str) -> Vec<PathBuf> {
-    sources_in(&source_folder(folder))
+/// The C and C++ files of a directory below `c-tests/c`, in order of their names.
+pub fn sources(dir: &str) -> Vec<PathBuf> {
+    sources_in(&source_dir(dir))
 }
 
 /// The same for any directory.
-pub fn sources_in(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
+pub fn sources_in(dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(dir).unwrap_or_else(|e| panic!("{}: {e}", dir.display()));
     let mut sources: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     sources.retain(|path| path.extension() == Some(OsStr::new("c")) || is_cpp(path));
     sources.sort();
     sources
 }
 
-fn source_folder(name: &str) -> PathBuf {
+fn source_dir(name: &str) -> PathBuf {
     stage::root().join("c-tests/c").join(name)
 }
 

@@ -1,8 +1,8 @@
-//! Our daemon, one per test, in a directory of its own.
+//! A single evensong daemon for one test, with its own temporary directory.
 //!
-//! It is ready when it says so to the service manager, which is played here: that is also the
-//! promise that clients can connect. A guard belongs to the thread that started the daemon, and
-//! the daemon ends with that thread: it cannot be kept in a static.
+//! This module acts as the service manager: it waits for the daemon's `READY=1` notification, after which clients can
+//! connect. The kernel kills the daemon when the thread that started it ends, so a [`Daemon`] cannot be kept in a
+//! static.
 
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -17,11 +17,10 @@ use tempfile::TempDir;
 use crate::process::{Program, Running};
 use crate::stage;
 
-/// Longest start and longest stop.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// The configuration that most tests want: that of the original's daemon in these tests, but for
-/// where things are. Tests share a machine with others: no real-time class, and nothing outside of
-/// the daemon's own directory, which `@DIR@` stands for.
+/// The timeout for starting and for stopping.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// The default configuration, which the tests also use for corosync. Tests share a machine, so it disables real-time
+/// scheduling and keeps all files in the daemon's own directory, for which `@DIR@` stands.
 pub const CONFIG: &str = "totem {\n  version: 2\n  cluster_name: tests\n  transport: udpu\n}\n\
     system {\n  sched_rr: no\n  state_dir: @DIR@\n}\n\
     logging {\n  to_stderr: yes\n  to_syslog: no\n  to_logfile: no\n}\n\
@@ -44,7 +43,7 @@ pub struct Daemon {
     /// This is dropped before `dir`, so that the daemon cannot write to the directory during its removal.
     running: Option<Running>,
     dir: TempDir,
-    /// The log of a start that is over.
+    /// The log of the last run, after it was killed.
     past_log: String,
 }
 
@@ -73,7 +72,7 @@ impl Setup {
         self
     }
 
-    /// No `-c`: the built-in default, unless the machine has a file.
+    /// Omits `-c`, so the daemon uses the machine's configuration file or its built-in default.
     pub fn without_config(mut self) -> Setup {
         self.config = None;
         self
@@ -104,40 +103,41 @@ impl Setup {
         daemon
     }
 
-    /// Its directory and configuration, not started yet.
+    /// Creates its directory and configuration without starting it.
     pub fn prepare(self) -> Daemon {
         let dir = tempfile::Builder::new().prefix("evensong-").tempdir().expect("a temporary directory");
         if let Some(text) = &self.config {
             let text = text.replace("@DIR@", &dir.path().display().to_string());
-            fs::write(dir.path().join("evensong.conf"), text).expect("the directory is ours");
+            fs::write(dir.path().join("evensong.conf"), text).expect("the directory is writable");
         }
         Daemon { setup: self, dir, running: None, past_log: String::new() }
     }
 }
 
 impl Daemon {
-    /// One with the configuration that most tests want, ready for clients.
+    /// Starts a daemon with the default configuration, and waits until clients can connect.
     pub fn start() -> Daemon {
         Setup::default().start()
     }
 
-    /// Starts one and names it in this process's environment. Only for a documentation test, which is a process of its own.
+    /// Starts a daemon and sets `EVENSONG_RUN_DIR` in this process. Only for doctests, each of which is a separate
+    /// process.
     pub fn for_example() -> Daemon {
         let daemon = Daemon::start();
         std::env::set_var("EVENSONG_RUN_DIR", daemon.run_dir());
         daemon
     }
 
-    /// Starts it, again if it ran before, in the same directory, and waits until it is ready.
+    /// Starts or restarts the daemon in the same directory, and waits until it is ready.
     pub fn restart(&mut self) {
         self.running = None;
         let path = self.dir.path().join("notify");
-        // Left there by a start before this one.
+        // A previous start may have left the socket behind.
         let _removed = fs::remove_file(&path);
-        let socket = UnixDatagram::bind(&path).expect("the directory is ours");
+        let socket = UnixDatagram::bind(&path).expect("the directory is writable");
         socket.set_read_timeout(Some(Duration::from_millis(20))).expect("a timeout can be set");
         let mut running = self.program_line().env("NOTIFY_SOCKET", &path).spawn();
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         let mut message = [0; 256];
         loop {
             if let Ok(count) = socket.recv(&mut message) {
@@ -153,8 +153,7 @@ impl Daemon {
         self.running = Some(running);
     }
 
-    /// The daemon itself, as a program that waits for nothing: for switches, and for starts that
-    /// are to fail.
+    /// The daemon's command line, for tests of options and of starts that must fail. It does not wait for readiness.
     pub fn program_line(&self) -> Program {
         let wrapper: Vec<&str> = self.setup.wrapper.iter().map(String::as_str).collect();
         let mut program = Program::new(self.setup.executable.clone().unwrap_or_else(stage::daemon)).arg("-f");
@@ -166,12 +165,12 @@ impl Daemon {
         self.setup.env.iter().fold(program, |program, (name, value)| program.env(name, value))
     }
 
-    /// A program with the surroundings of a client of this daemon.
+    /// A program with the environment of a client of this daemon.
     pub fn client(&self, path: &Path) -> Program {
         Program::new(path).env("LD_LIBRARY_PATH", stage::lib()).env("EVENSONG_RUN_DIR", self.run_dir())
     }
 
-    /// The directory of this daemon; everything in it goes with it.
+    /// The directory of this daemon; it is removed on drop.
     pub fn dir(&self) -> &Path {
         self.dir.path()
     }
@@ -225,10 +224,10 @@ impl Daemon {
         }
     }
 
-    /// Waits for its end, which somebody else has seen to. Panics when it does not come.
+    /// Waits until the daemon exits, without signalling it. Panics after the timeout.
     pub fn wait(&mut self) -> ExitStatus {
         let running = self.running.as_mut().expect("the daemon was started");
-        let status = running.wait_within(PATIENCE);
+        let status = running.wait_within(TIMEOUT);
         status.unwrap_or_else(|| panic!("the daemon does not end:\n{}", running.complaints()))
     }
 

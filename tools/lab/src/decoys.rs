@@ -3,8 +3,8 @@
 //! Evensong's headers, libraries, pkg-config files and commands have corosync's names. A test with an incomplete search
 //! path would therefore find corosync's file, and pass without testing evensong. To prevent that, every compiler and
 //! program of a test searches a directory of decoys after the test's own directories and before the system's. A decoy
-//! fails whatever uses it, and the error shows its path. The search paths are environment variables, so this also covers
-//! build systems and the children of a shell.
+//! fails whatever uses it, and the error shows its path. The search paths are environment variables, so this also
+//! covers build systems and the children of a shell.
 //!
 //! A test opts out by naming corosync as its peer: with `Against::System`, `Engine::Corosync`, `Original`,
 //! [`Program::corosync_peer`](crate::Program::corosync_peer), or the absolute path of one of corosync's files.
@@ -88,7 +88,7 @@ fn directory() -> &'static Path {
     })
 }
 
-/// The directory appears whole or not at all, because other tests may be creating it too.
+/// Creates the directory atomically, because other tests may be creating it too.
 fn create(directory: &Path, files: &BTreeMap<String, String>) -> io::Result<()> {
     fs::create_dir_all(stage::scratch())?;
     let partial = tempfile::tempdir_in(stage::scratch())?;
@@ -106,7 +106,8 @@ fn create(directory: &Path, files: &BTreeMap<String, String>) -> io::Result<()> 
     fs::rename(partial.path(), directory).or_else(|error| if directory.exists() { Ok(()) } else { Err(error) })
 }
 
-/// The path and text of each decoy. They are evensong's own names, so they exist also where corosync is not installed.
+/// The path and text of each decoy. The names come from evensong's own files, so the decoys also exist where corosync
+/// is not installed.
 fn files() -> BTreeMap<String, String> {
     let root = stage::root();
     let mut files = BTreeMap::new();

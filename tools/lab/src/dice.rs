@@ -1,4 +1,4 @@
-//! Chance that can be repeated: tests draw from a seed and say which it was.
+//! A seeded random number generator, so that a test can report its seed and be reproduced.
 
 /// The seed of this run: `EVENSONG_SEED`, or a fixed one.
 pub fn seed(fixed: u64) -> u64 {
@@ -10,7 +10,7 @@ pub fn seed(fixed: u64) -> u64 {
 pub struct Dice(pub u64);
 
 impl Dice {
-    /// One of 0 to `end - 1`.
+    /// A random number from 0 to `end - 1`.
     pub fn below(&mut self, end: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -19,7 +19,7 @@ impl Dice {
         ((mixed ^ (mixed >> 31)) % end as u64) as usize
     }
 
-    /// One of these.
+    /// A random element.
     pub fn of<'a, T>(&mut self, all: &'a [T]) -> &'a T {
         &all[self.below(all.len())]
     }

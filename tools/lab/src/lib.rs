@@ -1,12 +1,13 @@
-//! Runs the staged tree, Debian's corosync, and C clients of either, alone or as clusters.
+//! The test harness: runs evensong, Debian's corosync, and C clients of either, alone or as clusters. evensong comes
+//! from the staged tree, which is the installation that `make stage` creates in `target/stage/usr`.
 //!
 //! Each daemon has its own directory, so runs are independent. Dropping a guard ends and removes what it started, also
 //! in a panic. If the caller is killed, the kernel ends its processes (`setpriv --pdeathsig`).
 //!
 //! `stage` finds the built files, `compile` builds C clients, `process` runs one program, `daemon` evensong's daemon,
-//! `original` corosync, and `lab` clusters in network namespaces. `observer` times their membership changes, and `dice` is
-//! a seeded random number generator. `decoys` hides an installed corosync from all of them, and `stall` watches the host.
-//! `scenario` plays the fault scenarios of `evensong-contract` in a lab.
+//! `original` corosync, and `lab` clusters in network namespaces. `observer` times their membership changes, and `dice`
+//! is a seeded random number generator. `decoys` hides an installed corosync from all of them, and `stall` detects
+//! stalls of the host. `scenario` plays the fault scenarios of `evensong-contract` in a lab.
 
 pub mod compile;
 pub mod daemon;
@@ -30,7 +31,7 @@ pub use original::Original;
 pub use process::{Finished, Program, Running};
 pub use stall::timed;
 
-/// Ends a test early and says why, where `cargo test` shows it even for tests that pass.
+/// Ends a test early and reports why, in a place where `cargo test` shows it even for tests that pass.
 #[macro_export]
 macro_rules! skip {
     ($($why:tt)*) => {{
@@ -39,8 +40,8 @@ macro_rules! skip {
     }};
 }
 
-/// Reports that a test, or part of it, cannot run here. `make test` names a file in `EVENSONG_SKIP_LOG`, from which it lists
-/// these reports at the end. Panics with `EVENSONG_REQUIRE_ALL=1`.
+/// Reports that a test, or part of it, cannot run here. `make test` names a file in `EVENSONG_SKIP_LOG`, from which it
+/// lists these reports at the end. Panics with `EVENSONG_REQUIRE_ALL=1`.
 pub fn skipped(why: &str) {
     let reason = why.trim_end().replace('\n', "; ");
     note(&format!("SKIPPED: {reason}"));
@@ -55,8 +56,8 @@ pub fn skipped(why: &str) {
     );
 }
 
-/// Writes a line past the capture of test output: a test that did not run must not look like one
-/// that did.
+/// Writes a line to standard error, bypassing the capture of test output. A skipped test must not look like a passed
+/// one.
 pub fn note(line: &str) {
     let name = test_name();
     // One write on a line of its own: other tests and the harness print at the same time.

@@ -28,7 +28,7 @@ pub struct View {
     pub members: Vec<usize>,
 }
 
-/// What one node's client was told.
+/// The events that one node's client received.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// In the order of their arrival.

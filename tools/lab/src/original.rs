@@ -1,8 +1,8 @@
-//! Debian's corosync, as one node on the loopback address.
+//! Runs Debian's corosync as a single node on the loopback address, as a reference for the tests.
 //!
-//! A host can run one at a time, whatever test or tool wants it, so a lock file in the directory
-//! for temporary files is held while it runs. Where it is not installed or may not be started,
-//! tests say so and pass; with `EVENSONG_REQUIRE_ORIGINAL=1` they fail instead.
+//! A host can run only one corosync at a time, so a lock file in the temporary directory is held while it runs. If
+//! corosync is not installed or cannot be started, tests are skipped with a note; with `EVENSONG_REQUIRE_ORIGINAL=1`
+//! they fail instead.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -15,33 +15,34 @@ use tempfile::TempDir;
 
 use crate::process::{Program, Running};
 
-/// Where Debian puts it.
+/// The path of Debian's corosync daemon.
 pub const DAEMON: &str = "/usr/sbin/corosync";
-/// Set to 1 where its absence is a failure.
+/// If this variable is 1, a missing corosync fails a test.
 pub const REQUIRE: &str = "EVENSONG_REQUIRE_ORIGINAL";
-const PATIENCE: Duration = Duration::from_secs(20);
-/// Its configuration, in its directory.
+const TIMEOUT: Duration = Duration::from_secs(20);
+/// The name of the configuration file in the daemon's directory.
 const CONFIG: &str = "corosync.conf";
-/// What it logs when groups work.
+/// corosync logs this once cpg is usable.
 const READY: &str = "ready to provide service";
 
-/// Where it and its library have files that stay when either is killed.
+/// corosync and its client libraries leave files here when they are killed.
 const SHARED: &str = "/dev/shm";
 
-/// One corosync daemon. Dropping it ends the daemon, removes its files and its directory, and frees the lock, in this order.
+/// One corosync daemon. Dropping it ends the daemon, removes its files and its directory, and frees the lock, in this
+/// order.
 pub struct Original {
     running: Option<Running>,
     /// The process id of each start.
     pids: Vec<u32>,
-    /// Shared files that were there before it.
+    /// The files in `/dev/shm` before the daemon started.
     before: BTreeSet<String>,
     dir: TempDir,
     _lock: Flock<File>,
 }
 
 impl Original {
-    /// Starts it, or says why it cannot run here (after a failure if it is required). Waits while
-    /// another test or tool runs one.
+    /// Starts corosync, waiting while another test or tool runs one. If it cannot run here, reports a skip and returns
+    /// `None`, or panics if corosync is required.
     pub fn start() -> Option<Original> {
         if let Err(why) = Original::possible().and_then(|()| require(Path::new("/usr/include/corosync/cpg.h"))) {
             not_here(&why);
@@ -78,7 +79,7 @@ impl Original {
         let program = Program::new(DAEMON).arg("-f").arg("-c").arg(self.dir.path().join(CONFIG)).corosync_peer();
         let running = self.running.insert(program.timeout(Duration::from_secs(600)).spawn());
         self.pids.push(running.pid());
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while !running.complaints().contains(READY) {
             if let Some(status) = running.ended() {
                 panic!("corosync exited at startup ({status}):\n{}", running.complaints());
@@ -88,7 +89,7 @@ impl Original {
         }
     }
 
-    /// A program with the surroundings of a client of the original.
+    /// A program with the environment of a client of this corosync.
     pub fn client(&self, path: &Path) -> Program {
         Program::new(path).corosync_peer().env_remove("EVENSONG_RUN_DIR")
     }
@@ -110,7 +111,7 @@ impl Original {
 
     /// Kills it without warning.
     pub fn kill(&mut self) {
-        self.end(Signal::SIGKILL, PATIENCE);
+        self.end(Signal::SIGKILL, TIMEOUT);
     }
 
     fn end(&mut self, signal: Signal, timeout: Duration) {
@@ -131,7 +132,7 @@ fn require(file: &Path) -> Result<(), String> {
 impl Drop for Original {
     fn drop(&mut self) {
         self.end(Signal::SIGTERM, Duration::from_secs(5));
-        // An orderly end removes its files; but programs of these tests kill it, and die themselves.
+        // A clean shutdown removes these files, but some tests kill corosync or its clients.
         let is_its = |name: &String| {
             let of =
                 |pid: &u32| name.starts_with(&format!("qb-{pid}-")) || name.starts_with(&format!("qb-corosync-{pid}-"));
@@ -139,7 +140,7 @@ impl Drop for Original {
         };
         for name in shared_files().difference(&self.before).filter(|name| is_its(name)) {
             let path = Path::new(SHARED).join(name);
-            // A file or a directory; gone by itself is as good.
+            // The entry may be a file or a directory, or already be gone.
             let _removed = fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path));
         }
     }
@@ -155,7 +156,7 @@ pub fn command(name: &str) -> PathBuf {
     Path::new(DAEMON).with_file_name(name)
 }
 
-/// Says that a test cannot compare with the original, or fails where it must.
+/// Reports a skip because corosync is unavailable, or panics if corosync is required.
 pub fn not_here(why: &str) {
     assert!(std::env::var_os(REQUIRE).is_none_or(|value| value != "1"), "{REQUIRE}=1, but {why}");
     crate::skipped(why);
@@ -171,7 +172,7 @@ fn lock() -> Flock<File> {
             Ok(lock) => return lock,
             Err((back, _)) => file = back,
         }
-        assert!(Instant::now() < deadline, "{} is held for minutes: who runs the original?", path.display());
+        assert!(Instant::now() < deadline, "{} has been locked for minutes by another corosync run", path.display());
         std::thread::sleep(Duration::from_millis(50));
     }
 }

@@ -1,5 +1,6 @@
-//! One program: its surroundings, its output line by line, its end. It leads a process group of
-//! its own, all of which ends with it.
+//! Runs one program for a test: sets its environment, reads its output line by line, and waits for its exit.
+//!
+//! The program leads its own process group, and the whole group is killed when the test is done with it.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -18,27 +19,27 @@ use nix::unistd::Pid;
 use crate::decoys;
 use crate::lab::Place;
 
-/// How long a program may run unless it is told otherwise.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// How long a program may run by default.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A program to run.
 #[derive(Clone, Debug)]
 pub struct Program {
     line: Vec<OsString>,
     env: BTreeMap<OsString, Option<OsString>>,
-    patience: Duration,
+    timeout: Duration,
     place: Option<Arc<Place>>,
     corosync_peer: bool,
 }
 
-/// What is left of a program that has ended.
+/// The exit status and output of a program that has ended.
 #[derive(Clone, Debug)]
 pub struct Finished {
-    /// How it ended; none when it had to be killed because time was up.
+    /// How it ended; `None` if it was killed at its timeout.
     pub status: Option<ExitStatus>,
-    /// What it printed.
+    /// Its standard output.
     pub stdout: String,
-    /// What it complained about.
+    /// Its standard error.
     pub stderr: String,
 }
 
@@ -67,12 +68,12 @@ fn setpriv() -> &'static Path {
 }
 
 impl Program {
-    /// A program by its path, with an environment like ours.
+    /// A program by its path, which inherits the test's environment.
     pub fn new(path: impl AsRef<OsStr>) -> Program {
         Program {
             line: vec![path.as_ref().to_owned()],
             env: BTreeMap::new(),
-            patience: PATIENCE,
+            timeout: DEFAULT_TIMEOUT,
             place: None,
             corosync_peer: false,
         }
@@ -95,7 +96,7 @@ impl Program {
         self
     }
 
-    /// Takes a variable away.
+    /// Removes a variable.
     pub fn env_remove(mut self, name: impl AsRef<OsStr>) -> Program {
         self.env.insert(name.as_ref().to_owned(), None);
         self
@@ -119,12 +120,12 @@ impl Program {
     }
 
     /// How long it may run before it is killed.
-    pub fn timeout(mut self, patience: Duration) -> Program {
-        self.patience = patience;
+    pub fn timeout(mut self, timeout: Duration) -> Program {
+        self.timeout = timeout;
         self
     }
 
-    /// As std would start it, with the process group and the parent's death seen to.
+    /// The [`Command`] that starts it in its own process group, and kills it if its parent thread ends.
     pub fn command(&self) -> Command {
         let mut command = Command::new(setpriv());
         command.args(["--pdeathsig", "KILL"]).args(&self.line).process_group(0);
@@ -167,10 +168,10 @@ impl Program {
         let err = std::thread::spawn(move || {
             let (mut reader, mut part) = (stderr.expect("it is piped"), [0; 4096]);
             while let Ok(count @ 1..) = reader.read(&mut part) {
-                into.lock().expect("nobody panics with it").push_str(&String::from_utf8_lossy(&part[..count]));
+                into.lock().expect("the mutex is not poisoned").push_str(&String::from_utf8_lossy(&part[..count]));
             }
         });
-        let deadline = Instant::now() + self.patience;
+        let deadline = Instant::now() + self.timeout;
         let readers = vec![out, err];
         Running { child, name, deadline, lines, seen: String::new(), stdin, stderr: complaints, readers }
     }
@@ -199,15 +200,14 @@ impl Running {
         self.stdin = None;
     }
 
-    /// The next line it prints, without its end; none when it printed all it ever will, or when
-    /// its time is up.
+    /// The next line of its standard output, without the newline; `None` at the end of the output or at its timeout.
     pub fn line(&mut self) -> Option<String> {
         self.line_within(self.deadline.saturating_duration_since(Instant::now()))
     }
 
-    /// As `line`, or none when nothing came for that long.
-    pub fn line_within(&mut self, patience: Duration) -> Option<String> {
-        let line = self.lines.recv_timeout(patience).ok()?;
+    /// As `line`, but waits at most for `timeout`.
+    pub fn line_within(&mut self, timeout: Duration) -> Option<String> {
+        let line = self.lines.recv_timeout(timeout).ok()?;
         self.seen.push_str(&line);
         Some(line.trim_end_matches('\n').to_owned())
     }
@@ -223,14 +223,14 @@ impl Running {
         panic!("{} did not print {start:?}:\n{}{}", self.name, self.seen, self.complaints());
     }
 
-    /// Lets go of the lines that were read: they are kept to be shown with a panic.
+    /// Discards the lines read so far, which are otherwise kept for failure messages.
     pub fn forget(&mut self) {
         self.seen.clear();
     }
 
     /// What it has printed on standard error so far.
     pub fn complaints(&self) -> String {
-        self.stderr.lock().expect("nobody panics with it").clone()
+        self.stderr.lock().expect("the mutex is not poisoned").clone()
     }
 
     /// How it ended, if it has.
@@ -243,15 +243,15 @@ impl Running {
         self.ended().is_none() && kill(Pid::from_raw(self.child.id() as i32), signal).is_ok()
     }
 
-    /// Waits for its end, at most until its time is up or for `patience`. None when it still runs.
-    pub fn wait_within(&mut self, patience: Duration) -> Option<ExitStatus> {
+    /// Waits at most `timeout` for it to exit. `None` if it is still running.
+    pub fn wait_within(&mut self, timeout: Duration) -> Option<ExitStatus> {
         let began = Instant::now();
         loop {
             if let Some(status) = self.ended() {
                 self.await_output();
                 return Some(status);
             }
-            if began.elapsed() >= patience {
+            if began.elapsed() >= timeout {
                 return None;
             }
             crate::poll::pause(began);
@@ -284,9 +284,9 @@ impl Running {
         Finished { status, stdout, stderr }
     }
 
-    fn seen_rest(&mut self, patience: Duration) {
+    fn seen_rest(&mut self, timeout: Duration) {
         loop {
-            match self.lines.recv_timeout(patience) {
+            match self.lines.recv_timeout(timeout) {
                 Ok(line) => self.seen.push_str(&line),
                 Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => return,
             }
@@ -295,8 +295,8 @@ impl Running {
 
     /// Waits for the threads that read its pipes. Those are closed once its group has ended,
     /// unless a grandchild left the group and keeps them.
-    fn readers_end(&self, patience: Duration) {
-        let deadline = Instant::now() + patience;
+    fn readers_end(&self, timeout: Duration) {
+        let deadline = Instant::now() + timeout;
         while Instant::now() < deadline && self.readers.iter().any(|reader| !reader.is_finished()) {
             std::thread::sleep(Duration::from_millis(1));
         }

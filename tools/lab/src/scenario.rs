@@ -17,7 +17,7 @@ const RESOLUTION: Duration = Duration::from_millis(100);
 const TOO_LATE: Duration = Duration::from_millis(400);
 /// How often a scenario is played before a host that cannot keep its schedule counts as a failure.
 const ATTEMPTS: usize = 3;
-/// libknet is more patient with a link during its first ten seconds.
+/// libknet uses a longer ping timeout for a link during its first ten seconds.
 const WARM_UP: Duration = Duration::from_secs(10);
 /// How often a new daemon is checked for being ready.
 const POLL: Duration = Duration::from_millis(5);
@@ -34,7 +34,7 @@ pub fn play(scenario: &Scenario, engine: evensong_contract::Engine) -> History {
         lab.single();
         lab.pin_neighbours();
         let _cable = scenario.cluster.distant.map(|(node, delay)| lab.delay(node, delay));
-        let reason = match Performance::settled(&lab, scenario, engine).map(Performance::play) {
+        let reason = match Playback::settled(&lab, scenario, engine).map(Playback::play) {
             Some(Ok(history)) => return history,
             Some(Err(late)) => format!("the host has delayed a step by {late:?}"),
             None => "corosync has crashed before the first step".to_owned(),
@@ -70,7 +70,7 @@ fn config(cluster: &Cluster, listed: Nodes) -> Config {
 }
 
 /// A scenario under way.
-struct Performance<'a> {
+struct Playback<'a> {
     lab: &'a Lab,
     scenario: &'a Scenario,
     engine: Engine,
@@ -83,13 +83,14 @@ struct Performance<'a> {
     helpers: Vec<Running>,
 }
 
-impl<'a> Performance<'a> {
-    /// Returns `None` if the reference crashes: at a cold start with a quorum device, corosync can fail an assertion.
-    fn settled(lab: &'a Lab, scenario: &'a Scenario, engine: Engine) -> Option<Performance<'a>> {
+impl<'a> Playback<'a> {
+    /// Starts all daemons and waits for one quorate ring. Returns `None` if corosync crashes: at a cold start with a
+    /// quorum device, corosync can fail an assertion.
+    fn settled(lab: &'a Lab, scenario: &'a Scenario, engine: Engine) -> Option<Playback<'a>> {
         let (cluster, all) = (&scenario.cluster, Vec::from_iter(scenario.cluster.all().iter()));
         let (state, observers) = (State::new(cluster), all.iter().map(|_| Vec::new()).collect());
         let mut it =
-            Performance { lab, scenario, engine, state, observers, starting: cluster.all(), helpers: Vec::new() };
+            Playback { lab, scenario, engine, state, observers, starting: cluster.all(), helpers: Vec::new() };
         lab.configure(config(cluster, cluster.all()));
         if let Some(arbiter) = cluster.arbiter() {
             it.serve(arbiter, "install -d -o coroqnetd /run/corosync-qnetd; exec corosync-qnetd -f -s off");
@@ -196,7 +197,7 @@ impl<'a> Performance<'a> {
     }
 }
 
-/// Joins what the observers of one node have seen since `start`, which is a time of [`observer::now`].
+/// Merges the histories of one node's observers since `start`, which is a time of [`observer::now`].
 fn record(observers: &mut [Observer], start: f64) -> Record {
     let since_start = |time: f64| Duration::from_secs_f64((time - start).max(0.0));
     let timed = |events: &[(f64, usize)]| {

@@ -1,5 +1,6 @@
-//! The staged tree: what `make stage` installed into `target/stage/usr`. Tests use it as a user
-//! would use an installation, and never what cargo has lying about.
+//! Paths in the staged tree: the installation that `make stage` creates in `target/stage/usr`.
+//!
+//! Tests use it as a user would use an installation, and never use cargo's build output directly.
 
 use std::path::{Path, PathBuf};
 
@@ -32,7 +33,7 @@ pub fn daemon() -> PathBuf {
     usr().join("sbin/evensongd")
 }
 
-/// Where tests keep what they compile: below `target`, so that `make clean` takes it along.
+/// The directory for programs that tests compile. It is below `target`, so that `make clean` removes it.
 pub fn scratch() -> PathBuf {
     root().join("target/c-tests")
 }

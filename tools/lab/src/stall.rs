@@ -1,4 +1,4 @@
-//! Tells a stall of the host from a fault of the program under test.
+//! Distinguishes a stall of the host from a fault of the program under test.
 //!
 //! A virtual machine can lose a CPU for hundreds of milliseconds, and a measured time then says nothing about the
 //! program. A thread on each CPU does nothing but sleep, so only the host can make it wake up late.
@@ -52,8 +52,9 @@ fn watch(cpu: usize, mut woke: Instant, longest_us: &Weak<AtomicU64>) {
 
 /// Runs a test that asserts a time or a rate. Its name must contain `timed_`, so that `make test` runs it alone.
 ///
-/// `margin` is the shortest stall that could break the test's bounds. A failure without such a stall is a fault, and fails
-/// the test at once. After such a stall the measurement is void and is taken again. A test passes only by a passing run.
+/// `margin` is the shortest stall that could break the test's bounds. A failure without such a stall is a fault, and
+/// fails the test at once. After such a stall the measurement is void and is taken again. A test passes only by a
+/// passing run.
 pub fn timed(margin: Duration, test: impl Fn()) {
     let thread = std::thread::current();
     // The test harness names a test's thread after it, or runs a single test on the main thread.

@@ -1,31 +1,34 @@
-//! What the streams of all members together must keep: one order, and the same messages for those who
-//! go from one ring to the next together.
+//! Checks extended virtual synchrony across the streams (see `stream`) of a group's members.
+//!
+//! All members must deliver their common messages in the same order. Members that move from one ring to the next
+//! together must have delivered the same messages in between. The events of a member between two rings are called a
+//! *stay*.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::stream::{add_row, Address, Event, Stream};
 use super::RingId;
 
-/// Everything that must hold, for each stream and between them.
+/// Checks each stream alone, and then all pairs of streams.
 pub fn check(streams: &[&Stream]) -> Result<(), String> {
     for stream in streams {
         stream.check().map_err(|why| format!("{:?}: {why}", stream.own))?;
     }
-    let places = streams.iter().map(|stream| Places::of(stream)).collect::<Result<Vec<_>, _>>()?;
+    let positions = streams.iter().map(|stream| Positions::of(stream)).collect::<Result<Vec<_>, _>>()?;
     for (n, one) in streams.iter().enumerate() {
         for other in &streams[n + 1..] {
             let differ = |why| format!("{:?} and {:?} differ in order: {why}", one.own, other.own);
-            same_order(&places[n], other).map_err(differ)?;
+            same_order(&positions[n], other).map_err(differ)?;
         }
     }
-    let originals = streams.iter().filter(|stream| stream.original).map(|stream| stream.own).collect();
+    let on_corosync = streams.iter().filter(|stream| stream.original).map(|stream| stream.own).collect();
     let mut stays: BTreeMap<(RingId, RingId), Vec<Stay>> = BTreeMap::new();
     for stream in streams {
         for (rings, got) in stream.stays() {
             let (earlier, stay) = (stays.entry(rings).or_default(), (*stream, got));
-            let escorted = came_with_corosync(streams, rings.0);
+            let with_corosync = came_with_corosync(streams, rings.0);
             for other in earlier.iter().filter(|(other, _)| !were_partitioned(rings, stream, other)) {
-                same_stay(rings, stay.clone(), other.clone(), &originals, &escorted)?;
+                same_stay(rings, stay.clone(), other.clone(), &on_corosync, &with_corosync)?;
             }
             earlier.push(stay);
         }
@@ -49,14 +52,14 @@ fn came_with_corosync(streams: &[&Stream], ring: RingId) -> BTreeSet<Address> {
 /// A member and its events between two rings.
 type Stay<'a> = (&'a Stream, Vec<Event>);
 
-/// The reason of a departure with the member's node.
+/// `CPG_REASON_NODEDOWN`.
 const NODE_DOWN: u32 = 3;
-/// The difference between the numbers of successive rings.
+/// The difference between the sequence numbers of successive rings.
 const RING_STEP: u64 = 4;
 
 /// Whether two cpg members were on different rings in between. cpg does not report a ring that ends before its
-/// synchronization does. Such a ring uses up a number and carries no messages, and each member sees the other's node
-/// go down just before the next ring. evs members (pid 0) are told of every ring.
+/// synchronization does. Such a ring uses up a sequence number and carries no messages, and each member sees the
+/// other's node go down just before the next ring. evs members (pid 0) are notified of every ring.
 fn were_partitioned((from, to): (RingId, RingId), one: &Stream, other: &Stream) -> bool {
     let lost = |stream: &Stream, peer: &Stream| {
         let end = stream.events.iter().position(|event| matches!(event, Event::Ring(id, _) if *id == to));
@@ -69,33 +72,33 @@ fn were_partitioned((from, to): (RingId, RingId), one: &Stream, other: &Stream) 
     to.seq > from.seq + RING_STEP && lost(one, other) && lost(other, one)
 }
 
-/// Where a message stands in a stream, for all its messages.
-struct Places(BTreeMap<(Address, u64), (u64, u64)>);
+/// The position of every message in a stream. Maps a row's sender and first number to its length and position.
+struct Positions(BTreeMap<(Address, u64), (u64, u64)>);
 
-impl Places {
-    fn of(stream: &Stream) -> Result<Places, String> {
-        let (mut places, mut at) = (BTreeMap::new(), 0);
+impl Positions {
+    fn of(stream: &Stream) -> Result<Positions, String> {
+        let (mut positions, mut at) = (BTreeMap::new(), 0);
         for event in &stream.events {
             let Event::Row { sender, first, count } = event else { continue };
-            let before = places.range(..(*sender, first + count)).next_back();
+            let before = positions.range(..(*sender, first + count)).next_back();
             if before.is_some_and(|((of, began), (many, _))| of == sender && began + many > *first) {
                 return Err(format!("{sender:?}: numbers from {first} on came twice"));
             }
-            places.insert((*sender, *first), (*count, at));
+            positions.insert((*sender, *first), (*count, at));
             at += count;
         }
-        Ok(Places(places))
+        Ok(Positions(positions))
     }
 
-    /// Place of a message, and how many follow it in the same row.
+    /// The position of a message, and the number of messages from it to the end of its row.
     fn find(&self, sender: Address, number: u64) -> Option<(u64, u64)> {
         let ((of, first), (count, at)) = self.0.range(..=(sender, number)).next_back()?;
         (*of == sender && number < first + count).then(|| (at + number - first, first + count - number))
     }
 }
 
-/// Whether two streams have what they share in the same order.
-fn same_order(one: &Places, other: &Stream) -> Result<(), String> {
+/// Checks that two streams have their common messages in the same order.
+fn same_order(one: &Positions, other: &Stream) -> Result<(), String> {
     let mut last: Option<(u64, Address, u64)> = None;
     for event in &other.events {
         let Event::Row { sender, first, count } = event else { continue };
@@ -107,7 +110,7 @@ fn same_order(one: &Places, other: &Stream) -> Result<(), String> {
             };
             if let Some((before, of, was)) = last.filter(|(before, ..)| *before >= at) {
                 return Err(format!(
-                    "number {number} of {sender:?} (place {at}) came behind {was} of {of:?} ({before})"
+                    "number {number} of {sender:?} (position {at}) came after {was} of {of:?} ({before})"
                 ));
             }
             let run = run.min(first + count - number);
@@ -118,15 +121,15 @@ fn same_order(one: &Places, other: &Stream) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether two who went from one ring to the next together got the same in between.
+/// Checks that two members that moved from one ring to the next together delivered the same messages in between.
 fn same_stay(
     rings: (RingId, RingId),
     (one, mut got): (&Stream, Vec<Event>),
     (other, mut expected): (&Stream, Vec<Event>),
-    originals: &BTreeSet<Address>,
-    escorted: &BTreeSet<Address>,
+    on_corosync: &BTreeSet<Address>,
+    with_corosync: &BTreeSet<Address>,
 ) -> Result<(), String> {
-    let from = excused(originals, escorted, (one.own, &reach(&got)), (other.own, &reach(&expected)));
+    let from = comparable_from(on_corosync, with_corosync, (one.own, &number_ranges(&got)), (other.own, &number_ranges(&expected)));
     if !from.is_empty() {
         (got, expected) = (from_number(got, &from), from_number(expected, &from));
     }
@@ -141,25 +144,25 @@ fn same_stay(
     Err(text)
 }
 
-/// What two readers need not have in common because one of them came new: for each sender the number
-/// from which on they must.
+/// The messages that a newly merged member may legitimately lack. Returns, for each sender concerned, the number of the
+/// first message that both members must have.
 ///
-/// A message that a change cut in two is lost to those who come new where the sender or they are of
-/// the original, and frames leave no way to help it. An original loses all that another one sends
-/// until that has nothing left to send. An `escorted` sender cannot restart its message either, because a corosync
-/// member holds the first part.
-fn excused(
-    originals: &BTreeSet<Address>,
-    escorted: &BTreeSet<Address>,
+/// A membership change can interrupt a fragmented message. If the sender or a new member runs corosync, the new member
+/// unavoidably loses that message. If both run corosync, it loses all of that sender's messages until the sender's
+/// queue is empty. An evensong sender that arrives `with_corosync` cannot restart its message either, because a
+/// corosync member holds the first fragment.
+fn comparable_from(
+    on_corosync: &BTreeSet<Address>,
+    with_corosync: &BTreeSet<Address>,
     (one, of_one): (Address, &BTreeMap<Address, (u64, u64)>),
     (other, of_other): (Address, &BTreeMap<Address, (u64, u64)>),
 ) -> BTreeMap<Address, u64> {
     let mut from = BTreeMap::new();
     let missing = |reader: Address, has: &BTreeMap<Address, (u64, u64)>, sender: Address, first: u64, end: u64| {
         let began = has.get(&sender).map_or(end, |(began, _)| *began);
-        let most = match (originals.contains(&sender), originals.contains(&reader)) {
+        let most = match (on_corosync.contains(&sender), on_corosync.contains(&reader)) {
             (true, true) => u64::MAX,
-            (false, false) => u64::from(escorted.contains(&sender) && !escorted.contains(&reader)),
+            (false, false) => u64::from(with_corosync.contains(&sender) && !with_corosync.contains(&reader)),
             _ => 1,
         };
         (began > first && began - first <= most).then_some(began)
@@ -173,15 +176,15 @@ fn excused(
     from
 }
 
-/// Numbers of the first message of each sender, and of the one behind its last.
-fn reach(events: &[Event]) -> BTreeMap<Address, (u64, u64)> {
-    let mut reach = BTreeMap::new();
+/// For each sender, the number of its first message and the number after its last.
+fn number_ranges(events: &[Event]) -> BTreeMap<Address, (u64, u64)> {
+    let mut number_ranges = BTreeMap::new();
     for event in events {
         if let Event::Row { sender, first, count } = event {
-            reach.entry(*sender).or_insert((*first, 0)).1 = first + count;
+            number_ranges.entry(*sender).or_insert((*first, 0)).1 = first + count;
         }
     }
-    reach
+    number_ranges
 }
 
 /// The same events without those messages of each sender that come before a number.
@@ -223,7 +226,8 @@ mod tests {
         let other = [VIEW, "r 1 2 1 2", "r 1 4 1 2", "m 1 1 0 5", "v 2:1 -1:1:3", "v 1:1 2:1 +1:1:4", "r 1 12 1 2"];
         assert_eq!(verdict(&one, &other), Ok(()));
         assert!(verdict(&one, &[VIEW, "r 1 2 1 2", "r 1 4 1 2", "m 1 1 0 5", "r 1 12 1 2"]).is_err());
-        // A process that left, no room for a ring in between, and a message on the unreported ring.
+        // These are not excused: a process that left, no unused ring sequence number, and a message on the unreported
+        // ring.
         for (old, new) in [(":1:3", ":1:2"), ("r 1 12", "r 1 8"), (":1:4", ":1:4\nm 2 1 0 1")] {
             let texts = [one, other].map(|lines| lines.join("\n").replace(old, new));
             let [one, other] = texts.each_ref().map(|text| text.lines().collect::<Vec<_>>());
@@ -232,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_streams_pass_however_they_are_cut() {
+    fn equal_streams_pass_however_their_rows_are_split() {
         let one = [VIEW, "m 1 1 0 3", "m 2 1 0 1", "m 1 1 3 1"];
         let other = [VIEW, "m 1 1 0 1", "m 1 1 1 2", "m 2 1 0 1", "m 1 1 3 1", "m 2 1 1 9"];
         assert_eq!(verdict(&one, &other), Ok(()));
@@ -240,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn every_broken_promise_is_found() {
+    fn every_kind_of_violation_is_found() {
         let good = [VIEW, "m 1 1 0 3", "m 2 1 0 1"];
         let wrong = |other: &[&str], what: &str| {
             let found = verdict(&good, other).expect_err(what);
@@ -250,21 +254,21 @@ mod tests {
         wrong(&[VIEW, "m 1 1 0 1", "m 1 1 2 1"], "number 2 instead of");
         wrong(&[VIEW, "m 1 1 1 1"], "number 1 instead of");
         wrong(&[VIEW, "m 3 1 0 1"], "no member");
-        wrong(&[VIEW, "v 1:1 -3:1:2"], "not there");
-        wrong(&[VIEW, "v 1:1 2:1 +1:1:1"], "who was there");
+        wrong(&[VIEW, "v 1:1 -3:1:2"], "not a member");
+        wrong(&[VIEW, "v 1:1 2:1 +1:1:1"], "already a member");
         wrong(&[VIEW, "v 1:1"], "members are not");
         wrong(&[VIEW, "bad 1 1 0 checksum"], "checksum");
     }
 
     #[test]
-    fn those_who_move_together_must_have_the_same() {
+    fn members_that_move_together_must_deliver_the_same_messages() {
         let rings = |middle: &'static str| ["r 1 4 1 2", VIEW, "r 1 8 1 2", "m 1 1 0 3", middle, "r 1 12 1 2"];
         assert_eq!(verdict(&rings("m 2 1 0 1"), &rings("m 2 1 0 1")), Ok(()));
         let found = verdict(&rings("m 2 1 0 1"), &rings("m 1 1 3 1")).expect_err("they differ");
         assert!(found.contains("together"), "{found}");
     }
 
-    /// Rings are told to an evs program from the start, messages only once it has joined.
+    /// An evs client receives ring changes from the start, but messages only once it has joined.
     #[test]
     fn an_evs_program_misses_what_came_before_it_joined() {
         let lines = |own, early, row| {
@@ -277,18 +281,18 @@ mod tests {
     }
 
     #[test]
-    fn beside_originals_newcomers_may_miss_what_a_change_cut() {
-        let verdict = |row: &str, originals: [bool; 2]| {
+    fn with_corosync_a_newcomer_may_miss_an_interrupted_message() {
+        let verdict = |row: &str, on_corosync: [bool; 2]| {
             let lines = |row| ["r 1 4 1 2", "v 1:1 2:1 +1:1:4 +2:1:4", "r 1 8 1 2", row, "m 2 1 0 1", "r 1 12 1 2"];
-            let one = Stream { original: originals[0], ..stream((1, 1), &lines("m 1 1 5 3")) };
-            let other = Stream { original: originals[1], ..stream((2, 1), &lines(row)) };
+            let one = Stream { original: on_corosync[0], ..stream((1, 1), &lines("m 1 1 5 3")) };
+            let other = Stream { original: on_corosync[1], ..stream((2, 1), &lines(row)) };
             check(&[&one, &other]).is_ok()
         };
         for (row, expected) in
             [("m 1 1 5 3", [true; 3]), ("m 1 1 6 2", [false, true, true]), ("m 1 1 7 1", [false, false, true])]
         {
             assert_eq!(
-                [[false, false], [false, true], [true, true]].map(|originals| verdict(row, originals)),
+                [[false, false], [false, true], [true, true]].map(|on_corosync| verdict(row, on_corosync)),
                 expected
             );
         }
@@ -309,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_after_a_forgotten_past_is_compared_as_before() {
+    fn comparison_continues_after_old_events_are_dropped() {
         let past = ["r 1 4 1 2", VIEW, "m 1 1 0 3", "r 1 8 1 2", "m 2 1 0 5", "r 1 12 1 2", "m 1 1 3 1"];
         let verdict = |row: &str| {
             let [mut one, mut other] = [stream((1, 1), &past), stream((2, 1), &past)];
@@ -323,6 +327,6 @@ mod tests {
         assert_eq!(verdict("m 1 1 4 1"), Ok(()));
         assert!(verdict("m 1 1 5 1").is_err_and(|why| why.contains("number 5 instead of")));
         assert!(verdict("m 1 1 4 2").is_err_and(|why| why.contains("together")));
-        assert!(verdict("v 1:1 2:1 +2:1:1").is_err_and(|why| why.contains("was there")));
+        assert!(verdict("v 1:1 2:1 +2:1:1").is_err_and(|why| why.contains("already a member")));
     }
 }

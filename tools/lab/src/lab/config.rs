@@ -1,12 +1,12 @@
-//! The `corosync.conf` of a lab: one text that both daemons read.
+//! The `corosync.conf` of a lab: one file that both evensong and corosync read.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use crate::dice::Dice;
 
-/// What the file says. Without a word it is udpu over IPv4, a token timeout of a second, no
-/// real-time class (tests share a machine), and all nodes of the lab in the list.
+/// A builder for the file. The defaults are udpu over IPv4, a token timeout of one second, no real-time scheduling
+/// (tests share a machine), and all nodes of the lab in the nodelist.
 #[derive(Clone, Debug)]
 pub struct Config {
     transport: String,
@@ -129,31 +129,31 @@ impl Config {
         (!lines.is_empty()).then(|| format!("  interface {{\n    linknumber: {link}\n{lines}  }}\n"))
     }
 
-    /// The timeout of the token; all others follow from it.
+    /// The token timeout, from which the other timeouts are derived.
     pub fn token(mut self, milliseconds: u32) -> Config {
         self.token_ms = milliseconds;
         self
     }
 
-    /// Short timeouts: a lost node is noticed within half a second, and a busy machine now and then
-    /// makes a ring form anew without need.
+    /// Short timeouts: a failed node is detected within half a second. On a busy machine, they occasionally cause a
+    /// needless membership change.
     pub fn hasty(self) -> Config {
         self.token(250).totem("token_coefficient: 0")
     }
 
-    /// Real-time class, as both daemons have it unless told otherwise.
+    /// Enables real-time scheduling, which is the default of both daemons.
     pub fn realtime(mut self) -> Config {
         self.realtime = true;
         self
     }
 
-    /// The nodes' IPv6 addresses in the list.
+    /// Uses IPv6 addresses in the nodelist.
     pub fn ipv6(mut self) -> Config {
         self.ipv6 = true;
         self
     }
 
-    /// Everything that daemons log.
+    /// Enables debug logging.
     pub fn debug(mut self) -> Config {
         self.debug = true;
         self
@@ -165,13 +165,13 @@ impl Config {
         self
     }
 
-    /// A further section; each of its lines must be one: `"quorum {\n  provider: …\n}"`.
+    /// Adds a section. Each setting needs its own line: `"quorum {\n  provider: …\n}"`.
     pub fn section(mut self, text: &str) -> Config {
         let _written = writeln!(self.sections, "{text}");
         self
     }
 
-    /// Only these nodes are in the list.
+    /// Only these nodes are in the nodelist.
     pub fn members(mut self, numbers: &[usize]) -> Config {
         self.members = Some(numbers.to_vec());
         self

@@ -1,4 +1,4 @@
-//! A long cable. Many kernels lack `netem`, so a thread carries the frames between two TAP devices.
+//! Adds network latency to a node. Many kernels lack `netem`, so a thread carries the frames between two TAP devices.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use nix::libc;
 use nix::poll::{ppoll, PollFd, PollFlags};
 
-/// How often the thread looks whether it should end.
+/// How often the thread checks whether it should end.
 const IDLE: Duration = Duration::from_millis(100);
 /// Further frames in transit are lost.
 const CAPACITY: usize = 10_000;
@@ -60,7 +60,7 @@ fn carry(taps: &[File; 2], delay: Duration, is_dropped: &AtomicBool) {
     while !is_dropped.load(Ordering::Relaxed) {
         let wait = in_transit.front().map_or(IDLE, |(due, ..)| due.saturating_duration_since(Instant::now()));
         let mut polled = taps.each_ref().map(|tap| PollFd::new(tap.as_fd(), PollFlags::POLLIN));
-        // An interrupted wait is only a shorter one.
+        // An interrupted poll is harmless: it only shortens the wait.
         let _ready = ppoll(&mut polled, Some(wait.into()), None);
         for (mut from, to) in [(&taps[0], &taps[1]), (&taps[1], &taps[0])] {
             while let Ok(length) = from.read(&mut buffer) {

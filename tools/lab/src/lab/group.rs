@@ -1,5 +1,7 @@
-//! A process group with members on the nodes of a lab. They talk, write down what they get, and
-//! all of it is compared: see [`super::stream`] for what must hold.
+//! A cpg or evs group with member processes on the nodes of a lab.
+//!
+//! The members send numbered messages and print every event that they receive. [`Group::check`] then compares their
+//! output; [`super::stream`] lists the properties that must hold.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -12,10 +14,10 @@ use super::{Engine, Lab, Node, RingId};
 use crate::compile::{compile, source, Against};
 use crate::process::Running;
 
-/// Longest time for members to hear each other.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The timeout for each wait on the members.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Members of one group, those included whose daemon is gone.
+/// Members of one group, including those whose daemon is gone.
 pub struct Group {
     name: String,
     program: &'static str,
@@ -38,7 +40,7 @@ impl Group {
         Group::of("lab/member.c", lab, name, nodes)
     }
 
-    /// The same with clients of evs; they send at most what `lab/evs.c` makes up.
+    /// The same with evs clients (`lab/evs.c`).
     pub fn join_evs(lab: &Lab, nodes: &[usize]) -> Group {
         Group::of("lab/evs.c", lab, "evs", nodes)
     }
@@ -70,13 +72,13 @@ impl Group {
         self.members.len() - 1
     }
 
-    /// What a member saw so far.
+    /// The events that a member has received so far.
     pub fn stream(&mut self, member: usize) -> &Stream {
         self.members[member].read(Duration::ZERO);
         &self.members[member].stream
     }
 
-    /// Members that live.
+    /// The members that are still running.
     pub fn living(&mut self) -> Vec<usize> {
         (0..self.members.len()).filter(|n| self.members[*n].running.ended().is_none()).collect()
     }
@@ -86,13 +88,13 @@ impl Group {
         self.members[member].node
     }
 
-    /// Tells a member something; `lab/member.c` says what it understands.
+    /// Sends a command to a member; `lab/member.c` lists the commands.
     pub fn say(&mut self, member: usize, line: &str) {
         self.members[member].running.say(line);
     }
 
-    /// Lets members send that many messages a second (-1: as many as go, 0: none) of `size` bytes
-    /// (0: a mix from 32 bytes to 200 kB).
+    /// Makes members send `rate` messages per second (-1: as fast as possible, 0: none) of `size` bytes (0: a mix from
+    /// 32 bytes to 200 kB).
     pub fn talk(&mut self, members: &[usize], rate: i64, size: usize) {
         for member in members {
             self.say(*member, &format!("size {size}"));
@@ -100,20 +102,20 @@ impl Group {
         }
     }
 
-    /// Lets a member end in order; all that it saw.
+    /// Makes a member exit cleanly, and returns all its events.
     pub fn end(&mut self, member: usize) -> &Stream {
         self.members[member].running.hush();
-        self.members[member].running.wait_within(PATIENCE);
-        // Its last words may still be on their way through the pipe: until that ends, or for so long.
+        self.members[member].running.wait_within(TIMEOUT);
+        // Its last output may still be in the pipe. Read until the pipe closes, or for at most 5 s per line.
         self.members[member].read(Duration::from_secs(5));
         &self.members[member].stream
     }
 
-    /// Ends a member without a word.
+    /// Kills a member with SIGKILL.
     pub fn kill(&mut self, member: usize) {
         let running = &mut self.members[member].running;
         running.signal(nix::sys::signal::Signal::SIGKILL);
-        running.wait_within(PATIENCE);
+        running.wait_within(TIMEOUT);
     }
 
     /// Waits until exactly these members see each other.
@@ -127,7 +129,8 @@ impl Group {
         assert!(met, "members {all:?} do not see each other: {seen:?}\n{}", self.log_tails());
     }
 
-    /// Waits until every one of these members got that many messages since it joined, as long as any come.
+    /// Waits until every one of these members has received `count` messages since it joined. Panics if messages stop
+    /// arriving.
     pub fn wait_for_messages(&mut self, members: &[usize], count: u64) {
         let (mut counts, mut before) = (Vec::new(), 0);
         loop {
@@ -144,9 +147,9 @@ impl Group {
         }
     }
 
-    /// These members fall silent, and hear each other's last word: all that they sent has come. What
-    /// is said while one of them is on another ring is not for it, so it is said again on every ring
-    /// that forms meanwhile.
+    /// Stops these members' sending, and waits until all their messages are delivered. Each sends a marker message,
+    /// which all the others must receive. A member misses markers that are sent while it is on another ring, so they
+    /// are sent again after each ring change.
     pub fn settle(&mut self, members: &[usize]) {
         members.iter().for_each(|member| self.say(*member, "rate 0"));
         let (mut rings, mut text, mut missing) = (Vec::new(), String::new(), Vec::new());
@@ -173,20 +176,19 @@ impl Group {
         });
         if !heard {
             let saw = |n: &usize| {
-                format!("{:?} saw at last:\n{}", self.members[*n].stream.own, self.members[*n].stream.tail())
+                format!("{:?} last received:\n{}", self.members[*n].stream.own, self.members[*n].stream.tail())
             };
             let saw: String = members.iter().map(saw).collect();
-            panic!("members that did not hear another's last word: {missing:?}\n{saw}{}", self.log_tails());
+            panic!("members that did not receive another's marker: {missing:?}\n{saw}{}", self.log_tails());
         }
     }
 
-    /// Compares what all members saw, those included that are gone. Panics where a promise is
-    /// broken.
+    /// Compares the events of all members, including those that have exited. Panics on a violation.
     pub fn check(&mut self) {
         self.check_those(|_| true);
     }
 
-    /// The same without members on nodes of the original.
+    /// The same without members on corosync nodes.
     pub fn check_ours(&mut self) {
         self.check_those(|stream| !stream.original);
     }
@@ -198,8 +200,8 @@ impl Group {
         compare::check(&streams).unwrap_or_else(|why| panic!("group {}: {why}", self.name));
     }
 
-    /// Lets go of what `check` has compared, so that members can talk for hours. Call it when those who
-    /// live have settled. Returns how many messages that were, for all members together.
+    /// Drops the events that `check` has compared, so that a test can run for hours. Call it after `settle`. Returns
+    /// the number of dropped messages, summed over all members.
     pub fn forget(&mut self) -> u64 {
         let mut count = 0;
         for Member { running, stream, .. } in &mut self.members {
@@ -217,7 +219,7 @@ impl Group {
         count
     }
 
-    /// The ring on which these members, and nobody else, see each other.
+    /// The ring on which these members, and no others, see each other.
     pub fn ring(&mut self, members: &[usize]) -> Option<RingId> {
         self.members.iter_mut().for_each(|member| member.read(Duration::ZERO));
         let streams: Vec<&Stream> = members.iter().map(|member| &self.members[*member].stream).collect();
@@ -232,7 +234,7 @@ impl Group {
         self.daemons.iter().map(|(node, daemon)| format!("node {node}: {}", daemon.report())).collect()
     }
 
-    /// Reads what comes until `done`; false when time is up. Panics when one of `members` ends.
+    /// Reads the members' output until `done` is true; false after the timeout. Panics when one of `members` ends.
     fn wait(&mut self, members: &[usize], mut done: impl FnMut(&mut Group) -> bool) -> bool {
         let began = Instant::now();
         loop {
@@ -249,7 +251,7 @@ impl Group {
                     panic!("{what}\n{complaints}{}", self.log_tails());
                 }
             }
-            if began.elapsed() > PATIENCE {
+            if began.elapsed() > TIMEOUT {
                 return false;
             }
             crate::poll::pause(began);
@@ -258,9 +260,9 @@ impl Group {
 }
 
 impl Member {
-    /// Takes what it has printed; waits for each line no longer than this.
-    fn read(&mut self, patience: Duration) {
-        while let Some(line) = self.running.line_within(patience) {
+    /// Parses its output so far, waiting at most `timeout` for each line.
+    fn read(&mut self, timeout: Duration) {
+        while let Some(line) = self.running.line_within(timeout) {
             self.stream.take(&line);
         }
     }

@@ -1,11 +1,11 @@
-//! Labs: clusters of a few nodes on this machine, each with its own network, processes, host name,
-//! `/run`, `/dev/shm`, and private copies of `/etc` and `/var`. On every node runs our daemon or
-//! Debian's corosync, both from `/etc/corosync/corosync.conf`.
+//! Labs: clusters of a few nodes on this machine, each with its own network, processes, host name, `/run`, `/dev/shm`,
+//! and private copies of `/etc` and `/var`. Each node runs evensong or Debian's corosync, both configured by
+//! `/etc/corosync/corosync.conf`.
 //!
 //! ```no_run
 //! use evensong_lab::lab::{Config, Engine, Lab};
 //!
-//! let Some(lab) = Lab::new(3) else { return }; // not root: says so, the test passes
+//! let Some(lab) = Lab::new(3) else { return }; // without root, the test is skipped
 //! lab.configure(Config::default().transport("udp"));
 //! lab.start(&[1, 2, 3], Engine::Evensong);
 //! let ring = lab.wait_for_ring(&[1, 2, 3]);
@@ -19,28 +19,26 @@
 //! lab.wait_for_ring(&[1, 2, 3]);
 //! ```
 //!
-//! A [`Group`] has members on the nodes that talk and check everything they get:
+//! A [`Group`] has members on the nodes that send messages and check everything they receive:
 //!
 //! ```no_run
 //! # use evensong_lab::lab::{Engine, Group, Lab};
 //! # let lab = Lab::new(3).expect("root");
 //! let mut group = Group::join(&lab, "talk", &[1, 2, 3]);
-//! group.talk(&[0, 1], 1000, 0); // a thousand a second each, of all sizes
+//! group.talk(&[0, 1], 1000, 0); // 1000 messages per second each, of mixed sizes
 //! group.wait_for_messages(&[2], 5000);
 //! lab.node(1).kill();
-//! group.settle(&[1, 2]); // those who live fall silent and have heard all of each other
-//! group.check(); // one order, no gap, no damage, virtual synchrony
+//! group.settle(&[1, 2]); // the survivors stop sending and deliver all their messages
+//! group.check(); // one order, no gap, no corruption, virtual synchrony
 //! ```
 //!
-//! Nodes are counted from 1. `node.program(…)` runs anything on a node, `node.client(…)` with the
-//! libraries of its daemon, `node.shell(…)` a line of shell; `node.path(…)` is where the test finds
-//! a file of the node. Whatever other daemons a test needs (pacemaker) it starts with `program(…)`
-//! or `client(…)` and keeps as a `Running`.
+//! Nodes are counted from 1. `node.program(…)` runs anything on a node, `node.client(…)` with the libraries of its
+//! daemon, `node.shell(…)` a line of shell; `node.path(…)` is where the test finds a file of the node. A test starts
+//! other daemons, such as pacemaker, with `program(…)` or `client(…)`, and keeps each as a `Running`.
 //!
-//! Nothing has a name on the machine around: networks, mounts and files exist as long as the node's
-//! processes, and those are killed with the lab, also when the test panics or is killed itself. So
-//! there is nothing to clean up, and labs do not meet. A lab belongs to no thread; two threads may
-//! use it at once.
+//! A lab creates nothing that is visible on the host. Its networks, mounts and files exist only as long as the nodes'
+//! processes, which are killed with the lab, even if the test panics or is killed. So nothing needs cleaning up, and
+//! labs cannot interfere with each other. Several threads may use a lab at once.
 //!
 //! Needs root, `ip`, `tc` and `nft`. With `EVENSONG_REQUIRE_LAB=1` tests fail where there is no lab.
 
@@ -69,28 +67,29 @@ pub use rerun::{is_rerun, rerun_over_knet};
 
 use crate::compile::{compile, source, Against};
 use crate::process::{find_in_path, Running};
-use network::Wires;
+use network::Network;
 
-/// Set to 1 where a missing lab is a failure.
+/// If this variable is 1, a test fails if it cannot create a lab.
 pub const REQUIRE: &str = "EVENSONG_REQUIRE_LAB";
 /// The default key file.
 pub const AUTHKEY: &str = "/etc/corosync/authkey";
 /// Longest time for a ring to form.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A lab; dropping it ends and removes everything in it.
 pub struct Lab {
     nodes: Vec<Node>,
-    wires: Wires,
+    network: Network,
     config: std::sync::Mutex<Config>,
 }
 
-/// Which ring: the number grows with each that forms, the representative tells equals apart.
+/// A ring id. The sequence number grows with each new ring, and the representative distinguishes rings with equal
+/// numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RingId {
-    /// Its number.
+    /// The ring sequence number.
     pub seq: u64,
-    /// Node id of who formed it.
+    /// The node id of the representative.
     pub rep: u32,
 }
 
@@ -98,13 +97,13 @@ pub struct RingId {
 type Seen = (RingId, Vec<u32>);
 
 impl Lab {
-    /// Nodes with a network and a default configuration, and no daemon yet. None, with a word on
-    /// why, where this machine does not let us.
+    /// Creates nodes with a network and a default configuration, but no daemons yet. If the host does not allow that,
+    /// reports a skip and returns `None`.
     pub fn new(nodes: usize) -> Option<Lab> {
         Lab::with_mtu(nodes, 1500)
     }
 
-    /// The same with another size of frames on the wires.
+    /// The same with another MTU.
     pub fn with_mtu(nodes: usize, mtu: u32) -> Option<Lab> {
         match Lab::build(nodes, mtu) {
             Ok(lab) => Some(lab),
@@ -116,7 +115,7 @@ impl Lab {
         }
     }
 
-    /// As `new`, for programs that are no tests: says why it cannot be.
+    /// As `new`, for programs other than tests: returns the reason for a failure.
     pub fn build(nodes: usize, mtu: u32) -> Result<Lab, String> {
         assert!((1..=256).contains(&nodes), "a lab has 1 to 256 nodes");
         if !nix::unistd::geteuid().is_root() {
@@ -128,8 +127,8 @@ impl Lab {
             }
         }
         let nodes: Vec<Node> = (1..=nodes).map(|number| Node::new(number, nodes)).collect::<Result<_, _>>()?;
-        let wires = Wires::new(&nodes, mtu)?;
-        let lab = Lab { nodes, wires, config: std::sync::Mutex::default() };
+        let network = Network::new(&nodes, mtu)?;
+        let lab = Lab { nodes, network, config: std::sync::Mutex::default() };
         lab.configure(Config::default());
         Ok(lab)
     }
@@ -137,9 +136,9 @@ impl Lab {
     /// Creates the configured links, and writes the configuration and key of every node. Running daemons do not notice.
     pub fn configure(&self, config: Config) {
         let config = rerun::adapt(config);
-        config.link_numbers().iter().for_each(|link| self.wires.add_link(&self.nodes, *link));
+        config.link_numbers().iter().for_each(|link| self.network.add_link(&self.nodes, *link));
         (1..=self.nodes.len()).for_each(|number| self.configure_node(number, &config));
-        *self.config.lock().expect("nobody panics with it") = config;
+        *self.config.lock().expect("the mutex is not poisoned") = config;
     }
 
     /// Gives one node a configuration and key of its own.
@@ -172,7 +171,7 @@ impl Lab {
     /// The same for something that may take this much time even on an idle machine.
     #[track_caller]
     pub fn wait_longer_until(&self, takes: Duration, what: &str, mut holds: impl FnMut() -> bool) {
-        let deadline = Instant::now() + takes + PATIENCE;
+        let deadline = Instant::now() + takes + TIMEOUT;
         while !holds() {
             assert!(Instant::now() < deadline, "timed out waiting until {what}\n{}", self.log_tails());
             std::thread::sleep(Duration::from_millis(100));
@@ -182,7 +181,7 @@ impl Lab {
     /// Waits until all knet links between the running daemons are up.
     #[track_caller]
     pub fn wait_for_links(&self) {
-        let links = self.config.lock().expect("nobody panics with it").link_numbers().len();
+        let links = self.config.lock().expect("the mutex is not poisoned").link_numbers().len();
         let running: Vec<&Node> = self.nodes.iter().filter(|node| node.is_running()).collect();
         for node in &running {
             self.wait_until(&format!("all links of node {} are up", node.number()), || {
@@ -213,13 +212,13 @@ impl Lab {
         numbers.iter().for_each(|number| self.node(*number).ready());
     }
 
-    /// Starts a daemon on each node, of the kinds named in turn, and does not wait for their common ring.
+    /// Starts a daemon on each node, with the engine at the node's index, and does not wait for their common ring.
     ///
     /// They start at once, except with several corosync nodes over `udp`: then each node after the second waits for the
     /// ring of those before it. A corosync node that has just installed a ring answers a newcomer with a join, and
     /// corosync 3.1.7 aborts if it reads that join together with its last recovery token.
     pub fn launch(&self, engines: &[Engine]) {
-        let is_udp = self.config.lock().expect("nobody panics with it").is_udp();
+        let is_udp = self.config.lock().expect("the mutex is not poisoned").is_udp();
         let in_turn = is_udp && engines.iter().filter(|engine| **engine == Engine::Corosync).count() > 1;
         self.nodes.iter().take(engines.len()).for_each(Node::kill);
         for (started, (node, engine)) in self.nodes.iter().zip(engines).enumerate() {
@@ -238,20 +237,20 @@ impl Lab {
         self.wait_for_ring(&numbers)
     }
 
-    /// Waits until these nodes, and no others, are one ring, and all of them say so.
+    /// Waits until these nodes, and no others, are one ring, and all of them report it.
     pub fn wait_for_ring(&self, numbers: &[usize]) -> RingId {
-        self.ring_within(numbers, PATIENCE).unwrap_or_else(|seen| {
-            panic!("no ring of {numbers:?} within {PATIENCE:?}; last seen: {seen}\n{}", self.log_tails())
+        self.ring_within(numbers, TIMEOUT).unwrap_or_else(|seen| {
+            panic!("no ring of {numbers:?} within {TIMEOUT:?}; last seen: {seen}\n{}", self.log_tails())
         })
     }
 
-    /// The same with a limit; what was seen last when there is no such ring by then.
-    pub fn ring_within(&self, numbers: &[usize], patience: Duration) -> Result<RingId, String> {
-        let config = self.config.lock().expect("nobody panics with it").clone();
+    /// The same with a timeout. The error describes the last ring that each node reported.
+    pub fn ring_within(&self, numbers: &[usize], timeout: Duration) -> Result<RingId, String> {
+        let config = self.config.lock().expect("the mutex is not poisoned").clone();
         let mut ids: Vec<u32> = numbers.iter().map(|number| config.id_of(*number)).collect();
         ids.sort_unstable();
         let program = compile(&source("lab/ring.c"), Against::Staged);
-        let watch = |number: &usize| self.node(*number).client(&program).timeout(patience * 2).spawn();
+        let watch = |number: &usize| self.node(*number).client(&program).timeout(timeout * 2).spawn();
         let mut watchers: Vec<(Running, Option<Seen>)> = numbers.iter().map(|number| (watch(number), None)).collect();
         let began = Instant::now();
         loop {
@@ -266,7 +265,7 @@ impl Lab {
                     return Ok(ring);
                 }
             }
-            if began.elapsed() > patience {
+            if began.elapsed() > timeout {
                 return Err(format!("{:?}", watchers.iter().map(|(_, seen)| seen).collect::<Vec<_>>()));
             }
             // The benchmark times this wait, so it ends with the report of the node that is furthest behind.

@@ -1,10 +1,11 @@
-//! The wires of a lab: a bridge, one cable to each node, and what can go wrong with them.
+//! The network of a lab: a bridge with one veth pair to each node, and the faults that tests inject.
 //!
-//! A node that is cut off sees nothing and gets no error for what it sends: the bridge drops it. All cuts
-//! change at once, however busy the machine is, so that no ring forms of parts that nobody asked for.
-//! Losses are a node's own. They and traffic shaping apply to link 0.
-//! The kernel carries runs of datagrams in one piece here, and drops a run as a whole; `single`
-//! makes it cut them before the cable, as a real network would see them.
+//! A cut is silent: the bridge drops the packets, and the sender gets no error. All cuts change atomically, however
+//! busy the machine is, so that no ring forms in an unintended partition. Random loss is a rule on the receiving node.
+//! Loss and traffic shaping apply only to link 0.
+//!
+//! The kernel passes a GSO batch of datagrams through this network as one packet, and drops it as a whole. `single`
+//! makes it segment each batch first, as a real network would carry it.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -17,10 +18,10 @@ use super::place::{self, Place};
 use super::{config, Lab, Link};
 use crate::process::Program;
 
-/// Rules that every node begins with.
+/// The initial nftables rules of every node.
 const LOSS: &str = "table netdev lab {\n  chain loss { }\n  chain in {\n\
     type filter hook ingress device \"eth0\" priority 0\n    jump loss\n  }\n}\n";
-/// Rules of the bridge: from which port to which nothing passes.
+/// The nftables rules of the bridge. The set `cuts` holds the pairs of ports between which packets are dropped.
 const CUTS: &str = "table bridge lab {\n  set cuts { type ifname . ifname; }\n  chain paths { }\n  chain between {\n\
     type filter hook forward priority 0\n    iifname . oifname @cuts drop\n    jump paths\n  }\n}\n";
 
@@ -28,29 +29,29 @@ const CUTS: &str = "table bridge lab {\n  set cuts { type ifname . ifname; }\n  
 type Cut = (usize, usize, Option<u8>);
 
 /// One bridge per link, in a network namespace of their own.
-pub(super) struct Wires {
+pub(super) struct Network {
     place: Arc<Place>,
     mtu: u32,
     links: Mutex<BTreeSet<u8>>,
     cuts: Mutex<BTreeSet<Cut>>,
 }
 
-impl Wires {
-    pub(super) fn new(nodes: &[Node], mtu: u32) -> Result<Wires, String> {
+impl Network {
+    pub(super) fn new(nodes: &[Node], mtu: u32) -> Result<Network, String> {
         let place = Arc::new(Place::new("wires", place::enter_network)?);
-        let wires = Wires { place, mtu, links: Mutex::new([0].into()), cuts: Mutex::default() };
-        wires.connect(nodes, 0)?;
-        // Rules from before there are ports never match.
-        wires.nft(CUTS)?;
+        let network = Network { place, mtu, links: Mutex::new([0].into()), cuts: Mutex::default() };
+        network.connect(nodes, 0)?;
+        // Load the rules after the ports exist, because rules that are loaded earlier never match.
+        network.nft(CUTS)?;
         for node in nodes {
             feed(node.program("nft").args(["-f", "-"]), LOSS)?;
         }
-        Ok(wires)
+        Ok(network)
     }
 
     /// Creates a link unless it exists. Cuts between nodes apply to it too.
     pub(super) fn add_link(&self, nodes: &[Node], link: u8) {
-        if self.links.lock().expect("nobody panics with it").insert(link) {
+        if self.links.lock().expect("the mutex is not poisoned").insert(link) {
             self.connect(nodes, link).unwrap_or_else(|why| panic!("{why}"));
             self.cut(|_| ());
         }
@@ -93,12 +94,12 @@ impl Wires {
 
     /// Changes the cuts, all in one step.
     fn cut(&self, change: impl FnOnce(&mut BTreeSet<Cut>)) {
-        let mut cuts = self.cuts.lock().expect("nobody panics with it");
+        let mut cuts = self.cuts.lock().expect("the mutex is not poisoned");
         change(&mut cuts);
         let mut text = "flush set bridge lab cuts\n".to_owned();
         if !cuts.is_empty() {
             let mut list = Vec::new();
-            for link in self.links.lock().expect("nobody panics with it").iter() {
+            for link in self.links.lock().expect("the mutex is not poisoned").iter() {
                 let cut = cuts.iter().filter(|(.., only)| only.is_none_or(|only| only == *link));
                 list.extend(cut.map(|(from, to, _)| format!("{} . {}", port(*from, *link), port(*to, *link))));
             }
@@ -130,26 +131,26 @@ fn mac(number: usize, link: u8) -> String {
 impl Lab {
     /// Nothing passes between two nodes, either way.
     pub fn cut(&self, one: usize, other: usize) {
-        self.wires.cut(|cuts| cuts.extend([(one, other, None), (other, one, None)]));
+        self.network.cut(|cuts| cuts.extend([(one, other, None), (other, one, None)]));
     }
 
     /// Silently cuts one link of a node, in both directions.
     pub fn cut_link(&self, number: usize, link: u8) {
         let both = |other| [(number, other, Some(link)), (other, number, Some(link))];
-        self.wires.cut(|cuts| cuts.extend((1..=self.nodes.len()).flat_map(both)));
+        self.network.cut(|cuts| cuts.extend((1..=self.nodes.len()).flat_map(both)));
     }
 
     /// Nothing that `from` sends reaches `to`.
     pub fn cut_one_way(&self, from: usize, to: usize) {
-        self.wires.cut(|cuts| _ = cuts.insert((from, to, None)));
+        self.network.cut(|cuts| _ = cuts.insert((from, to, None)));
     }
 
-    /// Cuts the network into parts: `lab.split(&[&[1], &[2, 3]])`. Within a part all is well, also
-    /// if it was not before; nodes that are not named stay as they are.
+    /// Cuts the network into parts: `lab.split(&[&[1], &[2, 3]])`. Cuts within a part are removed; nodes that are not
+    /// named stay as they are.
     pub fn split(&self, parts: &[&[usize]]) {
         let part_of = |node: usize| parts.iter().position(|part| part.contains(&node));
         let named: Vec<usize> = parts.concat();
-        self.wires.cut(|cuts| {
+        self.network.cut(|cuts| {
             for from in &named {
                 for to in &named {
                     if part_of(*from) == part_of(*to) {
@@ -164,11 +165,11 @@ impl Lab {
 
     /// Ends what `cut`, `cut_link`, `cut_one_way` and `split` did.
     pub fn heal(&self) {
-        self.wires.cut(BTreeSet::clear);
+        self.network.cut(BTreeSet::clear);
     }
 
-    /// A node loses that many percent of what it is sent; 0 ends it. Call `single` first, or whole
-    /// runs of datagrams are lost at once.
+    /// A node loses that many percent of its incoming packets; 0 ends it. Call `single` first, or whole GSO batches are
+    /// lost at once.
     pub fn loss(&self, number: usize, percent: u32) {
         let mut text = "flush chain netdev lab loss\n".to_owned();
         if percent > 0 {
@@ -185,20 +186,20 @@ impl Lab {
             let chance = if *percent < 100 { format!("numgen random mod 100 < {percent}") } else { String::new() };
             text += &format!("add rule bridge lab paths {path} {chance} drop\n");
         }
-        self.wires.nft(&text).unwrap_or_else(|why| panic!("{why}"));
+        self.network.nft(&text).unwrap_or_else(|why| panic!("{why}"));
     }
 
     /// Delays everything that a node sends and receives on link 0. Only `set_path_losses` can cut it off afterwards.
     pub fn delay(&self, number: usize, delay: Duration) -> Delay {
         let [near, far] = ["near", "far"].map(|end| format!("{end}{number}"));
         let taps = [near.clone(), far.clone()]
-            .map(|name| self.wires.place.run(move || delay::open_tap(&name)).expect("/dev/net/tun is available"));
+            .map(|name| self.network.place.run(move || delay::open_tap(&name)).expect("/dev/net/tun is available"));
         let text = format!(
             "link add name distant{number} up type bridge mcast_snooping 0\nlink set {} master distant{number}\n\
              link set {far} master distant{number} up\nlink set {near} master bridge0 up\n",
             port(number, 0)
         );
-        self.wires.ip(&text).unwrap_or_else(|why| panic!("{why}"));
+        self.network.ip(&text).unwrap_or_else(|why| panic!("{why}"));
         Delay::between(taps, delay)
     }
 
@@ -215,10 +216,11 @@ impl Lab {
 
     /// The link from the switch to a node.
     pub fn switch_port(&self, number: usize) -> Link {
-        Link { tc: Program::new("tc").at(&self.wires.place), device: port(number, 0) }
+        Link { tc: Program::new("tc").at(&self.network.place), device: port(number, 0) }
     }
 
-    /// Adds permanent ARP entries on link 0. By default all namespaces share 1024 dynamic ones, too few beyond 32 nodes.
+    /// Adds permanent ARP entries on link 0. By default all namespaces share 1024 dynamic ones, too few beyond 32
+    /// nodes.
     pub fn pin_neighbours(&self) {
         let entry = |peer| format!("neigh replace {} lladdr {} dev eth0\n", config::address(peer), mac(peer, 0));
         for node in &self.nodes {
@@ -227,22 +229,23 @@ impl Lab {
         }
     }
 
-    /// Each datagram travels alone from now on.
+    /// Disables GSO batches, so that each datagram travels as a separate packet.
     pub fn single(&self) {
         for node in &self.nodes {
             node.shell("ip link set eth0 gso_max_segs 1");
         }
     }
 
-    /// Makes link 0 cost what it does between real hosts, whose cards merge the packets of a flow on arrival (GRO).
+    /// Makes the CPU cost of link 0 resemble that of real hosts, whose cards merge the packets of a flow on arrival
+    /// (GRO).
     ///
-    /// In a lab, a sender's system call also runs the switch and the receivers' network stacks. After [`Lab::single`] it
-    /// does so for each packet, which takes three times as long as its own work. Here the sender still segments every
-    /// batch, but its switch port merges the packets again, and the bridge skips the IP firewall. A loss then hits a
-    /// whole batch. This needs ethtool.
+    /// In a lab, a sender's system call also runs the switch and the receivers' network stacks. After [`Lab::single`]
+    /// it does so for each packet, which takes three times as long as its own work. Here the sender still segments
+    /// every batch, but its switch port merges the packets again, and the bridge skips the IP firewall. A loss then
+    /// hits a whole batch. This needs ethtool.
     pub fn merge_on_arrival(&self) {
         self.single();
-        let on_switch = |program: Program| _ = program.at(&self.wires.place).run().expect_success();
+        let on_switch = |program: Program| _ = program.at(&self.network.place).run().expect_success();
         // The setting exists only if the kernel has br_netfilter.
         on_switch(Program::new("sysctl").args(["-q", "--ignore", "net.bridge.bridge-nf-call-iptables=0"]));
         for node in &self.nodes {
@@ -262,7 +265,7 @@ impl Lab {
         self.node(number).shell("ip link set eth0 up");
     }
 
-    /// Feeds `nft` on a node; table `netdev lab` has a chain `loss` for rules of a test's own.
+    /// Passes commands to `nft` on a node. The chain `loss` of the table `netdev lab` is free for a test's own rules.
     pub fn rules(&self, number: usize, text: &str) {
         feed(self.node(number).program("nft").args(["-f", "-"]), text).unwrap_or_else(|why| panic!("{why}"));
     }

@@ -1,4 +1,4 @@
-//! One node of a lab: a machine of its own, with a daemon of either kind.
+//! One node of a lab: a set of namespaces that acts as a separate machine, and runs evensong or corosync.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
@@ -13,30 +13,29 @@ use super::place::{self, Place};
 use crate::process::{Program, Running};
 use crate::{original, stage};
 
-/// Longest start and longest orderly stop.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// The timeout for a daemon's start and for its clean shutdown.
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a failure message waits for the exit status of a daemon.
-const EXIT_PATIENCE: Duration = Duration::from_millis(200);
-/// As long as a lab may last.
-const ALWAYS: Duration = Duration::from_secs(24 * 3600);
-/// Process 1: has the node's own `/proc`, without the file that restarts the real machine, and
-/// waits for processes that lost their parent.
-const FIRST: &str = "set -e; mount -t proc proc /proc; \
+const EXIT_TIMEOUT: Duration = Duration::from_millis(200);
+/// The longest time that a lab may exist.
+const LAB_LIFETIME: Duration = Duration::from_secs(24 * 3600);
+/// The node's process 1. It mounts the node's own `/proc`, hides `sysrq-trigger`, which could reboot the real machine,
+/// and reaps orphaned processes.
+const INIT_SCRIPT: &str = "set -e; mount -t proc proc /proc; \
     [ ! -e /proc/sysrq-trigger ] || mount --bind /dev/null /proc/sysrq-trigger; \
     echo ready; while :; do sleep 3600 & wait $! || :; done";
 
 /// Which daemon runs on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Engine {
-    /// Ours, from the staged tree.
+    /// evensong, from the staged tree.
     Evensong,
-    /// The original, as Debian installs it. See [`Engine::is_here`].
+    /// corosync, as Debian installs it. See [`Engine::is_here`].
     Corosync,
 }
 
 impl Engine {
-    /// Whether it can run. Where the original is missing, this says so as a skipped test does, and
-    /// fails where it is required.
+    /// Whether it is installed. If corosync is missing, this reports a skip, or panics if corosync is required.
     pub fn is_here(self) -> bool {
         let here = self.is_installed();
         if !here {
@@ -45,12 +44,12 @@ impl Engine {
         here
     }
 
-    /// Whether its program is there.
+    /// Whether its executable exists.
     pub fn is_installed(self) -> bool {
         self.path().exists()
     }
 
-    /// Its program.
+    /// Its executable.
     pub fn path(self) -> PathBuf {
         match self {
             Engine::Evensong => stage::daemon(),
@@ -58,7 +57,7 @@ impl Engine {
         }
     }
 
-    /// What it logs when clients can connect.
+    /// The log text that shows that clients can connect.
     fn ready(self) -> &'static str {
         match self {
             Engine::Evensong => "Ready for clients",
@@ -103,7 +102,7 @@ impl Daemon {
         let mut state = self.state();
         let Some(engine) = state.engine else { return "no daemon was started\n".to_owned() };
         // The clients of a crashing daemon notice before its parent does.
-        let condition = match state.running.as_mut().map(|running| running.wait_within(EXIT_PATIENCE)) {
+        let condition = match state.running.as_mut().map(|running| running.wait_within(EXIT_TIMEOUT)) {
             None => "was stopped by the test".to_owned(),
             Some(None) => "is running".to_owned(),
             Some(Some(status)) => format!("has ended ({status})"),
@@ -127,8 +126,8 @@ impl Node {
         let hosts = format!("127.0.0.1 localhost\n{hosts}");
         let own = name.clone();
         let place = Arc::new(Place::new(&name, move || place::enter_machine(&own, &hosts))?);
-        let mut first = Program::new("sh").args(["-c", FIRST]).at(&place).timeout(ALWAYS).spawn();
-        match first.line_within(PATIENCE) {
+        let mut first = Program::new("sh").args(["-c", INIT_SCRIPT]).at(&place).timeout(LAB_LIFETIME).spawn();
+        match first.line_within(TIMEOUT) {
             Some(_ready) => Ok(Node { number, first: Some(first), place, daemon: Daemon::default() }),
             None => Err(format!("{name}: {}", first.complaints())),
         }
@@ -139,7 +138,7 @@ impl Node {
         self.number
     }
 
-    /// Process 1 of it, as the machine around it counts.
+    /// The pid of the node's process 1, in the host's pid namespace.
     pub fn first_pid(&self) -> u32 {
         self.first.as_ref().map_or(0, Running::pid)
     }
@@ -172,8 +171,8 @@ impl Node {
         self.program(path).env("LD_LIBRARY_PATH", usr.join("lib")).env("PATH", commands)
     }
 
-    /// Does something in the node's namespaces, such as opening a socket: it belongs to the node, and
-    /// can be used from everywhere. Must not start threads.
+    /// Runs `job` in the node's namespaces, for example to open a socket, which any thread can then use. The job must
+    /// not start threads.
     pub fn within<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
         self.place.run(job)
     }
@@ -227,7 +226,7 @@ impl Node {
     pub fn launch_program(&self, engine: Engine, program: Program) {
         self.kill();
         let program = if engine == Engine::Corosync { program.corosync_peer() } else { program };
-        let running = program.arg("-f").env_remove("LD_LIBRARY_PATH").timeout(ALWAYS).spawn();
+        let running = program.arg("-f").env_remove("LD_LIBRARY_PATH").timeout(LAB_LIFETIME).spawn();
         let mut state = self.state();
         (state.engine, state.running, state.installation) = (Some(engine), Some(running), None);
     }
@@ -239,7 +238,7 @@ impl Node {
 
     /// Waits until clients can connect. Panics, with the log, when the daemon ends instead.
     pub fn ready(&self) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while !self.is_ready() {
             if !self.is_running() {
                 self.kill();
@@ -264,18 +263,18 @@ impl Node {
         }
     }
 
-    /// How the daemon ended by itself, if it does in that time.
-    pub fn ended_within(&self, patience: Duration) -> Option<ExitStatus> {
-        self.running(|running| running.wait_within(patience))
+    /// The daemon's exit status, if it exits within `timeout`.
+    pub fn ended_within(&self, timeout: Duration) -> Option<ExitStatus> {
+        self.running(|running| running.wait_within(timeout))
     }
 
-    /// Waits until the daemon ends by itself; how it did. Panics when it does not.
+    /// Waits until the daemon exits, and returns its status. Panics after the timeout.
     pub fn ends(&self) -> ExitStatus {
-        let status = self.running(|running| running.wait_within(PATIENCE));
+        let status = self.running(|running| running.wait_within(TIMEOUT));
         status.unwrap_or_else(|| panic!("node {}: does not stop:\n{}", self.number, self.log()))
     }
 
-    /// Asks the daemon to stop; how it ended, and how long that took. Panics when it does not.
+    /// Sends SIGTERM, and returns the exit status and the duration of the shutdown. Panics after the timeout.
     pub fn stop(&self) -> (ExitStatus, Duration) {
         let began = Instant::now();
         self.signal(Signal::SIGTERM);
@@ -285,7 +284,7 @@ impl Node {
         (status, took)
     }
 
-    /// Stops its time: the process is there and does nothing.
+    /// Pauses the daemon with SIGSTOP.
     pub fn pause(&self) {
         self.signal(Signal::SIGSTOP);
     }
@@ -318,7 +317,7 @@ impl Node {
         self.state().running.as_mut().is_some_and(|running| running.ended().is_none())
     }
 
-    /// Process id of the daemon, as the machine around the node counts.
+    /// Process id of the daemon, in the host's pid namespace.
     pub fn pid(&self) -> u32 {
         self.running(|running| running.pid())
     }
@@ -340,7 +339,7 @@ impl Node {
             if let Some(line) = self.log().lines().find(|line| line.contains(words)) {
                 return line.to_owned();
             }
-            assert!(began.elapsed() < PATIENCE, "node {}: no {words:?} in the log:\n{}", self.number, self.log());
+            assert!(began.elapsed() < TIMEOUT, "node {}: no {words:?} in the log:\n{}", self.number, self.log());
             crate::poll::pause(began);
         }
     }
@@ -350,7 +349,7 @@ impl Node {
         self.memory_kib("VmRSS:")
     }
 
-    /// The same without what it shares with its clients and what lies in files.
+    /// The daemon's resident anonymous memory in KiB, without shared memory and mapped files.
     pub fn private_kib(&self) -> u64 {
         self.memory_kib("RssAnon:")
     }
@@ -361,7 +360,7 @@ impl Node {
         field.and_then(|rest| rest.split_whitespace().next()?.parse().ok()).unwrap_or_default()
     }
 
-    /// Processor time that the daemon has used, all threads together.
+    /// CPU time that the daemon has used, all threads together.
     pub fn processor_time(&self) -> Duration {
         let tasks = std::fs::read_dir(format!("/proc/{}/task", self.pid())).into_iter().flatten().flatten();
         let of = |task: std::fs::DirEntry| {
@@ -391,8 +390,8 @@ impl Node {
 impl Drop for Node {
     fn drop(&mut self) {
         self.kill();
-        // The kernel kills the rest with process 1, which is gone when everybody has waited for his
-        // own: a test may do so only later.
+        // Killing process 1 makes the kernel kill the node's other processes. But process 1 ends only once they have
+        // all been reaped, which the test may do later. So wait for it on another thread.
         let first = self.first.take();
         std::thread::spawn(move || drop(first));
     }

@@ -1,8 +1,8 @@
-//! What one member of a group saw, in order, and the promises that all streams together must keep.
+//! The stream of one group member: the events that it received, in order, parsed from the output of `lab/member.c`.
 //!
-//! The promises are those of extended virtual synchrony (Moser, Amir, Melliar-Smith, Agarwal 1994)
-//! as a program sees them: one order for all, each sender's messages in a row, nobody heard who is
-//! no member, and the same messages for all who go from one ring to the next together.
+//! The checks here and in `compare` are those of extended virtual synchrony (Moser, Amir, Melliar-Smith, Agarwal 1994),
+//! as a client observes it: one total order, no gap in a sender's numbered messages, no message from a non-member, and
+//! the same messages for all members that move from one ring to the next together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,15 +10,15 @@ use super::RingId;
 
 /// Node id and process id of a member.
 pub type Address = (u32, u32);
-/// Reason of a change: the process joined by itself, so its first message is seen.
+/// `CPG_REASON_JOIN`: the process has just joined, so its messages must start at number 0.
 const JOINED: u32 = 1;
 
-/// One thing that a member saw.
+/// An event that a member received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Messages with numbers in a row.
+    /// Consecutively numbered messages of one sender.
     Row {
-        /// Whose they are.
+        /// The sender.
         sender: Address,
         /// Number of the first.
         first: u64,
@@ -27,11 +27,11 @@ pub enum Event {
     },
     /// A change of the group.
     View {
-        /// Who is in it now.
+        /// The members after the change.
         members: BTreeSet<Address>,
-        /// Who came, and the reason.
+        /// The members that joined, and the reason.
         joined: Vec<(Address, u32)>,
-        /// Who went, and the reason.
+        /// The members that left, and the reason.
         left: Vec<(Address, u32)>,
     },
     /// A configuration of the ring.
@@ -40,27 +40,27 @@ pub enum Event {
     Mark(Address, String),
 }
 
-/// What one member saw.
+/// The events that one member received.
 #[derive(Clone, Debug, Default)]
 pub struct Stream {
-    /// Who it is.
+    /// The member's own address.
     pub own: Address,
-    /// In order; rows that follow one another are one.
+    /// In order; consecutive rows of one sender are merged.
     pub events: Vec<Event>,
-    /// Lines about what must never be seen.
+    /// Output lines that report an error, such as a corrupt message.
     pub bad: Vec<String>,
-    /// Whether its daemon is of the original.
+    /// Whether its daemon is corosync.
     pub original: bool,
     /// How many messages it sent; known when it has ended.
     pub sent: Option<u64>,
-    /// How long a message was refused at most; known when it has ended.
+    /// The longest time that the daemon refused one message; known when it has ended.
     pub longest_wait_ms: Option<u64>,
     /// The call that ended it, and its code.
     pub gone: Option<String>,
 }
 
 impl Stream {
-    /// Takes a line of `lab/member.c`.
+    /// Parses an output line of `lab/member.c`.
     pub fn take(&mut self, line: &str) {
         let (kind, rest) = line.split_once(' ').unwrap_or((line, ""));
         let numbers = || rest.split(' ').map_while(|word| word.parse::<u64>().ok()).collect::<Vec<u64>>();
@@ -87,7 +87,7 @@ impl Stream {
         add_row(&mut self.events, sender, first, count);
     }
 
-    /// The members as it saw them last.
+    /// The members in its latest view.
     pub fn members(&self) -> BTreeSet<Address> {
         let view = self.events.iter().rev().find_map(|event| match event {
             Event::View { members, .. } => Some(members.clone()),
@@ -96,7 +96,7 @@ impl Stream {
         view.unwrap_or_default()
     }
 
-    /// Nodes of the members in the first thing that it saw of its group; none if that was a message.
+    /// The nodes of the members in its first view; empty if a message preceded that view.
     pub fn first_members(&self) -> Vec<u32> {
         match self.events.iter().find(|event| !matches!(event, Event::Ring(..))) {
             Some(Event::View { members, .. }) => members.iter().map(|(node, _)| *node).collect(),
@@ -104,7 +104,7 @@ impl Stream {
         }
     }
 
-    /// Why a member came and went, in turn.
+    /// The reasons for each join and leave of a member, in order.
     pub fn reasons(&self, of: Address) -> Vec<u32> {
         let mut reasons = Vec::new();
         for event in &self.events {
@@ -115,7 +115,7 @@ impl Stream {
         reasons
     }
 
-    /// All who went, however often.
+    /// All members that have left at least once.
     pub fn departures(&self) -> BTreeSet<Address> {
         let left = |event: &Event| match event {
             Event::View { left, .. } => left.iter().map(|(member, _)| *member).collect(),
@@ -124,13 +124,13 @@ impl Stream {
         self.events.iter().flat_map(left).collect()
     }
 
-    /// Messages it got.
+    /// The number of messages that it received.
     pub fn count(&self) -> u64 {
         let count = |event: &Event| if let Event::Row { count, .. } = event { *count } else { 0 };
         self.events.iter().map(count).sum()
     }
 
-    /// Messages it got from a sender.
+    /// The number of messages that it received from a sender.
     pub fn count_of(&self, of: Address) -> u64 {
         let count = |event: &Event| match event {
             Event::Row { sender, count, .. } if *sender == of => *count,
@@ -139,7 +139,7 @@ impl Stream {
         self.events.iter().map(count).sum()
     }
 
-    /// The rings it was told of.
+    /// The rings that it was notified of.
     pub fn rings(&self) -> Vec<(RingId, Vec<u32>)> {
         let ring = |event: &Event| match event {
             Event::Ring(id, members) => Some((*id, members.clone())),
@@ -148,7 +148,7 @@ impl Stream {
         self.events.iter().filter_map(ring).collect()
     }
 
-    /// The ring that it was told last.
+    /// The latest ring that it was notified of.
     pub fn ring(&self) -> Option<RingId> {
         self.events.iter().rev().find_map(|event| match event {
             Event::Ring(id, _) => Some(*id),
@@ -156,8 +156,8 @@ impl Stream {
         })
     }
 
-    /// Drops what came before the last ring but one, which must have been compared: the next comparison begins
-    /// there.
+    /// Drops the events before the second-to-last ring. They must have been compared already; the next comparison
+    /// starts at that ring.
     pub(super) fn forget(&mut self) {
         let last = self.ring();
         let earlier = |event: &Event| matches!(event, Event::Ring(id, _) if Some(*id) != last);
@@ -166,17 +166,17 @@ impl Stream {
         let members = self.members();
         self.events = kept;
         if !members.is_empty() {
-            // Who was there already is no news.
+            // Keep the membership at that point, as a view without changes.
             self.events.insert(1, Event::View { members, joined: Vec::new(), left: Vec::new() });
         }
     }
 
-    /// How many configurations of the ring it was told.
+    /// The number of ring configurations that it received.
     pub fn changes(&self) -> usize {
         self.events.iter().filter(|event| matches!(event, Event::Ring(..))).count()
     }
 
-    /// What holds for this stream alone.
+    /// Checks the properties that need only this stream.
     pub(super) fn check(&self) -> Result<(), String> {
         if let Some(line) = self.bad.first() {
             return Err(format!("{} bad messages, the first: {line}", self.bad.len()));
@@ -196,7 +196,7 @@ impl Stream {
                 }
                 Event::Row { sender, first, count } => {
                     if !view.as_ref().is_some_and(|members| members.contains(sender)) {
-                        return Err(format!("{sender:?} is heard and no member: {event:?}, {view:?}"));
+                        return Err(format!("{sender:?} has sent a message but is no member: {event:?}, {view:?}"));
                     }
                     let expected = next.insert(*sender, first + count);
                     if expected.is_some_and(|number| number != *first) {
@@ -216,28 +216,28 @@ impl Stream {
         joined: &[(Address, u32)],
         left: &[(Address, u32)],
     ) -> Result<(), String> {
-        // Who leaves is told so once, and may be wrong about the others from then on.
+        // The first view has no predecessor to compare with.
         let Some(before) = before else { return Ok(()) };
         let mut expected = before.clone();
         if joined.iter().any(|(member, _)| !expected.insert(*member)) {
-            return Err("somebody joined who was there".to_owned());
+            return Err("a process joined that was already a member".to_owned());
         }
         if left.iter().any(|(member, _)| !expected.remove(member)) {
-            return Err("somebody left who was not there".to_owned());
+            return Err("a process left that was not a member".to_owned());
         }
         match &expected == members {
             true => Ok(()),
-            false => Err("members are not those before, with who joined and without who left".to_owned()),
+            false => Err("the members are not the previous ones plus joined minus left".to_owned()),
         }
     }
 
-    /// What it saw last, for people.
+    /// Its last events, for a failure message.
     pub fn tail(&self) -> String {
         let last = &self.events[self.events.len().saturating_sub(40)..];
         last.iter().map(|event| format!("    {event:?}\n")).collect()
     }
 
-    /// What it saw from shortly before one ring until shortly after another, for people.
+    /// Its events from shortly before one ring until shortly after another, for a failure message.
     pub(super) fn around(&self, first: RingId, last: RingId) -> String {
         let place = |ring| self.events.iter().position(|event| matches!(event, Event::Ring(id, _) if *id == ring));
         let (from, to) = (place(first).unwrap_or_default(), place(last).unwrap_or_default());
@@ -245,22 +245,24 @@ impl Stream {
         shown.map(|event| format!("    {event:?}\n")).collect()
     }
 
-    /// What it got between two rings, for every ring that it saw from beginning to end.
+    /// The messages that it received between each two consecutive rings, for every ring that it was a member of from
+    /// beginning to end.
     pub(super) fn stays(&self) -> Vec<((RingId, RingId), Vec<Event>)> {
         let mut stays = Vec::new();
-        // An evs program is told of rings before it joins its groups: it has joined when it hears itself.
+        // An evs client (pid 0) receives ring changes before it joins its groups. It has joined once it receives its
+        // own message.
         let mut joined = self.own.1 != 0;
         let (mut member, mut began): (bool, Option<(RingId, bool)>) = (false, None);
         let mut got = Vec::new();
         for event in &self.events {
             match event {
-                // A new member is told the present one again.
+                // A new member receives the current ring again.
                 Event::Ring(id, _) if began.is_some_and(|(before, _)| before == *id) => {}
                 Event::Ring(id, _) => {
                     if let Some((before, true)) = began {
                         stays.push(((before, *id), std::mem::take(&mut got)));
                     }
-                    // Who joins later has missed what was before.
+                    // A member that joins during a ring has missed its earlier messages, so that ring is not compared.
                     began = Some((*id, member && joined && began.is_some()));
                     got.clear();
                 }
@@ -275,7 +277,7 @@ impl Stream {
     }
 }
 
-/// Adds messages in a row to the last row, if they follow it.
+/// Appends consecutive messages, extending the last row if they continue it.
 pub(super) fn add_row(events: &mut Vec<Event>, sender: Address, first: u64, count: u64) {
     match events.last_mut() {
         Some(Event::Row { sender: last, first: began, count: so_far })
@@ -287,7 +289,7 @@ pub(super) fn add_row(events: &mut Vec<Event>, sender: Address, first: u64, coun
     }
 }
 
-/// `NODE:PID`, `+NODE:PID:REASON`, `-NODE:PID:REASON`.
+/// Parses the words of a view: `NODE:PID`, `+NODE:PID:REASON`, `-NODE:PID:REASON`.
 fn view(text: &str) -> Event {
     let (mut members, mut joined, mut left) = (BTreeSet::new(), Vec::new(), Vec::new());
     for word in text.split_whitespace() {
