@@ -1,4 +1,6 @@
-//! etcd's `Put` over gRPC. Its request has two fields, which saves the benchmark a protobuf compiler.
+//! A minimal etcd client for comparison with `Replica`: only `Put` over gRPC.
+//!
+//! The request has two fields and is encoded by hand, so the benchmark needs no protobuf compiler.
 
 use bytes::Bytes;
 use h2::client::{ResponseFuture, SendRequest};

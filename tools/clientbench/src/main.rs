@@ -1,9 +1,10 @@
-//! The clients of the benchmark's `crate` section. Each prints its figures as one line of JSON.
+//! The clients that `evensong-bench` runs in its `crate` section, which measures `evensong-client`. Each prints its
+//! results as one line of JSON.
 //!
 //! | arguments | measures |
 //! |---|---|
 //! | `flood SECONDS SIZE` | one thread sends and one receives, as in `cpgbench` |
-//! | `hold NAME BYTES` | nothing: a replica with this much state, until its input ends |
+//! | `hold NAME BYTES` | nothing; it runs a replica with this much state until its standard input ends |
 //! | `join NAME` | the time until a new replica is ready |
 //! | `update NAME SECONDS` | the latency of one update, then the rate of pipelined ones |
 //! | `etcd ADDRESS SECONDS` | the same with puts |
@@ -21,7 +22,7 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 const UPDATE: [u8; 100] = [7; 100];
 /// Updates in flight while pipelining.
 const WINDOW: usize = 512;
-/// As for the C programs.
+/// The same warm-up time as in the benchmark's C clients.
 const WARM_UP: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -84,7 +85,7 @@ fn ready(name: &str, bytes: usize) -> Result<Replica<Value>> {
     Ok(replica)
 }
 
-/// Messages per second, until the last has come back.
+/// Sends for `time`, and returns the messages per second, counted until the last one has been delivered.
 fn flood(group: &mut Group, time: Duration, size: usize) -> Result<f64> {
     let (sender, message, start) = (group.sender(), vec![0; size.max(1)], Instant::now());
     let thread = std::thread::spawn(move || {

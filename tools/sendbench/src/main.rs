@@ -1,4 +1,4 @@
-//! A lone sender: the daemon's knet transport without a ring, clients or receivers.
+//! Measures the send path alone: the daemon's knet transport without a ring, clients or receivers.
 //!
 //! It sends with aes256/sha256 to two peers on loopback. They stop reading once the links are up, so the kernel
 //! discards the datagrams and the other CPUs stay free for send workers. `evensong-bench` runs it in a network

@@ -1,7 +1,7 @@
-//! Turns the archive that cargo builds beside a shared library into the one that is installed.
+//! Converts the static library that cargo builds beside a shared library into the one that is installed.
 //!
-//! Both come from the same objects. The archive loses its symbol versions, which only the dynamic linker understands,
-//! and the standard library's debug information and bitcode, which make up most of it.
+//! Both come from the same objects. The conversion removes the symbol versions, which only the dynamic linker
+//! understands, and the standard library's debug information and bitcode, which make up most of the archive.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

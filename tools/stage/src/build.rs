@@ -1,4 +1,4 @@
-//! Calls cargo for the daemon, the shared objects and the archives, and asks it where they are.
+//! Runs cargo to build the daemon, the commands and the libraries, and collects the paths of its artifacts.
 
 use crate::plan::{Library, Program};
 use crate::{archive, notices, put};
@@ -15,7 +15,7 @@ pub const SENTINEL: &str = "evensong-sentinel";
 /// The variable that passes the commit to the programs. A packager can set it for a tree without git.
 const COMMIT: &str = "EVENSONG_COMMIT";
 
-/// What cargo built: file name to path.
+/// The paths of cargo's artifacts, by file name.
 pub type Built = BTreeMap<String, PathBuf>;
 
 /// Builds the daemon, the libraries and the commands in one call, in which they share their dependencies.
@@ -26,7 +26,7 @@ pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> R
     for library in libraries.iter().filter(|library| library.archive.is_some()) {
         archive::prepare(library, &mut built)?;
     }
-    // It is built with the daemon, whose line tables would be most of it.
+    // The sentinel is built with the daemon's profile, so line tables would make up most of its size.
     archive::strip(SENTINEL, &mut built)?;
     let generated = root.join("target/stage").join(notices::CRATES);
     put::write_over(&generated, notices::text(&crates)?.as_bytes(), 0o644)?;

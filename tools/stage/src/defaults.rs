@@ -1,4 +1,5 @@
-//! The files in `/etc`. One that differs from its installed template is never replaced or removed.
+//! Installs the default files in `/etc` from their templates. A file that the administrator has changed is never
+//! replaced or removed.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -33,9 +34,9 @@ pub fn install(directories: &Directories, unmodified: &[PathBuf]) -> Result<(), 
         }
     }
     if !pairs.is_empty() {
-        // corosync-keygen and the configuration that pcs writes rely on them.
+        // corosync-keygen and the configuration that pcs writes rely on these directories.
         for path in ["/etc/corosync", "/var/log/corosync"] {
-            put::make_folder(&put::on_disk(directories, Path::new(path)))?;
+            put::make_dir(&put::on_disk(directories, Path::new(path)))?;
         }
     }
     Ok(())

@@ -1,4 +1,5 @@
-//! Files of other software at the paths of an installation: those of Debian packages, and backups of the rest.
+//! Handles files of other software at the paths where evensong is installed. It finds the Debian package that owns such
+//! a file, and backs up and restores files that no package owns.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -39,7 +40,7 @@ fn backup_of(path: &Path, directories: &Directories) -> PathBuf {
 /// Saves a file that is about to be replaced.
 pub fn back_up(path: &Path, directories: &Directories) -> Result<(), String> {
     let (file, backup) = (put::on_disk(directories, path), backup_of(path, directories));
-    backup.parent().map_or(Ok(()), put::make_folder)?;
+    backup.parent().map_or(Ok(()), put::make_dir)?;
     copy(&file, &backup)?;
     println!("replacing {}; make uninstall restores it", file.display());
     Ok(())

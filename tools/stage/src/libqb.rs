@@ -1,14 +1,16 @@
-//! `libevensong_qb`, which links libqb if a program calls it, and nothing where libqb is missing.
+//! Creates `libevensong_qb`, a stub library for evensong's pkg-config files. corosync's files pull in libqb, and some
+//! clients rely on that. The stub links libqb if a program calls it, and links nothing if libqb is not installed.
 //!
-//! Linker scripts have no optional inputs, and only GNU ld and lld know `SEARCH_DIR`. So a script names an archive of
-//! glibc that changes nothing, and a link of that name leads to libqb. While the link dangles, linkers skip it and find
-//! glibc's archive. There are two such links:
+//! Linker scripts have no optional inputs, and only GNU ld and lld support `SEARCH_DIR`. So the stub is a linker script
+//! that names a harmless glibc archive (`libg.a` or `libc_nonshared.a`), and a symlink with that archive's name points
+//! to libqb. If libqb is missing, the symlink dangles, and linkers skip it and find glibc's real archive. Linkers
+//! search differently, so there are two such symlinks, in the directories `by-script` and `by-path`:
 //!
 //! - Most linkers look beside a script first, and so reach `by-script`. It must not be a `-L` directory, because gold
 //!   fails on a dangling link in one.
 //! - mold 1 and GNU ld before 2.35 search only the `-L` directories, of which `by-path` is the first.
 //!
-//! Many builds drop the `-L` words, because they expect libraries in a default directory. So `libdir` has a
+//! Many builds drop the `-L` options, because they expect libraries in a default directory. So `libdir` has a
 //! `libevensong_qb` too, which forwards to the one in `evensong/libqb`. The flags name that directory before `libdir`:
 //! CMake and meson pass a library by its full path, and mold 1 could then not follow the relative path in the script.
 
@@ -22,7 +24,7 @@ pub const PATH: &str = "-L@LIBDIR@/evensong/libqb/by-path -L@LIBDIR@/evensong/li
 /// The value of the pkg-config variable `libqb`.
 pub const FLAGS: &str = "${libqb_path} -levensong_qb";
 
-/// The files with which `-levensong_qb` resolves in a directory from which `path` leads to `evensong/libqb`.
+/// The files that make `-levensong_qb` work in another directory. `path` leads from that directory to `evensong/libqb`.
 pub fn forwarders(path: &str) -> [(&'static str, Source); 2] {
     // ldconfig warns of a file in a library directory unless it has this comment.
     let script = format!("/* GNU ld script */\nINPUT(\"{path}/libevensong_qb.so\")\n");

@@ -1,8 +1,8 @@
 //! Builds evensong and installs it: `make stage`, `make install` and `make uninstall`.
 //!
-//! `stage` builds with cargo and installs into `target/stage/usr`, where every test finds what a
-//! user would have. `install` copies from there to the real place, so that it needs neither cargo
-//! nor a build directory of root's. What goes where is one list, made in `plan`.
+//! `stage` builds with cargo and installs into `target/stage/usr`, so that tests use the same files as a user's
+//! installation. `install` copies from there to the real place, so that it needs neither cargo nor a build directory of
+//! root's. `plan` lists every file and its destination.
 
 mod archive;
 mod build;
@@ -53,7 +53,7 @@ enum Command {
     Original,
 }
 
-/// Where things go. All are absolute and without DESTDIR, as programs will see them.
+/// The installation directories. All are absolute run-time paths, without DESTDIR.
 #[derive(Args, Clone)]
 pub struct Directories {
     #[arg(long, default_value = "", value_parser = maybe_empty())]
@@ -77,15 +77,15 @@ pub struct Directories {
     lib32: bool,
 }
 
-/// A path that may be empty, which clap's own for paths refuses.
+/// Parses a path that may be empty, which clap's own path parser rejects.
 fn maybe_empty() -> impl TypedValueParser<Value = PathBuf> {
     OsStringValueParser::new().map(PathBuf::from)
 }
 
-/// A path that is the same from everywhere: it stands in units and pkg-config files.
+/// Parses a path that must be absolute, because it is written into systemd units and pkg-config files.
 fn absolute() -> impl TypedValueParser<Value = PathBuf> {
-    let whole = |path: PathBuf| if path.is_absolute() { Ok(path) } else { Err("the path must be absolute") };
-    PathBufValueParser::new().try_map(whole)
+    let check_absolute = |path: PathBuf| if path.is_absolute() { Ok(path) } else { Err("the path must be absolute") };
+    PathBufValueParser::new().try_map(check_absolute)
 }
 
 impl Directories {
@@ -160,7 +160,7 @@ fn run(cli: &Cli) -> Result<(), String> {
             install("installed", system::install, &items, &directories.for_lib32())
         }
         Command::Uninstall(directories) => uninstall(directories),
-        Command::Original => original(),
+        Command::Original => check_corosync_installed(),
     }
 }
 
@@ -184,7 +184,7 @@ fn uninstall(directories: &Directories) -> Result<(), String> {
     Ok(())
 }
 
-fn original() -> Result<(), String> {
+fn check_corosync_installed() -> Result<(), String> {
     for file in ["/usr/sbin/corosync", "/usr/include/corosync/cpg.h"] {
         if !Path::new(file).exists() {
             return Err(format!("{file} not found: run `make deps COROSYNC=1` to install corosync"));

@@ -69,7 +69,7 @@ mod tests {
     fn each_text_appears_once_and_a_crate_without_one_is_an_error() {
         let root = std::env::temp_dir().join(format!("evensong-stage-notices-{}", std::process::id()));
         let write = |name: &str, text: &str| {
-            crate::put::make_folder(root.join(name).parent().expect("a parent")).expect("a directory");
+            crate::put::make_dir(root.join(name).parent().expect("a parent")).expect("a directory");
             fs::write(root.join(name), text).expect("a file");
             root.join(name)
         };

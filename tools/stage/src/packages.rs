@@ -1,4 +1,5 @@
-//! What a build needs to find the libraries: pkg-config files, and a library directory for each older generation.
+//! The files that a client's build needs to find the libraries: pkg-config files, and a library directory for each
+//! older generation. A generation is the set of library ABIs of one corosync or openais release series.
 
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! The list of everything that is installed: from where, to which directory, under which name.
 //!
-//! Libraries come from the table `ffi/abi/libraries.tsv`, commands from `cmd/commands.tsv`, headers from `include/`, pkg-config files
-//! from `pkgconfig/`, manual pages from `man/` and units and data files from `dist/`.
+//! Libraries come from the table `ffi/abi/libraries.tsv`, commands from `cmd/commands.tsv`, headers from `include/`,
+//! pkg-config files from `pkgconfig/`, manual pages from `man/` and units and data files from `dist/`.
 
 use crate::build::{Built, DAEMON, SENTINEL};
 use crate::{dist, libqb, notices, packages, put, Directories};
@@ -13,17 +13,17 @@ use std::path::{Path, PathBuf};
 pub struct Library {
     /// package in the workspace
     pub package: String,
-    /// what cargo calls the file, without `lib` and suffix
+    /// the name of cargo's artifact, without `lib` and suffix
     pub stem: String,
     /// `libcpg.so.4.1.0`
     pub full_name: String,
     /// `libcpg.so.4`
     pub soname: String,
-    /// `libcpg.so`; older generations have none: programs are linked with the latest
+    /// `libcpg.so`; `None` for the ABIs of older releases, because new programs link with the latest
     pub development_link: Option<String>,
     /// `libcpg.a`
     pub archive: Option<String>,
-    /// only for programs that are already linked
+    /// an older ABI, installed only for programs that are already linked with it
     pub is_old: bool,
 }
 
@@ -71,7 +71,7 @@ pub enum Source {
 /// One thing to install.
 pub struct Item {
     pub place: Place,
-    /// below the place, with folders
+    /// the path relative to `place`
     pub name: PathBuf,
     pub mode: u32,
     pub source: Source,
@@ -86,7 +86,7 @@ impl Item {
 /// Other names the daemon is known by.
 const ALIASES: [&str; 2] = ["corosync", "aisexec"];
 
-/// Reads the table.
+/// Reads the table of libraries.
 pub fn libraries(root: &Path, generations: Generations) -> Result<Vec<Library>, String> {
     let path = root.join("ffi/abi/libraries.tsv");
     let text = read(&path)?;
@@ -220,12 +220,13 @@ fn push_daemon(items: &mut Vec<Item>, program: PathBuf) {
     }
 }
 
-/// What is installed as it stands in the source tree.
+/// Adds the headers and manual pages, which are installed unchanged from the source tree.
 fn push_tree_files(items: &mut Vec<Item>, root: &Path, generations: Generations) -> Result<(), String> {
     let include = root.join("include");
     for path in files_below(&include)? {
         let name = below(&path, &include);
-        // `legacy/openais-0.80/openais/cpg.h`: a folder of ours keeps it apart from others' headers.
+        // Headers such as `legacy/openais-0.80/openais/cpg.h` go below `evensong/`, to keep them apart from other
+        // packages' headers.
         let is_old = name.starts_with("legacy");
         let name = if is_old { Path::new("evensong").join(name) } else { name };
         let is_old = is_old || name.starts_with("openais");
@@ -253,14 +254,14 @@ pub fn read(path: &Path) -> Result<String, String> {
     fs::read_to_string(path).map_err(|e| format!("{}: {e}", path.display()))
 }
 
-/// Regular files below `folder` in order of their names; none when the folder does not exist.
-pub fn files_below(folder: &Path) -> Result<Vec<PathBuf>, String> {
-    if !folder.exists() {
+/// Regular files below `dir` in order of their names; none when the directory does not exist.
+pub fn files_below(dir: &Path) -> Result<Vec<PathBuf>, String> {
+    if !dir.exists() {
         return Ok(Vec::new());
     }
-    let failed = |e: std::io::Error| format!("{}: {e}", folder.display());
+    let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
     let mut entries = Vec::new();
-    for entry in fs::read_dir(folder).map_err(failed)? {
+    for entry in fs::read_dir(dir).map_err(failed)? {
         entries.push(entry.map_err(failed)?.path());
     }
     entries.sort();
@@ -275,6 +276,6 @@ pub fn files_below(folder: &Path) -> Result<Vec<PathBuf>, String> {
     Ok(files)
 }
 
-fn below(path: &Path, folder: &Path) -> PathBuf {
-    path.strip_prefix(folder).unwrap_or(path).to_owned()
+fn below(path: &Path, dir: &Path) -> PathBuf {
+    path.strip_prefix(dir).unwrap_or(path).to_owned()
 }

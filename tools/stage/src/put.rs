@@ -1,9 +1,8 @@
-//! Puts items in their places and takes them away again.
+//! Installs and uninstalls the files of a plan.
 //!
-//! Every file is written beside its place and renamed over it: a library that running programs have
-//! mapped keeps its bytes until they end. A list of what was put, and of the folders made for it, is
-//! kept with the installation; uninstall removes exactly what stands there, and a newer install removes
-//! what only the older had.
+//! Every file is written under a temporary name and renamed over its target, so that running programs keep the library
+//! that they have mapped. The installation includes a list of its files and of the directories that were created for
+//! them. Uninstalling removes exactly the listed files, and an upgrade removes those that the new version lacks.
 
 use crate::plan::{Item, Place, Source};
 use crate::Directories;
@@ -13,7 +12,7 @@ use std::io;
 use std::os::unix::fs::{symlink, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-/// What an installation did.
+/// The result of an installation.
 pub struct Report {
     /// files and links in the installation
     pub files: usize,
@@ -27,10 +26,10 @@ pub fn install(items: &[Item], directories: &Directories) -> Result<Report, Stri
     let before = read_list(&list, directories);
     let path_of = |item: &Item| place(directories, item.place).join(&item.name);
     let now: BTreeSet<PathBuf> = items.iter().map(path_of).collect();
-    let mut folders = before.folders;
-    folders.extend(now.iter().chain([&list_path(directories)]).flat_map(|path| missing_above(path, directories)));
+    let mut dirs = before.dirs;
+    dirs.extend(now.iter().chain([&list_path(directories)]).flat_map(|path| missing_above(path, directories)));
     // Written first, so that an interrupted installation can be repeated or removed.
-    write_list(&list, &(&before.files | &now), &folders, directories)?;
+    write_list(&list, &(&before.files | &now), &dirs, directories)?;
     let mut changed = 0;
     for item in items {
         changed += usize::from(put(item, &on_disk(directories, &path_of(item)), directories)?);
@@ -38,25 +37,25 @@ pub fn install(items: &[Item], directories: &Directories) -> Result<Report, Stri
     for path in before.files.difference(&now) {
         remove(&on_disk(directories, path))?;
     }
-    write_list(&list, &now, &folders, directories)?;
+    write_list(&list, &now, &dirs, directories)?;
     Ok(Report { files: now.len(), changed })
 }
 
 fn write_list(
     list: &Path,
     files: &BTreeSet<PathBuf>,
-    folders: &BTreeSet<PathBuf>,
+    dirs: &BTreeSet<PathBuf>,
     directories: &Directories,
 ) -> Result<(), String> {
-    // Below the prefix without it: the list is right also in a tree that was copied elsewhere.
+    // Paths are stored relative to the prefix, so that the list stays valid in a copy of the tree.
     let named = |path: &PathBuf| path.strip_prefix(&directories.prefix).unwrap_or(path).display().to_string();
     let files = files.iter().map(|path| named(path) + "\n");
     // The prefix itself is `./`.
-    let folders = folders.iter().map(|path| match named(path) {
+    let dirs = dirs.iter().map(|path| match named(path) {
         name if name.is_empty() => "./\n".to_owned(),
         name => name + "/\n",
     });
-    let text: String = files.chain(folders).collect();
+    let text: String = files.chain(dirs).collect();
     write_over(list, text.as_bytes(), 0o644).map(drop)
 }
 
@@ -70,7 +69,7 @@ pub fn is_installed(directories: &Directories) -> bool {
     on_disk(directories, &list_path(directories)).exists()
 }
 
-/// Removes what the list names, then the list and, of the folders that were made, those left empty.
+/// Removes the listed files and the list, and then the listed directories that are empty.
 pub fn uninstall(directories: &Directories, keep: impl Fn(&Path) -> bool) -> Result<usize, String> {
     let list = on_disk(directories, &list_path(directories));
     let installed = read_list(&list, directories);
@@ -82,14 +81,14 @@ pub fn uninstall(directories: &Directories, keep: impl Fn(&Path) -> bool) -> Res
         removed += usize::from(remove(&on_disk(directories, path))?);
     }
     remove(&list)?;
-    for folder in installed.folders.iter().rev() {
-        // a folder that others use stays
-        fs::remove_dir(on_disk(directories, folder)).ok();
+    for dir in installed.dirs.iter().rev() {
+        // This fails for a directory that is not empty, which then stays.
+        fs::remove_dir(on_disk(directories, dir)).ok();
     }
     Ok(removed)
 }
 
-/// Copies one file to a place, by rename.
+/// Copies a file over `target` atomically; true if that changed it.
 pub fn replace_file(target: &Path, source: &Path, mode: u32) -> Result<bool, String> {
     let bytes = fs::read(source).map_err(|e| format!("{}: {e}", source.display()))?;
     write_over(target, &bytes, mode)
@@ -105,7 +104,7 @@ fn put(item: &Item, target: &Path, directories: &Directories) -> Result<bool, St
     }
 }
 
-/// Writes a file, by rename; true when it changed.
+/// Writes a file atomically; true when it changed.
 pub fn write_over(target: &Path, bytes: &[u8], mode: u32) -> Result<bool, String> {
     let same = target.symlink_metadata().is_ok_and(|m| m.is_file() && m.permissions().mode() & 0o7777 == mode)
         && fs::read(target).is_ok_and(|old| old == bytes);
@@ -131,22 +130,22 @@ pub fn link_over(target: &Path, to: &str) -> Result<bool, String> {
     Ok(true)
 }
 
-/// A free name in the target's folder, which is made when it is not there.
+/// Returns an unused temporary name in the target's directory, and creates that directory if needed.
 fn beside(target: &Path) -> Result<PathBuf, String> {
-    let (Some(folder), Some(name)) = (target.parent(), target.file_name()) else {
+    let (Some(dir), Some(name)) = (target.parent(), target.file_name()) else {
         return Err(format!("{}: not a file name", target.display()));
     };
-    make_folder(folder)?;
-    let beside = folder.join(format!(".{}.{}", name.to_string_lossy(), std::process::id()));
+    make_dir(dir)?;
+    let beside = dir.join(format!(".{}.{}", name.to_string_lossy(), std::process::id()));
     remove(&beside)?;
     Ok(beside)
 }
 
-/// Folders that are new are for everybody, like the files in them, whatever the umask is.
-pub fn make_folder(folder: &Path) -> Result<(), String> {
-    let missing = folder.ancestors().take_while(|one| !one.as_os_str().is_empty() && !one.exists());
+/// Creates a directory and its parents. New ones are world-readable, like the files in them, whatever the umask.
+pub fn make_dir(dir: &Path) -> Result<(), String> {
+    let missing = dir.ancestors().take_while(|one| !one.as_os_str().is_empty() && !one.exists());
     let missing: Vec<&Path> = missing.collect();
-    fs::create_dir_all(folder).map_err(|e| format!("{}: {e}", folder.display()))?;
+    fs::create_dir_all(dir).map_err(|e| format!("{}: {e}", dir.display()))?;
     for new in missing {
         let opened = new.metadata().and_then(|now| {
             let mode = now.permissions().mode() | 0o755;
@@ -166,28 +165,28 @@ pub fn remove(path: &Path) -> Result<bool, String> {
     }
 }
 
-/// What a list names, as programs see it.
+/// The contents of the list, as paths without DESTDIR.
 #[derive(Default)]
 struct Installed {
     files: BTreeSet<PathBuf>,
-    /// Those that were not there before; their lines end with a slash.
-    folders: BTreeSet<PathBuf>,
+    /// The directories that the installation created; their lines end with a slash.
+    dirs: BTreeSet<PathBuf>,
 }
 
 fn read_list(list: &Path, directories: &Directories) -> Installed {
     let mut installed = Installed::default();
     for line in fs::read_to_string(list).unwrap_or_default().lines() {
-        let into = if line.ends_with('/') { &mut installed.folders } else { &mut installed.files };
-        // By its components: no slash or dot stays at the end.
+        let into = if line.ends_with('/') { &mut installed.dirs } else { &mut installed.files };
+        // Rebuild the path from its components, to drop a trailing slash or dot.
         into.insert(directories.prefix.join(line).components().collect());
     }
     installed
 }
 
-/// The folders above a path that are not there yet.
+/// The ancestors of a path that do not exist yet.
 fn missing_above(path: &Path, directories: &Directories) -> Vec<PathBuf> {
-    let above = path.ancestors().skip(1).filter(|folder| folder.parent().is_some());
-    above.take_while(|folder| !on_disk(directories, folder).exists()).map(Path::to_owned).collect()
+    let above = path.ancestors().skip(1).filter(|dir| dir.parent().is_some());
+    above.take_while(|dir| !on_disk(directories, dir).exists()).map(Path::to_owned).collect()
 }
 
 fn list_path(directories: &Directories) -> PathBuf {
@@ -195,7 +194,7 @@ fn list_path(directories: &Directories) -> PathBuf {
     directories.prefix.join("share/evensong").join(name)
 }
 
-/// The directory of a place, as programs will see it.
+/// The directory of a place, without DESTDIR.
 pub fn place(directories: &Directories, place: Place) -> PathBuf {
     let or = |given: &Option<PathBuf>, name: &str| given.clone().unwrap_or_else(|| directories.prefix.join(name));
     let lib = || or(&directories.libdir, if directories.lib32 { "lib32" } else { "lib" });
@@ -211,7 +210,7 @@ pub fn place(directories: &Directories, place: Place) -> PathBuf {
     }
 }
 
-/// The same below DESTDIR.
+/// Prefixes a path with DESTDIR.
 pub fn on_disk(directories: &Directories, path: &Path) -> PathBuf {
     if directories.destdir.as_os_str().is_empty() {
         return path.to_owned();
@@ -219,7 +218,7 @@ pub fn on_disk(directories: &Directories, path: &Path) -> PathBuf {
     directories.destdir.join(path.strip_prefix("/").unwrap_or(path))
 }
 
-/// Fills in a template. A mark that is left over is a mistake in the template.
+/// Fills in a template. A placeholder that is left over is a mistake in the template.
 fn filled(text: &str, directories: &Directories) -> Result<String, String> {
     let mut text = text.replace("@VERSION@", env!("CARGO_PKG_VERSION"));
     for (mark, path) in [
@@ -252,11 +251,11 @@ mod tests {
         directories
     }
 
-    fn folder(name: &str) -> PathBuf {
-        let folder = std::env::temp_dir().join(format!("evensong-stage-{name}-{}", std::process::id()));
-        fs::remove_dir_all(&folder).ok();
-        fs::create_dir_all(&folder).expect("a temporary folder");
-        folder
+    fn temp_dir(name: &str) -> PathBuf {
+        let dir = std::env::temp_dir().join(format!("evensong-stage-{name}-{}", std::process::id()));
+        fs::remove_dir_all(&dir).ok();
+        fs::create_dir_all(&dir).expect("a temporary directory");
+        dir
     }
 
     fn items(source: &Path, names: &[&str]) -> Vec<Item> {
@@ -280,11 +279,11 @@ mod tests {
 
     #[test]
     fn what_is_installed_is_removed_and_nothing_else() {
-        let folder = folder("remove");
-        let source = folder.join("source");
+        let dir = temp_dir("remove");
+        let source = dir.join("source");
         fs::write(&source, b"bytes").expect("written");
-        let directories = directories(&folder.join("root"));
-        let lib = folder.join("root/opt/e/lib64");
+        let directories = directories(&dir.join("root"));
+        let lib = dir.join("root/opt/e/lib64");
         fs::create_dir_all(&lib).expect("made");
         fs::write(lib.join("foreign"), b"stays").expect("written");
 
@@ -292,7 +291,7 @@ mod tests {
         assert_eq!((report.files, report.changed), (3, 3));
         assert_eq!(fs::read_link(lib.join("liba.so")).expect("a link"), Path::new("liba.so.1.0"));
 
-        // a newer version: what only the older had goes away, what is equal stays untouched
+        // An upgrade removes the files that only the older version had, and leaves equal files untouched.
         let report = install(&items(&source, &["liba.so.1.0"]), &directories).expect("installed");
         assert_eq!((report.files, report.changed), (2, 0));
         assert!(!lib.join("libb.so.1").exists());
@@ -301,21 +300,21 @@ mod tests {
         let left: Vec<_> = fs::read_dir(&lib).expect("listed").map(|e| e.expect("an entry").file_name()).collect();
         assert_eq!(left, ["foreign"]);
         assert!(uninstall(&directories, |_| false).is_err());
-        fs::remove_dir_all(&folder).expect("removed");
+        fs::remove_dir_all(&dir).expect("removed");
     }
 
     #[test]
-    fn folders_go_with_what_they_were_made_for_and_others_stay() {
-        let folder = folder("folders");
-        let source = folder.join("source");
+    fn uninstall_removes_only_the_directories_that_install_created() {
+        let dir = temp_dir("dirs");
+        let source = dir.join("source");
         fs::write(&source, b"bytes").expect("written");
-        let directories = directories(&folder.join("root"));
-        // Empty, as on a machine where nobody installed anything by hand yet.
-        let theirs = folder.join("root/opt/e/sbin");
-        fs::create_dir_all(&theirs).expect("made");
+        let directories = directories(&dir.join("root"));
+        // An empty directory that exists before the installation.
+        let existing = dir.join("root/opt/e/sbin");
+        fs::create_dir_all(&existing).expect("made");
         let deep = Item {
             place: Place::Include,
-            name: "ours/old/a.h".into(),
+            name: "new/old/a.h".into(),
             mode: 0o644,
             source: Source::File(source.clone()),
         };
@@ -324,30 +323,30 @@ mod tests {
         install(&items, &directories).expect("installed");
         install(&items, &directories).expect("installed again");
         assert_eq!(uninstall(&directories, |_| false).expect("removed"), 2);
-        let left = fs::read_dir(folder.join("root/opt/e")).expect("listed");
+        let left = fs::read_dir(dir.join("root/opt/e")).expect("listed");
         let left: Vec<_> = left.map(|entry| entry.expect("an entry").path()).collect();
-        assert_eq!(left, [theirs]);
-        fs::remove_dir_all(&folder).expect("removed");
+        assert_eq!(left, [existing]);
+        fs::remove_dir_all(&dir).expect("removed");
     }
 
     #[test]
     fn a_copied_tree_does_not_touch_the_one_it_came_from() {
-        let folder = folder("copied");
-        let source = folder.join("source");
+        let dir = temp_dir("copied");
+        let source = dir.join("source");
         fs::write(&source, b"bytes").expect("written");
-        let [first, second] = ["first", "second"].map(|name| folder.join(name));
+        let [first, second] = ["first", "second"].map(|name| dir.join(name));
         install(&items(&source, &["liba.so.1", "libb.so.1"]), &Directories::staged(first.clone())).expect("installed");
         let copied = std::process::Command::new("cp").arg("-a").arg(&first).arg(&second).status();
         assert!(copied.expect("cp runs").success());
         install(&items(&source, &["liba.so.1"]), &Directories::staged(second.clone())).expect("installed");
         assert!(first.join("lib/libb.so.1").exists() && !second.join("lib/libb.so.1").exists());
-        fs::remove_dir_all(&folder).expect("removed");
+        fs::remove_dir_all(&dir).expect("removed");
     }
 
     #[test]
     fn a_mapped_file_keeps_its_bytes() {
-        let folder = folder("mapped");
-        let (source, target) = (folder.join("source"), folder.join("target"));
+        let dir = temp_dir("mapped");
+        let (source, target) = (dir.join("source"), dir.join("target"));
         fs::write(&target, b"old").expect("written");
         let mut open = fs::File::open(&target).expect("opened");
         fs::write(&source, b"new").expect("written");
@@ -356,7 +355,7 @@ mod tests {
         io::Read::read_to_string(&mut open, &mut text).expect("read");
         assert_eq!(text, "old");
         assert_eq!(fs::read(&target).expect("read"), b"new");
-        fs::remove_dir_all(&folder).expect("removed");
+        fs::remove_dir_all(&dir).expect("removed");
     }
 
     #[test]

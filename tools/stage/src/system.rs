@@ -44,7 +44,7 @@ pub fn install(items: &[Item], directories: &Directories) -> Result<put::Report,
     if !directories.lib32 {
         units::migrate(directories)?;
     }
-    // The owner of the prefix may not be root.
+    // Only warn, because the owner of the prefix may not be allowed to write to `/etc`.
     defaults::install(directories, &unmodified).unwrap_or_else(warn);
     reload(directories);
     Ok(report)

@@ -40,7 +40,8 @@ fn links(directories: &Directories) -> Vec<Link> {
     entries(&top).flat_map(|path| entries(&path).chain([path])).filter_map(link).collect()
 }
 
-/// Whether the alias runs as a unit of its own. When a reload merges two units, either one's state may prevail.
+/// Whether `evensongd.service` runs as a separate unit. The installation makes it an alias of `corosync.service`, and
+/// when a reload merges two units, systemd may keep the state of either.
 pub fn is_alias_running_alone() -> bool {
     let query = |unit| Command::new("systemctl").args(["is-active", unit]).output();
     let is_active = |unit| query(unit).is_ok_and(|output| output.status.success());
