@@ -1,4 +1,4 @@
-//! The core's own configuration: checked values, no text. The daemon's reader fills it.
+//! The core's configuration, as validated values. The daemon fills it in from `corosync.conf`.
 
 mod data_path;
 mod failure;
@@ -28,26 +28,26 @@ pub struct NodeConfig {
     pub node: NodeId,
     /// Name of the cluster.
     pub cluster_name: String,
-    /// All nodes that are configured, sorted; this node among them.
+    /// All configured nodes, including this one, sorted.
     pub nodes: Vec<NodeId>,
     /// Whether there is no nodelist, so that peers may exist although `nodes` has none.
     pub discovery: bool,
     /// Sequence number of the last ring that this node was in (0: none).
     pub last_ring_seq: u64,
-    /// The promises of the daemon that ran here before. Only the value at the start counts.
+    /// The membership promises of the previous daemon on this machine. Only the value at startup is used.
     pub inherited: Inherited,
-    /// Bytes of a datagram as configured (`totem.netmtu`): a recovery copy of a frame fills it.
+    /// `totem.netmtu`: the size of a full frame, including the second header that it gets in recovery.
     pub frame_size: u32,
-    /// How data travels.
+    /// The kind of transport that carries data frames.
     pub data_path: DataPath,
-    /// Whether `safe` is honoured; false treats it as agreed, as the original does.
+    /// Whether safe messages wait until all members have them. If false, they are treated as agreed, as in corosync.
     pub honour_safe: bool,
-    /// Build frames although no peer needs them: packing, fragmenting and reassembly then
-    /// run on a ring of one too (tests, simulator).
+    /// Build frames even on a ring of one, so that tests and the simulator exercise packing, fragmentation and
+    /// reassembly.
     pub always_frame: bool,
     /// `totem.config_version`; 0: none.
     pub config_version: u64,
-    /// `totem.key`. The map has only its fingerprint.
+    /// `totem.key`. cmap holds only its fingerprint.
     pub inline_key: Option<InlineKey>,
     /// Votes and quorum.
     pub quorum: QuorumOptions,
@@ -55,7 +55,7 @@ pub struct NodeConfig {
     pub readers: ReaderLimits,
     /// Settings of the SA Forum services.
     pub saf: SafConfig,
-    /// Seed of everything that is left to chance.
+    /// The seed for all randomness in the core.
     pub seed: u64,
     /// Timers and limits of the ring.
     pub totem: TotemConfig,
@@ -81,49 +81,49 @@ impl Default for SafConfig {
 /// All but `failure` are local to a node: nothing on the wire carries them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TotemConfig {
-    /// No token for this long: the ring is lost (the effective timeout, coefficient included).
+    /// The token timeout, including `token_coefficient`.
     pub token: Span,
-    /// The last token is sent again after this long without a sign of the next.
+    /// The token is retransmitted after this long without a sign that the successor has received it.
     pub token_retransmit: Span,
     /// How long the representative keeps the token of an idle ring.
     pub hold: Span,
-    /// How often a join message is sent again.
+    /// The interval at which a join message is repeated.
     pub join: Span,
-    /// Most of a random delay before a join message; zero: none.
+    /// The upper bound of a random delay before a join message; zero for none.
     pub send_join: Span,
-    /// No agreement for this long: those who do not agree count as failed.
+    /// Nodes that have not agreed after this long in gather are marked failed.
     pub consensus: Span,
-    /// How long an idle representative waits before it looks for other rings.
+    /// The interval at which the representative of an idle ring sends merge-detects.
     pub merge: Span,
-    /// A token that took longer than this share (percent) of `token` is worth a log line; 0: off.
+    /// A warning is logged if the token is away for more than this percentage of `token`; 0 disables that.
     pub token_warning: u32,
-    /// Token visits without progress of this node before it counts as unable to receive ...
+    /// Token rotations in which this node misses the same frame before it declares a failure to receive.
     pub fail_recv_const: u32,
-    /// ... if they also took this long. The original goes by the count alone, which a fast
-    /// ring reaches within milliseconds.
+    /// The minimum duration of those rotations. corosync uses only the count, which a fast ring reaches within
+    /// milliseconds.
     pub fail_recv_time: Span,
-    /// Token visits with nothing sent before the ring counts as idle.
+    /// Token rotations without a new frame before the ring counts as idle.
     pub seqno_unchanged_const: u32,
-    /// Token visits that a frame must be missing before it is asked for.
+    /// Token rotations for which a frame must be missing before its retransmission is requested.
     pub miss_count_const: u32,
-    /// Frames under way in one rotation, over all nodes.
+    /// Most frames that all nodes together send in one rotation.
     pub window_size: u32,
-    /// Frames of one node in one visit.
+    /// Most frames that one node sends in one visit of the token.
     pub max_messages: u32,
-    /// Upper bounds for the same two on a ring whose members all have congestion control.
+    /// The upper bounds that replace `window_size` and `max_messages` if all members have congestion control.
     pub adaptive_max: (u32, u32),
-    /// A held token goes on as soon as frames are missing.
+    /// The token is not held while frames are being retransmitted.
     pub cancel_hold_on_retransmit: bool,
-    /// Traffic must be heard at least this often, or the token counts as lost; none: off.
+    /// The token counts as lost if neither it nor a multicast arrives for this long; `None` disables that.
     pub heartbeat: Option<Span>,
-    /// The timeouts of fast membership; none: off.
+    /// The timeouts of fast membership; `None` disables it.
     pub failure: Option<FailureConfig>,
-    /// Large visits may be relayed from member to member.
+    /// Whether large batches of frames may be relayed from member to member, instead of being sent to each.
     pub relay: bool,
 }
 
-/// The `totem` values as they stand in a file: milliseconds and counts, 0 and `None` both for
-/// the default.
+/// The `totem` values as written in the configuration file, in milliseconds or counts. `None` selects the default, and
+/// so does 0 for most of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct TotemOptions {
@@ -153,8 +153,8 @@ pub struct TotemOptions {
 }
 
 impl TotemOptions {
-    /// Collects them: `number` has the whole number of a key like `totem.token`, or 1 and 0 for
-    /// `yes` and `no`.
+    /// Reads all options. `number` returns the integer value of a key such as `totem.token`, with 1 for `yes` and 0 for
+    /// `no`.
     pub fn read(number: impl Fn(&str) -> Option<u32>) -> TotemOptions {
         TotemOptions {
             token: number("totem.token"),
@@ -192,8 +192,8 @@ pub const MAX_MESSAGES: u32 = 17;
 pub const ADAPTIVE_MAX: (u32, u32) = (3000, 1000);
 
 impl TotemConfig {
-    /// Derives what counts from what the file says, on a list of `nodes` nodes: the
-    /// original's defaults and derivations (`corosync.conf(5)`), integers cut off.
+    /// Computes the effective values for a nodelist of `nodes` nodes, with corosync's defaults and formulas
+    /// (`corosync.conf(5)`). Fractions are truncated.
     pub fn derive(options: &TotemOptions, nodes: usize) -> TotemConfig {
         let or = |value: Option<u32>, default: u32| value.filter(|value| *value != 0).unwrap_or(default);
         let beyond = u32::try_from(nodes.saturating_sub(2)).unwrap_or(u32::MAX);
@@ -207,7 +207,7 @@ impl TotemConfig {
             .checked_mul(retransmit)
             .filter(|ms| *ms != 0)
             .map(|ms| ms.saturating_add(or(options.max_network_delay, 50)))
-            // A heartbeat slower than the token itself says nothing.
+            // A heartbeat timeout is useless unless it is shorter than the token timeout.
             .filter(|ms| *ms < token);
         let consensus = |token: u32| or(options.consensus, (1.2 * f64::from(token)) as u32);
         let failure = FailureConfig::derive(
@@ -247,8 +247,8 @@ impl Default for TotemConfig {
     }
 }
 
-/// Payload of a frame: a frame of the old ring, header and all, must fit into one of the new
-/// ring when it is copied during recovery, so two headers are taken off.
+/// The largest payload of a frame. Two headers are subtracted, because recovery encapsulates a whole frame of the old
+/// ring in a frame of the new one.
 pub fn payload_limit(config: &NodeConfig) -> usize {
     (config.frame_size as usize).saturating_sub(2 * MCAST_HEADER)
 }
@@ -296,9 +296,9 @@ impl Default for NodeConfig {
 mod tests {
     use super::*;
 
-    /// The worked example of the original: three nodes, token 3000.
+    /// The values that corosync computes for three nodes and `token: 3000`.
     #[test]
-    fn derived_values_are_the_originals() {
+    fn derived_values_match_corosync() {
         let three = TotemConfig::derive(&TotemOptions { token: Some(3000), ..TotemOptions::default() }, 3);
         let ms = |span: Span| span.0 / 1_000_000;
         assert_eq!(ms(three.token), 3650);

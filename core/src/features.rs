@@ -9,10 +9,10 @@ pub struct RingFeatures {
     pub compact_cpg: bool,
     /// If every member has congestion control: the frames per rotation that all can receive.
     pub adaptive_window: Option<u32>,
-    /// There are three or more members, and all relay frames.
+    /// The ring has three or more members, and all can relay frames to their successor.
     pub relay: bool,
     /// Some other member obeys backpressure messages.
     pub peer_obeys_backpressure: bool,
-    /// Some other member ignores them.
+    /// Some other member ignores backpressure messages, as corosync does.
     pub peer_ignores_backpressure: bool,
 }

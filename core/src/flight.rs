@@ -1,25 +1,25 @@
-//! The file of a flight recorder, in the format of libqb's blackbox, so that `qb-blackbox` reads it too.
-//! Numbers are in the order of the machine.
+//! The flight recorder's file, in the format of libqb's blackbox, so that `qb-blackbox` can read it too. Integers are
+//! in host byte order. In this module, "ring" means the file's ring buffer.
 //!
 //! | offset | width | field |
 //! |---|---|---|
-//! | 0 | 20 | mark: 0, 0xccbbccbb, 0xbbccbbcc, 2, 0 |
-//! | 20 | 4 | size of the ring, in words of 4 bytes |
-//! | 24 | 4, 4 | where the next entry would be written, where the first one starts, in words |
-//! | 32 | 4, 4 | version 1, sum of the four numbers before |
-//! | 40 | | the ring |
+//! | 0 | 20 | magic: 0, 0xccbbccbb, 0xbbccbbcc, 2, 0 |
+//! | 20 | 4 | size of the ring buffer, in words of 4 bytes |
+//! | 24 | 4, 4 | write position and read position (the first entry), in words |
+//! | 32 | 4, 4 | version 1, and the sum of the four preceding numbers |
+//! | 40 | | the ring buffer |
 //!
-//! In the ring, each entry begins with its length in bytes and 0xa1a1a1a1, and with a whole word. It
-//! may go on at the ring's start. An entry:
+//! Each entry starts at a word boundary, with its length in bytes and 0xa1a1a1a1. It may wrap around to the start of
+//! the ring buffer. Its content is:
 //!
 //! | width | field |
 //! |---|---|
-//! | 4, 4, 1 | line, tags, priority of syslog |
-//! | 4, n | length of the place's name with its NUL, the name |
+//! | 4, 4, 1 | line, tags, syslog priority |
+//! | 4, n | length of the origin's name including its NUL, and the name |
 //! | 8, 8 | seconds and nanoseconds since 1970 |
-//! | 4, m | length of the message, 512 at most: a format of printf, NUL, and its arguments |
+//! | 4, m | length of the message (at most 512), and the message: a printf format, a NUL, and the arguments |
 //!
-//! Evensong writes only the format `%s`; `printf` also expands those of corosync.
+//! Evensong writes only the format `%s`. The `printf` module also expands the formats that corosync writes.
 
 mod printf;
 
@@ -28,39 +28,39 @@ use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 const MARK: [u32; 5] = [0, 0xccbb_ccbb, 0xbbcc_bbcc, 2, 0];
 const VERSION: u32 = 1;
 const ENTRY: u32 = 0xa1a1_a1a1;
-/// Words of an entry's head.
+/// Words in an entry's header.
 const HEAD: usize = 2;
-/// The ring is a whole number of pages, and not full.
+/// The ring buffer's size is a multiple of this, and the buffer is never completely full.
 const PAGE: usize = 4096;
 const FORMAT: &[u8] = b"%s\0";
-/// Most bytes of a message, and so of a text.
+/// Most bytes of a message, including its format.
 const MESSAGE_MAX: usize = 512;
 const TEXT_MAX: usize = MESSAGE_MAX - FORMAT.len() - 1;
-/// Most bytes of a place's name.
+/// Most bytes of the origin's name.
 const PLACE_MAX: usize = 64;
 /// Most bytes of a file that is read.
 pub const FILE_MAX: usize = 64 << 20;
 
-/// One line of the record.
+/// One log entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entry {
     /// Seconds since 1970.
     pub seconds: u64,
-    /// And nanoseconds.
+    /// Nanoseconds within that second.
     pub nanos: u32,
-    /// Importance, as in syslog: 0 to 7; 8: every step.
+    /// The syslog priority from 0 to 7, or 8 for trace messages.
     pub priority: u8,
-    /// Where it comes from.
+    /// The name of the entry's origin, such as a function or subsystem.
     pub place: String,
-    /// A line of the source, or 0.
+    /// The source line number, or 0.
     pub line: u32,
     /// libqb's tags: corosync's subsystem number, or 0.
     pub tags: u32,
-    /// What happened.
+    /// The message text.
     pub text: String,
 }
 
-/// The file with these entries, the oldest first. A long text becomes several entries.
+/// Encodes a file with these entries, oldest first. A long text is split into several entries.
 pub fn encode(entries: &[Entry]) -> Vec<u8> {
     let mut ring = Vec::new();
     for entry in entries {
@@ -111,7 +111,7 @@ fn put(ring: &mut Vec<u8>, entry: &Entry, text: &str) {
     ring.resize(ring.len().next_multiple_of(4), 0);
 }
 
-/// Reads a file back.
+/// Decodes a file.
 pub fn decode(bytes: &[u8]) -> Result<Vec<Entry>, DecodeError> {
     let mut reader = Reader::new(bytes, Order::NATIVE);
     for mark in MARK {
@@ -129,7 +129,7 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<Entry>, DecodeError> {
         return Err(bad);
     }
     let mut entries = Vec::new();
-    // Each entry takes a word at least, so this ends.
+    // Each entry takes at least one word, so this count bounds the loop for a corrupt file.
     let mut left = words;
     while at != end {
         let body = chunk(ring, at).ok_or(bad)?;
@@ -141,7 +141,7 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<Entry>, DecodeError> {
     Ok(entries)
 }
 
-/// The entry at a word, which may go on at the ring's start.
+/// The content of the entry that starts at the word `at`, and may wrap around the end of the ring buffer.
 fn chunk(ring: &[u8], at: usize) -> Option<Vec<u8>> {
     let bytes = |start: usize, len: usize| (start..start + len).map(|at| ring[at % ring.len()]);
     let word = |word: usize| {
@@ -181,10 +181,10 @@ mod tests {
     }
 
     #[test]
-    fn entries_come_back_and_long_ones_in_pieces() {
+    fn entries_round_trip_and_long_ones_are_split() {
         let long = "ä".repeat(600);
         let entries = [entry("one"), entry(""), entry(&long), entry("100 %s")];
-        let back = decode(&encode(&entries)).expect("what was written");
+        let back = decode(&encode(&entries)).expect("a valid file");
         assert_eq!(back[0], entries[0]);
         assert_eq!(back.last(), entries.last());
         assert_eq!(back[2..back.len() - 1].iter().map(|entry| entry.text.as_str()).collect::<String>(), long);
@@ -193,7 +193,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn damaged_files_are_refused_or_mean_something_else(at in any::<prop::sample::Index>(), value in any::<u8>()) {
+        fn corruption_causes_no_panic_and_truncation_is_rejected(at in any::<prop::sample::Index>(), value in any::<u8>()) {
             let mut bytes = encode(&[entry("one"), entry("two")]);
             let at = at.index(200);
             bytes[at] = value;

@@ -1,7 +1,7 @@
-//! The payloads of messages that arrived in frames.
+//! Keeps the payloads of delivered messages alive, without copying them, until the daemon has handled them.
 //!
-//! They are held as parts of the memory that the frames came in, which may be shared with the retransmission window,
-//! until the outputs that name them are drained.
+//! An output refers to a payload by a key (`Payload::Frame`). The bytes stay in the buffers in which their frames
+//! arrived, which may be shared with the retransmission window, until those outputs are drained.
 
 use std::cell::OnceCell;
 use std::ops::Range;
@@ -11,16 +11,16 @@ use evensong_proto::Payload;
 
 use crate::pack::{is_same, Chain};
 
-/// Where a message lies that came in frames.
+/// The location of a received message.
 #[derive(Clone, Debug)]
 pub enum Found<'a> {
-    /// In one place.
+    /// A range of one buffer.
     Inside(&'a Bytes, Range<usize>),
-    /// In several.
+    /// Several fragments.
     Joined(&'a Chain),
 }
 
-/// Bytes of one of the memories that are held.
+/// A range of the buffer with the index `memory`.
 #[derive(Clone, Copy, Debug)]
 struct Part {
     memory: u32,
@@ -30,17 +30,17 @@ struct Part {
 
 #[derive(Debug)]
 struct Slot {
-    /// Its parts.
+    /// The index of the message's first entry in `Frames::parts`, and their number.
     first: u32,
     count: u32,
-    /// Which bytes of it are the message.
+    /// The offset and length of the payload within those parts.
     skip: u32,
     len: u32,
-    /// A message in several parts in one piece, once somebody asked for it.
+    /// A contiguous copy of a fragmented payload, made on first use.
     joined: OnceCell<Box<[u8]>>,
 }
 
-/// What is held now. Keys count up and are never given twice.
+/// The payloads that are currently held. Keys count up and are never reused.
 #[derive(Debug, Default)]
 pub struct Frames {
     /// Key of `slots[0]`.
@@ -51,7 +51,7 @@ pub struct Frames {
 }
 
 impl Frames {
-    /// Holds a message that came in frames.
+    /// Holds a received message, and returns its key.
     #[inline(always)]
     pub fn hold(&mut self, found: Found<'_>) -> Payload {
         let first = self.parts.len();
@@ -86,7 +86,8 @@ impl Frames {
         (self.slots.get(index)?.len == len).then_some(index)
     }
 
-    /// A part of a payload from now on; what was held before is no longer found by its old name.
+    /// Restricts a payload to a `range` of it, and returns the new `Payload`. The old one no longer refers to the whole
+    /// message.
     pub fn narrow(&mut self, payload: Payload, range: Range<usize>) -> Payload {
         let (Some(index), Payload::Frame { key, .. }) = (self.index(payload), payload) else { return payload };
         let slot = &mut self.slots[index];
@@ -96,7 +97,7 @@ impl Frames {
         Payload::Frame { key, len: slot.len }
     }
 
-    /// The pieces in which a payload lies; none for one with the caller, or that is no longer held.
+    /// The fragments of a payload; none if it is a `Payload::Caller` or has been released.
     #[inline]
     pub fn pieces(&self, payload: Payload) -> impl Iterator<Item = &[u8]> {
         let slot = self.index(payload).map(|index| &self.slots[index]);
@@ -113,7 +114,7 @@ impl Frames {
         })
     }
 
-    /// The beginning of a payload, `N` bytes if it has so many.
+    /// At least the first `N` bytes of a payload, or all of a shorter one. They are copied into `space` if necessary.
     pub fn head<'a, const N: usize>(&'a self, payload: Payload, space: &'a mut [u8; N]) -> &'a [u8] {
         let mut pieces = self.pieces(payload);
         let first = pieces.next().unwrap_or_default();
@@ -132,7 +133,7 @@ impl Frames {
         &space[..at]
     }
 
-    /// The bytes of a payload; `None` for one with the caller, or that is no longer held.
+    /// The bytes of a payload; `None` if it is a `Payload::Caller` or has been released.
     pub fn bytes(&self, payload: Payload) -> Option<&[u8]> {
         let slot = &self.slots[self.index(payload)?];
         if slot.count == 1 {
@@ -148,7 +149,7 @@ impl Frames {
         all
     }
 
-    /// The bytes of a payload that came in frames, in one piece from now on.
+    /// Makes a payload contiguous, copying it if it is fragmented, and returns its bytes.
     pub fn join(&mut self, payload: Payload) -> Bytes {
         let Some(index) = self.index(payload) else { return Bytes::new() };
         let (skip, len) = (self.slots[index].skip as usize, payload.len() as usize);
@@ -197,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_in_pieces_can_be_had_either_way() {
+    fn a_fragmented_message_is_readable_as_fragments_or_contiguously() {
         let mut chain = Chain::default();
         let (one, two) = (Bytes::from_static(b"head01--23"), Bytes::from_static(b"456"));
         chain.push(&one, 0..6);

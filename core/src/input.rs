@@ -1,4 +1,6 @@
-//! Everything that can happen to a node except client requests, as plain values.
+//! All events that a node handles, except client requests (see `submit`), as plain values.
+//!
+//! The *caller* is the code that drives the node: the daemon or the simulator.
 
 use bytes::Bytes;
 use evensong_proto::ids::ClientId;
@@ -14,14 +16,14 @@ use crate::run::Run;
 pub enum Input {
     /// The daemon is ready: form the first ring.
     Start,
-    /// `now` has reached the deadline that the node asked for; early or repeated is harmless.
+    /// `now` has reached the node's next deadline. An early or repeated tick is harmless.
     Tick,
     /// A datagram arrived from the network.
     Packet {
         /// Its bytes.
         bytes: Bytes,
     },
-    /// Several datagrams arrived, one behind the other: the same as each by itself.
+    /// A batch of datagrams arrived. This is equivalent to one `Packet` for each.
     Packets {
         /// The datagrams.
         run: Run,
@@ -30,26 +32,26 @@ pub enum Input {
     Reconfigure(Box<NodeConfig>),
     /// A client connected.
     Connect {
-        /// Its number.
+        /// The client's id.
         client: ClientId,
-        /// The service it wants.
+        /// The service that the client has connected to.
         service: Service,
-        /// Its process id.
+        /// The client's process id.
         pid: u32,
     },
     /// A connected client runs as root or as the daemon's user, so it may read the secret key.
     Privileged {
-        /// Its number.
+        /// The client's id.
         client: ClientId,
     },
     /// A client is gone: its process died, or its connection was closed.
     Disconnect {
-        /// Its number.
+        /// The client's id.
         client: ClientId,
     },
-    /// The level of a reader: when it falls behind, as its backlog changes, and when it has caught up.
+    /// Reports a client's unread events: when it falls behind, as its backlog changes, and when it has caught up.
     ReaderLevel {
-        /// The reader.
+        /// The client.
         client: ClientId,
         /// Its unread events.
         level: ReaderLevel,
@@ -59,9 +61,9 @@ pub enum Input {
         /// The number of active clients.
         active: usize,
     },
-    /// The caller changes the maps: what the configuration file says, or figures.
+    /// Changes cmap keys: values from the configuration file, or statistics.
     Map(Vec<MapEdit>),
-    /// What is known of the network has changed; this is all of it.
+    /// The addresses or states of links have changed. This is the complete new list.
     Links(Vec<Link>),
     /// The socket buffers that the kernel granted, in bytes as it accounts them.
     SocketBuffers {
@@ -74,28 +76,28 @@ pub enum Input {
     DatagramPayload(u32),
     /// This node has reached a phase of a key rotation, which the other members must learn.
     Crypto(CryptoPhase),
-    /// The answer to `SessionStep::End`: random bytes that were never used.
+    /// The answer to `SessionStep::End`: fresh random bytes for the session keys of the new ring.
     Salt(Box<Salt>),
     /// This node's health summary, for the other members of the current ring.
     Summary(Vec<u8>),
-    /// The answer to `Output::Reload`: what the configuration says now; none: it has errors, which
-    /// are in the log, and nothing changes.
+    /// The answer to `Output::Reload`: the new configuration. `None` means that it has errors, which were logged, and
+    /// nothing changes.
     Reloaded(Option<Box<Reload>>),
     /// The answer to `Output::ReopenLogs`.
     LogsReopened {
-        /// The number that the output had.
+        /// The ticket of that output.
         ticket: u64,
-        /// Whether all of them could be opened.
+        /// Whether all log files could be opened.
         done: bool,
     },
-    /// The node is about to stop: services may say so while there still is a ring. `Stop` follows
-    /// when `Node::has_taken_leave`, or when that takes too long.
+    /// The node is about to stop, and services may send their last messages while the ring still exists. `Stop` follows
+    /// when `Node::has_taken_leave` is true, or after a timeout.
     Leave,
     /// The answer to `Output::Dump`.
     Dumped {
-        /// The number that the output had.
+        /// The ticket of that output.
         ticket: u64,
-        /// The file; empty when it could not be written, which is in the log.
+        /// The path of the file; empty if it could not be written, which was logged.
         path: String,
     },
     /// Orderly stop: leave the ring.
@@ -105,33 +107,33 @@ pub enum Input {
 /// The state of a client's unread events, as the caller of the node measures it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReaderLevel {
-    /// More is unread than stays in the CPU cache or fits the event queue.
+    /// The unread events exceed what stays in the CPU cache or fits into the event queue.
     pub behind: bool,
-    /// Bytes read since it connected.
+    /// Bytes that the client has read since it connected.
     pub read: u64,
-    /// Unread bytes beyond its event queue.
+    /// Unread bytes beyond the client's event queue.
     pub backlog: u64,
-    /// The part of the backlog that it sent itself.
+    /// The part of the backlog that the client sent itself.
     pub own: u64,
     /// The part of the backlog in fragmented messages, one of which may exceed the hard limit.
     pub fragmented: u64,
-    /// Bytes that it has sent and that have not come back yet.
+    /// Bytes that the client has sent and that have not been delivered back to it yet.
     pub in_flight: u64,
     /// Memory that is left for the backlogs of all clients.
     pub free: u64,
 }
 
-/// A configuration that was read again.
+/// A reloaded configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reload {
     /// The settings.
     pub config: NodeConfig,
-    /// What is different in the maps.
+    /// The resulting changes to cmap.
     pub edits: Vec<MapEdit>,
 }
 
 coded! {
-    /// One change of the maps by the caller.
+    /// One change to cmap's configuration map or statistics map.
     pub enum MapEdit {
         /// Sets a key of the configuration map.
         1 => Set {
@@ -140,7 +142,7 @@ coded! {
             /// Its value.
             value: Value,
         },
-        /// Takes a key out of the configuration map.
+        /// Deletes a key of the configuration map.
         2 => Delete {
             /// The key.
             key: String,
@@ -152,7 +154,7 @@ coded! {
             /// Its value.
             value: Value,
         },
-        /// Takes a key out of the statistics map.
+        /// Deletes a key of the statistics map.
         4 => DeleteFigure {
             /// The key.
             key: String,

@@ -1,6 +1,7 @@
-//! The pure core of evensong.
+//! The core of evensong: the Totem ring, knet and the services, as deterministic state machines.
 //!
-//! Inputs in, outputs out: no socket, file, clock, thread, environment or unseeded randomness.
+//! The core takes inputs and returns outputs. It uses no socket, file, clock, thread, environment variable or unseeded
+//! randomness, so the daemon and the simulator run the same code.
 
 #![forbid(unsafe_code)]
 

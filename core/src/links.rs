@@ -1,7 +1,6 @@
-//! What the caller knows of the network: the address of each node on each link, and how the link
-//! is.
+//! The network as the daemon reports it: the address of each node on each link, and the link's state.
 //!
-//! The ring needs none of it. Services answer programs and fill the maps with it.
+//! The ring does not use this. Services need it to answer clients and to fill in cmap keys.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -10,34 +9,34 @@ use evensong_proto::coded_struct;
 use evensong_proto::ids::{LinkId, NodeId, NODES_MAX};
 
 coded_struct! {
-    /// One node on one link, this node's own links among them.
+    /// One node on one link. This node's own links are included.
     pub struct Link {
         /// The node.
         pub node: NodeId,
         /// The link.
         pub number: LinkId,
-        /// Its address there; none while its name is not found.
+        /// The node's address on this link; `None` while its name cannot be resolved.
         pub address: Option<IpAddr>,
-        /// Where frames to it start from, if the transport knows links one by one (knet).
+        /// The source address of frames to the node, if the transport tracks individual links (knet).
         pub source: Option<IpAddr>,
-        /// Whether it can be used: this node's interface is up.
+        /// Whether the link can be used: this node's interface is up.
         pub enabled: bool,
-        /// Whether the other end answers; none where the transport does not ask: then members of
-        /// the ring do.
+        /// Whether the other end answers. `None` if the transport sends no pings; the ring's members then count as
+        /// connected.
         pub connected: Option<bool>,
-        /// Whether the other end told its address itself.
+        /// Whether the link is dynamic in knet's sense: its address was learned from the other end.
         pub dynamic: bool,
-        /// Most bytes of a packet, if that was measured.
+        /// The path MTU, if it was measured.
         pub mtu: Option<u32>,
     }
 }
 
-/// The links of one node, in the order of their numbers.
+/// The links of one node, ordered by link number.
 pub fn of(links: &[Link], node: NodeId) -> impl Iterator<Item = &Link> {
     links.iter().filter(move |link| link.node == node)
 }
 
-/// Each node once, with its first address; no more nodes than a ring can have.
+/// The first address of each node, for at most `NODES_MAX` nodes.
 pub fn addresses(links: &[Link]) -> Vec<(NodeId, IpAddr)> {
     let mut first: BTreeMap<NodeId, IpAddr> = BTreeMap::new();
     for link in links {

@@ -1,18 +1,17 @@
 //! The configuration map: names with typed values, as `cmap_keys(7)` of corosync describes it.
 //!
-//! It holds the configuration as read from the file and what services and operators set at run
-//! time. This file is the plain data structure: rules for names, sorted iteration, and a list of
-//! what has changed, out of which the cmap service makes notifications and other services learn
-//! what concerns them.
+//! It holds the configuration from the file, and the keys that services and operators set at run time. This module is
+//! the plain data structure: rules for names, sorted iteration, and a list of changes. The cmap service turns those
+//! changes into notifications, and other services use them to follow their settings.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use evensong_proto::{Value, VALUE_MAX};
 
-/// Shortest and longest name, in bytes.
+/// The shortest name, in bytes.
 pub const NAME_MIN: usize = 3;
-/// As above.
+/// The longest name, in bytes.
 pub const NAME_MAX: usize = 255;
 /// Key that is 1 from the start of a reload until it has taken effect.
 pub const RELOADING: &str = "config.totemconfig_reload_in_progress";
@@ -20,11 +19,12 @@ pub const RELOADING: &str = "config.totemconfig_reload_in_progress";
 pub const RELOAD_STATUS: &str = "config.reload_status";
 /// Key that holds the cluster's secret. Only privileged clients can see it.
 pub const SECRET_KEY: &str = "totem.key";
-/// Key with the loopback addresses whose packets knet drops. The sandbox splits its cluster with it.
+/// Key that lists loopback addresses whose packets knet drops. The sandbox (a local trial cluster) uses it to partition
+/// its nodes.
 pub const DROP_FROM_KEY: &str = "runtime.sandbox.drop_from";
-/// Most bytes that names and values take together; each entry counts a little more.
+/// The memory limit of a map: its names and values, plus `ENTRY_COST` for each entry.
 const BYTES_MAX: usize = 64 << 20;
-/// What an entry costs besides its name and value, roughly.
+/// The approximate overhead of an entry, in bytes.
 const ENTRY_COST: usize = 64;
 
 /// Why a map was not changed.
@@ -36,20 +36,20 @@ pub enum Refused {
     Value,
     /// There is no such key.
     NotThere,
-    /// The value is not a whole number.
+    /// The value is not an integer.
     NotANumber,
     /// The map is full.
     Full,
 }
 
-/// One change: what was there before, what is there now.
+/// One change of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The key.
     pub key: String,
-    /// Its value before; `None`: it is new.
+    /// The old value; `None` if the key was created.
     pub old: Option<Value>,
-    /// Its value now; `None`: it is gone.
+    /// The new value; `None` if the key was deleted.
     pub new: Option<Value>,
 }
 
@@ -73,7 +73,7 @@ impl Map {
         self.entries.get(key)
     }
 
-    /// Sets a key. The same value again is no change.
+    /// Sets a key. Setting its current value again records no change.
     pub fn set(&mut self, key: &str, value: Value) -> Result<(), Refused> {
         if value.bytes().len() > VALUE_MAX {
             return Err(Refused::Value);
@@ -83,7 +83,7 @@ impl Map {
             Some(there) if *there == value => {}
             Some(there) => {
                 let old_len = there.bytes().len();
-                // What is small finds a place in any case: services go on telling how things are.
+                // A small value is accepted even in a full map, so that services can keep their state keys current.
                 if new_len > old_len.max(ENTRY_COST) && self.bytes - old_len + new_len > BYTES_MAX {
                     return Err(Refused::Full);
                 }
@@ -105,8 +105,7 @@ impl Map {
         Ok(())
     }
 
-    /// Sets the value of a key that is there, and says nothing of it: figures that are worked out
-    /// when they are read.
+    /// Sets an existing key without recording a change. This is for statistics that are computed when they are read.
     pub fn refresh(&mut self, key: &str, value: Value) {
         if let Some(there) = self.entries.get_mut(key) {
             self.bytes = self.bytes + value.bytes().len() - there.bytes().len();
@@ -114,7 +113,7 @@ impl Map {
         }
     }
 
-    /// Takes a key out.
+    /// Deletes a key.
     pub fn delete(&mut self, key: &str) -> Result<(), Refused> {
         let old = self.entries.remove(key).ok_or(Refused::NotThere)?;
         self.bytes -= key.len() + old.bytes().len() + ENTRY_COST;
@@ -122,7 +121,7 @@ impl Map {
         Ok(())
     }
 
-    /// Takes out all keys that start with `prefix`.
+    /// Deletes all keys that start with `prefix`.
     pub fn delete_all(&mut self, prefix: &str) {
         while let Some(key) = self.next(prefix, None).map(|(key, _)| key.to_owned()) {
             if self.delete(&key).is_err() {
@@ -131,14 +130,14 @@ impl Map {
         }
     }
 
-    /// Adds to a whole number, which wraps at its width; returns what it is then.
+    /// Adds `step` to an integer, which wraps at its width. Returns the new value.
     pub fn adjust(&mut self, key: &str, step: i32) -> Result<Value, Refused> {
         let sum = self.get(key).ok_or(Refused::NotThere)?.plus(step).ok_or(Refused::NotANumber)?;
         self.set(key, sum.clone())?;
         Ok(sum)
     }
 
-    /// The first key that starts with `prefix` and comes after `after`, in the order of bytes.
+    /// The first key that starts with `prefix` and comes after `after`, in byte order.
     pub fn next(&self, prefix: &str, after: Option<&str>) -> Option<(&str, &Value)> {
         let start = after.map_or(Bound::Included(prefix), Bound::Excluded);
         let (key, value) = self.entries.range::<str, _>((start, Bound::Unbounded)).next()?;
@@ -151,12 +150,12 @@ impl Map {
         range.take_while(move |(key, _)| key.starts_with(prefix)).map(|(key, value)| (key.as_str(), value))
     }
 
-    /// What has changed since this was last asked, in order.
+    /// Removes and returns the recorded changes, oldest first.
     pub fn take_changes(&mut self) -> Vec<Change> {
         std::mem::take(&mut self.changes)
     }
 
-    /// Whether anything has changed since.
+    /// Whether there are changes that `take_changes` has not returned yet.
     pub fn has_changes(&self) -> bool {
         !self.changes.is_empty()
     }
@@ -179,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_tell_before_and_after_and_the_same_value_is_none() {
+    fn changes_record_old_and_new_values_and_skip_equal_ones() {
         let mut map = Map::default();
         let change = |old: Option<u8>, new: Option<u8>| Change {
             key: "one".into(),
@@ -189,14 +188,14 @@ mod tests {
         map.set("one", Value::U8(1)).expect("a good key");
         map.set("one", Value::U8(1)).expect("a good key");
         map.adjust("one", -2).expect("a number");
-        map.delete("one").expect("it is there");
+        map.delete("one").expect("the key exists");
         assert_eq!(map.take_changes(), [change(None, Some(1)), change(Some(1), Some(255)), change(Some(255), None)]);
         assert_eq!(map.delete("one"), Err(Refused::NotThere));
         assert_eq!((map.has_changes(), map.bytes), (false, 0));
     }
 
     #[test]
-    fn a_full_map_takes_no_more_bytes_in_keys_that_are_there_either() {
+    fn a_full_map_also_rejects_large_values_for_existing_keys() {
         let mut map = Map::default();
         map.set("small", Value::U8(1)).expect("there is room");
         let large = Value::Binary(vec![0; VALUE_MAX]);
@@ -208,14 +207,14 @@ mod tests {
     }
 
     #[test]
-    fn iteration_is_sorted_and_survives_what_vanishes() {
+    fn iteration_is_sorted_and_survives_a_deleted_key() {
         let mut map = Map::default();
         for key in ["node.2", "node.10", "nodes", "nod", "node.1"] {
             map.set(key, Value::text("x")).expect("a good key");
         }
         let all: Vec<&str> = map.iter("node").map(|(key, _)| key).collect();
         assert_eq!(all, ["node.1", "node.10", "node.2", "nodes"]);
-        map.delete("node.10").expect("it is there");
+        map.delete("node.10").expect("the key exists");
         assert_eq!(map.next("node", Some("node.10")).map(|(key, _)| key), Some("node.2"));
         assert_eq!(map.next("node", Some("nodes")), None);
     }

@@ -1,8 +1,9 @@
-//! The node: one deterministic state machine of ring and services.
+//! The node: the ring and all services as one deterministic state machine, driven by a *caller* (the daemon or the
+//! simulator).
 //!
 //! Two calls change it: [`Node::handle`] takes an event, and [`Node::submit`] the requests of a client. After each, the
-//! caller drains [`Node::poll_output`]. What exceeds the `DeliveryBudget` follows with the next ticks. A node that builds
-//! no frames has no such backlog, and delivers a submitted message before the call returns.
+//! caller drains [`Node::poll_output`]. Deliveries beyond the `DeliveryBudget` of one call follow with the next ticks.
+//! A ring of one that builds no frames has no such backlog, and delivers a submitted message before the call returns.
 //!
 //! `Node` only routes between its parts: `Flow` admits requests, `Multicast` carries cpg and evs messages, `Control`
 //! runs the other services, and `ServiceSync` synchronizes them after a membership change.
@@ -110,7 +111,7 @@ impl Node {
         self
     }
 
-    /// A new node as the simulator's stand-in for a corosync node.
+    /// Makes a new node the simulator's model of a corosync node.
     #[cfg(feature = "simulated")]
     pub fn emulating_corosync(mut self) -> Node {
         self.shared.ring.emulate_corosync();
@@ -137,7 +138,8 @@ impl Node {
         let is_reload = matches!(input, Input::Reconfigure(_) | Input::Reloaded(_));
         let Node { shared, flow, multicast, control, .. } = self;
         match input {
-            // These two deliver nothing, and must not start the bulk traffic that waits for a tick.
+            // These two inputs deliver nothing. They return early, so that they do not start the services' bulk
+            // traffic, which is waiting for a tick.
             Input::ReaderLevel { client, level } => {
                 return flow.on_level(client, level, &mut multicast.environment(shared));
             }
@@ -196,7 +198,7 @@ impl Node {
         self.follow_suspension();
     }
 
-    /// Executes a client's oldest requests as far as flow control admits them. The caller drains the outputs
+    /// Executes a client's oldest requests as far as flow control admits them. The caller must drain the outputs
     /// afterwards, while it still has the payloads.
     #[inline(always)]
     pub fn submit(&mut self, client: ClientId, submission: Submission<'_, impl Source>, now: Instant) -> Admission {
@@ -253,7 +255,7 @@ impl Node {
         let builds_frames = self.shared.ring.builds_frames();
         let mut admission = Admission { executed: 0, decision: Decision::Accept };
         for &len in burst.lens {
-            // It owns nothing, and dropping it would cost a call.
+            // This request owns no memory, so skip the cost of calling its destructor.
             let request = ManuallyDrop::new(burst.request(len));
             admission.decision = self.admit(client, &request, source);
             if admission.decision != Decision::Accept
@@ -264,7 +266,7 @@ impl Node {
             }
             admission.executed += 1;
             if builds_frames {
-                // The next decision depends on the queue in front of the token.
+                // Queue each message at once, because the next admission depends on the free space in the send queue.
                 self.frame_part_of(&burst, client, len, source);
             }
         }
@@ -372,17 +374,17 @@ impl Node {
         }
     }
 
-    /// Tells the leases which sets of nodes can be quorate.
+    /// Tells the membership protocol which sets of nodes can be quorate.
     fn update_quorum_rule(&mut self) {
         let rule = self.control.registry.instance::<Votequorum>().quorum_rule(&self.shared.config);
         self.shared.ring.membership_mut().set_rule(rule);
     }
 
-    /// Tells votequorum when the leases suspend this node's quorum, or stop doing so.
+    /// Tells votequorum when the membership protocol starts or stops suspending this node's quorum.
     #[inline]
     fn follow_suspension(&mut self) {
         let ring = &self.shared.ring;
-        // The verdict of the previous ring must not return before the services know the next one.
+        // Stay suspended until the services have seen the new ring, or the old ring's quorum would briefly return.
         let suspends = ring.membership().suspends_quorum() || self.is_suspended && ring.is_installing();
         if std::mem::replace(&mut self.is_suspended, suspends) != suspends {
             self.control.call(&mut self.shared, |registry, context| {
@@ -392,7 +394,7 @@ impl Node {
         }
     }
 
-    /// Passes what the ring delivers to the services, whose reactions may let it deliver more.
+    /// Passes the ring's events to the services until none remain, including those that the services' reactions cause.
     fn drain_ring(&mut self) {
         loop {
             let Shared { ring, outputs, budget, now, .. } = &mut self.shared;
@@ -512,8 +514,8 @@ impl Node {
         deadlines.into_iter().chain([budget.deadline()]).flatten().min()
     }
 
-    /// The bytes of a [`Payload::Frame`] in an output. They are held until a call finds all outputs drained. Empty for
-    /// any other payload.
+    /// The bytes of a [`Payload::Frame`] in an output. They stay valid until the first call after all outputs have been
+    /// drained. The result is empty for any other payload.
     pub fn payload(&self, payload: Payload) -> &[u8] {
         self.multicast.frames.bytes(payload).unwrap_or_default()
     }
@@ -524,12 +526,13 @@ impl Node {
         self.multicast.frames.pieces(payload)
     }
 
-    /// What follows from a client's latest [`Input::ReaderLevel`].
+    /// What the caller must do after a client's latest [`Input::ReaderLevel`].
     pub fn reader_state(&self, client: ClientId) -> ReaderState {
         self.flow.reader_state(client, self.shared.ring.is_token_throttled())
     }
 
-    /// Whether the latest [`Input::EndOfPass`] lets clients send that were waiting for their turn.
+    /// Whether the latest [`Input::EndOfPass`] has given waiting clients a new turn, so that they should be polled
+    /// again.
     #[inline]
     pub fn wants_pass(&self) -> bool {
         self.flow.wants_pass()
@@ -541,7 +544,7 @@ impl Node {
         self.shared.ring.builds_frames()
     }
 
-    /// Whether the queue in front of the token takes more messages. It does not during service synchronization.
+    /// Whether the send queue accepts more messages. It does not during service synchronization.
     #[inline]
     pub fn has_room(&self) -> bool {
         self.shared.ring.has_room()
@@ -552,7 +555,7 @@ impl Node {
         self.shared.ring.has_token()
     }
 
-    /// Whether the token is due soon, and no message can leave before.
+    /// Whether the token is due soon, and no message can be sent until it arrives.
     pub fn awaits_token(&self) -> bool {
         self.shared.ring.awaits_token()
     }
@@ -597,7 +600,8 @@ impl Node {
         &self.control.maps.config
     }
 
-    /// The key or prefix of the statistics that a request reads. The caller updates its own with [`Input::Map`] first.
+    /// The statistics key or prefix that a request reads. The caller must first update the statistics that it keeps
+    /// itself, with [`Input::Map`].
     #[inline]
     pub fn reads_statistics<'a>(&self, client: ClientId, request: &'a Request) -> Option<&'a str> {
         let Request::Control(request) = request else { return None };
@@ -610,7 +614,7 @@ impl Node {
         }
     }
 
-    /// For a cpg join, the client through which the same process is in that group already.
+    /// For a cpg join, the client through which the same process is already a member of that group.
     #[inline]
     pub fn earlier_join(&self, request: &Request) -> Option<ClientId> {
         let Request::CpgJoin { pid, group, .. } = request else { return None };
@@ -632,22 +636,23 @@ impl Node {
         self.shared.ring.counters()
     }
 
-    /// The failure timeout of the ring; `None` unless it is leased.
+    /// The failure timeout of the ring; `None` unless it uses fast membership.
     pub fn failure_timeout(&self) -> Option<Span> {
         self.shared.ring.membership().terms().map(|terms| terms.timeout)
     }
 
-    /// What a daemon that replaces this one at `now` would inherit.
+    /// The membership promises that the next daemon inherits if this one stops at `now`.
     pub fn promises(&self, now: Instant) -> Inherited {
-        self.shared.ring.membership().bequest(now)
+        self.shared.ring.membership().to_inherit(now)
     }
 
-    /// The members that recent stalls are charged to, and the nodes on probation, as of the latest call.
+    /// The members that have recently stalled the ring, and the removed nodes that await readmission, as of the latest
+    /// call.
     pub fn standings(&self) -> Vec<Standing> {
         self.shared.ring.membership().standings(self.shared.now)
     }
 
-    /// Whether the ring delivers, and why not. The caller drains the outputs afterwards.
+    /// Whether the ring delivers and, if not, why. The caller drains the outputs afterwards.
     pub fn health(&mut self, now: Instant) -> Report {
         self.begin_call(now);
         self.monitor().report()
@@ -668,13 +673,13 @@ impl Node {
         &self.control.links
     }
 
-    /// What was dropped.
+    /// The counts of dropped messages and frames.
     pub fn counters(&self) -> Counters {
         let (bad_frames, unknown_node) = (self.ring_counters().bad_frames, self.multicast.cpg.unknown_node);
         Counters { bad_frames, unknown_node, ..self.shared.counters }
     }
 
-    /// Whether it knows of any reader's hold, for the simulator.
+    /// Whether this node knows of backpressure from any client, for the simulator.
     #[cfg(feature = "simulated")]
     pub fn has_holds(&self) -> bool {
         self.flow.has_holds()

@@ -29,36 +29,36 @@ pub enum Observation {
         ring: RingId,
         /// Its members.
         members: Vec<NodeId>,
-        /// Those of them that do not come from this node's previous ring.
+        /// The members that do not come from this node's previous ring.
         joined: Vec<NodeId>,
         /// Time since the previous ring last delivered.
         interruption: Span,
     },
     /// Services are synchronized. Lists the members that announced capabilities, with their flags.
     Synchronized(Vec<(NodeId, u64)>),
-    /// The quorum provider has reached a verdict.
+    /// The quorum provider has determined whether this node is quorate.
     Quorum(bool),
     /// The ring has delivered this node's request that all members reload.
     Reload(NodeId),
-    /// The ring has delivered another member's summary.
+    /// The ring has delivered another member's health summary.
     Summary(NodeId, Vec<u8>),
 }
 
-/// Why a node left. A later value is the more specific explanation.
+/// Why a node left. Later variants are more specific explanations, and compare greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Departure {
-    /// It no longer answered.
+    /// The node stopped answering.
     Silent,
-    /// It runs, and has formed or needs another ring.
+    /// The node is running, but has formed or needs another ring.
     Separated,
-    /// It exhausted its stall budget.
+    /// The node kept the ring from delivering too often or for too long.
     Stalls,
-    /// Its daemon ended without a leave message.
+    /// The node's daemon exited without a leave message.
     Exited,
-    /// It shut down in order.
+    /// The node shut down cleanly.
     Stopped,
-    /// An operator killed it from another node.
+    /// An operator killed the node from another one.
     Killed,
-    /// It has an older `config_version`.
+    /// The node has an older `config_version`.
     Outdated,
 }

@@ -1,4 +1,5 @@
-//! Everything a node can ask its caller to do. Drain after every input, in order.
+//! All effects that a node asks of its *caller*, which is the daemon or the simulator. The caller drains them after
+//! every input, and carries them out in order.
 
 use std::sync::Arc;
 
@@ -11,26 +12,26 @@ use crate::observation::Observation;
 use crate::run::Run;
 use crate::time::Span;
 
-/// One effect. Small on purpose: the hot ones are moved millions of times a second.
+/// One effect. The type is kept small, because deliveries are moved millions of times a second.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Send frames to peers.
     Send {
-        /// Who gets them; 0: every peer.
+        /// The destination; 0 for every peer.
         to: NodeId,
-        /// The frames, immutable and shareable (retransmission, send workers).
+        /// The frames. They are immutable, and shared with the retransmission window and the sending threads.
         frames: Box<Run>,
     },
-    /// Answer of the oldest unanswered synchronous request of the client.
+    /// The reply to the client's oldest unanswered synchronous request.
     Reply {
-        /// Who asked.
+        /// The client.
         client: ClientId,
         /// The answer.
         reply: Box<Reply>,
     },
     /// A cpg message for a local member.
     CpgDeliver {
-        /// Who gets it.
+        /// The recipient.
         to: ClientId,
         /// Node of the sender.
         node: NodeId,
@@ -39,7 +40,8 @@ pub enum Output {
         /// The message.
         payload: Payload,
     },
-    /// All executed messages of the burst that was just submitted, for a local client. Their payloads are with the caller.
+    /// Delivers all executed messages of the burst (see `submit::Burst`) that was just submitted to a local client. The
+    /// caller still has their payloads.
     BurstDeliver {
         /// The recipient.
         to: ClientId,
@@ -50,38 +52,38 @@ pub enum Output {
         /// The recipient is their sender.
         own: bool,
     },
-    /// A piece of a large cpg message for a local member.
+    /// A fragment of a large cpg message, for a local member.
     CpgPartialDeliver {
-        /// Who gets it.
+        /// The recipient.
         to: ClientId,
         /// Node of the sender.
         node: NodeId,
         /// Process of the sender.
         pid: u32,
-        /// Which piece.
+        /// Whether this is the first, a middle or the last fragment.
         part: Part,
         /// Length of the whole message.
         total: u32,
-        /// The piece.
+        /// The fragment.
         payload: Payload,
     },
     /// A change of a group, for a local member.
     CpgConfchg {
-        /// Who gets it.
+        /// The recipient.
         to: ClientId,
         /// The change.
         change: Arc<CpgConfchg>,
     },
     /// A change of the ring, for a local cpg client.
     CpgTotemConfchg {
-        /// Who gets it.
+        /// The recipient.
         to: ClientId,
         /// The change.
         change: Arc<TotemConfchg>,
     },
     /// An evs message for a local client.
     EvsDeliver {
-        /// Who gets it.
+        /// The recipient.
         to: ClientId,
         /// Node of the sender.
         node: NodeId,
@@ -90,14 +92,14 @@ pub enum Output {
     },
     /// A configuration change, for a local evs client.
     EvsConfchg {
-        /// Who gets it.
+        /// The recipient.
         to: ClientId,
         /// The change.
         change: Arc<TotemConfchg>,
     },
-    /// An event of cmap, for a client.
+    /// An event of a control service, such as cmap, cfg or votequorum, for a client.
     ControlEvent {
-        /// Who gets it.
+        /// The recipient.
         to: ClientId,
         /// The event.
         event: Box<ControlEvent>,
@@ -109,60 +111,59 @@ pub enum Output {
         /// Why, for the log.
         reason: String,
     },
-    /// Stop the node in order, for the reason given.
+    /// Shut the node down cleanly.
     Shutdown {
         /// Why, for the log.
         reason: &'static str,
-        /// What the daemon ends with; 0: an operator asked for it.
+        /// The daemon's exit status; 0 if an operator requested the shutdown.
         status: u8,
     },
-    /// Read the configuration again; answered by `Input::Reloaded`.
+    /// Reload the configuration file; answered by `Input::Reloaded`.
     Reload,
     /// All members have reached this phase of a key rotation.
     Crypto(CryptoPhase),
-    /// Change the session keys, before any output behind this one is carried out.
+    /// Change the session keys, before any later output is carried out.
     Session(Box<SessionStep>),
-    /// Open the files of the log again; answered by `Input::LogsReopened`.
+    /// Reopen the log files; answered by `Input::LogsReopened`.
     ReopenLogs {
-        /// Comes back in the answer.
+        /// Identifies the request in the answer.
         ticket: u64,
     },
-    /// Settings that concern only the caller follow from other keys of the configuration map now.
+    /// cmap keys have changed that configure this part of the caller, which must read them again.
     Follow(Follower),
-    /// Say what figures are now, by `Input::Map`: a program tracks them.
+    /// Update statistics through `Input::Map`, because a client tracks them.
     ReadFigure {
-        /// A key of the statistics map, or what keys begin with.
+        /// A key or key prefix of the statistics map.
         key: String,
     },
-    /// A program has these figures start anew.
+    /// A client has cleared these statistics.
     ClearFigures(Cleared),
-    /// The number of the ring must be durable before any output behind this one is carried out.
+    /// Store the ring sequence number. It must be durable before any later output is carried out.
     StoreRingSeq {
         /// Ring sequence number.
         seq: u64,
     },
-    /// The most votes that this node ever expected, to be kept beyond its life.
+    /// Store the highest expected votes so far, for the next start of the daemon.
     StoreExpectedVotes {
         /// The votes.
         votes: u32,
     },
     /// Write the flight recorder to its file; answered by `Input::Dumped`.
     Dump {
-        /// Comes back in the answer.
+        /// Identifies the request in the answer.
         ticket: u64,
     },
-    /// Write into the log how things are.
+    /// Log the daemon's current state.
     TellState,
-    /// Say how much of this is in use, by `Input::Map`: `current` and `last_updated` of the resource, in
-    /// this order.
+    /// Measure a system resource, and set its keys `current` and `last_updated`, in this order, through `Input::Map`.
     Measure(Reading),
-    /// A resource has failed: do this.
+    /// A monitored resource has failed: take this recovery action.
     Recover(Recovery),
-    /// Something worth a log line.
+    /// Write a log line.
     Log(Box<LogEvent>),
-    /// A fact for the diagnosis and the history.
+    /// An event for the daemon's diagnosis and history.
     Observed(Box<Observation>),
-    /// Replace the sentinel's orders.
+    /// Replace the instructions of the sentinel process.
     Sentinel(Box<SentinelOrders>),
 }
 
@@ -172,7 +173,7 @@ impl From<Observation> for Output {
     }
 }
 
-/// What the sentinel process sends when the daemon cannot.
+/// Instructions for the sentinel, a companion process that tells the other members when the daemon exits or hangs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SentinelOrders {
     /// The other members. If there are none, the sentinel sends nothing.
@@ -181,7 +182,7 @@ pub struct SentinelOrders {
     pub ended: Bytes,
     /// The frame to send every `tick` once the event loop has not advanced for eight ticks.
     pub stalled: Bytes,
-    /// The tick of the ring's leases.
+    /// The interval at which the ring's members poll each other while the token is late.
     pub tick: Span,
 }
 
@@ -193,14 +194,14 @@ pub type Salt = [u8; 32];
 pub enum SessionStep {
     /// A new ring is installed. A transport that offers session keys answers with `Input::Salt`.
     End,
-    /// All members have sent a salt, so their packets must be opened.
+    /// All members have sent a salt, so packets under their session keys must be accepted.
     Accept {
         /// The ring.
         ring: RingId,
-        /// Sorted by node id. This node's salt is in no other step.
+        /// The salts, sorted by node id. This node's salt is fresh: it has appeared in no other step.
         salts: Vec<(NodeId, Salt)>,
     },
-    /// All members have taken that step, so packets may be sealed.
+    /// All members accept the session keys, so this node may encrypt with them.
     Start,
 }
 
@@ -215,37 +216,37 @@ impl From<SessionStep> for Output {
 pub enum CryptoPhase {
     /// Never sent: one more member accepts the new key, but not all do yet.
     Loading = 0,
-    /// It accepts the new key.
+    /// The node accepts the new key.
     Loaded = 1,
-    /// It sends with the new key.
+    /// The node sends with the new key.
     Activated = 2,
 }
 
-/// What of the caller follows the configuration map while the node runs.
+/// A part of the caller whose settings can be changed through cmap at run time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Follower {
     /// The log: keys below `logging`.
     Log,
-    /// The network: who is heard, how often a missing interface is looked for.
+    /// The network: the addresses whose packets are dropped, and how often a missing interface is checked.
     Network,
     /// The watchdog's timeout.
     Watchdog,
 }
 
-/// What is measured of the machine.
+/// A system resource that is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reading {
-    /// Memory and swap in use, in percent: an `u32`.
+    /// Memory and swap in use, in percent, as a `u32`.
     MemoryUsed,
-    /// Processes that run or wait, the mean of 15 minutes: an `f64`.
+    /// The 15-minute load average, as an `f64`.
     Load15Min,
 }
 
 impl Reading {
-    /// All of them.
+    /// All resources.
     pub const ALL: [Reading; 2] = [Reading::MemoryUsed, Reading::Load15Min];
 
-    /// What its keys in the configuration map begin with.
+    /// The prefix of the resource's keys in the configuration map.
     pub fn prefix(self) -> &'static str {
         match self {
             Reading::MemoryUsed => "resources.system.memory_used.",
@@ -253,10 +254,10 @@ impl Reading {
         }
     }
 
-    /// The limit that a text sets: the number that it begins with, as with the original, so that `95%` is one.
+    /// Parses a limit. As in corosync, only the leading number counts, so `95%` is valid.
     pub fn limit(text: &str) -> Option<f64> {
         let text = text.trim_start();
-        // No number is longer.
+        // Try the longest prefix first; no number has more than 64 characters.
         let mut ends = (1..=text.len().min(64)).rev().filter(|end| text.is_char_boundary(*end));
         ends.find_map(|end| text[..end].parse().ok()).filter(|limit: &f64| limit.is_finite())
     }
@@ -265,7 +266,7 @@ impl Reading {
 /// What happens when a resource fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recovery {
-    /// The watchdog gets no more food.
+    /// Stop the watchdog keepalives.
     Watchdog,
     /// The machine restarts at once.
     Reboot,
@@ -273,7 +274,7 @@ pub enum Recovery {
     PowerOff,
 }
 
-/// Groups of figures.
+/// The groups of statistics to clear.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cleared {
     /// `stats.srp` and `stats.pg`, which the node keeps itself.
@@ -291,7 +292,7 @@ pub struct Cleared {
 pub enum LogLevel {
     /// The operator must act.
     Error,
-    /// Something is wrong but goes on.
+    /// Something is wrong, but the node continues.
     Warning,
     /// Normal but significant.
     Notice,
@@ -301,7 +302,7 @@ pub enum LogLevel {
     Debug,
 }
 
-/// Something worth a log line, as the core sees it.
+/// A log line of the core.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEvent {
     /// Severity.

@@ -1,13 +1,13 @@
-//! Several frames that lie one behind the other, as they arrive and leave in one system call.
+//! A *run*: a batch of frames that are contiguous in memory, as one system call sends or receives them (GSO, GRO).
 //!
-//! A ring under load moves thousands of frames for one visit of the token. Whatever is done once for
-//! a run of them instead of once for each is nearly free.
+//! A ring under load moves thousands of frames per token visit, so work is done once per run instead of once per frame
+//! wherever possible.
 
 use std::ops::Range;
 
 use bytes::Bytes;
 
-/// Frames of one size; only the last may be shorter. There is at least one.
+/// One or more frames of equal size; only the last may be shorter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Run {
     bytes: Bytes,
@@ -15,12 +15,12 @@ pub struct Run {
 }
 
 impl Run {
-    /// Cuts `bytes` every `stride` bytes.
+    /// Splits `bytes` into frames of `stride` bytes.
     pub fn new(bytes: Bytes, stride: usize) -> Run {
         Run { stride: stride.clamp(1, bytes.len().max(1)), bytes }
     }
 
-    /// All of it.
+    /// The bytes of all frames.
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
     }
@@ -30,7 +30,7 @@ impl Run {
         self.stride
     }
 
-    /// How many frames there are.
+    /// The number of frames.
     #[allow(clippy::len_without_is_empty)]
     #[inline]
     pub fn len(&self) -> usize {
@@ -42,18 +42,18 @@ impl Run {
         (frames.start * self.stride).min(self.bytes.len())..(frames.end * self.stride).min(self.bytes.len())
     }
 
-    /// One of them.
+    /// The frame with the index `at`.
     #[inline]
     pub fn frame(&self, at: usize) -> &[u8] {
         &self.bytes[self.range(at..at + 1)]
     }
 
-    /// Some of them, as they lie.
+    /// The bytes of a range of frames.
     pub fn span(&self, frames: Range<usize>) -> &[u8] {
         &self.bytes[self.range(frames)]
     }
 
-    /// Some of them; not none.
+    /// A non-empty range of frames, as a run that shares this one's memory.
     pub fn part(&self, frames: Range<usize>) -> Run {
         debug_assert!(!frames.is_empty());
         if frames.len() == self.len() {
@@ -62,7 +62,7 @@ impl Run {
         Run::new(self.bytes.slice(self.range(frames)), self.stride)
     }
 
-    /// Each by itself.
+    /// Iterates over the frames.
     pub fn frames(&self) -> impl Iterator<Item = &[u8]> {
         (0..self.len()).map(|at| self.frame(at))
     }
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_come_out_as_they_lie() {
+    fn a_run_is_split_at_its_stride() {
         let run = Run::new(Bytes::from_static(b"aaabbbc"), 3);
         assert_eq!(run.frames().collect::<Vec<_>>(), [&b"aaa"[..], b"bbb", b"c"]);
         assert_eq!(run.part(1..3).frames().collect::<Vec<_>>(), [&b"bbb"[..], b"c"]);

@@ -1,11 +1,10 @@
 //! Sequence numbers of messages on a ring.
 //!
-//! They wrap: at millions of frames a second 32 bits last for minutes. Comparison is by
-//! distance, so any two numbers less than half the range apart compare rightly; the window of
-//! a ring is 16384. (The original shifts both numbers before an unsigned comparison; within
-//! the window the answers are the same.)
+//! They wrap: at millions of frames a second, 32 bits last only minutes. Numbers are compared by their distance, which
+//! is correct if they are less than half the range apart, and a ring's window is only 16384. (corosync shifts both
+//! numbers before an unsigned comparison, which gives the same results within the window.)
 
-/// Number of a frame within a ring; the first frame of a ring is 1.
+/// The sequence number of a frame within a ring. The first frame has the number 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Seq(pub u32);
 
@@ -28,7 +27,7 @@ impl Seq {
         Seq(self.0.wrapping_sub(1))
     }
 
-    /// How many numbers lie between `earlier` and this one; meaningless if it is not earlier.
+    /// The distance from `earlier` to this number; meaningless if `earlier` comes after it.
     pub const fn distance_from(self, earlier: Seq) -> u32 {
         self.0.wrapping_sub(earlier.0)
     }

@@ -1,9 +1,10 @@
 //! Client requests as `Node::submit` takes them, and its answer.
 //!
-//! Payloads stay in the caller's memory, which is usually shared with the client. If the node builds frames, it copies
-//! each payload from a [`Source`] straight into them. Otherwise it never reads them: it delivers them as
-//! [`Payload::Caller`] or [`Output::BurstDeliver`](crate::output::Output::BurstDeliver), and the caller copies them to
-//! the recipients before the next submission.
+//! Payloads stay in the memory of the *caller* (the daemon), which is usually shared with the client. If the node
+//! builds frames, it copies each payload from a [`Source`] straight into them. A ring of one builds no frames and never
+//! reads the payloads: it delivers them as [`Payload::Caller`] or
+//! [`Output::BurstDeliver`](crate::output::Output::BurstDeliver), and the caller copies them to the recipients before
+//! the next submission.
 
 use evensong_proto::{Guarantee, Payload, Request};
 
@@ -19,16 +20,17 @@ pub enum Submission<'a, S> {
 /// Consecutive multicasts of one client to the groups that it has joined.
 #[derive(Clone, Copy, Debug)]
 pub struct Burst<'a> {
-    /// They are evs messages rather than cpg messages.
+    /// Whether these are evs messages rather than cpg messages.
     pub evs: bool,
     /// Their delivery guarantee.
     pub guarantee: Guarantee,
-    /// The length of each.
+    /// The length of each message.
     pub lens: &'a [u32],
 }
 
 impl<'a> Burst<'a> {
-    /// Messages of the lengths `lens` that otherwise equal `first`; `None` if such requests form no bursts.
+    /// A burst of messages with the lengths `lens` that otherwise equal `first`; `None` if such requests cannot form
+    /// one.
     #[inline]
     pub fn like(first: &Request, lens: &'a [u32]) -> Option<Burst<'a>> {
         match *first {
@@ -52,16 +54,19 @@ impl<'a> Burst<'a> {
 
 /// The caller's side of a submission.
 pub trait Source {
-    /// Whether a call or a disconnect of the client waits behind the submission. Asked only if it meets an obstacle.
+    /// Whether a synchronous call or a disconnect of the client is queued behind the submission. The node asks only if
+    /// the submission cannot be executed at once.
     fn in_call(&mut self) -> bool;
 
-    /// The first request has been admitted and is about to be executed. False withdraws the submission.
+    /// Called when the first request has been admitted and is about to be executed. Returning false withdraws the
+    /// submission.
     fn commit(&mut self, recipients: Recipients) -> bool;
 
-    /// A reader of the next payload, which has `len` bytes. Each call of the reader fills a buffer with the next part.
+    /// Returns a function that reads the next payload, which has `len` bytes. Each call fills a buffer with the next
+    /// part.
     fn next_payload(&mut self, len: u32) -> impl FnMut(&mut [u8]);
 
-    /// False skips admission. For tests, and for the simulator's stand-ins for daemons without flow control.
+    /// False bypasses flow control. This is for tests, and for the simulator's model of daemons without flow control.
     fn obeys_flow_control(&self) -> bool {
         true
     }
@@ -74,33 +79,33 @@ pub struct Recipients {
     pub sender: bool,
     /// The number of others.
     pub others: usize,
-    /// The node builds no frames, so they can receive the payloads from the caller's memory.
+    /// The node builds no frames, so the recipients can get the payloads straight from the caller's memory.
     pub in_place: bool,
-    /// The process that they see as the sender, if that is a member of a cpg group.
+    /// The sender's process id, if the sender is a member of a cpg group.
     pub pid: Option<u32>,
 }
 
 /// What a request waits for. The caller submits it again after each input, and every few milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
-    /// Its turn in the queue in front of the token. That comes with an input, such as the end of the pass.
+    /// The client's turn for the send queue. That can only come with an input, such as `Input::EndOfPass`.
     Turn,
     /// The end of service synchronization.
     Sync,
-    /// A fast reader that is catching up.
+    /// A fast receiving client that is catching up with its events.
     Paced,
-    /// A reader beyond its limit, which may be the sender itself.
+    /// A receiving client whose backlog exceeds its limit. That may be the sender itself.
     Blocked,
 }
 
 /// Flow control's decision on one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// It is executed now.
+    /// The request is executed now.
     Accept,
-    /// It stays with the client.
+    /// The request stays in the client's queue.
     Wait(Wait),
-    /// The caller answers it with `CS_ERR_TRY_AGAIN`. Never the decision on a request without a reply.
+    /// The caller replies with `CS_ERR_TRY_AGAIN`. This applies only to requests that have a reply.
     Refuse(Wait),
 }
 
@@ -113,7 +118,7 @@ pub struct Admission {
     pub decision: Decision,
 }
 
-/// A [`Source`] whose payloads lie one behind the other in a slice.
+/// A [`Source`] whose payloads are consecutive in one slice.
 #[derive(Clone, Copy, Debug)]
 pub struct SliceSource<'a> {
     /// The payloads that have not been read.

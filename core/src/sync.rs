@@ -1,11 +1,11 @@
-//! The synchronization after a change of membership: all members work it off service by
-//! service, in the same order, and none goes on before all are done with a service.
+//! Service synchronization after a membership change, as in corosync's sync engine. All members synchronize their
+//! services one at a time and in the same order, with a barrier after each.
 //!
-//! Every member says which services of its own take part (service build). The union of the
-//! lists, ascending, is gone through: for each service a member sends what the service has to
-//! say, then a barrier; when the barriers of all members are there, the service takes effect.
-//! Services that only others have are passed with a barrier alone. Messages of another ring
-//! are of a round that is over, and ignored. Follows the original's sync engine.
+//! First, every member sends the list of its services that take part (the *service build* message). The members then go
+//! through the union of those lists in ascending order. For each service, a member sends that service's state and then
+//! a barrier. When the barriers of all members have arrived, the service is activated. For a service that only other
+//! members have, a node sends just the barrier. Messages with another ring id belong to an earlier synchronization, and
+//! are ignored.
 
 use std::collections::BTreeSet;
 
@@ -13,67 +13,67 @@ use evensong_proto::ids::{NodeId, RingId};
 
 use crate::wire::sync::{SyncMessage, SERVICES_MAX};
 
-/// What the node has to do next, in this order.
+/// An action that the node must take. Steps are executed in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Send this.
+    /// Send this message.
     Send(SyncMessage),
-    /// Send what this service has to say.
+    /// Send this service's state.
     Process(u32),
-    /// This service takes effect.
+    /// Activate this service.
     Activate(u32),
-    /// The change is worked off.
+    /// Synchronization is complete.
     Done,
 }
 
-/// One round, from a regular configuration to the last barrier.
+/// One synchronization, from a regular configuration to the last barrier.
 #[derive(Debug)]
 struct Round {
     ring: RingId,
     members: Vec<NodeId>,
-    /// Services to go through: first those of this node, then of all.
+    /// The services to synchronize: at first this node's, then those of all members.
     services: BTreeSet<u32>,
-    /// The service whose turn it is; `None` while builds are collected.
+    /// The service that is synchronizing; `None` while the service lists are collected.
     current: Option<u32>,
-    /// Members whose build, or whose barrier for the current service, has come.
+    /// The members whose service list, or whose barrier for the current service, has arrived.
     heard: BTreeSet<NodeId>,
 }
 
-/// The engine.
+/// The sync engine.
 #[derive(Debug, Default)]
 pub struct Sync {
     round: Option<Round>,
 }
 
 impl Sync {
-    /// Whether a round is under way.
+    /// Whether a synchronization is in progress.
     pub fn is_running(&self) -> bool {
         self.round.is_some()
     }
 
-    /// Whether it is the turn of the last service.
+    /// Whether the last service is synchronizing.
     pub fn is_at_last_service(&self) -> bool {
         self.round
             .as_ref()
             .is_some_and(|round| round.current.is_some() && round.current.as_ref() == round.services.last())
     }
 
-    /// Members that the round waits for.
+    /// The members whose service list or barrier is outstanding.
     pub fn missing(&self) -> Vec<NodeId> {
         let Some(round) = &self.round else { return Vec::new() };
         round.members.iter().copied().filter(|node| !round.heard.contains(node)).collect()
     }
 
-    /// The ring is about to change: the round, if there is one, ends without effect.
+    /// Abandons the synchronization in progress, if any, because the ring is changing.
     pub fn abort(&mut self) {
         self.round = None;
     }
 
-    /// A regular configuration; `services` are this node's that take part.
+    /// Starts to synchronize a regular configuration. `services` are this node's services that take part.
     pub fn start(&mut self, ring: RingId, members: &[NodeId], services: &[u32]) -> Vec<Step> {
         let services: BTreeSet<u32> = services.iter().copied().collect();
         if members.len() == 1 {
-            // Nobody to wait for, so nothing to send.
+            // A ring of one has no member to wait for, so it sends nothing.
             self.round = None;
             let both = services.into_iter().flat_map(|service| [Step::Process(service), Step::Activate(service)]);
             return both.chain([Step::Done]).collect();
@@ -84,7 +84,7 @@ impl Sync {
         vec![Step::Send(build)]
     }
 
-    /// A message of a member, its own ones included.
+    /// Handles a member's message, including those of this node.
     pub fn take(&mut self, from: NodeId, message: &SyncMessage) -> Vec<Step> {
         let Some(round) = &mut self.round else { return Vec::new() };
         let (SyncMessage::Build { ring, .. } | SyncMessage::Barrier { ring }) = message;
@@ -153,7 +153,7 @@ mod tests {
         assert_eq!(sync.take(NodeId(2), &build(&[1, 2])), [Step::Process(0), Step::Send(BARRIER)]);
         for (done, next) in [(0, 1), (1, 2)] {
             assert_eq!(sync.take(NodeId(2), &BARRIER), []);
-            assert_eq!(sync.take(NodeId(2), &BARRIER), [], "the same twice");
+            assert_eq!(sync.take(NodeId(2), &BARRIER), [], "a duplicate barrier");
             let steps = [Step::Activate(done), Step::Process(next), Step::Send(BARRIER)];
             assert_eq!(sync.take(NodeId(1), &BARRIER), steps);
         }

@@ -1,7 +1,7 @@
-//! Core time: nanoseconds on a clock of the caller.
+//! Time in the core: nanoseconds on a clock that the daemon or the simulator supplies.
 //!
-//! The core reads no clock. Whoever drives it hands in `now` with every input, so that a
-//! recorded run replays bit for bit and the simulator owns time.
+//! The core reads no clock. It gets `now` with every input, so that a recorded run replays exactly and the simulator
+//! controls time.
 
 use std::ops::{Add, Div, Mul, Sub};
 
@@ -14,10 +14,10 @@ pub struct Instant(pub u64);
 pub struct Span(pub u64);
 
 impl Span {
-    /// No time.
+    /// A span of zero length.
     pub const ZERO: Span = Span(0);
 
-    /// Its whole milliseconds.
+    /// The span in whole milliseconds.
     pub const fn as_millis(self) -> u64 {
         self.0 / 1_000_000
     }
@@ -29,7 +29,7 @@ impl Span {
 }
 
 impl Instant {
-    /// The instant `span` later; saturates at the end of time.
+    /// The instant `span` later; saturates.
     #[must_use]
     pub const fn after(self, span: Span) -> Instant {
         Instant(self.0.saturating_add(span.0))
@@ -42,7 +42,7 @@ impl Instant {
     }
 }
 
-/// Like all operators on times, it saturates.
+/// Saturates, like all operators on times.
 impl Add<Span> for Instant {
     type Output = Instant;
 

@@ -1,10 +1,14 @@
-//! Which sets of nodes can be quorate, as far as leases need to know. The quorum provider supplies the numbers.
+//! Which sets of nodes can be quorate. The quorum provider supplies the votes and thresholds.
+//!
+//! Fast membership (`ring::membership`) uses this to decide when a node that loses contact must give up quorum, and
+//! when a new ring must wait for promises that its members made to absent nodes.
 
 use std::collections::BTreeMap;
 
 use evensong_proto::ids::NodeId;
 
-/// The quorum rule. Where it is in doubt, a set could be quorate and is not sure to be. By default every set could be.
+/// The quorum rule. It errs on the safe side: in doubt, a set of nodes could be quorate, but is not certain to be. With
+/// the default rule, every set could be quorate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumRule {
     /// The votes of the known nodes.
@@ -13,13 +17,13 @@ pub struct QuorumRule {
     pub is_listed: bool,
     /// The votes of all nodes, known or not, without a quorum device; 0 if that is unknown.
     pub total: u32,
-    /// The fewest votes of nodes that are quorate with the help of a device, a tie-breaker or `two_node`.
+    /// The fewest votes that are quorate with the help of a quorum device, a tie-breaker or `two_node`.
     pub with_help: u32,
-    /// The fewest that are quorate without it, and exclude a second quorate ring.
+    /// The fewest votes that are quorate without such help, and so exclude a second quorate ring.
     pub unaided: u32,
-    /// With a tie-breaker, the nodes of which one decides a tie; empty if that could be any.
+    /// With a tie-breaker, the nodes of which one decides a tie; empty if that could be any node.
     pub tie_holders: Option<Vec<NodeId>>,
-    /// `None` without a quorum provider. Otherwise the members of the ring in which this node is quorate, if it is.
+    /// `None` without a quorum provider. Otherwise the members of this node's ring if it is quorate, and empty if not.
     pub quorate_ring: Option<Vec<NodeId>>,
 }
 
@@ -62,8 +66,9 @@ impl QuorumRule {
         self.total > 0 && self.sum(nodes) >= self.unaided.into()
     }
 
-    /// Whether a side must give way: all other nodes could be quorate, and the configuration leaves it no equal claim.
-    /// It has these `votes`, and the nodes for which `has` is true.
+    /// Whether one side of a split must give up quorum: the other nodes could be quorate, and the configuration does
+    /// not give this side an equal claim, as `two_node` or a device would. The side has these `votes`, and consists of
+    /// the nodes for which `has` is true.
     pub(crate) fn is_outvoted(&self, votes: u64, has: impl Fn(NodeId) -> bool) -> bool {
         let has_holder = |holders: &Vec<NodeId>| !holders.is_empty() && holders.iter().all(|node| has(*node));
         let has_claim = votes >= self.unaided.into()
@@ -71,8 +76,9 @@ impl QuorumRule {
         !has_claim && self.could_suffice(u64::from(self.total).saturating_sub(votes), |node| !has(node))
     }
 
-    /// Whether a node outside these sorted `members` could rely on their promises. None does if the rest and they have
-    /// the same claim to quorum. Too few votes prove nothing, since a member may know of a lower threshold.
+    /// Whether a node outside these sorted `members` could rely on their promises. No node does if the outside nodes
+    /// have the same claim to quorum as the members. Members with too few votes may still be relied on, since one of
+    /// them may know of a lower threshold.
     pub(crate) fn may_be_relied_on(&self, members: &[NodeId]) -> bool {
         let is_outside = |node: NodeId| members.binary_search(&node).is_err();
         let rest = u64::from(self.total).saturating_sub(self.sum(members.iter().copied()));
@@ -80,12 +86,12 @@ impl QuorumRule {
         has_rest && (self.is_outvoted(rest, is_outside) || !self.could_be_quorate(members))
     }
 
-    /// Whether the votes of nodes outside the ring are part of the total. They are not once the threshold is lowered.
+    /// Whether `total` includes the votes of nodes outside the ring. It does not once the threshold has been lowered.
     pub(crate) fn counts_absent_nodes(&self) -> bool {
         self.sum(self.votes.keys().copied()) <= self.total.into()
     }
 
-    /// The same rule for a node that does not know who decides a tie.
+    /// This rule, for a node that does not know which node decides a tie.
     pub(crate) fn with_any_tie_holder(&self) -> QuorumRule {
         QuorumRule { tie_holders: self.tie_holders.as_ref().map(|_| Vec::new()), ..self.clone() }
     }
@@ -109,9 +115,9 @@ mod tests {
     fn halves(tie_holders: Option<&[u32]>) -> [(bool, bool); 2] {
         let tie_holders = tie_holders.map(|ids| ids.iter().copied().map(NodeId).collect());
         let rule = QuorumRule { with_help: 2, tie_holders, ..QuorumRule::majority_of(&[1, 2, 3, 4].map(NodeId)) };
-        let judge =
+        let evaluate =
             |half: [NodeId; 2]| (rule.could_be_quorate(&half), rule.is_outvoted(2, |node| half.contains(&node)));
-        [[1, 2], [3, 4]].map(|half| judge(half.map(NodeId)))
+        [[1, 2], [3, 4]].map(|half| evaluate(half.map(NodeId)))
     }
 
     #[test]

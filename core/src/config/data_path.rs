@@ -1,4 +1,4 @@
-//! What limits the size of data packets, for advice that fits the transport.
+//! The kind of transport, which determines what limits the size of data packets and what to advise an operator.
 
 /// How data reaches the other nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -6,7 +6,7 @@ pub enum DataPath {
     /// udpu.
     #[default]
     Unicast,
-    /// udp, whose token is unicast and so proves nothing about the data.
+    /// udp, which multicasts the data. Its token is unicast, so a circulating token does not prove that data arrives.
     Multicast,
     /// knet with path MTU discovery.
     Probed,
@@ -20,7 +20,7 @@ impl DataPath {
         matches!(self, DataPath::Probed | DataPath::FixedMtu)
     }
 
-    /// What to do if the token arrives but data does not.
+    /// Advice for the operator if the token arrives but data does not.
     pub fn remedy(self) -> &'static str {
         match self {
             DataPath::Unicast => "Repair the path MTU, or lower totem.netmtu on all nodes and restart them",

@@ -1,31 +1,33 @@
-//! The timeouts of fast membership that a node announces.
+//! The timeouts of fast membership, evensong's failure detection (see `docs/FAILOVER.md`).
 
 use crate::time::Span;
 pub use crate::wire::commit::FAILURE_TIMEOUT_MS;
 
-/// `token_coefficient` does not raise the default above this, which keeps a large cluster within a watchdog of 60 s.
+/// `token_coefficient` does not raise the default timeout above this, so that a large cluster recovers before a
+/// watchdog of 60 s expires.
 const COEFFICIENT_CAP_MS: u32 = 30_000;
 
-/// The stall budget with the default failure timeout. It scales with the setting.
+/// The stall budget at the default failure timeout. It scales with `evensong.failure_timeout_ms`.
 const STALL_BUDGET_MS: u64 = 20_000;
 /// The time after which corosync-qnetd drops a silent client.
 const ARBITER_TIMEOUT: Span = Span::from_millis(12_000);
 
-/// A ring uses the highest timeouts of its members.
+/// One node's timeouts. A ring uses the highest values among its members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailureConfig {
-    /// From the last contact with a member to its removal.
+    /// The failure timeout: the time from the last contact with a member to its removal.
     pub timeout: Span,
-    /// The same for a stalled daemon on a running host, and the longest stall of the ring.
+    /// The time after which a hung daemon on a running machine is removed. It also limits any single period in which
+    /// the ring cannot deliver.
     pub stall_limit: Span,
     /// `totem.token` without the coefficient.
     pub token: Span,
-    /// For how long one member may stall the ring before it is removed.
+    /// The total time for which one member may keep the ring from delivering before it is removed.
     pub stall_budget: Span,
 }
 
 impl FailureConfig {
-    /// `classic_ms`: how long the classic protocol takes to remove a silent node. `unscaled_ms`: the same without
+    /// `classic_ms` is how long corosync takes to remove a silent node, and `unscaled_ms` is that time without
     /// `token_coefficient`.
     pub(super) fn derive(setting_ms: Option<u32>, classic_ms: u32, unscaled_ms: u32, token_ms: u32) -> FailureConfig {
         let default = classic_ms.min(unscaled_ms.max(COEFFICIENT_CAP_MS));
@@ -36,8 +38,9 @@ impl FailureConfig {
         FailureConfig { timeout, stall_limit: ms(default).max(timeout), token, stall_budget }
     }
 
-    /// A ring that is formed too early gives up its quorum device before the arbiter has dropped the missing node. So
-    /// the timeout is raised as far as that needs, but not above the one that corosync would have.
+    /// Adapts the timeout to a quorum device. A ring that forms too early stops waiting for the device before
+    /// corosync-qnetd has dropped the missing node. So the timeout is raised as far as needed, but not above
+    /// corosync's.
     pub fn with_device(self, sync_timeout_ms: u32) -> FailureConfig {
         let needed = ARBITER_TIMEOUT - Span::from_millis(sync_timeout_ms.into());
         FailureConfig { timeout: self.timeout.max(needed.min(self.stall_limit)), ..self }

@@ -1,4 +1,4 @@
-//! Values of `totem` that no ring can run on: the minimums and relations of corosync 3.1.7.
+//! Validates the `totem` settings against the minimums and constraints of corosync 3.1.7.
 
 use super::{TotemConfig, TotemOptions, FAILURE_TIMEOUT_MS};
 use crate::time::Span;
@@ -8,12 +8,12 @@ const TIMEOUT_MIN: u64 = 30;
 /// Shortest hold timeout in milliseconds.
 const HOLD_MIN: u64 = 14;
 
-/// What a value has to be.
+/// The constraint that a value violates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bound {
-    /// At least so many milliseconds.
+    /// At least this many milliseconds.
     AtLeast(u64),
-    /// Not longer than the consensus timeout, which is this.
+    /// Not longer than the consensus timeout, given here in milliseconds.
     Consensus(u64),
     /// A percentage.
     Percent,
@@ -21,21 +21,21 @@ pub enum Bound {
     FailureTimeout,
 }
 
-/// A value that is wrong.
+/// An invalid setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// Its key, without the section.
+    /// The key, without its section.
     pub key: &'static str,
-    /// Whether it was set; if not, it follows from others.
+    /// Whether the key was set explicitly, as opposed to derived from other settings.
     pub is_set: bool,
-    /// What it is.
+    /// The invalid value.
     pub value: u64,
-    /// What it has to be.
+    /// The constraint that it violates.
     pub bound: Bound,
 }
 
 impl Fault {
-    /// Its key with the section.
+    /// The key with its section.
     pub fn path(&self) -> String {
         format!("{}.{}", if self.bound == Bound::FailureTimeout { "evensong" } else { "totem" }, self.key)
     }
@@ -61,7 +61,7 @@ impl std::fmt::Display for Fault {
     }
 }
 
-/// Everything that is wrong with these values on a list of `nodes` nodes.
+/// All invalid settings in `options`, for a nodelist of `nodes` nodes.
 pub fn faults(options: &TotemOptions, nodes: usize) -> Vec<Fault> {
     let derived = TotemConfig::derive(options, nodes);
     let is_set = |option: Option<u32>| option.is_some_and(|ms| ms != 0);
@@ -69,8 +69,8 @@ pub fn faults(options: &TotemOptions, nodes: usize) -> Vec<Fault> {
     let or = |option: Option<u32>, default: u32| u64::from(option.filter(|ms| *ms != 0).unwrap_or(default));
     let (token, join, consensus) = (ms(derived.token), ms(derived.join), ms(derived.consensus));
     let retransmit = ms(derived.token_retransmit);
-    // What follows from a wrong value is not a mistake of its own.
-    let judged = [
+    // The last column says whether to report a derived value. One that follows from an invalid setting is not reported.
+    let checks = [
         ("token", options.token, token, TIMEOUT_MIN, true),
         ("token_retransmit", options.token_retransmit, retransmit, TIMEOUT_MIN, token >= TIMEOUT_MIN),
         ("hold", options.hold, ms(derived.hold), HOLD_MIN, retransmit >= TIMEOUT_MIN),
@@ -81,9 +81,9 @@ pub fn faults(options: &TotemOptions, nodes: usize) -> Vec<Fault> {
         ("consensus", options.consensus, consensus, TIMEOUT_MIN, false),
     ];
     let mut faults = Vec::new();
-    for (key, option, value, min, on_its_own) in judged {
+    for (key, option, value, min, report_derived) in checks {
         let is_set = is_set(option);
-        if value < min && (is_set || on_its_own) {
+        if value < min && (is_set || report_derived) {
             faults.push(Fault { key, is_set, value, bound: Bound::AtLeast(min) });
         }
     }
@@ -109,13 +109,13 @@ pub fn faults(options: &TotemOptions, nodes: usize) -> Vec<Fault> {
 mod tests {
     use super::*;
 
-    fn said(options: TotemOptions) -> Vec<String> {
+    fn messages(options: TotemOptions) -> Vec<String> {
         faults(&options, 2).iter().map(|fault| format!("{}: {fault}", fault.key)).collect()
     }
 
     #[test]
     fn the_failure_timeout_has_a_range() {
-        let set = |ms| said(TotemOptions { failure_timeout: Some(ms), ..TotemOptions::default() });
+        let set = |ms| messages(TotemOptions { failure_timeout: Some(ms), ..TotemOptions::default() });
         assert!(set(500).is_empty() && set(3_600_000).is_empty());
         for ms in [0, 499, 3_600_001] {
             assert_eq!(set(ms), [format!("failure_timeout_ms: is {ms} ms, must be between 500 and 3600000 ms")]);
@@ -123,15 +123,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_once() {
-        assert_eq!(said(TotemOptions::default()), [""; 0]);
+    fn each_invalid_setting_is_reported_once() {
+        assert_eq!(messages(TotemOptions::default()), [""; 0]);
         let token = TotemOptions { token: Some(10), ..TotemOptions::default() };
-        assert_eq!(said(token), ["token: is 10 ms, must be at least 30 ms"]);
+        assert_eq!(messages(token), ["token: is 10 ms, must be at least 30 ms"]);
         let join = TotemOptions { token: Some(1000), join: Some(5000), ..TotemOptions::default() };
-        assert_eq!(said(join), ["join: is 5000 ms, must not exceed the consensus timeout of 1200 ms"]);
+        assert_eq!(messages(join), ["join: is 5000 ms, must not exceed the consensus timeout of 1200 ms"]);
         let losses = TotemOptions { token_retransmits_before_loss_const: Some(1000), ..TotemOptions::default() };
-        assert_eq!(said(losses), ["token_retransmit: is derived from other settings as 2 ms, must be at least 30 ms"]);
+        assert_eq!(messages(losses), ["token_retransmit: is derived from other settings as 2 ms, must be at least 30 ms"]);
         let percent = TotemOptions { token_warning: Some(101), ..TotemOptions::default() };
-        assert_eq!(said(percent), ["token_warning: must be a percentage between 0 (off) and 100, not 101"]);
+        assert_eq!(messages(percent), ["token_warning: must be a percentage between 0 (off) and 100, not 101"]);
     }
 }

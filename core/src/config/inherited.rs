@@ -1,14 +1,17 @@
-//! What a daemon owes to the nodes that rely on the promises of its predecessor.
+//! The promises that a restarted daemon inherits from the previous daemon on its machine.
+//!
+//! With fast membership, a node promises the other members not to be quorate without them for a certain time. They rely
+//! on that even if its daemon restarts, so the next daemon must keep those promises.
 
 use evensong_proto::ids::NodeId;
 
 use crate::time::Span;
 
-/// The promises of an ended daemon. By default there are none.
+/// The promises of a daemon that has exited. By default there are none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Inherited {
-    /// For how long the last of them is still valid.
+    /// The time until the last of them expires.
     pub left: Span,
-    /// The nodes that got them; `None` if that could be any.
+    /// The nodes to which they were made; `None` if that could be any node.
     pub holders: Option<Vec<NodeId>>,
 }

@@ -1,4 +1,4 @@
-//! The value of `totem.key`, which stays out of the map because the map's values are copied freely.
+//! The value of `totem.key`. It is kept out of cmap, because cmap's values are copied freely.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use evensong_proto::Value;
 pub struct InlineKey(Arc<dyn AsRef<[u8]> + Send + Sync>);
 
 impl InlineKey {
-    /// Takes that memory.
+    /// Takes ownership of the protected memory that holds the key.
     pub fn new(text: impl AsRef<[u8]> + Send + Sync + 'static) -> InlineKey {
         InlineKey(Arc::new(text))
     }

@@ -1,21 +1,21 @@
-//! The section `quorum` and the votes in the list of nodes, as they stand in a file. What counts
-//! is derived by the votequorum service (`service/votequorum/settings.rs`).
+//! The `quorum` section and the votes in the nodelist, as written in the configuration file. The votequorum service
+//! derives the effective values (`service/votequorum/settings.rs`).
 
 use evensong_proto::coded_struct;
 use evensong_proto::ids::NodeId;
 
 coded_struct! {
-    /// A node of the list.
+    /// A node of the nodelist.
     pub struct NodeVotes {
         /// The node.
         pub node: NodeId,
-        /// `quorum_votes`; 1 where nothing is set.
+        /// `quorum_votes`; 1 if it is not set.
         pub votes: u32,
     }
 }
 
 coded_struct! {
-    /// The section `quorum.device`, where it names a model.
+    /// The section `quorum.device`, if it names a model.
     pub struct DeviceOptions {
         /// `votes`.
         pub votes: Option<u32>,
@@ -29,17 +29,17 @@ coded_struct! {
 coded_struct! {
     /// The section `quorum`; 0 and `None` both mean that a number is not set.
     pub struct QuorumOptions {
-        /// `provider` is `corosync_votequorum`; else there is none, and every partition may act.
+        /// Whether `provider` is `corosync_votequorum`. Otherwise there is no provider, and every partition is quorate.
         pub votequorum: bool,
-        /// The nodes of the list; empty without a list.
+        /// The nodes of the nodelist; empty without one.
         pub nodes: Vec<NodeVotes>,
-        /// `votes`: of this node, where there is no list.
+        /// `votes`: the votes of this node if there is no nodelist.
         pub votes: Option<u32>,
         /// `expected_votes`.
         pub expected_votes: Option<u32>,
         /// `two_node`.
         pub two_node: bool,
-        /// `wait_for_all`; where it is not set it follows `two_node`.
+        /// `wait_for_all`; if it is not set, it follows `two_node`.
         pub wait_for_all: Option<bool>,
         /// `last_man_standing`.
         pub last_man_standing: bool,
@@ -53,7 +53,7 @@ coded_struct! {
         pub allow_downscale: bool,
         /// `expected_votes_tracking`.
         pub expected_votes_tracking: bool,
-        /// Most votes that were ever expected, kept from the last run; 0: none known.
+        /// The highest expected votes so far, as stored by the previous daemon; 0 if unknown.
         pub tracked_votes: u32,
         /// `device`.
         pub device: Option<DeviceOptions>,

@@ -11,12 +11,12 @@ pub struct ReaderLimits {
     pub soft: u64,
     /// `reader_backlog_max`: above it the client is disconnected or, for its own messages, blocked.
     pub hard: u64,
-    /// Allowance for messages that libraries and the ring had accepted when their senders were blocked.
+    /// Tolerance for the messages that were already accepted by libraries and the ring when their senders were blocked.
     pub slack: u64,
     /// `reader_timeout_ms`: how long a client may block senders without reading.
     pub timeout: Span,
-    /// `replica_timeout_ms`: the same for a replica of the Rust crate, whose group can go on without it. At least a
-    /// second, so that one that sends from a callback is exempted from its own hold first.
+    /// `replica_timeout_ms`: the timeout for a replica of the Rust client crate, whose group can continue without it.
+    /// It is at least a second, so that a replica that is blocked while it sends from a callback is unblocked first.
     pub replica_timeout: Span,
 }
 

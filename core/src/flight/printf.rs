@@ -1,7 +1,8 @@
 //! Expands a blackbox message: a printf format, a NUL, and the arguments.
 //!
 //! libqb packs the arguments without padding, in host byte order: numbers in the size of their C type, `%c` and `%%` as
-//! one byte, strings with their NUL. From a conversion that is unknown or lacks its argument, the format is shown as it is.
+//! one byte, strings with their NUL. If a conversion is unknown or lacks its argument, the rest of the format is shown
+//! literally.
 
 use std::ffi::c_long;
 

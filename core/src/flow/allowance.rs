@@ -1,19 +1,21 @@
-//! Tells the senders that cause a backlog from the light ones, which pass a blocking hold: a token bucket per sender.
+//! A token bucket for each sender, which separates the heavy senders that cause a backlog from the light ones.
 //!
-//! Every message is charged, whether or not a hold exists, so a flooding sender has nothing left when one arrives.
+//! When a client falls behind with its events, it places a *hold* on its groups (see the parent module). A sender may
+//! still send during a hold as long as its *allowance* covers the message. Every message is charged, whether or not a
+//! hold exists, so a flooding sender has nothing left when one arrives.
 
 use crate::config::ReaderLimits;
 use crate::time::{Instant, Span};
 
 /// The allowance grows by 100 kB/s.
 const NS_PER_BYTE: u64 = 10_000;
-/// The allowance of a new client, and the least capacity.
+/// The allowance of a new client, and the minimum capacity.
 const INITIAL: u64 = 256 * 1024;
-/// The most that a client that connects during a hold takes from the node's shared allowance.
+/// The most bytes that a client which connects during a hold may take from the node's shared allowance.
 const CREDIT: u64 = 16 * 1024;
-/// This many full allowances fit between the soft and the hard limit.
+/// This many full allowances fit between the soft and the hard limit of a backlog.
 const SENDERS: u64 = 64;
-/// A sender that is stopped again within this time has been waiting in between.
+/// A sender that is stopped again within this time is assumed to have been waiting in between.
 const RETRY_GAP_MAX: Span = Span::from_millis(500);
 
 /// The bytes that one sender may send in spite of blocking holds.
@@ -21,7 +23,7 @@ const RETRY_GAP_MAX: Span = Span::from_millis(500);
 pub struct Allowance {
     bytes: u64,
     capacity: u64,
-    /// What is left of its [`CREDIT`].
+    /// The rest of this sender's [`CREDIT`].
     credit: u64,
     /// When `bytes` was computed, and whether the sender was stopped then.
     updated: Option<Instant>,
@@ -35,12 +37,13 @@ impl Allowance {
         Allowance { bytes: INITIAL, capacity, credit: 0, updated: None, stopped: false }
     }
 
-    /// The allowance of a client that has connected during a hold. It starts empty, or reconnecting would renew it.
+    /// The allowance of a client that connects during a hold. It starts empty, so that reconnecting does not renew it.
     pub fn during_hold(limits: &ReaderLimits) -> Allowance {
         Allowance { bytes: 0, credit: CREDIT, ..Allowance::new(limits) }
     }
 
-    /// Whether it covers a message of `bytes`, with its credit on `shared`. If not, the sender counts as waiting.
+    /// Whether the allowance covers a message of `bytes`, topped up from `shared` as far as the credit permits. If not,
+    /// the sender counts as waiting.
     pub fn covers(&mut self, bytes: u64, shared: &mut Allowance, now: Instant) -> bool {
         self.refill(now);
         shared.refill(now);
@@ -61,7 +64,8 @@ impl Allowance {
         (self.bytes, self.stopped) = (self.bytes.saturating_sub(bytes), false);
     }
 
-    /// Waiting earns nothing, or a blocked sender would keep filling the backlog at the rate of a light one.
+    /// Adds the growth since the last update. Time spent blocked adds nothing, or a blocked sender would keep filling
+    /// the backlog at the rate of a light one.
     #[inline]
     fn refill(&mut self, now: Instant) {
         let elapsed = self.updated.replace(now).map_or(Span(0), |before| now.since(before));

@@ -1,4 +1,5 @@
-//! What this node still has to tell the other nodes about backpressure.
+//! Queues this node's backpressure messages for the other nodes: the *holds* by which its slow clients block groups,
+//! and the groups for which its own senders are waiting.
 //!
 //! One message is in flight at a time and later changes are merged, so nothing piles up while the token is away.
 
@@ -8,16 +9,16 @@ use super::holds::{GroupKey, Hold, HOLDS_MAX};
 use super::wire::FlowMessage;
 use crate::features::RingFeatures;
 
-/// The backpressure messages that this node owes the other members.
+/// The backpressure messages that this node has yet to send.
 #[derive(Debug, Default)]
 pub struct Announcer {
     features: RingFeatures,
-    /// This node's holds have changed since they were last sent; it has ever had any.
+    /// `changed`: this node's holds have changed since they were last sent. `ever_changed`: it has had any hold.
     changed: bool,
     ever_changed: bool,
     waiting: BTreeSet<GroupKey>,
     in_flight: bool,
-    /// Holds and demands alternate, so that neither crowds out the other.
+    /// The two kinds of message alternate, so that neither starves the other.
     sent_holds_last: bool,
 }
 
@@ -28,7 +29,7 @@ impl Announcer {
             Announcer { features, changed: self.ever_changed, ever_changed: self.ever_changed, ..Announcer::default() };
     }
 
-    /// Whether some member ignores holds.
+    /// Whether some member ignores holds, as corosync does.
     pub fn any_incapable(&self) -> bool {
         self.features.peer_ignores_backpressure
     }
@@ -56,7 +57,7 @@ impl Announcer {
         self.features.peer_obeys_backpressure && !self.in_flight && (self.changed || !self.waiting.is_empty())
     }
 
-    /// The next message; `holds` gives those of this node.
+    /// The next message to send. `holds` returns this node's current holds.
     pub fn poll_message(&mut self, holds: impl FnOnce() -> Vec<Hold>) -> Option<FlowMessage> {
         if !self.is_due() {
             return None;

@@ -33,7 +33,7 @@ impl Environment<'_> {
         }
     }
 
-    /// The first hold on the destination of a message.
+    /// The strongest hold on any group to which a message is addressed: a slow client's request that senders wait.
     pub fn blocker(&self, client: ClientId, request: &Request, holds: &Holds) -> Option<Blocker> {
         let evs = |groups: &[EvsGroup]| holds.find(groups.iter().map(GroupKey::evs).chain([GroupKey::ALL_EVS]));
         match request {

@@ -1,4 +1,7 @@
-//! The holds that readers on all nodes have placed on their groups.
+//! The table of holds from all nodes.
+//!
+//! A *hold* asks the senders of a cpg or evs group to wait, because a receiving client (the *reader*) has too many
+//! unread events. It either blocks heavy senders or only paces flooding ones (see `reader`).
 
 use std::collections::BTreeMap;
 
@@ -8,7 +11,7 @@ use super::reader::Pressure;
 
 /// Most holds of one node.
 pub const HOLDS_MAX: usize = 4096;
-/// A reader in more evs groups than this holds all evs groups.
+/// A reader in more evs groups than this places one hold on all evs groups instead.
 pub const EVS_GROUPS_MAX: usize = 64;
 
 /// Identifies a group: the 64-bit FNV-1a hash of its service's letter and its name. A collision merely extends
@@ -45,11 +48,11 @@ pub struct Hold {
     pub pressure: Pressure,
     /// The reader's process, for the log.
     pub pid: u32,
-    /// Changes each time that the reader starts to block. Senders may never see the short release in between.
+    /// Changes each time the reader starts to block again, because senders may never see the short release in between.
     pub episode: u32,
 }
 
-/// A hold as a sender meets it. The strongest sorts first, and among equals the oldest.
+/// A hold together with its origin, as seen by a sender. The strongest sorts first, and among equals the oldest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Blocker {
     /// What senders must do.
@@ -69,9 +72,9 @@ pub struct Blocker {
 pub struct Holds {
     /// Each hold with its serial number.
     by_node: BTreeMap<NodeId, BTreeMap<Hold, u64>>,
-    /// The first blocker of each group.
+    /// The strongest blocker of each group.
     by_group: BTreeMap<GroupKey, Blocker>,
-    /// Bytes that have passed the first blocker of a group, by group and serial number.
+    /// Bytes sent in spite of a group's strongest blocker, by group and serial number.
     overdrawn: BTreeMap<(GroupKey, u64), u64>,
     serial: u64,
     /// The oldest hold that blocks senders.
@@ -85,13 +88,13 @@ impl Holds {
         self.by_group.is_empty()
     }
 
-    /// The first blocker of any of these groups.
+    /// The strongest blocker of any of these groups.
     pub fn find(&self, groups: impl IntoIterator<Item = GroupKey>) -> Option<Blocker> {
         groups.into_iter().filter_map(|group| self.by_group.get(&group)).min().copied()
     }
 
-    /// The bytes that all local senders together have sent in spite of a blocker. A limit for each sender would not
-    /// bound a series of short-lived ones.
+    /// The bytes that all local senders together have sent in spite of a blocker. They are counted together because a
+    /// limit per sender would not bound a series of short-lived senders.
     pub fn overdrawn(&mut self, blocker: &Blocker) -> &mut u64 {
         self.overdrawn.entry((blocker.group, blocker.serial)).or_default()
     }
@@ -179,7 +182,7 @@ mod tests {
         assert!(holds.is_empty());
     }
 
-    /// Keys are on the wire. The value is FNV-1a's published one for "c".
+    /// Keys are sent on the wire, so the hash must not change. The value is the published FNV-1a hash of "c".
     #[test]
     fn the_hash_is_fixed() {
         assert_eq!(GroupKey::cpg(&GroupName::new(b"").expect("short")), GroupKey(0xaf63_de4c_8601_eff2));

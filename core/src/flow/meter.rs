@@ -1,10 +1,11 @@
-//! Tells whether a stream of bytes currently exceeds a rate: a leaky bucket, kept as the time at which it runs empty.
+//! Detects whether a stream of bytes currently exceeds a rate. It is a leaky bucket, stored as the time at which it
+//! runs empty.
 
 use crate::time::{Instant, Span};
 
-/// A stream must be this far ahead of the rate to count, so that single reads and messages do not.
+/// A stream must be this far ahead of the rate to exceed it, so that a single read or message does not.
 const LEAD: Span = Span::from_millis(5);
-/// A stream still counts for this long after it stops, which covers a process that waits for a CPU.
+/// A stream still counts as fast for this long after it stops, which covers a process that is waiting for a CPU.
 const MEMORY: Span = Span::from_millis(20);
 
 /// A rate to compare with.
@@ -12,7 +13,7 @@ const MEMORY: Span = Span::from_millis(20);
 pub struct Rate {
     /// Nanoseconds per byte.
     pub ns_per_byte: u64,
-    /// Stretches all times when many clients compete for the CPUs; at least 1.
+    /// A factor of at least 1 that lowers the rate and extends `MEMORY` when many clients compete for the CPUs.
     pub contention: u64,
 }
 

@@ -1,9 +1,17 @@
-//! Flow control of local clients: which request goes next, and what happens when a client does not read.
+//! Flow control of local clients: which request goes next, and what happens when a client does not read its events.
 //!
-//! The node's caller owns the queues. It reports the level of each reader that is behind, and submits requests, which
-//! the node executes if they are admitted here. `reader` turns levels into holds on groups, `announcer` and `wire` carry
-//! those to the other nodes, `sender` applies them to clients that have used up their `allowance`, and `scheduler`
-//! shares the ring among the senders that remain. See `docs/FLOW-CONTROL.md`.
+//! The daemon (the node's *caller*) owns the clients' queues. It reports the backlog of each client that is behind, and
+//! submits requests, which the node executes if they are admitted here. One sweep of the daemon over all active clients
+//! is a *pass*.
+//!
+//! - `reader` turns the backlog of a receiving client (a *reader*) into *holds*, which ask the senders of its groups to
+//!   wait. A hold either *blocks* heavy senders, or briefly *paces* flooding ones while a fast reader catches up.
+//! - `announcer` and `wire` carry the holds to the other nodes.
+//! - `sender` applies holds to the clients that have used up their `allowance`. Light senders thus keep sending.
+//! - `scheduler` shares the ring fairly among the senders that remain.
+//!
+//! corosync ignores holds. Its senders can be slowed only by delaying (*throttling*) the token. A *call* is a request
+//! whose client waits for a reply, such as `cpg_join`. See `docs/FLOW-CONTROL.md` for the limits.
 
 mod allowance;
 mod announcer;
@@ -45,9 +53,9 @@ use crate::time::{Instant, Span};
 
 /// Most bytes of one client in a round of the scheduler.
 const QUANTUM_MAX: u64 = 128 * 1024;
-/// Most that competition for the CPUs stretches the times of pacing.
+/// The largest factor by which competition for the CPUs scales the rates and times of pacing.
 const CONTENTION_MAX: u64 = 16;
-/// A sender that ignores holds counts as active for this long, which spans the rotations of a held token.
+/// A sender that ignores holds counts as active for this long, which covers the slow rotations of a throttled token.
 const UNCONTROLLED_FOR: Span = Span::from_millis(5000);
 /// Least time between two log lines about blocked senders.
 const LOG_EVERY: Span = Span::from_millis(1000);
@@ -55,9 +63,9 @@ const LOG_EVERY: Span = Span::from_millis(1000);
 /// What the caller must do about a reader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReaderState {
-    /// Tell it that it must read before it sends.
+    /// Tell the client that it must read its events before it sends more.
     pub must_read: bool,
-    /// Report its level again soon: senders or the token wait for a moment.
+    /// Report the client's backlog again soon, because senders or the token are briefly waiting for it.
     pub urgent: bool,
 }
 
@@ -68,9 +76,9 @@ struct Client {
     sender: Sender,
     weight: Weight,
     episode: u32,
-    /// [`Flow::uncontrolled`] at its last report.
+    /// The value of [`Flow::uncontrolled`] when this client's backlog was last reported.
     uncontrolled: u64,
-    /// Until when senders that ignore holds count as a cause of its backlog.
+    /// Until when senders that ignore holds count as a cause of this client's backlog.
     uncontrolled_until: Instant,
 }
 
@@ -123,8 +131,8 @@ impl Flow {
         self.clients.insert(client, Client { pid, sender, ..Client::default() });
     }
 
-    /// A configuration was delivered. A node that joins may have restarted, and the holds of its former life may have
-    /// arrived as late as the transitional configuration. If it has any now, it sends them again.
+    /// Drops the holds of nodes that have left or joined. A node that joins may have restarted, and the holds of its
+    /// previous daemon may have arrived as late as the transitional configuration. It sends its current holds again.
     pub fn on_config(&mut self, change: &TotemConfchg) {
         self.holds.retain(|node| node == self.me || (change.members.contains(&node) && !change.joined.contains(&node)));
     }
@@ -134,7 +142,7 @@ impl Flow {
         self.announcer.on_ring(features);
     }
 
-    /// The ring delivers a message. `obeys_holds` tells whether its node has the capability.
+    /// Counts a delivered message if its node ignores holds. `obeys_holds` returns whether that node supports them.
     #[inline]
     pub fn on_message(&mut self, obeys_holds: impl FnOnce() -> bool) {
         if self.announcer.any_incapable() && !obeys_holds() {
@@ -142,7 +150,7 @@ impl Flow {
         }
     }
 
-    /// When a message must be sent.
+    /// When a backpressure message must be sent.
     pub fn deadline(&self, now: Instant) -> Option<Instant> {
         self.announcer.is_due().then_some(now)
     }
@@ -165,11 +173,11 @@ impl Flow {
         Some(Fault::Blocked { group: name.map(|name| printable(name.strip_suffix(b"\0").unwrap_or(name))), node, pid })
     }
 
-    /// Lets a blocked client, whose message costs `bytes`, pass the holds if its process cannot read before; see
-    /// [`Reader::claim_exemption`].
+    /// Whether a blocked client may send a message that costs `bytes` in spite of the holds, because its process cannot
+    /// read until that message is accepted. See [`Reader::claim_exemption`].
     fn exempt(&mut self, id: ClientId, bytes: u64, now: Instant) -> bool {
         let Some(pid) = self.clients.get(id).map(|client| client.pid) else { return false };
-        // About what its request queue holds.
+        // Roughly the capacity of the client's request queue.
         let grant = (self.limits.slack / 8).max(1);
         let mut exempt = false;
         for &holder in self.local.keys() {
@@ -198,7 +206,8 @@ impl Flow {
         }
     }
 
-    /// Decides on a client's oldest request. `in_call`: a call or a disconnect of the client waits behind it.
+    /// Decides on a client's oldest request. `in_call` returns whether a call or a disconnect of the client is queued
+    /// behind it.
     #[inline]
     pub fn admit(
         &mut self,
@@ -250,7 +259,7 @@ impl Flow {
         Decision::Accept
     }
 
-    /// A blocking hold stops a message.
+    /// Handles a message that a blocking hold has stopped.
     #[cold]
     fn held(
         &mut self,
@@ -280,13 +289,14 @@ impl Flow {
         self.wants_pass = self.scheduler.end_pass(ring.has_room(), quantum);
     }
 
-    /// Whether the end of the latest pass lets clients send that were waiting for their turn.
+    /// Whether the latest pass has ended with a new turn for waiting clients, so that another pass is needed.
     #[inline]
     pub fn wants_pass(&self) -> bool {
         self.wants_pass
     }
 
-    /// Takes the level of a reader: when it falls behind, as its backlog changes, and when it has caught up.
+    /// Handles a report of a reader's backlog, which comes when it falls behind, as the backlog changes, and when it
+    /// has caught up.
     pub fn on_level(&mut self, id: ClientId, level: ReaderLevel, node: &mut Environment<'_>) {
         let Some(client) = self.clients.get_mut(id) else { return };
         let (before, foreign) = (client.reader.pressure(), client.reader.foreign());
@@ -294,13 +304,13 @@ impl Flow {
         client.reader.update(level, &self.limits, self.contention, node.now);
         let (pressure, grew) = (client.reader.pressure(), client.reader.foreign() > foreign);
         let blocks = pressure == Some(Pressure::Block);
-        // A new episode gives each waiting sender a grant.
+        // A new episode number lets each waiting sender send `sender::GRANT` bytes.
         let outrun = client.reader.is_outrun(&self.limits) && self.announcer.any_incapable();
         client.episode = client.episode.wrapping_add((outrun || (blocks && pressure != before)).into());
         if std::mem::replace(&mut client.uncontrolled, self.uncontrolled) != self.uncontrolled && grew {
             client.uncontrolled_until = node.now.after(UNCONTROLLED_FOR);
         }
-        // Growth from light senders on evensong nodes alone is no reason to delay all groups.
+        // Throttling the token delays all groups, so it is not done for growth from light evensong senders alone.
         let uncontrolled = self.announcer.any_incapable() && node.now < client.uncontrolled_until;
         if !client.reader.is_near_hard_limit(&self.limits) {
             if self.token_for.take_if(|other| *other == id).is_some() {
@@ -320,7 +330,7 @@ impl Flow {
             self.update_holds(id, node);
         }
         if must_read && !had_to_read {
-            // The library refuses further messages itself, so none may ever be seen waiting.
+            // Log it here: the client library refuses further messages itself, so the daemon may never see one wait.
             self.on_blocked(id, None, node);
         }
         if holds_token {
@@ -329,7 +339,7 @@ impl Flow {
         debug_assert!(pressure.is_some() || !self.local.contains_key(&id), "a reader that has caught up has holds");
     }
 
-    /// What follows from a reader's latest level. `throttled`: the ring is delaying the token.
+    /// What the daemon must do after a reader's latest backlog report. `throttled`: the ring is delaying the token.
     pub fn reader_state(&self, id: ClientId, throttled: bool) -> ReaderState {
         self.clients.get(id).map_or_else(ReaderState::default, |Client { reader, .. }| ReaderState {
             must_read: reader.must_read(&self.limits),
@@ -337,7 +347,7 @@ impl Flow {
         })
     }
 
-    /// Sends what the other nodes have yet to learn.
+    /// Sends the next pending backpressure message, if any.
     #[inline]
     pub fn announce(&mut self, node: &mut Environment<'_>) {
         let Flow { announcer, holds, me, .. } = self;
@@ -346,7 +356,7 @@ impl Flow {
         }
     }
 
-    /// Takes a message that the ring has delivered.
+    /// Handles a backpressure message that the ring has delivered.
     pub fn deliver(&mut self, origin: NodeId, message: &FlowMessage, node: &mut Environment<'_>) {
         match message {
             _ if origin == self.me => self.announcer.delivered(),
@@ -355,8 +365,9 @@ impl Flow {
         }
     }
 
-    /// A call is refused once it is overdue, as corosync refuses it at once. Messages in front of a call have been
-    /// accepted by the library and cannot be refused, so a bounded amount of them passes.
+    /// Decides on a request that must `wait`. A call is refused once it has waited too long; corosync refuses it at
+    /// once. Messages queued ahead of a call cannot be refused, because the library has already accepted them. So a
+    /// bounded amount of them is let through, in order to reach the call.
     #[cold]
     fn obstructed(
         &mut self,
@@ -405,14 +416,14 @@ impl Flow {
         }
     }
 
-    /// Senders wait for these groups, which runs the timeout of every local reader that blocks one of them.
+    /// Senders are waiting for these groups. That advances the timeout of every local reader that blocks one of them.
     fn on_waiting(&mut self, groups: &[GroupKey], node: &mut Environment<'_>) {
         let blocks = |holds: &Vec<Hold>| {
             holds.iter().any(|hold| hold.pressure == Pressure::Block && groups.contains(&hold.group))
         };
         let readers: Vec<ClientId> = self.local.iter().filter(|(_, holds)| blocks(holds)).map(|(id, _)| *id).collect();
         for id in readers {
-            // It may have left the group.
+            // The reader may have left the group.
             self.update_holds(id, node);
             if self.local.get(&id).is_some_and(blocks) {
                 self.demand(id, node);
@@ -420,6 +431,7 @@ impl Flow {
         }
     }
 
+    /// Records that a sender is waiting for this reader, and disconnects the reader if it has not read for too long.
     fn demand(&mut self, id: ClientId, node: &mut Environment<'_>) {
         let stalled = self.clients.get_mut(id).map(|client| client.reader.demand(node.now));
         let (timeout, source) = match node.cpg.is_expendable(id) {
@@ -450,7 +462,7 @@ impl Flow {
     fn update_holds(&mut self, id: ClientId, node: &mut Environment<'_>) {
         let Some(&Client { pid, episode, ref reader, .. }) = self.clients.get(id) else { return };
         let holds = reader.pressure().map(|pressure| {
-            // Pacing is anonymous, so that the holds of a group's readers merge into one.
+            // Pacing holds carry no pid, so that those of a group's readers merge into one.
             let (pid, episode) = if pressure == Pressure::Block { (pid, episode) } else { (0, 0) };
             node.groups_of(id).into_iter().map(|group| Hold { group, pressure, pid, episode }).collect()
         });
@@ -471,7 +483,7 @@ impl Flow {
     }
 }
 
-/// The cost of the whole message that a request of this `cost` starts.
+/// The cost of the whole message, if the request with this `cost` is its first fragment.
 fn whole_cost(request: &Request, cost: u64) -> u64 {
     match request {
         Request::CpgPartialMcast { total, .. } => cost.max(u64::from(*total)),
@@ -479,7 +491,7 @@ fn whole_cost(request: &Request, cost: u64) -> u64 {
     }
 }
 
-/// A fragmented message is blocked at its start or not at all.
+/// Whether a request starts a message. A fragmented message is blocked at its first fragment or not at all.
 #[inline]
 fn starts_message(request: &Request) -> bool {
     match request {

@@ -1,11 +1,13 @@
-//! The three stages of one client's unread events.
+//! Backpressure from one receiving client (a *reader*), in three stages of its backlog of unread events.
 //!
-//! 1. Below the soft limit they are buffered. Only a fast reader that is catching up paces flooding senders.
-//! 2. Above it the heavy senders of the client's groups are blocked. Near the hard limit the token is held for
-//!    senders that cannot be told.
+//! 1. Below the soft limit, events are buffered. Only if the reader is fast and catching up are flooding senders
+//!    *paced*, that is, made to wait briefly.
+//! 2. Above it, the reader places a *hold* on its groups, which blocks their heavy senders. Near the hard limit, the
+//!    token is also delayed if the senders ignore holds, as those on corosync do.
 //! 3. The client is disconnected at the hard limit, or when it blocks senders without reading for the timeout.
 //!
-//! A client's own messages count for none of this. They only stop it from sending at the hard limit.
+//! A client's own messages do not count towards these stages. They only stop the client itself from sending at the hard
+//! limit.
 
 use super::meter::{Meter, Rate};
 use crate::config::ReaderLimits;
@@ -14,18 +16,18 @@ use crate::time::{Instant, Span};
 
 /// A reader is fast from 50 MB/s.
 const FAST_NS_PER_BYTE: u64 = 20;
-/// Most that a backlog must fall below its limit before senders resume.
+/// The largest distance below its limit to which a backlog must fall before senders resume.
 const HYSTERESIS_MAX: u64 = 1 << 20;
-/// A client that blocks senders for this long without reading, while it has requests of its own, is assumed unable
-/// to read until they are served.
+/// A client that blocks senders for this long without reading, while it has requests of its own, is assumed to be
+/// unable to read until those are accepted.
 const UNABLE_AFTER: Span = Span::from_millis(250);
-/// Waiting senders report more often than this. Of a longer gap, such as a pause of the host, no more is counted.
+/// Waiting senders report more often than this. A longer gap, as from a pause of the machine, counts only this much.
 const DEMAND_GAP_MAX: Span = Span::from_millis(500);
 
-/// What a reader asks of the senders of its groups.
+/// What a reader's hold asks of the senders of its groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Pressure {
-    /// Senders that have used up their allowance wait.
+    /// Heavy senders, which have used up their `Allowance`, wait.
     Block,
     /// Flooding senders wait for a moment.
     Pace,
@@ -40,18 +42,18 @@ pub struct Reader {
     progressed: Instant,
     speed: Meter,
     pressure: Option<Pressure>,
-    /// Bytes for which its process was exempted from holds since it last read.
+    /// Bytes that the client's process was allowed to send in spite of holds since the client last read.
     exempted: u64,
-    /// How long senders have waited since it last read, and when they last said so.
+    /// How long senders have waited since the client last read, and when they last reported that.
     stalled: Span,
     demanded: Option<Instant>,
-    /// While it blocks: the bytes read when the current interval of [`Reader::is_outrun`] began and, unless that is the
-    /// first, the backlog at the time.
+    /// While the client blocks senders: its total of bytes read at the start of the current interval of
+    /// [`Reader::is_outrun`] and, except in the first interval, its backlog at that time.
     interval: Option<(u64, Option<u64>)>,
 }
 
 impl Reader {
-    /// Takes a new measurement.
+    /// Records a new measurement of the backlog.
     pub fn update(&mut self, level: ReaderLevel, limits: &ReaderLimits, contention: u64, now: Instant) {
         // A reader that has kept up until now is presumed fast.
         let read = if self.level.behind { level.read.saturating_sub(self.level.read) } else { u64::MAX };
@@ -74,9 +76,11 @@ impl Reader {
         };
     }
 
-    /// A hold stops a message of the client's process. True if `bytes` must pass: a process that sends from a callback
-    /// cannot read before, so it would wait for its own hold, or two processes for each other's, until the timeout.
-    /// The hard limit bounds the sum, because the sender may be another thread, which no backlog of its own would stop.
+    /// A hold has stopped a message of this client's process. Returns true if `bytes` must be let through anyway.
+    ///
+    /// A process that sends from a callback cannot read until the send succeeds. It would wait for its own hold, or two
+    /// processes for each other's, until the timeout. The exempted bytes count towards the hard limit, because the
+    /// sender may be another thread, which no backlog of its own would stop.
     pub fn claim_exemption(&mut self, bytes: u64, limits: &ReaderLimits, now: Instant) -> bool {
         let unable = now.since(self.progressed) >= UNABLE_AFTER.min(Span(limits.timeout.0 / 16));
         let exempt = unable && self.pressure == Some(Pressure::Block) && self.foreign() + self.exempted < limits.hard;
@@ -84,8 +88,9 @@ impl Reader {
         exempt
     }
 
-    /// Whether senders that ignore its hold keep the backlog from draining, which would block the others forever. True
-    /// at most once per `slack` bytes read. The first half of these is not judged: accepted messages still arrive.
+    /// Whether senders that ignore the hold keep the backlog from draining, which would block all other senders
+    /// forever. True at most once per `slack` bytes read. The first half of those bytes is not evaluated, because
+    /// messages that were accepted before the hold are still arriving.
     pub fn is_outrun(&mut self, limits: &ReaderLimits) -> bool {
         if self.pressure != Some(Pressure::Block) {
             self.interval = None;
@@ -101,40 +106,41 @@ impl Reader {
         outrun
     }
 
-    /// What it asks of senders.
+    /// What this reader asks of senders, if anything.
     pub fn pressure(&self) -> Option<Pressure> {
         self.pressure
     }
 
-    /// Unread bytes of other senders beyond its event queue.
+    /// Unread bytes from other senders, beyond those in the client's event queue.
     pub fn foreign(&self) -> u64 {
         self.level.backlog.saturating_sub(self.level.own)
     }
 
-    /// Whether it must read before it sends more.
+    /// Whether the client must read its events before it sends more.
     #[inline]
     pub fn must_read(&self, limits: &ReaderLimits) -> bool {
         self.level.own > 0 && self.level.backlog + self.level.in_flight >= limits.hard.min(self.budget() / 8 * 7)
     }
 
-    /// Whether senders that cannot be told must be slowed down.
+    /// Whether the backlog is so large that senders which ignore holds must be slowed by delaying the token.
     pub fn is_near_hard_limit(&self, limits: &ReaderLimits) -> bool {
         self.foreign() > limits.hard.min(self.budget()) / 4 * 3
     }
 
-    /// Whether it has passed the hard limit by more than was in flight when senders were blocked.
+    /// Whether the backlog exceeds the hard limit by more than can have been in flight when senders were blocked.
     pub fn overflows(&self, limits: &ReaderLimits) -> bool {
         self.foreign().saturating_sub(self.level.fragmented) > limits.hard.saturating_add(limits.slack)
     }
 
-    /// A sender waits for this reader. Returns for how long senders have waited since it last read.
+    /// Records that a sender is waiting for this reader. Returns how long senders have waited since it last read.
     pub fn demand(&mut self, now: Instant) -> Span {
         let gap = self.demanded.replace(now).map_or(Span(0), |before| now.since(before));
         self.stalled.0 += gap.min(DEMAND_GAP_MAX).0;
         self.stalled
     }
 
-    /// The backlog that memory allows. Limits are fractions of it, so they fall as other backlogs grow.
+    /// The largest backlog that free memory allows. The limits are capped at fractions of it, so they fall as other
+    /// clients' backlogs grow.
     fn budget(&self) -> u64 {
         self.level.backlog.saturating_add(self.level.free)
     }

@@ -1,14 +1,14 @@
-//! Fair scheduling of local clients for the queue in front of the token: deficit round robin, by bytes.
+//! Fair scheduling of local clients for the ring's send queue: deficit round robin, by bytes.
 //!
 //! In each round a client may queue one quantum. A longer message leaves a debt that later rounds pay off. The next
-//! round starts only when every client with credit has had space in the queue, so the order in which the caller polls
-//! clients does not matter. The first few bytes of a round are accepted even into a full queue: a light sender waits
-//! for the queue alone, never for another client's turn.
+//! round starts only when every client with credit has had space in the queue, so the order in which the daemon polls
+//! clients does not matter. (One sweep of the daemon over all clients is a *pass*.) A client's first few bytes in a
+//! round are accepted even into a full queue, so a light sender never waits for another client's turn.
 
 /// Bytes per client and round that a full queue still accepts.
 pub const LIGHT: u64 = 2048;
 
-/// One client's position in the schedule: the bytes charged to it, on the scheduler's scale.
+/// One client's position in the schedule: a byte counter that is compared with the bounds of the current round.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Account(u64);
 
@@ -49,7 +49,8 @@ impl Scheduler {
         true
     }
 
-    /// Ends a pass over all clients. True: a new round of `quantum` bytes has started, so another pass is due.
+    /// Ends a pass over all clients, and starts a round of `quantum` bytes if the current one is used up. Returns
+    /// whether another pass is needed.
     pub fn end_pass(&mut self, space: bool, quantum: u64) -> bool {
         let (next, unserved) = (self.next.take(), std::mem::take(&mut self.unserved));
         if let Some(next) = next.filter(|_| space && !unserved) {

@@ -1,4 +1,7 @@
-//! One client as a sender: which holds apply to it, and how long its calls may wait.
+//! The flow-control state of one sending client: whether a hold stops it, and how long its requests have waited.
+//!
+//! A *hold* is a slow receiver's request that the senders of a group wait (see the parent module). An *obstacle* is any
+//! reason for which a request cannot be executed: a hold, service synchronization, or a missing token.
 
 use super::allowance::Allowance;
 use super::holds::Blocker;
@@ -9,7 +12,7 @@ use crate::config::ReaderLimits;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
-/// Longest wait of a call for synchronization or a reader. Most membership changes are over sooner.
+/// The longest time that a synchronous call waits at an obstacle. Most membership changes are over sooner.
 const CALL_WAIT: Span = Span::from_millis(100);
 /// The token counts as missing after this long, which is more than a rotation takes on a saturated slow link.
 const TOKEN_WAIT: Span = Span::from_millis(500);
@@ -17,7 +20,7 @@ const TOKEN_WAIT: Span = Span::from_millis(500);
 const FLOOD_NS_PER_BYTE: u64 = 100;
 /// Bytes that each waiting sender may send when a reader releases its hold, even if it blocks again at once.
 const GRANT: u64 = 64 * 1024;
-/// How often a blocked sender tells the readers of its group that it waits.
+/// How often a blocked sender reports to the readers of its group that it is waiting.
 const DEMAND_EVERY: Span = Span::from_millis(100);
 /// Least time between two log lines about one sender.
 const LOG_EVERY: Span = Span::from_millis(30_000);
@@ -25,17 +28,17 @@ const LOG_EVERY: Span = Span::from_millis(30_000);
 /// The flow-control state of one sender.
 #[derive(Debug, Default)]
 pub struct Sender {
-    /// Its position in the schedule.
+    /// The client's position in the schedule.
     pub account: Account,
     speed: Meter,
     allowance: Allowance,
-    /// Since when its requests have met an obstacle.
+    /// Since when the client's requests have been waiting at an obstacle.
     waiting_since: Option<Instant>,
-    /// The latest token visit after which it found the queue full, and when it first did.
+    /// The latest token visit after which the client found the send queue full, and when it first did.
     queue_full: Option<(Seq, Instant)>,
-    /// The serial number of the hold that it waits for.
+    /// The serial number of the hold that blocks the client.
     blocked_by: Option<u64>,
-    /// What is left of its [`GRANT`].
+    /// Bytes that the client may still send in spite of blocking holds; see [`GRANT`].
     grant: u64,
     /// Bytes accepted in spite of the current obstacle.
     overdraft: u64,
@@ -50,7 +53,7 @@ impl Sender {
         Sender { allowance, ..Sender::default() }
     }
 
-    /// Whether a hold stops its next message, which costs `bytes`.
+    /// Whether a hold stops the client's next message, which costs `bytes`.
     pub fn is_stopped_by(&mut self, blocker: &Blocker, bytes: u64, shared: &mut Allowance, now: Instant) -> bool {
         if blocker.pressure == Pressure::Pace {
             return self.speed.exceeds(now);
@@ -63,17 +66,17 @@ impl Sender {
         stopped
     }
 
-    /// Lets `bytes` of its messages pass all blocking holds.
+    /// Lets `bytes` of the client's messages pass all blocking holds.
     pub fn grant(&mut self, bytes: u64) {
         self.grant = bytes;
     }
 
-    /// Its request meets an obstacle. True once that has lasted for [`CALL_WAIT`].
+    /// Records that a request is waiting at an obstacle. Returns true once that has lasted for [`CALL_WAIT`].
     pub fn is_overdue(&mut self, now: Instant) -> bool {
         now.since(*self.waiting_since.get_or_insert(now)) >= CALL_WAIT
     }
 
-    /// Its request finds the queue full after the token visit `visit`. True once the next visit is overdue.
+    /// Records that the send queue is full after the token visit `visit`. Returns true once the next visit is overdue.
     pub fn misses_token(&mut self, visit: Seq, now: Instant) -> bool {
         self.queue_full.take_if(|(before, _)| *before != visit);
         now.since(self.queue_full.get_or_insert((visit, now)).1) >= TOKEN_WAIT
@@ -96,12 +99,12 @@ impl Sender {
         self.overdraft = self.overdraft.saturating_sub(bytes);
     }
 
-    /// Whether it is time to tell the readers that it waits.
+    /// Whether it is time to report again to the readers that this client is waiting.
     pub fn may_demand(&mut self, now: Instant) -> bool {
         is_due(&mut self.demanded, DEMAND_EVERY, now)
     }
 
-    /// Whether a log line about it is due.
+    /// Whether another log line about this client is allowed.
     pub fn may_log(&mut self, now: Instant) -> bool {
         is_due(&mut self.logged, LOG_EVERY, now)
     }

@@ -1,4 +1,5 @@
-//! Tells light local senders from heavy ones, so that the ring can shorten its rotations while both are active.
+//! Classifies local senders as light or heavy by the bytes that they queue between two visits of the token. While both
+//! kinds are active, the ring shortens its rotations to keep the latency of the light ones low.
 
 use super::scheduler::LIGHT;
 use crate::seq::Seq;
@@ -7,7 +8,7 @@ use crate::time::{Instant, Span};
 /// A client stays heavy for this long after it queued more than [`LIGHT`] bytes for one token visit.
 const HEAVY_FOR: Span = Span::from_millis(100);
 
-/// What one client queued since the last token visit.
+/// The bytes that one client has queued since the last token visit.
 #[derive(Debug, Default)]
 pub struct Weight {
     visit: Seq,

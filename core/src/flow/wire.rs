@@ -1,4 +1,6 @@
-//! Backpressure messages: service 20, function 4. Nodes without the capability ignore them.
+//! The wire format of backpressure messages: service 20, function 4. Nodes without the capability ignore them.
+//!
+//! A *hold* asks the senders of a group to wait for a client that is behind with its events (see `holds`).
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -30,9 +32,9 @@ const WAITING: u32 = 2;
 /// A backpressure message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FlowMessage {
-    /// All holds of the readers on the sending node.
+    /// All holds of the clients on the sending node.
     Holds(Vec<Hold>),
-    /// Senders on the sending node wait for these groups.
+    /// Clients on the sending node are blocked by holds on these groups.
     Waiting(Vec<GroupKey>),
 }
 

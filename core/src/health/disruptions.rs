@@ -6,12 +6,12 @@ use super::{recovery_time, Fault};
 use crate::config::TotemConfig;
 use crate::time::{Instant, Span};
 
-/// Length of a series from which the membership is unstable.
+/// This many disruptions in a series make the membership unstable.
 const UNSTABLE: u32 = 3;
-/// A series ends after this many recovery times without a disruption.
+/// A series ends after a quiet period of this many times `token` + `consensus`.
 const QUIET: u64 = 10;
 
-/// The latest series of rings that lost a member, or that re-formed with the same members.
+/// The latest series of disruptions: new rings that lost a member, or that re-formed with the same members.
 #[derive(Debug, Default)]
 pub struct Disruptions {
     count: u32,
@@ -21,7 +21,7 @@ pub struct Disruptions {
 }
 
 impl Disruptions {
-    /// Records one such ring.
+    /// Records one disruption.
     pub fn record(&mut self, lost: &[NodeId], config: &TotemConfig, now: Instant) {
         if now >= self.until {
             *self = Disruptions { first: now, ..Disruptions::default() };

@@ -15,11 +15,11 @@ pub enum Fault {
     TokenLate,
     /// The token is overdue, and these members do not answer status requests.
     Unresponsive(Vec<NodeId>),
-    /// These nodes were removed, and must stay in contact before they return.
+    /// These nodes were removed, and must keep unbroken contact for a while before they are readmitted.
     Probation {
         /// The nodes.
         nodes: Vec<NodeId>,
-        /// The longest time still needed.
+        /// The longest time that any of them still needs.
         remaining: Span,
     },
     /// The token circulates, but this member keeps missing a frame.
@@ -41,19 +41,19 @@ pub enum Fault {
         /// The members that were lost last, if any were.
         last_lost: Vec<NodeId>,
     },
-    /// These nodes run, but lack two-way connectivity with this one.
+    /// These nodes are running, but lack two-way connectivity with this one.
     PartialConnectivity(Vec<NodeId>),
-    /// These nodes run, but lack two-way connectivity with some member.
+    /// These nodes are running, but lack two-way connectivity with some member.
     NotAdmitted(Vec<NodeId>),
-    /// A ring with these nodes stalled, so merging is postponed.
+    /// A ring with these nodes carried the token but not the data, so merging is postponed.
     MergeBackoff(Vec<NodeId>),
-    /// A reader blocks the senders of a group.
+    /// A client with too many unread events blocks the senders of a group.
     Blocked {
         /// The printable name, if it is a process group.
         group: Option<String>,
-        /// The reader's node.
+        /// That client's node.
         node: NodeId,
-        /// The reader's process.
+        /// That client's process.
         pid: u32,
     },
 }
@@ -70,7 +70,7 @@ pub struct Diagnosis {
 }
 
 impl Fault {
-    /// The nodes that it names as the cause.
+    /// The nodes that this fault names as its cause.
     pub fn nodes(&self) -> &[NodeId] {
         match self {
             Fault::TokenLate | Fault::QuorumDevice | Fault::NotInstalled(_) => &[],
@@ -86,7 +86,7 @@ impl Fault {
         }
     }
 
-    /// Puts it into words.
+    /// Describes the fault for an operator.
     pub fn diagnosis(self, path: DataPath) -> Diagnosis {
         let (what, advice) = match &self {
             Fault::TokenLate => (

@@ -1,7 +1,7 @@
 //! Observes whether the ring delivers messages, and logs when it does not. It never affects the protocol.
 //!
-//! Health has no timer. A node with peers handles a packet or a tick several times per token timeout in every state,
-//! and is checked then and before a client reads the result.
+//! Health checks have no timer of their own. In every state, a node with peers handles a packet or a tick several times
+//! per token timeout. The check runs then, and before a client reads the result.
 
 mod disruptions;
 mod fault;
@@ -21,9 +21,9 @@ const REMINDER: Span = Span::from_millis(30_000);
 pub enum Delivery {
     /// The token circulates and all members receive.
     Running,
-    /// It does not, but no longer than a membership change may take.
+    /// Delivery has stopped, but not for longer than a membership change may take.
     Interrupted,
-    /// The protocol should have recovered by now.
+    /// Delivery has stopped, and the protocol should have recovered by now.
     Stalled,
 }
 
@@ -44,14 +44,14 @@ pub struct Report {
     pub group: Option<Diagnosis>,
 }
 
-/// What a ring holds against one node.
+/// One node's record in this ring: the stalls (periods without delivery) that it has caused, or its probation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
     /// The node.
     pub node: NodeId,
-    /// The recent stalls that are charged to a member.
+    /// The number of recent stalls that are charged to the node.
     pub stalls: u32,
-    /// Their total time.
+    /// Their total duration.
     pub stalled: Span,
     /// How much longer a removed node must stay in contact before it is admitted.
     pub probation: Span,
@@ -65,9 +65,9 @@ pub fn recovery_time(config: &TotemConfig) -> Span {
 /// What to log about a condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// It has outlasted its grace period, or a reminder is due.
+    /// The condition has outlasted its grace period, or a reminder is due.
     Raised,
-    /// It was logged and has ended.
+    /// The condition was logged and has ended.
     Cleared,
 }
 

@@ -1,20 +1,21 @@
-//! Limits what one call delivers, because one input can release a whole window for a thousand readers.
+//! Limits the deliveries of one call into the node. A single input, such as a retransmission, can otherwise release a
+//! whole window of messages for a thousand clients.
 
 use crate::time::{Instant, Span};
 
-/// Outputs of one call. The daemon needs between 3 and 30 ms for them.
+/// Most outputs of one call. The daemon needs between 3 and 30 ms to carry them out.
 const OUTPUTS: usize = 32_768;
 /// Applying this many bytes of a control service's messages costs about as much as one output.
 const BYTES_PER_OUTPUT: usize = 32;
 
-/// The work that is left until delivery pauses. Only a tick ends a pause, so the caller's other work gets its turn.
+/// The work that is left until delivery pauses. Only a tick ends a pause, so the daemon can do other work in between.
 #[derive(Debug)]
 pub struct DeliveryBudget {
     limit: usize,
     left: usize,
     /// The length of a pause: zero, except in the simulator.
     interval: Span,
-    /// Set from a pause until everything is delivered.
+    /// When delivery resumes. It is set from the first pause until everything is delivered.
     resume_at: Option<Instant>,
 }
 
@@ -49,7 +50,7 @@ impl DeliveryBudget {
         self.resume_at.get_or_insert(now.after(self.interval));
     }
 
-    /// Everything is delivered. Returns whether that took a pause.
+    /// Resets the budget after everything was delivered. Returns whether delivery had been paused.
     #[inline]
     pub fn finish(&mut self) -> bool {
         self.left = self.limit;

@@ -23,9 +23,10 @@ pub struct Control {
     pub registry: Registry,
     pub maps: Maps,
     pub links: Vec<Link>,
-    /// Service messages sent during synchronization and not yet delivered, except those resent in each one.
+    /// Service messages that were sent during synchronization and are not yet delivered, except those that their
+    /// service sends again in every synchronization.
     undelivered: Vec<Outgoing>,
-    /// The token visit after which bulk traffic was last queued.
+    /// The token visit after which bulk traffic (see `send_bulk`) was last queued.
     bulk_visit: Seq,
     /// Whether more bulk traffic must be queued at the next tick.
     bulk_due: bool,
@@ -67,7 +68,7 @@ impl Control {
             self.reconfigure(*config, shared);
         }
         if self.registry.iter_mut().any(ControlService::take_new_ring_request) {
-            shared.ring.form_anew(shared.now, &mut shared.outputs);
+            shared.ring.form_new_ring(shared.now, &mut shared.outputs);
         }
         for message in sends {
             self.send(message, shared);
@@ -75,7 +76,8 @@ impl Control {
         result
     }
 
-    /// Takes the links. A large ring reports hundreds of state changes as it starts, which concern only those links.
+    /// Stores the new list of links. A large ring reports hundreds of state changes as it starts, so if only the states
+    /// of peers' links have changed, only their keys are updated.
     pub fn set_links(&mut self, links: Vec<Link>, shared: &mut Shared) {
         let (me, before) = (shared.config.node, std::mem::replace(&mut self.links, links));
         let layout = |link: &Link| (link.node, link.number, link.address, link.enabled, link.connected.is_some());
@@ -94,8 +96,9 @@ impl Control {
         self.call(shared, |registry, context| registry.iter_mut().for_each(|service| work(service, context)));
     }
 
-    /// During service synchronization, a service's message is part of it, up to this node's last barrier. Receivers
-    /// reassemble what follows that barrier as client messages, so it must not overtake one that is partly sent.
+    /// Sends a service's message. During service synchronization it uses the synchronization queue, up to this node's
+    /// last barrier. Receivers reassemble anything after that barrier as a client message, so it must then go into the
+    /// client queue, where it cannot overtake a partly sent message.
     fn send(&mut self, message: Outgoing, shared: &mut Shared) {
         if !shared.ring.is_changing() || shared.is_past_last_barrier {
             Control::queue(message, shared);
@@ -123,17 +126,17 @@ impl Control {
         }
     }
 
-    /// A node that continues alone drops the queue of an aborted synchronization, so messages that were sent for
-    /// clients must be sent again.
+    /// Queues the `undelivered` messages again. A node that continues alone drops the queue of an aborted
+    /// synchronization, but the messages that were sent on behalf of clients must still be delivered.
     pub fn resend_undelivered(&mut self, shared: &mut Shared) {
         self.undelivered.drain(..).for_each(|message| Control::queue(message, shared));
     }
 
-    /// Queues the services' bulk traffic as the ring takes it; true if there was any. A part of the queue in front of
-    /// the token stays free for cpg and evs, which in turn cannot keep out one message per visit.
+    /// Queues bulk traffic, which services produce only when the ring has space for it. Returns whether there was any.
+    /// A part of the send queue stays free for cpg and evs, but one bulk message per token visit may use that part too.
     pub fn send_bulk(&mut self, shared: &mut Shared) -> bool {
         let Shared { ring, outputs, now, .. } = shared;
-        // Frames and token leave first, so that this node encodes while the others receive.
+        // Let pending frames and the token leave first, so that this node encodes while the other nodes receive.
         self.bulk_due = ring.awaits_token() && outputs.iter().any(|output| matches!(output, Output::Send { .. }));
         if self.bulk_due {
             return false;
@@ -164,7 +167,7 @@ impl Control {
         self.registry.deadline().into_iter().chain(self.bulk_due.then_some(now)).min()
     }
 
-    /// Executes a client's request, and replies unless the service will.
+    /// Executes a client's request, and replies unless the service will do so later.
     pub fn execute(&mut self, client: ClientId, request: ControlRequest, shared: &mut Shared) {
         match self.call(shared, |registry, context| registry.request(client, request, context)) {
             Outcome::Later => {}

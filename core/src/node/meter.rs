@@ -5,23 +5,23 @@ use crate::time::{Instant, Span};
 use crate::wire::bundle;
 use crate::wire::status::is_status;
 
-/// Types of frames, by their numbers.
+/// The number of frame types.
 const TYPES: usize = 6;
 const TOKEN: usize = 0;
-/// Visits over which means are taken, roughly.
+/// Roughly the number of token visits that the moving averages cover.
 const VISITS: u64 = 64;
 
-/// What is counted here.
+/// The frame counts and token times of one node.
 #[derive(Debug, Default)]
 pub struct Meter {
     sent: [u64; TYPES],
     received: [u64; TYPES],
-    /// When a token came last, and whether it is still here.
-    came: Option<(Instant, bool)>,
-    /// Means: time between two tokens, time that one stays, payloads that wait when it comes
-    /// (times [`VISITS`]).
-    between: Span,
-    stays: Span,
+    /// When the token last arrived, and whether it is still here.
+    arrived: Option<(Instant, bool)>,
+    /// Moving averages: the rotation time, the time that the token stays here, and the payloads that are queued when it
+    /// arrives (multiplied by [`VISITS`]).
+    rotation: Span,
+    hold: Span,
     waiting: u64,
 }
 
@@ -29,41 +29,41 @@ fn mean(before: u64, now: u64) -> u64 {
     before - before / VISITS + now / VISITS
 }
 
-/// The type that a frame counts as. Status frames only look like hold cancels.
+/// The type under which a frame is counted. Status frames have the type of a hold cancel, but are not counted.
 #[inline]
 fn counted_type(frame: &[u8]) -> Option<usize> {
     bundle::counted_type(frame).map(usize::from).filter(|kind| *kind < TYPES && !is_status(frame))
 }
 
 impl Meter {
-    /// A frame came; `waiting` payloads are there for a token.
+    /// Counts a received frame. `waiting` is the number of payloads in the send queue.
     pub fn received(&mut self, frame: &[u8], waiting: usize, now: Instant) {
         let Some(kind) = counted_type(frame) else { return };
         self.received[kind] += 1;
         if kind == TOKEN {
-            if let Some((before, _)) = self.came.replace((now, true)) {
-                self.between = Span(mean(self.between.0, now.since(before).0));
+            if let Some((before, _)) = self.arrived.replace((now, true)) {
+                self.rotation = Span(mean(self.rotation.0, now.since(before).0));
             }
             self.waiting = self.waiting - self.waiting / VISITS + waiting as u64;
         }
     }
 
-    /// A frame goes out.
+    /// Counts a sent frame.
     #[inline]
     pub fn sent(&mut self, frame: &[u8], now: Instant) {
         let Some(kind) = counted_type(frame) else { return };
         self.sent[kind] += 1;
         if kind == TOKEN {
-            if let Some((came, here @ true)) = &mut self.came {
+            if let Some((arrived, here @ true)) = &mut self.arrived {
                 *here = false;
-                self.stays = Span(mean(self.stays.0, now.since(*came).0));
+                self.hold = Span(mean(self.hold.0, now.since(*arrived).0));
             }
         }
     }
 
     /// Restarts the moving averages.
     pub fn restart_averages(&mut self) {
-        (self.between, self.stays, self.waiting) = (Span(0), Span(0), 0);
+        (self.rotation, self.hold, self.waiting) = (Span(0), Span(0), 0);
     }
 
     /// Combines these measurements with the ring's own.
@@ -80,9 +80,9 @@ impl Meter {
             ring,
             sent: by_type(self.sent),
             received: by_type(self.received),
-            token_rotation: self.between,
-            token_hold: self.stays,
-            since_token: self.came.map_or(Span(0), |(came, _)| now.since(came)),
+            token_rotation: self.rotation,
+            token_hold: self.hold,
+            since_token: self.arrived.map_or(Span(0), |(arrived, _)| now.since(arrived)),
             backlog: (self.waiting / VISITS) as u32,
             queue_free: queue_free as u32,
             ..Stats::default()
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_tell_how_long_they_take() {
+    fn token_times_appear_in_the_statistics() {
         let (mut meter, mut now) = (Meter::default(), Instant(0));
         for _ in 0..1000 {
             meter.received(&[0xc0, 0x70, 3, 0], 7, now);

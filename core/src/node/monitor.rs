@@ -13,12 +13,12 @@ use crate::service::cpg::Cpg;
 use crate::service::Message;
 use crate::time::{Instant, Span};
 
-/// What is kept between checks.
+/// The state that is kept between checks.
 #[derive(Debug, Default)]
 pub struct MonitorState {
     /// When the ring last proved that it delivers; at first, the time of the first check.
     progress: Option<Instant>,
-    /// No membership change has begun since then.
+    /// No membership change has begun since `progress`.
     same_ring: bool,
     interrupted: Alarm,
     unstable: Alarm,
@@ -40,7 +40,7 @@ pub struct Monitor<'a> {
 }
 
 impl Monitor<'_> {
-    /// Logs faults that last, and their end.
+    /// Logs lasting faults, and their end.
     #[inline]
     pub fn check(&mut self) {
         let (now, grace, progress) = (self.now, recovery_time(&self.config.totem), self.ring.progress(self.now));
@@ -83,7 +83,7 @@ impl Monitor<'_> {
         }
     }
 
-    /// A leased ring reports its stalls itself, with the members to charge.
+    /// Reports a period without delivery. A ring with fast membership does that itself, and names the members to blame.
     #[cold]
     fn report_stall(&mut self, duration: Span) {
         if self.ring.members().len() > 1 && self.ring.membership().terms().is_none() {

@@ -1,6 +1,7 @@
 //! The path of cpg and evs messages: from a request into the ring, and from the ring to the local recipients.
 //!
-//! A node that builds no frames numbers a client's message and delivers it at once, without reading its payload.
+//! A ring of one builds no frames. It assigns sequence numbers to a client's message and delivers it at once, without
+//! reading its payload. A *burst* is a series of multicasts that one client submits together.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -48,14 +49,14 @@ impl Multicast {
         Multicast { cpg, evs, frames: Frames::default(), head: Vec::new(), evs_recipients: Vec::new() }
     }
 
-    /// What flow control sees of the node.
+    /// The parts of the node that flow control uses.
     #[inline(always)]
     pub fn environment<'a>(&'a self, shared: &'a mut Shared) -> Environment<'a> {
         let Shared { ring, outputs, now, .. } = shared;
         Environment { cpg: &self.cpg, evs: &self.evs, ring, outputs, now: *now }
     }
 
-    /// A client of any service has disconnected; a member of a cpg group leaves it.
+    /// Handles the disconnect of a client of any service. If it is in a cpg group, it leaves that group.
     pub fn disconnect(&mut self, client: ClientId, shared: &mut Shared) {
         self.evs.disconnect(client);
         if let Some(message) = self.cpg.disconnect(client) {
@@ -132,8 +133,8 @@ impl Multicast {
         }
     }
 
-    /// Numbers a burst and delivers it as a unit, on a node that builds no frames. False if nothing was done: earlier
-    /// messages are queued, or some of these would be dropped.
+    /// Numbers a burst and delivers it as a unit, on a node that builds no frames. Returns false and does nothing if
+    /// earlier messages are queued, or if some of these would be dropped.
     #[inline]
     pub fn deliver_burst(&mut self, client: ClientId, burst: Burst<'_>, shared: &mut Shared) -> bool {
         let empty = match (self.cpg.sender(client), self.evs.groups(client)) {
@@ -146,7 +147,7 @@ impl Multicast {
             _ => return false,
         };
         let headers = empty.wire_len();
-        // Only the first can fail: numbering a message leaves the ring as idle as it was.
+        // Only the first call can fail, because a numbered message leaves nothing queued.
         if !burst.lens.iter().all(|len| shared.ring.number_next(headers + u64::from(*len))) {
             return false;
         }
@@ -158,7 +159,7 @@ impl Multicast {
         true
     }
 
-    /// Sends a message of a burst in frames, also on a node that builds none otherwise.
+    /// Sends one message of a burst in frames, even on a node that otherwise builds none.
     #[inline]
     pub fn frame_part_of(
         &mut self,
@@ -262,7 +263,8 @@ impl Multicast {
         None
     }
 
-    /// Delivers the compact messages to the same group that follow in the frame, without a lookup for each.
+    /// Fast path: delivers the following messages of the frame as long as they have the compact cpg header and the same
+    /// group, without looking the group up for each.
     #[inline(never)]
     fn deliver_following(&mut self, origin: NodeId, group: GroupIndex, shared: &mut Shared) {
         let (Multicast { cpg, frames, .. }, Shared { ring, traffic, outputs, budget, .. }) = (self, shared);
@@ -278,7 +280,7 @@ impl Multicast {
         });
     }
 
-    /// Decodes any other cpg or evs message, which is held as `held`. `None` if no local client can be concerned.
+    /// Decodes any other cpg or evs message, whose bytes are the payload `held`. `None` if it concerns no local client.
     pub fn decode(
         &mut self,
         incoming: &Incoming<'_>,

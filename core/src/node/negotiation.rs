@@ -1,4 +1,6 @@
 //! Computes a ring's features from its members' [capabilities](crate::service::capability).
+//!
+//! It also collects the members' *salts*: random bytes from which the ring's session keys are derived.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +32,8 @@ impl Negotiation {
         self.update_all_evensong();
     }
 
-    /// A node lists the capability service for `ring`. These lists precede the synchronization of every service.
+    /// Records that a node's service list for `ring` includes the capability service, so that it runs evensong. These
+    /// lists arrive before any service synchronizes.
     pub fn on_service_listed(&mut self, node: NodeId, ring: RingId) {
         if ring == self.ring && self.members.contains(&node) {
             self.evensong.insert(node);
@@ -45,7 +48,7 @@ impl Negotiation {
         }
     }
 
-    /// Takes a fresh salt from the transport.
+    /// Stores a fresh salt from the transport.
     pub fn offer_salt(&mut self, salt: Salt) {
         self.own_salt.get_or_insert(salt);
     }
@@ -62,8 +65,9 @@ impl Negotiation {
         }
     }
 
-    /// Ends the exchange of salts. After a lost state file the ring id may be an old one, so this node's salt must be
-    /// the one that it drew, not a replayed one.
+    /// Ends the exchange of salts, and returns them if all members have sent one. If a ring id file was lost, the ring
+    /// id may repeat an old one. So this node's own salt must be the one that it has just generated, and not a replayed
+    /// one.
     pub fn take_salts(&mut self, me: NodeId) -> Option<SessionStep> {
         let (own, salts) = (self.own_salt.take()?, std::mem::take(&mut self.salts));
         let is_complete = salts.len() == self.members.len() && salts.get(&me) == Some(&own);
@@ -128,7 +132,7 @@ mod tests {
         max_messages: 0,
     };
 
-    /// The features of node 1 beside a node with this announcement.
+    /// The features of a ring of node 1 and a node with this announcement.
     fn beside(peer: Capability) -> RingFeatures {
         let mut negotiation = Negotiation::default();
         negotiation.start(RING, &[NodeId(1), NodeId(2)]);

@@ -1,8 +1,8 @@
 //! Service synchronization after a membership change: executes the steps of [`Sync`], and negotiates the ring's
 //! features in one of them.
 //!
-//! Salts for session keys are sent in cpg's step, and taken at its barrier. The later barrier of the capability service
-//! then proves that every member has them.
+//! The members' salts (random bytes from which the ring's session keys are derived) are sent while cpg synchronizes,
+//! and collected at its barrier. The later barrier of the capability service then proves that every member has them.
 
 use std::collections::VecDeque;
 
@@ -67,7 +67,7 @@ impl ServiceSync {
         (self.current, self.deadline) = (None, None);
     }
 
-    /// A regular configuration starts it.
+    /// Starts to synchronize a regular configuration.
     pub fn start(&mut self, change: &TotemConfchg, registry: &Registry) {
         let services: Vec<u32> = SERVICES.into_iter().chain(registry.in_sync()).collect();
         self.steps = self.barriers.start(change.ring, &change.members, &services).into();
@@ -94,7 +94,7 @@ impl ServiceSync {
         self.deadline
     }
 
-    /// Takes steps until a service or another member must be waited for.
+    /// Executes steps until it must wait for a service or for another member.
     pub fn advance(&mut self, cpg: &mut Cpg, control: &mut Control, flow: &mut Flow, shared: &mut Shared) -> Progress {
         if self.barriers.is_running() {
             let device = shared.config.quorum.device.as_ref().and_then(|device| device.sync_timeout_ms).unwrap_or(0);
@@ -136,8 +136,8 @@ impl ServiceSync {
         progress
     }
 
-    /// One corrupted message can stall synchronization, and with it all clients, while the token circulates and no
-    /// node sees a failure. A new ring starts it over.
+    /// Forms a new ring if synchronization has timed out. One corrupt message can stall it, and with it all clients,
+    /// while the token circulates and no node sees a failure.
     pub fn tick(&mut self, shared: &mut Shared) {
         if self.deadline.take_if(|at| *at <= shared.now).is_none() {
             return;
@@ -146,10 +146,10 @@ impl ServiceSync {
         let nodes = if missing.is_empty() { "this node".to_owned() } else { format!("nodes {}", missing.join(" ")) };
         let text = format!("Service synchronization stalled waiting for {nodes}; forming a new ring");
         shared.log(LogLevel::Warning, "TOTEM", text);
-        shared.ring.form_anew(shared.now, &mut shared.outputs);
+        shared.ring.form_new_ring(shared.now, &mut shared.outputs);
     }
 
-    /// Takes a member's service list or barrier.
+    /// Handles a member's service list or barrier.
     pub fn on_sync_message(&mut self, origin: NodeId, message: &SyncMessage, shared: &mut Shared) {
         if let SyncMessage::Build { ring, services } = message {
             if services.contains(&capability::SERVICE) {
@@ -159,7 +159,7 @@ impl ServiceSync {
         self.steps.extend(self.barriers.take(origin, message));
     }
 
-    /// Takes a service's message if it is one that exists only during synchronization; false for any other.
+    /// Handles a service's message if it is of a kind that exists only during synchronization; false for any other.
     pub fn on_service_message(
         &self,
         origin: NodeId,
@@ -202,7 +202,7 @@ fn process(service: u32, cpg: &mut Cpg, control: &mut Control, shared: &mut Shar
     match service {
         cpg::wire::SERVICE | capability::SERVICE if shared.ring.members().len() == 1 => {}
         cpg::wire::SERVICE => {
-            // Only corosync reads downlists, and a leased ring has none.
+            // Only corosync reads downlists, and a ring with fast membership has no corosync node.
             let downlist = shared.ring.membership().terms().is_none().then(|| cpg.downlist());
             downlist.into_iter().chain(cpg.joinlists()).for_each(|message| shared.send_sync(&message));
             if let Some(own) = shared.negotiation.own_salt() {
@@ -220,7 +220,7 @@ fn process(service: u32, cpg: &mut Cpg, control: &mut Control, shared: &mut Shar
 
 /// What this node announces for the current ring.
 pub fn announcement(registry: &Registry, shared: &Shared) -> Capability {
-    // A multicast leaves its sender once anyway.
+    // IP multicast needs no relaying, since it sends only one copy.
     let relays = shared.config.totem.relay && shared.config.data_path != DataPath::Multicast;
     Capability {
         version: capability::VERSION,
@@ -235,7 +235,7 @@ pub fn announcement(registry: &Registry, shared: &Shared) -> Capability {
     }
 }
 
-/// Ends the negotiation and passes its result down.
+/// Ends the feature negotiation, and passes its result to flow control and the ring.
 fn apply_features(flow: &mut Flow, shared: &mut Shared) {
     let (me, was_compact) = (shared.config.node, shared.negotiation.features().compact_cpg);
     let features = shared.negotiation.finish(me);

@@ -14,11 +14,11 @@ use crate::ring::Ring;
 use crate::service::Message;
 use crate::time::Instant;
 
-/// What was dropped and why, since the node was created.
+/// Counts of dropped messages and frames by reason, since the node was created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Messages of clients that are in no group, that came before the ring had formed, or that exceed the size limit
-    /// together with their groups.
+    /// Client messages that were not sent: the client was in no group, the ring had not formed, or the message and its
+    /// groups exceeded the size limit.
     pub not_sent: u64,
     /// Malformed messages in valid frames.
     pub bad_messages: u64,

@@ -1,4 +1,5 @@
-//! Whole nodes: what the original was seen to do, and that frames make no difference.
+//! Tests of a whole node, and their harness. They check that it behaves as corosync and openais were observed to, and
+//! that a ring of one behaves the same with and without building frames.
 
 mod admission;
 mod cfg;
@@ -19,7 +20,7 @@ use super::*;
 use crate::links::Link;
 use crate::submit::{Recipients, SliceSource};
 
-/// A call into a node. Requests skip flow control.
+/// A call into a node. Requests bypass flow control.
 pub(crate) enum Call {
     Input(Input),
     Request { client: ClientId, request: Request },
@@ -45,7 +46,7 @@ impl Call {
     }
 }
 
-/// A node and the bytes of messages that stay with the caller.
+/// A node under test, together with the payload memory that the daemon would own.
 pub(crate) struct Bench {
     pub node: Node,
     /// The payload of the next or latest request, and the recipients that the node has named for it.
@@ -55,7 +56,7 @@ pub(crate) struct Bench {
     pub logs: Vec<String>,
 }
 
-/// An output with the bytes it names; log lines, observations and payload places are taken out.
+/// An output and the bytes of its payload. The payload's location is replaced by `HERE`, so that outputs compare equal.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Seen(pub Output, pub Vec<u8>);
 
@@ -116,7 +117,7 @@ impl Bench {
         seen
     }
 
-    /// Keeps the payload of the next request.
+    /// Stores the payload of the next request.
     pub fn message(&mut self, bytes: &[u8]) -> Payload {
         self.payload = bytes.to_vec();
         Payload::Caller { key: 0, len: bytes.len() as u32 }
@@ -196,14 +197,14 @@ fn values_are_small() {
 }
 
 #[test]
-fn before_the_ring_nothing_is_taken() {
+fn requests_are_refused_without_a_ring() {
     let mut bench = Bench::stopped(false);
     assert!(bench.node.builds_frames());
     bench.connect(1, Service::Cpg);
     assert_eq!(bench.join(1, 10, "a"), [reply(1, Status::TryAgain)]);
     assert_eq!(bench.mcast(1, b"x"), []);
-    let told = Output::CpgTotemConfchg { to: ClientId(1), change: first_config() };
-    assert!(bench.feed(Input::Start).contains(&Seen(told, vec![])));
+    let event = Output::CpgTotemConfchg { to: ClientId(1), change: first_config() };
+    assert!(bench.feed(Input::Start).contains(&Seen(event, vec![])));
     assert_eq!(bench.join(1, 10, "a").len(), 2);
     bench.feed(Input::Stop);
     assert_eq!(bench.leave(1, 10, "a"), [reply(1, Status::TryAgain)]);
@@ -226,11 +227,11 @@ fn the_wrong_service_and_unknown_clients() {
 }
 
 #[test]
-fn evs_as_in_the_original() {
+fn evs_behaves_as_in_openais() {
     for always_frame in [false, true] {
         let mut bench = Bench::new(always_frame);
-        let told = Output::EvsConfchg { to: ClientId(1), change: first_config() };
-        assert_eq!(bench.connect(1, Service::Evs), [Seen(told, vec![])]);
+        let event = Output::EvsConfchg { to: ClientId(1), change: first_config() };
+        assert_eq!(bench.connect(1, Service::Evs), [Seen(event, vec![])]);
         bench.connect(2, Service::Evs);
         let groups = |keys: &[u8]| keys.iter().copied().map(evs_group).collect::<Vec<_>>();
         assert_eq!(bench.ask(1, Request::EvsJoin { groups: groups(&[7; 51]) }), [reply(1, Status::TooManyGroups)]);
@@ -264,7 +265,7 @@ fn evs_as_in_the_original() {
     }
 }
 
-/// Joins of 50 groups that fit beside the one group of the client.
+/// How many joins of 50 groups fit within the client's limit, if it is in one group already.
 fn evs_limit_rounds() -> usize {
     (crate::service::evs::CLIENT_GROUPS_MAX - 1) / 50
 }
@@ -364,8 +365,8 @@ fn input(bench: &mut Bench, client: u32, act: &Act) -> Call {
 }
 
 proptest! {
-    /// One script, run with messages that stay with the caller and with messages that go
-    /// through frames: the same outputs, the same numbers.
+    /// Runs one script on a node that delivers from the caller's memory and on one that builds frames. Both must
+    /// produce the same outputs and sequence numbers.
     #[test]
     fn frames_make_no_difference(script in proptest::collection::vec((0u32..5, act()), 1..80)) {
         let mut kept = Bench::new(false);
@@ -374,11 +375,11 @@ proptest! {
             let one = input(&mut kept, client, &act);
             let two = input(&mut framed, client, &act);
             let seen = kept.feed(one);
-            let told = |seen: &Seen| match seen.0 {
+            let recipient = |seen: &Seen| match seen.0 {
                 Output::CpgDeliver { to, .. } | Output::CpgPartialDeliver { to, .. } | Output::EvsDeliver { to, .. } => Some(to),
                 _ => None,
             };
-            let got: Vec<_> = seen.iter().filter_map(told).collect();
+            let got: Vec<_> = seen.iter().filter_map(recipient).collect();
             let Recipients { sender, others, .. } = kept.recipients.unwrap_or_default();
             let own = got.contains(&ClientId(client));
             prop_assert!(got.is_empty() || (own, got.len() - usize::from(own)) == (sender, others), "{:?}", got);

@@ -1,7 +1,7 @@
-//! Messages of the services, sent and received: `runtime.services` in the configuration map.
+//! Counts the sent and received messages of each service function: `runtime.services` in the configuration map.
 //!
-//! Counting is all that happens on the way of a message. The keys get their values when somebody
-//! reads them, so nobody who tracks them is told of each message, as the original's clients are.
+//! A message only increments a counter, and the keys are updated when a client reads them. So unlike in corosync, a
+//! client that tracks these keys is not notified of each message.
 
 use evensong_proto::Value;
 
@@ -60,7 +60,7 @@ impl Traffic {
         self.received.add(route, count);
     }
 
-    /// Puts all keys into the map.
+    /// Creates all keys in the map.
     pub fn begin(config: &NodeConfig, map: &mut Map) {
         let mut set = |key: String, value: Value| {
             // Fails only when the map is full.
@@ -78,7 +78,7 @@ impl Traffic {
         }
     }
 
-    /// Brings the keys that an iteration will come by up to date.
+    /// Updates these keys if an iteration over `prefix` may reach them.
     pub fn show(&self, prefix: &str, map: &mut Map) {
         if !PREFIX.starts_with(prefix) && !prefix.starts_with(PREFIX) {
             return;
@@ -92,7 +92,7 @@ impl Traffic {
         }
     }
 
-    /// The value of a key, if it is one of these.
+    /// The current value of a key, if it is one of these counters.
     pub fn value(&self, key: &str) -> Option<Value> {
         let mut parts = key.strip_prefix(PREFIX)?.split('.');
         let (name, function, way) = (parts.next()?, parts.next()?.parse::<usize>().ok()?, parts.next()?);
@@ -115,7 +115,7 @@ pub fn route_of(message: &Message) -> Option<Route> {
     }
 }
 
-/// The same for a message as it goes out.
+/// The route of an encoded message.
 #[cold]
 pub fn of_bytes(bytes: &[u8]) -> Option<Route> {
     let incoming = crate::wire::service::decode(bytes, evensong_proto::cursor::Order::NATIVE);
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_load_test_is_counted_where_the_original_has_it() {
+    fn the_load_test_is_counted_under_the_keys_of_corosync() {
         let mut traffic = Traffic::default();
         for function in [2, 3, 3] {
             traffic.sent(route(crate::service::pload::wire::SERVICE, function));

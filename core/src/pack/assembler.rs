@@ -1,9 +1,9 @@
-//! The receiving half: one assembler for each originating node.
+//! Unpacks payloads and reassembles fragmented messages. There is one assembler for each sending node.
 //!
-//! A receiver that comes into the middle of a chain, or misses a frame of it, loses that one
-//! message; it is in step again at the next piece that starts in its frame. (The original
-//! discards whole frames until a chain ends at the end of one.) What is held is bounded: a
-//! message longer than [`ASSEMBLY_MAX`] is discarded.
+//! A receiver that joins in the middle of a fragmented message, or misses one of its frames, loses only that message,
+//! and resumes at the next message that starts. (corosync discards whole frames until one ends at a message boundary.)
+//! Memory is bounded: a message longer than [`ASSEMBLY_MAX`] is discarded. The parent module describes the payload and
+//! its *pieces*.
 
 use std::ops::Range;
 
@@ -12,14 +12,14 @@ use evensong_proto::cursor::{DecodeError, Order};
 
 use super::{Packed, PACK_HEADER, PIECE_COST};
 
-/// Largest message put together: 1 MiB and room for headers, as in the original.
+/// The largest message that is reassembled: 1 MiB plus room for headers, as in corosync.
 pub const ASSEMBLY_MAX: usize = (1 << 20) + (64 << 10);
-/// Most memories that a message may lie in; one that came in more of them is copied together, for
-/// each is held as long as the message, however little of it that is.
+/// The most receive buffers that one message may refer to. Beyond that, its fragments are copied into one buffer,
+/// because even a small fragment keeps its whole buffer allocated.
 const MEMORIES_MAX: usize = 1024;
 
-/// Where a message lies that came in several frames: parts of the memory that they came in, which
-/// may be the same for many.
+/// A fragmented message, stored without copying as ranges of the buffers in which its frames arrived. One buffer may
+/// hold many frames.
 #[derive(Clone, Debug, Default)]
 pub struct Chain {
     memory: Vec<Bytes>,
@@ -27,7 +27,7 @@ pub struct Chain {
     len: usize,
 }
 
-/// Bytes of one of the memories.
+/// One fragment: a range of the buffer with the index `memory`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Part {
     memory: u32,
@@ -35,46 +35,45 @@ struct Part {
     len: u32,
 }
 
-/// A message that is complete.
+/// The location of a complete message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Piece {
-    /// It lies within its frame, here in the memory of that.
+    /// The message is within one frame, at this range of the frame's buffer.
     Inside(Range<usize>),
-    /// It came in several frames: [`Assembler::joined`].
+    /// The message was reassembled from several frames; see [`Assembler::joined`].
     Joined,
 }
 
-/// What is left of the frame that is being read.
+/// The unread part of the current frame.
 #[derive(Debug)]
 struct Rest {
     order: Order,
-    /// Where the next length stands, how many there are, where the next piece lies.
+    /// The offset of the next length field, the number of pieces left, and the offset of the next piece.
     lengths: usize,
     count: usize,
     at: usize,
-    /// The next piece goes on with a message.
+    /// The next piece continues a message from the previous frame.
     continues: bool,
     /// The last piece does not end its message.
     fragmented: bool,
 }
 
-/// Puts together what one node packed.
+/// Reassembles the messages of one sender.
 #[derive(Debug, Default)]
 pub struct Assembler {
-    /// Beginning of a message that is not complete, if it `holds` one of which no part is missing.
+    /// The fragments of an incomplete message. `holds` is true if there is one and none of its fragments was missed.
     held: Chain,
     holds: bool,
     /// The message that was completed last.
     joined: Chain,
-    /// `fragmented` of the frame before.
+    /// The `fragmented` field of the previous frame.
     last: u8,
     rest: Option<Rest>,
     discarded: bool,
 }
 
 impl Assembler {
-    /// Begins with the next frame, of which the payload lies at this place. After an error nothing
-    /// has changed.
+    /// Starts on the next frame, whose payload is this range of `memory`. An error leaves the state unchanged.
     #[inline]
     pub fn open(&mut self, memory: &[u8], payload: Range<usize>, order: Order) -> Result<(), DecodeError> {
         let start = payload.start;
@@ -91,8 +90,7 @@ impl Assembler {
         Ok(())
     }
 
-    /// The next message that is complete, until `None`: then the frame is through. `memory` is what
-    /// the frame was opened in.
+    /// The next complete message, or `None` at the end of the frame. `memory` must be the buffer passed to `open`.
     #[inline(always)]
     pub fn next(&mut self, memory: &Bytes) -> Option<Piece> {
         if self.joined.len > 0 {
@@ -130,7 +128,8 @@ impl Assembler {
         None
     }
 
-    /// Offers the next messages to `take` while they lie wholly in this frame. One that it declines stays the next.
+    /// Passes the next messages to `take` as long as they are entirely in this frame. If `take` returns false, that
+    /// message is not consumed.
     #[inline]
     pub fn take_whole(&mut self, memory: &[u8], mut take: impl FnMut(Range<usize>) -> bool) {
         let Some(rest) = self.rest.as_mut().filter(|rest| !rest.continues) else { return };
@@ -143,7 +142,7 @@ impl Assembler {
         }
     }
 
-    /// All of that at once: the messages that a payload completes, for whoever is in no hurry.
+    /// Returns all messages that a payload completes. This is simpler than `open` and `next`, but allocates and copies.
     pub fn take(&mut self, payload: &Bytes, order: Order) -> Result<Vec<Bytes>, DecodeError> {
         self.open(payload, 0..payload.len(), order)?;
         let mut messages = Vec::new();
@@ -156,12 +155,12 @@ impl Assembler {
         Ok(messages)
     }
 
-    /// The message that [`Assembler::next`] has just joined.
+    /// The message that [`Assembler::next`] has just reassembled.
     pub fn joined(&self) -> &Chain {
         &self.joined
     }
 
-    /// Whether pieces of the frame that was read last were thrown away.
+    /// Whether fragments of the last frame were discarded.
     pub fn take_discarded(&mut self) -> bool {
         std::mem::take(&mut self.discarded)
     }
@@ -172,7 +171,7 @@ impl Assembler {
     }
 }
 
-/// Whether both are the very same bytes.
+/// Whether both refer to the same range of memory.
 pub(crate) fn is_same(one: &Bytes, other: &Bytes) -> bool {
     one.as_ptr() == other.as_ptr() && one.len() == other.len()
 }
@@ -184,7 +183,7 @@ impl Chain {
         self.len = 0;
     }
 
-    /// Adds a part of `memory`.
+    /// Appends a range of `memory` as the next fragment.
     pub fn push(&mut self, memory: &Bytes, range: Range<usize>) {
         if !self.memory.last().is_some_and(|last| is_same(last, memory)) {
             if self.memory.len() == MEMORIES_MAX {
@@ -200,19 +199,19 @@ impl Chain {
         self.len += range.len();
     }
 
-    /// Bytes of all parts.
+    /// The total length in bytes.
     #[allow(clippy::len_without_is_empty)]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// The parts in order: which memory, and where in it.
+    /// The fragments in order, each as a buffer and a range in it.
     pub fn parts(&self) -> impl Iterator<Item = (&Bytes, Range<usize>)> {
         let range = |part: &Part| part.start as usize..(part.start + part.len) as usize;
         self.parts.iter().map(move |part| (&self.memory[part.memory as usize], range(part)))
     }
 
-    /// All of it in one piece.
+    /// Copies the message into one contiguous buffer.
     pub fn join(&self) -> Vec<u8> {
         let mut all = Vec::with_capacity(self.len);
         self.parts().for_each(|(memory, range)| all.extend_from_slice(&memory[range]));

@@ -1,13 +1,14 @@
-//! Many small messages in one frame, one large message in many frames, and back.
+//! Packing and fragmentation, as in corosync's totempg: small messages share a frame, and a large one spans several.
 //!
-//! Payload of a multicast frame, numbers in the sender's byte order (the original's totempg):
+//! A frame's payload is a list of *pieces*, each a complete message or a fragment. The frames of a fragmented message
+//! form a *chain*, and are numbered so that a receiver notices a missing one. Integers are in the sender's byte order:
 //!
 //! | offset | width | field |
 //! |---|---|---|
 //! | 0 | 2 | version, 0 |
 //! | 2 | 2 | type, 0 |
-//! | 4 | 1 | fragmented: 0 = the last message ends here, else number of this step of a chain |
-//! | 5 | 1 | continuation: 0 = the first message starts here, else `fragmented` of the frame before |
+//! | 4 | 1 | fragmented: 0 if the last message ends here, else this frame's number in the chain |
+//! | 5 | 1 | continuation: 0 if the first message starts here, else `fragmented` of the previous frame |
 //! | 6 | 2 | number n of pieces |
 //! | 8 | 2n | their lengths |
 //! | 8+2n | | the pieces, back to back |
@@ -27,7 +28,7 @@ pub use packer::{chain_payload, frames_for, next_step, Packer};
 
 /// Size of the fixed part of a packed payload.
 pub const PACK_HEADER: usize = 8;
-/// What one more piece costs beside its bytes.
+/// The overhead of each piece: its length field.
 pub const PIECE_COST: usize = 2;
 /// Smallest payload that frames can be packed into.
 pub const PAYLOAD_MIN: usize = 64;

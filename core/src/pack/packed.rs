@@ -1,4 +1,5 @@
-//! The layout of a packed payload, see the module's head, read without allocating.
+//! Validates and reads a packed payload without allocating. The parent module describes the layout; a *piece* is a
+//! complete message or a fragment.
 
 use std::ops::Range;
 
@@ -7,22 +8,22 @@ use evensong_proto::cursor::{DecodeError, Fault, Order, Reader};
 use super::{PACK_HEADER, PIECE_COST};
 use crate::wire::frame::{FrameHeader, FrameType, Mcast, MCAST_HEADER, RECOVERY};
 
-/// A payload whose lengths were found to add up.
+/// A payload whose length fields have been validated.
 #[derive(Clone, Copy, Debug)]
 pub struct Packed<'a> {
-    /// 0 if the last message ends here, else the number of this step of a chain.
+    /// 0 if the last message ends here, else this frame's fragment number.
     pub fragmented: u8,
-    /// 0 if the first message starts here, else `fragmented` of the frame before.
+    /// 0 if the first message starts here, else `fragmented` of the previous frame.
     pub continuation: u8,
     lengths: &'a [u8],
     order: Order,
 }
 
 impl<'a> Packed<'a> {
-    /// Reads a payload; its length must be exactly what its fields say.
+    /// Reads a payload, whose length must match its length fields exactly.
     #[inline]
     pub fn decode(payload: &'a [u8], order: Order) -> Result<Packed<'a>, DecodeError> {
-        // Most frames of a large message are like this.
+        // Fast path for a single piece, as in most frames of a large message.
         if let [0, 0, 0, 0, fragmented, continuation, lengths @ ..] = payload {
             let number = |at: usize| lengths.get(at..at + 2).map(|bytes| order.u16([bytes[0], bytes[1]]));
             let piece = lengths.len().checked_sub(2 + PIECE_COST);
@@ -77,10 +78,9 @@ impl<'a> Packed<'a> {
     }
 }
 
-/// Whether a multicast frame came as it was sent, as far as its lengths can tell. A frame cut
-/// on its way is refused here, before it takes the place of the whole one: asked for again, it
-/// comes whole. Looks into recovery copies, and into copies of copies (a ring that breaks just
-/// after a recovery makes those).
+/// Checks that the length fields of a multicast frame match its size. A truncated frame must be rejected before it is
+/// stored, so that it is retransmitted intact. The check descends into encapsulated recovery frames, which are nested
+/// if a ring breaks just after a recovery.
 pub fn check_mcast(frame: &[u8]) -> Result<(), DecodeError> {
     let mut rest = frame;
     loop {

@@ -1,9 +1,9 @@
-//! The sending half: a staging buffer that becomes a frame's payload when it is full, or when
-//! the token is there.
+//! Packs outgoing messages into frame payloads. Messages are *staged* in an unfinished payload, which is closed when it
+//! is full or the token arrives. The parent module describes the payload and its *pieces*.
 //!
-//! Frames are filled across messages where all receivers are ours. Else a frame holds whole
-//! messages or a part of one: an original that comes into the middle of a chain discards whole
-//! frames until one ends with a message, and would lose all that was packed in between.
+//! If all receivers run evensong, frames are *filled*: a fragment may share a frame with other messages. Otherwise a
+//! frame holds either complete messages or one fragment. A corosync node that joins in the middle of a fragmented
+//! message discards frames until one ends at a message boundary, and would lose all messages packed into those.
 
 use bytes::BytesMut;
 use evensong_proto::cursor::{Order, Writer};
@@ -12,12 +12,12 @@ use super::batch::Batch;
 use super::blocks::Blocks;
 use super::{PACK_HEADER, PAYLOAD_MAX, PAYLOAD_MIN, PIECE_COST};
 
-/// Most bytes, and most frames, of a batch: what the kernel takes in one call.
+/// The most bytes and frames of a batch: the kernel's limits for one send call with segmentation offload.
 const BATCH_BYTES: usize = 65_487;
 const BATCH_FRAMES: usize = 64;
 
-/// How many frames a message of `len` bytes takes when nothing else is staged and `limit`
-/// bytes of payload go into a frame: what [`Packer::push`] and a flush would build.
+/// How many frames a message of `len` bytes takes with payloads of `limit` bytes, if nothing else is staged. The result
+/// equals the number that [`Packer::push`] and a flush would build.
 #[inline]
 pub fn frames_for(len: u64, limit: usize) -> u32 {
     let room = (limit - PACK_HEADER - PIECE_COST) as u64;
@@ -27,13 +27,12 @@ pub fn frames_for(len: u64, limit: usize) -> u32 {
     u32::try_from(len.div_ceil(room)).expect("messages are bounded")
 }
 
-/// The step of a chain after this one: they count from 1 and jump over 0 when they wrap.
+/// The fragment number after `step`. These numbers count from 1, and skip 0 when they wrap.
 pub fn next_step(step: u8) -> u8 {
     step.checked_add(1).unwrap_or(1)
 }
 
-/// A payload with one piece in it, step `fragmented` of a chain after step `continuation`, and
-/// `head` zero bytes in front.
+/// Builds a payload with a single piece and the given header fields, preceded by `head` zero bytes.
 pub fn chain_payload(head: usize, fragmented: u8, continuation: u8, piece: &[u8]) -> BytesMut {
     let mut out = Vec::with_capacity(head + PACK_HEADER + PIECE_COST + piece.len());
     let mut writer = Writer::new(&mut out, Order::NATIVE);
@@ -54,25 +53,24 @@ pub struct Packer {
     limit: usize,
     /// Bytes left free in front of each payload, for the header of its frame.
     head: usize,
-    /// Lengths of the pieces staged.
+    /// The lengths of the staged pieces.
     lengths: Vec<u16>,
-    /// Where they are staged, behind space for all that will stand before them: as many lengths as
-    /// `ahead` says.
+    /// The memory for the payloads. The staged pieces follow space for the headers and for `ahead` length fields.
     blocks: Blocks,
     ahead: usize,
-    /// Full payloads of the batch that stand before them.
+    /// The number of closed payloads of the current batch, which precede the staged one in `blocks`.
     full: usize,
-    /// Bytes of the pieces staged.
+    /// The total bytes of the staged pieces.
     staged: usize,
     /// `continuation` of the frame that is staged.
     continuation: u8,
-    /// Whether frames are filled across messages.
+    /// Whether a fragment may share a frame with other messages.
     fills: bool,
 }
 
 impl Packer {
-    /// A packer for payloads of at most `limit` bytes, brought into the range possible. Each
-    /// comes with `head` zero bytes in front.
+    /// A packer for payloads of at most `limit` bytes, clamped to the valid range. Each payload is preceded by `head`
+    /// zero bytes.
     pub fn new(limit: usize, head: usize) -> Packer {
         let limit = limit.clamp(PAYLOAD_MIN, PAYLOAD_MAX);
         Packer {
@@ -88,24 +86,24 @@ impl Packer {
         }
     }
 
-    /// Whether frames are filled across messages.
+    /// Whether a fragment may share a frame with other messages.
     pub fn fills(&self) -> bool {
         self.fills
     }
 
-    /// Whether frames are filled across messages from now on; nothing may be staged.
+    /// Sets whether a fragment may share a frame with other messages. The packer must be empty.
     pub fn set_fills(&mut self, fills: bool) {
         debug_assert!(self.is_empty());
         self.fills = fills;
     }
 
-    /// Payloads of another size from now on; nothing may be staged.
+    /// Changes the payload size. The packer must be empty.
     pub fn set_limit(&mut self, limit: usize) {
         debug_assert!(self.is_empty());
         self.limit = limit.clamp(PAYLOAD_MIN, PAYLOAD_MAX);
     }
 
-    /// Forgets what is staged, and that a chain was begun.
+    /// Drops all data that was not emitted, and resets the fragment number.
     pub fn clear(&mut self) {
         self.lengths.clear();
         self.blocks.clear();
@@ -114,7 +112,7 @@ impl Packer {
         self.continuation = 0;
     }
 
-    /// Largest payload that comes out.
+    /// The largest payload.
     pub fn limit(&self) -> usize {
         self.limit
     }
@@ -124,13 +122,13 @@ impl Packer {
         self.full
     }
 
-    /// Whether nothing is here that was not emitted.
+    /// Whether all messages have been emitted.
     pub fn is_empty(&self) -> bool {
         self.lengths.is_empty() && self.full == 0
     }
 
-    /// Adds a message, given in parts that are laid one behind the other, not all empty;
-    /// batches of payloads that are complete go to `emit`.
+    /// Adds a message that is the concatenation of `parts`, and must not be empty. Finished batches are passed to
+    /// `emit`.
     pub fn push(&mut self, parts: &[&[u8]], emit: impl FnMut(Batch)) {
         let mut left = parts.iter().copied();
         let mut part: &[u8] = &[];
@@ -149,8 +147,8 @@ impl Packer {
         self.add(parts.iter().map(|part| part.len()).sum(), write, emit);
     }
 
-    /// Adds a message that has `len` bytes behind its head. `fill` writes them, a part at a time, into the
-    /// memory that it gets.
+    /// Adds a message that consists of `head` and `len` further bytes. `fill` is called for each fragment to write the
+    /// next of those bytes directly into the frame.
     pub fn push_filled(
         &mut self,
         mut head: &[u8],
@@ -172,7 +170,7 @@ impl Packer {
         self.add(all, write, emit);
     }
 
-    /// Adds a message of `left` bytes; `write` appends the next ones of it.
+    /// Adds a message of `left` bytes. `write` appends the requested number of its next bytes.
     fn add(&mut self, mut left: usize, mut write: impl FnMut(&mut BytesMut, usize), mut emit: impl FnMut(Batch)) {
         debug_assert!(left > 0, "a message has a header at least");
         if !self.fills && left > self.room() && !self.lengths.is_empty() {
@@ -201,7 +199,7 @@ impl Packer {
         }
     }
 
-    /// Emits all that is here.
+    /// Closes the staged payload, and emits all payloads.
     pub fn flush(&mut self, mut emit: impl FnMut(Batch)) {
         if !self.lengths.is_empty() {
             self.close(0, &mut emit);
@@ -209,14 +207,14 @@ impl Packer {
         self.emit(&mut emit);
     }
 
-    /// Bytes of one more piece that fit.
+    /// The size of the largest piece that still fits into the staged payload.
     fn room(&self) -> usize {
         let used = PACK_HEADER + PIECE_COST * (self.lengths.len() + 1) + self.staged;
         self.limit.saturating_sub(used)
     }
 
-    /// Makes space for what stands before the pieces of the next payload. All of that must fit into the
-    /// block: it would else be moved, with all before it.
+    /// Reserves space for the headers of the next payload. If the whole payload would not fit into the current block,
+    /// the batch is emitted first, because it would otherwise be copied to the next block.
     fn begin(&mut self, emit: &mut impl FnMut(Batch)) {
         let space = self.head + PACK_HEADER + PIECE_COST * self.ahead;
         if !self.blocks.has_room(space + self.limit) {
@@ -226,9 +224,8 @@ impl Packer {
         memory.resize(memory.len() + space, 0);
     }
 
-    /// The staged payload is complete. `fragmented` counts the steps of a chain from 1 and jumps
-    /// over 0 when it wraps. A chain that starts in a frame in which another one ends goes on
-    /// with the numbers of that one.
+    /// Closes the staged payload and writes its header. `fragmented` is its fragment number, or 0 if its last message
+    /// ends in it. If one fragmented message ends and another starts in the same frame, the numbering continues.
     fn close(&mut self, fragmented: u8, emit: &mut impl FnMut(Batch)) {
         let count = self.lengths.len();
         let stride = self.head + self.limit;
@@ -253,10 +250,10 @@ impl Packer {
         }
     }
 
-    /// The lengths of `count` pieces are to stand at `at`: brings the pieces to where they end.
+    /// Moves the staged pieces so that exactly `count` length fields fit between the offset `at` and the first piece.
     fn fit_space(&mut self, at: usize, count: usize) {
         let (from, to) = (at + PIECE_COST * self.ahead, at + PIECE_COST * count);
-        // The next payload will have about as many.
+        // The next payload will probably have as many pieces.
         self.ahead = count;
         if from == to {
             return;

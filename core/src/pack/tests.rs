@@ -1,4 +1,4 @@
-//! Round trips through both halves, loss in the middle of chains, hostile bytes.
+//! Tests of packing and reassembly: round trips, lost fragments, and malformed payloads.
 
 use bytes::Bytes;
 use evensong_proto::cursor::{DecodeError, Order};
@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// The messages that a payload completes, and whether something was thrown away.
+/// The messages that a payload completes, and whether any fragment was discarded.
 fn take(assembler: &mut Assembler, payload: &[u8], order: Order) -> Result<(Vec<Bytes>, bool), DecodeError> {
     let messages = assembler.take(&Bytes::copy_from_slice(payload), order)?;
     Ok((messages, assembler.take_discarded()))
@@ -36,7 +36,7 @@ fn pack(limit: usize, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
 
 fn unpack(assembler: &mut Assembler, payloads: &[Vec<u8>]) -> Vec<Vec<u8>> {
     let unpacked =
-        |payload: &Vec<u8>| take(assembler, payload, Order::NATIVE).expect("what was packed can be unpacked").0;
+        |payload: &Vec<u8>| take(assembler, payload, Order::NATIVE).expect("a packed payload is valid").0;
     payloads.iter().flat_map(unpacked).map(Vec::from).collect()
 }
 
@@ -58,10 +58,9 @@ proptest! {
         prop_assert_eq!(payloads.len() as u32, frames_for(len as u64, limit));
     }
 
-    /// Whatever frame is lost: what arrives is whole and in order, and afterwards everything
-    /// arrives again.
+    /// Whichever frame is lost, the delivered messages are intact and in order, and all later messages are delivered.
     #[test]
-    fn loss_never_makes_up_messages(limit in 64usize..300, messages in messages(), lost in any::<prop::sample::Index>()) {
+    fn a_lost_frame_never_yields_a_corrupt_message(limit in 64usize..300, messages in messages(), lost in any::<prop::sample::Index>()) {
         let mut payloads = pack(limit, &messages);
         payloads.remove(lost.index(payloads.len()));
         let mut assembler = Assembler::default();
@@ -75,7 +74,7 @@ proptest! {
     }
 
     #[test]
-    fn hostile_bytes(payloads in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..200), 0..20)) {
+    fn random_bytes_cause_no_panic(payloads in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..200), 0..20)) {
         let mut assembler = Assembler::default();
         for payload in payloads {
             let _ = take(&mut assembler, &payload, Order::Big).is_ok();
@@ -83,7 +82,7 @@ proptest! {
     }
 
     #[test]
-    fn near_misses(limit in 64usize..300, messages in messages(), at in any::<prop::sample::Index>(), value in any::<u8>()) {
+    fn one_corrupt_byte_causes_no_panic(limit in 64usize..300, messages in messages(), at in any::<prop::sample::Index>(), value in any::<u8>()) {
         let mut assembler = Assembler::default();
         for mut payload in pack(limit, &messages) {
             let at = at.index(payload.len());
@@ -94,7 +93,7 @@ proptest! {
 }
 
 #[test]
-fn chains_longer_than_their_numbers() {
+fn fragment_numbers_wrap() {
     let message = vec![9; 64 * 700];
     let payloads = pack(64, std::slice::from_ref(&message));
     assert!(payloads.len() > 600);
@@ -102,7 +101,7 @@ fn chains_longer_than_their_numbers() {
 }
 
 #[test]
-fn endless_chains_are_bounded() {
+fn an_oversized_message_is_discarded() {
     let mut assembler = Assembler::default();
     let mut continuation = 0u8;
     for _ in 0..100 {
@@ -127,9 +126,9 @@ fn every_prefix_of_a_payload_is_refused() {
     }
 }
 
-/// A frame, and copies of it within copies: whole is taken, any part of it is not.
+/// A frame is accepted and every truncation of it is rejected, also if it is nested in one or two recovery frames.
 #[test]
-fn frames_cut_on_their_way() {
+fn truncated_frames_are_rejected() {
     use crate::wire::frame::{Mcast, ORDINARY, RECOVERY};
     use evensong_proto::ids::{NodeId, RingId};
     let mut frame = pack(200, &[vec![1; 20], vec![2; 30]]).swap_remove(0);

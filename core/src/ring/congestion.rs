@@ -1,10 +1,14 @@
-//! Congestion controllers: how much one token rotation, and one visit, may send.
+//! Congestion controllers: how much may be sent in one token rotation (the *window*) and in one *visit*, which is one
+//! stay of the token at a node.
 //!
-//! | controller | ring |
+//! | controller | used on |
 //! |---|---|
-//! | [`AdaptiveWindow`] | frames of one datagram |
-//! | [`Budget`] | knet with corosync, whose frames have up to 64 KiB |
-//! | `FixedWindow` | the simulator's stand-in for corosync |
+//! | [`AdaptiveWindow`] | rings whose frames fit into one datagram |
+//! | [`Budget`] | knet rings with corosync, whose frames have up to 64 KiB |
+//! | `FixedWindow` | the simulator's model of corosync |
+//!
+//! A path is *long* if a rotation takes a noticeable time even without load (see [`Path`]). A *heavy* sender uses all
+//! that it is allowed, whereas a *light* one sends little and needs low latency.
 
 mod adaptive;
 mod budget;
@@ -28,21 +32,21 @@ use crate::time::{Instant, Span};
 
 /// Time that the load may add to a rotation.
 pub const DELAY_TARGET: Span = Span::from_millis(5);
-/// A short path forgets a window that is not used for this long. Its rotations regain it within milliseconds.
+/// On a short path, a window that is not used for this long is reset. Rotations there regain it within milliseconds.
 const VALID_FOR: Span = Span::from_millis(100);
-/// Bytes per second (10 Mbit/s) to which a link may drop without warning before the token is late.
+/// The rate, in bytes per second (10 Mbit/s), down to which a link may suddenly slow without causing a token timeout.
 const FALLBACK_RATE: u64 = 1_250_000;
 /// The smallest window, in frames: two per visit.
 const WINDOW_MIN: u64 = 6;
 
-/// A congestion controller. The defaults are those of a window that stays at its [`Bounds`].
+/// A congestion controller. The default methods describe a fixed window at the upper [`Bounds`].
 pub trait Controller: Debug + Send {
     /// Bytes per rotation, with every frame at full size.
     fn window(&self) -> u64 {
         u64::MAX
     }
 
-    /// Frames that one of `senders` heavy senders may send in a visit: equal shares, and never none.
+    /// Frames that one of `senders` heavy senders may send in a visit. The shares are equal, and at least one frame.
     fn share(&self, senders: u32, bounds: &Bounds) -> u32 {
         bounds.visit_of(self.window()).min(bounds.frames(self.window()) / senders).max(1)
     }
@@ -52,13 +56,13 @@ pub trait Controller: Debug + Send {
         None
     }
 
-    /// Frames per visit even if nodes with a fixed window have used it up. They take what is unused, so if all n
-    /// members do, each averages 1 / (n + 1) of it.
+    /// Frames that this node may send per visit even if nodes with a fixed window, such as corosync, have used it up.
+    /// Those nodes take only the unused part of the window, so if all n members flood, each averages 1 / (n + 1) of it.
     fn guaranteed(&self, window_size: u32, members: u32) -> u32 {
         (window_size / (members + 1)).max(1)
     }
 
-    /// The token's frame count, if it claims another than the `observed` one.
+    /// The value to use for the token's `fcc` if the claimed count differs from the `observed` one.
     fn reconcile_fcc(&self, _claimed: u32, observed: u32, _bounds: &Bounds) -> u32 {
         observed
     }
@@ -79,7 +83,7 @@ pub trait Controller: Debug + Send {
     /// Relaying has ended, so each frame needs a copy for every receiver again.
     fn on_direct(&mut self, _bounds: &Bounds) {}
 
-    /// Forgets a rate that has not been used for too long.
+    /// Resets a window that has not been used for too long.
     fn expire(&mut self, _path: &Path, _bounds: &Bounds, _now: Instant) {}
 
     /// This node has sent new frames from `first` on, after `earlier` bytes in the same visit.
@@ -88,11 +92,11 @@ pub trait Controller: Debug + Send {
     /// Some member has lost this frame.
     fn on_lost(&mut self, _seq: Seq) {}
 
-    /// All members have the frames up to here.
+    /// All members have the frames up to this sequence number.
     fn on_stable(&mut self, _seq: Seq) {}
 }
 
-/// Upper bounds that no measurement lifts.
+/// Upper bounds that no measurement can raise.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     /// Bytes of a full frame.
@@ -107,14 +111,15 @@ pub struct Bounds {
     pub timeout: Span,
     /// Nodes that each frame is sent to.
     pub receivers: u64,
-    /// For the simulator's stand-in: `totem.max_messages`, and whether corosync's frames span many datagrams.
+    /// For the simulator's model of corosync: `totem.max_messages`, and whether its frames span many datagrams.
     #[cfg_attr(not(feature = "simulated"), allow(dead_code))]
     pub corosync: (u32, bool),
 }
 
 impl Bounds {
-    /// Limits a visit to what drains in `time` at the fallback rate, since it cannot be recalled once it is queued.
-    /// The next node sees the delay before it sends. A visit of `usual` bytes may take the `longest` time instead.
+    /// Limits a visit to the frames that drain within `time` at `FALLBACK_RATE`, since queued frames cannot be
+    /// recalled. One visit is enough to consider, because the next node sees the delay before it sends. A visit of up
+    /// to `usual` bytes may take the `longest` time instead.
     pub fn draining_within(self, time: Span, usual: u64, longest: Span) -> Bounds {
         let bytes = |time: Span| scale(FALLBACK_RATE, time.0, 1_000_000_000) / self.receivers.max(1);
         let drains = bytes(time).max(usual.min(bytes(longest))) / self.frame;
@@ -127,12 +132,12 @@ impl Bounds {
         (window / self.frame).clamp(1, self.window.into()) as u32
     }
 
-    /// Frames per visit in such a window.
+    /// Frames per visit in a window of this many bytes.
     pub fn visit_of(&self, window: u64) -> u32 {
         scale(window, MAX_MESSAGES.into(), self.initial()).clamp(1, self.visit.into()) as u32
     }
 
-    /// corosync's default window.
+    /// corosync's default window, in bytes.
     fn initial(&self) -> u64 {
         u64::from(WINDOW_SIZE) * self.frame
     }

@@ -1,10 +1,11 @@
 //! Failure detection: token loss, failure to receive, and pauses of this node.
 //!
-//! Nothing but the token postpones its timeout. Frames that still arrive may have been queued long ago, and do not show
-//! that the others hear this node.
+//! Only the token itself restarts the token timeout. Frames that still arrive may have been queued long ago, and do not
+//! show that the other members can hear this node.
 //!
-//! A ring is stalled if the token rotates but retransmissions do not bring a member the frame that it misses. The
-//! usual cause is a path that drops full-size packets.
+//! Here a ring is *stalled* if the token rotates but retransmissions do not bring a member the frame that it misses.
+//! That member is *lagging*. The usual cause is a path that drops full-size packets. The token of a stalled ring is
+//! *paced* (slowed down by `hold`) to save CPU time.
 
 use evensong_proto::ids::NodeId;
 
@@ -14,9 +15,9 @@ use crate::config::TotemConfig;
 use crate::health::Fault;
 use crate::time::{Instant, Span};
 
-/// Rotations with a retransmit request for one frame that random loss does not explain.
+/// Random loss does not explain this many rotations with a retransmit request for the same frame.
 const FUTILE_ROTATIONS: u32 = 48;
-/// Rotations for a last retransmission, since a pause can use up the time limits without any.
+/// Extra rotations for a last retransmission, since a pause of a node can use up the time limits without any.
 const LAST_CHANCES: u32 = 3;
 /// A frame may be this late on a healthy network.
 const STALL_AFTER: Span = Span::from_millis(20);
@@ -33,7 +34,7 @@ pub enum Suspicion {
     FailedToReceive {
         rotations: u32,
     },
-    /// No member has received a frame of this node, and they would all soon leave.
+    /// No member has received a certain frame of this node, so all of them would soon leave with "failed to receive".
     FailedToSend,
     /// This member has missed one frame for longer than loss explains. Reported once per stall.
     Stalled(NodeId),
@@ -43,16 +44,16 @@ pub enum Suspicion {
 #[derive(Debug, Default)]
 pub struct FailureDetector {
     token: Timer,
-    /// Since when the token is awaited, until that has been logged.
+    /// Since when the token is awaited; cleared once the `token_warning` has been logged.
     awaited: Option<Instant>,
     heartbeat: Timer,
-    /// The last visit at which the token's aru had advanced or was complete, and the visits since.
+    /// The last visit at which the token's aru had advanced or equalled its seq, and the number of visits since.
     progress_at: Instant,
     aru_count: u32,
-    /// The first of those visits. The member that held the aru down in the latest one, and its time.
+    /// The time of the first of those visits. `lagging`: the member that held the aru down in the latest one, and when.
     lagging_since: Instant,
     lagging: Option<(NodeId, Instant)>,
-    /// The visits since that member has used up 15/16 of its limits.
+    /// The visits since the lagging member has used up 15/16 of both limits for the failure to receive.
     last_chances: u32,
     /// During a stall, the rotation time before the token was paced.
     unpaced: Option<Span>,
@@ -63,7 +64,7 @@ pub struct FailureDetector {
 }
 
 impl FailureDetector {
-    /// Forgets the ring.
+    /// Resets the state for a new ring.
     pub fn stop(&mut self) {
         *self = FailureDetector { last_input: self.last_input, resumed_at: self.resumed_at, ..Self::default() };
     }
@@ -100,7 +101,8 @@ impl FailureDetector {
         self.awaited = Some(env.now);
     }
 
-    /// The warning of a token that is still missing, once for each wait. It may never come, so its arrival is too late.
+    /// Returns the `token_warning` line for a token that is still missing, once per wait. The warning cannot wait for
+    /// the token's arrival, because the token may never come.
     #[inline]
     pub fn take_warning(&mut self, env: &Env) -> Option<String> {
         super::notices::late_token(env.now.since(self.awaited?), &env.config).inspect(|_| self.awaited = None)
@@ -140,14 +142,15 @@ impl FailureDetector {
         (overdue && self.confirmed.replace(member).is_none()).then_some(Suspicion::Stalled(member))
     }
 
-    /// Whether the member that lags has used up 15/16 of both limits for its failure to receive.
+    /// Whether the lagging member has used up 15/16 of both limits for the failure to receive (rotations and time).
     #[inline]
     pub fn is_near_failure(&self) -> bool {
         self.is_stalled() && self.last_chances > LAST_CHANCES
     }
 
-    /// Whether it has used up this many sixteenths. On a leased ring, slow rotations must not outlast the stall limit,
-    /// after which a new ring would start the count again.
+    /// Whether the lagging member has used up this many sixteenths of both limits. With fast membership, 7/8 of the
+    /// stall limit counts instead of the rotations if those are slow: a new ring would form at that limit, and start
+    /// the count again.
     fn has_lagged(&self, sixteenths: u64, env: &Env) -> bool {
         let (lasted, part) = (env.now.since(self.lagging_since), |limit: u64| limit.saturating_mul(sixteenths) / 16);
         // Pacing must not prolong `fail_recv_const`, so the rotations that it prevented count too.
@@ -179,7 +182,7 @@ impl FailureDetector {
         self.unpaced.is_some()
     }
 
-    /// The member of a confirmed stall.
+    /// The lagging member, once a stall is confirmed.
     pub fn stalled_member(&self) -> Option<NodeId> {
         self.confirmed
     }
@@ -220,7 +223,8 @@ mod tests {
         Env { now: Instant(ms * 1_000_000), ..Env::new(&NodeConfig::default()) }
     }
 
-    /// The suspicions of visits in which `member` lags, except in every `period`th. Stalled rotations take 4 ms.
+    /// The first two suspicions, with their time in ms, in a series of visits in which `member` lags except in every
+    /// `period`th. Stalled rotations take 4 ms.
     fn rotate(member: NodeId, visits: u32, period: u32, rotation: Span) -> Vec<(u64, Suspicion)> {
         let (mut detector, mut env) = (FailureDetector::default(), at(0));
         let visit = |visit| {

@@ -1,4 +1,6 @@
 //! The read-only inputs and the output queue that all parts of the ring share.
+//!
+//! A *leased* ring uses fast membership, and its `Terms` are the agreed timeouts. See `membership` for both.
 
 use std::collections::VecDeque;
 
@@ -19,15 +21,15 @@ pub type Outputs = VecDeque<Output>;
 /// The destination of a broadcast.
 pub const ALL: NodeId = NodeId(0);
 
-/// Nodes above which frames from all to all are avoided.
+/// With more nodes than this, traffic from every node to every other is avoided.
 pub const LARGE_RING: usize = 16;
-/// The time between merge-detects for each node that they are for.
+/// The merge-detect interval is at least this long for each absent node.
 const MERGE_PER_NODE: Span = Span::from_millis(25);
-/// The pairs of listed nodes whose joins take one `join` interval.
+/// `Env::join_round` grows by one `totem.join` interval for every this many pairs of nodes in the nodelist.
 const PAIRS_PER_JOIN: u64 = 256;
-/// The token hops after the last frame from which a leased ring is idle, if its rotations have not made it so before.
+/// A leased ring is idle after this many token hops without a frame, if that is sooner than `seqno_unchanged_const`.
 const IDLE_HOPS: usize = 512;
-/// The rotations by which all members know that every frame has arrived everywhere.
+/// After this many rotations, all members know that every frame has arrived everywhere.
 const IDLE_ROTATIONS_MIN: usize = 2;
 
 /// Configuration, negotiated features, and the time of the current input.
@@ -41,7 +43,7 @@ pub struct Env {
     pub config_version: u64,
     /// The size of the nodelist.
     pub(super) nodes: usize,
-    /// The nodes that can be reached, sorted; `None` if there may be others.
+    /// The nodes of the nodelist, sorted; `None` if nodes outside it can be discovered.
     pub(super) listed: Option<Vec<NodeId>>,
     /// Whether other nodes are configured.
     pub has_peers: bool,
@@ -81,7 +83,8 @@ impl Env {
         nodes != self.nodes
     }
 
-    /// Adapts the timers to a ring's leases, which its token must renew in time. Returns whether they changed.
+    /// Adapts the timers to the terms of a leased ring, whose token must return in time to renew the leases. Returns
+    /// whether the terms changed.
     pub fn set_terms(&mut self, terms: Option<Terms>) -> bool {
         let (config, rotations) = (self.configured, (IDLE_HOPS / self.nodes.max(1)).max(IDLE_ROTATIONS_MIN));
         self.config = terms.map_or(config, |terms| TotemConfig {
@@ -94,29 +97,29 @@ impl Env {
         std::mem::replace(&mut self.terms, terms) != terms
     }
 
-    /// The nodes outside the sorted `members`, if all are known and need a copy each.
+    /// The configured nodes outside the sorted `members`; `None` if other nodes may exist or the transport multicasts.
     pub fn absent(&self, members: &[NodeId]) -> Option<Vec<NodeId>> {
         let listed = self.listed.as_ref().filter(|_| self.data_path != DataPath::Multicast)?;
         Some(listed.iter().copied().filter(|node| members.binary_search(node).is_err()).collect())
     }
 
-    /// The time between the merge-detects of a ring of so many `members`.
+    /// The time between the merge-detects of a ring that has this number of `members`.
     pub fn merge_interval(&self, members: usize) -> Span {
         let absent = self.config.failure.map_or(0, |_| self.nodes.saturating_sub(members) as u64);
         self.config.merge.max(Span(MERGE_PER_NODE.0 * absent))
     }
 
-    /// The time that joins from all listed nodes to all others are given. It keeps their total rate constant.
+    /// The time allowed for every node of the nodelist to send a join to every other. It keeps the total rate constant.
     pub fn join_round(&self) -> Span {
         Span(self.config.join.0 * ((self.nodes * self.nodes.saturating_sub(1)) as u64 / PAIRS_PER_JOIN))
     }
 
-    /// The time after which a closed gather is late, and its joins go to all nodes.
-    pub fn gather_patience(&self) -> Span {
+    /// The time after which a gather of fast membership is late, and every join is sent to all nodes.
+    pub fn gather_timeout(&self) -> Span {
         Span(self.base_token().0 + self.join_round().0)
     }
 
-    /// The time that one rotation must not reach.
+    /// The timeout that a single rotation must stay below.
     pub fn rotation_limit(&self) -> Span {
         let timeout = self.configured.heartbeat.unwrap_or(self.config.token);
         self.terms.map_or(timeout, |terms| timeout.min(terms.lease()))
@@ -137,17 +140,18 @@ impl Env {
         self.config.failure.map_or(Span(u64::MAX), |failure| failure.stall_budget)
     }
 
-    /// Whether the ring is leased, so that all members relay, and too large for frames from all to all.
+    /// Whether the cluster is too large for all-to-all traffic, and the ring is leased, so that all members can relay.
     pub fn is_large(&self) -> bool {
         self.nodes > LARGE_RING && self.terms.is_some()
     }
 
-    /// Whether this node may ask others to relay its frames. A multicast leaves its sender once anyway.
+    /// Whether this node may ask others to relay its frames. IP multicast needs no relaying, since it sends one copy.
     pub fn may_relay(&self) -> bool {
         self.config.relay && self.data_path != DataPath::Multicast
     }
 
-    /// Whether every member is known to run evensong. The leases show that before the services have synchronized.
+    /// Whether every member is known to run evensong. A leased ring shows that even before the services have
+    /// synchronized.
     pub fn is_pure(&self) -> bool {
         self.terms.is_some() || self.features.all_evensong
     }
@@ -158,7 +162,7 @@ impl Env {
     }
 }
 
-/// The rest of the ring during one call of the membership protocol.
+/// The state of the ring's other parts that the membership protocol needs during one call.
 #[derive(Debug)]
 pub struct Call<'a> {
     pub env: &'a Env,
@@ -167,7 +171,7 @@ pub struct Call<'a> {
     pub entry: CommitEntry,
     /// The highest sequence number of the current ring, and its sender.
     pub high: (Seq, NodeId),
-    /// The member that does not receive, if the ring has stalled.
+    /// If the ring has stalled, the member that keeps missing a frame.
     pub stalled: Option<NodeId>,
     /// This node has just resumed from a pause, so the frames that it reads may be old.
     pub resumed: bool,

@@ -9,7 +9,7 @@ use crate::wire::frame::MCAST_HEADER;
 /// Frames up to this size (jumbo frames) are small enough for congestion control to count frames.
 const COUNTABLE_MAX: u32 = 9216;
 
-/// Sizes in the sense of `netmtu`: those of a full frame's recovery copy.
+/// The limits on the frame size. Like `netmtu`, a size includes the second header that a frame gets in recovery.
 #[derive(Clone, Copy, Debug)]
 pub struct FrameSize {
     pub configured: u32,
@@ -18,7 +18,8 @@ pub struct FrameSize {
 }
 
 impl FrameSize {
-    /// The largest size on a ring with or without corosync nodes. Recovery copies are rare, and may be fragmented.
+    /// The largest frame on a ring with or without corosync nodes. Without them, an ordinary frame fills one datagram.
+    /// Its copy in recovery is then fragmented, but that is rare.
     pub fn on_ring(self, only_evensong: bool) -> u32 {
         let compact = self.datagram.filter(|_| only_evensong).map(|size| size.saturating_add(MCAST_HEADER as u32));
         compact.unwrap_or(u32::MAX).min(self.configured).max(1)
@@ -29,7 +30,8 @@ impl FrameSize {
         !only_evensong && self.datagram.is_some() && self.configured > COUNTABLE_MAX
     }
 
-    /// Converts a configured number of frames so that it allows the same bytes in small frames, up to `default`.
+    /// Converts a configured number of `netmtu` frames into one-datagram frames with the same total size. The result is
+    /// capped at `default`, but never below `frames`.
     pub fn convert(self, frames: u32, default: u32) -> u32 {
         frames.saturating_mul(self.configured / self.on_ring(true)).min(default).max(frames)
     }

@@ -1,8 +1,15 @@
-//! Every reason for which the token stays at a node.
+//! Decides when the token stays at this node instead of moving on. A *visit* is the processing of the token at a node.
 //!
-//! After a visit, the representative of an idle ring holds it, and the only sender lets it [`rest`]. A hold cancel
-//! ends both. Before a visit, it is deferred to pace a stalled ring, to throttle senders that ignore backpressure, or
-//! until deliveries [`catch_up`].
+//! After its visit, the token may be kept for two reasons. A hold cancel message from another member ends both.
+//!
+//! - *Hold*: the representative of an idle ring holds the token, as in corosync.
+//! - *Rest*: a node that is the only sender keeps the token briefly for its clients' next messages ([`rest`]).
+//!
+//! Before its visit, the token may be *deferred* for three reasons:
+//!
+//! - *Pacing*: a member keeps missing a frame (the ring is *stalled*), and fast rotations would only waste CPU time.
+//! - *Throttling*: a local client cannot keep up with senders that ignore backpressure, such as corosync.
+//! - This node's deliveries lag behind the ring ([`catch_up`]).
 
 mod burst;
 mod catch_up;
@@ -21,9 +28,9 @@ use crate::time::{Instant, Span};
 use crate::wire::frame;
 use crate::wire::token::Token;
 
-/// Shortest paced rotation. It is short because corosync counts rotations before it leaves a stalled ring.
+/// The shortest paced rotation. It is short because corosync leaves a stalled ring only after a number of rotations.
 const PACED_MIN: Span = Span::from_millis(4);
-/// Paced time for each packet sent: about ten times its CPU cost.
+/// The pacing delay for each packet sent: about ten times its CPU cost.
 const PACED_PER_PACKET: Span = Span(100_000);
 
 /// The outcome of a visit.
@@ -36,7 +43,7 @@ pub struct Visit {
     pub stalled: bool,
     /// No other member has queued messages, misses a frame or waits for a safe one.
     pub may_rest: bool,
-    /// This node is the only sender, and has sent its whole queue with less than its share.
+    /// This node is the only sender, and has emptied its queue without using up its share of the window.
     pub undisturbed: bool,
     /// Other nodes send heavily.
     pub contended: bool,
@@ -45,16 +52,16 @@ pub struct Visit {
 /// Decides when the token stays at this node, and when to ask another node for it.
 #[derive(Debug, Default)]
 pub struct TokenHold {
-    /// The token after its visit.
+    /// The token that is held or resting here after its visit.
     held: Option<Token>,
     hold_timer: Timer,
     rest: Rest,
-    /// The token before its visit.
+    /// The token whose visit is deferred.
     deferred: Option<Token>,
     defer_timer: Timer,
     paced_until: Instant,
     catch_up: CatchUp,
-    /// The next token is to be throttled; the deferred one is.
+    /// `throttle`: the next token is to be throttled. `throttled`: the deferred token is being throttled.
     throttle: bool,
     throttled: bool,
     /// The highest sequence number seen in the token, and the visits since it last grew.
@@ -76,7 +83,7 @@ impl TokenHold {
         *self = TokenHold { seq: env.rules.start(), throttle: self.throttle, ..TokenHold::default() };
     }
 
-    /// The rotations of recovery do not make the new ring idle.
+    /// Restarts the idle count, so that the rotations of recovery do not make the new ring idle.
     pub fn on_install(&mut self) {
         self.seq_unchanged = 0;
     }
@@ -87,7 +94,7 @@ impl TokenHold {
 
     /// Returns an arriving token unless its visit is deferred. `may_throttle`: clients can send now.
     pub fn admit(&mut self, token: Token, may_throttle: bool, members: usize, env: &Env) -> Option<Token> {
-        // All members together use at most half of the token timeout.
+        // Each member may defer the token for an equal share of half of the token timeout.
         let share = Span(env.config.token.0 / 2 / members as u64);
         let catching_up = self.catch_up.wait(token.seq, share, env.now).filter(|_| may_throttle);
         let was_throttled = std::mem::replace(&mut self.throttled, self.throttle && may_throttle);
@@ -109,7 +116,7 @@ impl TokenHold {
         None
     }
 
-    /// Returns the deferred token if it is due. Each throttled token needs a request of its own.
+    /// Returns the deferred token if it is due. A throttle request applies to one token only, and is cleared here.
     pub fn poll_deferred(&mut self, due: Instant) -> Option<Token> {
         let token = self.deferred.take_if(|_| self.defer_timer.expire(due))?;
         self.throttle &= !std::mem::take(&mut self.throttled);
@@ -123,7 +130,7 @@ impl TokenHold {
         }
     }
 
-    /// Delivery has paused behind this frame, or with `None` has caught up.
+    /// Records the last delivered frame while delivery is paused, or `None` once it has caught up.
     pub fn set_delivered(&mut self, delivered: Option<Seq>, now: Instant) {
         if std::mem::replace(&mut self.catch_up.delivered, delivered) != delivered && !self.throttled {
             self.defer_timer.hasten(now);
@@ -140,7 +147,8 @@ impl TokenHold {
         }
     }
 
-    /// Starts a visit. Returns the frames that others have sent since the last one; if none, also the earlier such visits.
+    /// Starts a visit. Returns the number of frames that other members have sent since the last visit, and the number
+    /// of consecutive earlier visits that also brought none.
     pub fn on_token(&mut self, seq: Seq) -> (u32, u32) {
         let (new, unchanged) = (seq.distance_from(self.seq), self.seq_unchanged);
         (self.seq, self.seq_unchanged) = (seq, if new == 0 { unchanged.saturating_add(1) } else { 0 });
@@ -166,7 +174,8 @@ impl TokenHold {
         let pause = Span(PACED_PER_PACKET.0.saturating_mul(packets)).max(PACED_MIN).min(Span(config.token.0 / 16));
         self.paced_until = if visit.stalled { now.after(pause) } else { now };
         (self.requested, self.rests_elsewhere) = (false, env.is_adaptive() && visit.contended);
-        // The representative's count may be one ahead, and the others must know of its hold in order to cancel it.
+        // Other members count one visit more. The representative's count may be one ahead of theirs, and they must know
+        // of its hold in order to cancel it.
         let visits = self.seq_unchanged.saturating_add(u32::from(!representative));
         self.idle = visits > config.seqno_unchanged_const && view.operational && visit.complete;
         self.was_idle = self.seq_unchanged > 0 && visits >= config.seqno_unchanged_const;
@@ -181,7 +190,8 @@ impl TokenHold {
         self.hold_until(token, until, now)
     }
 
-    /// Continues a rest after a burst was sent, if `may_rest`. Returns the token unless it stays here.
+    /// After messages were sent with a resting token, continues the rest if `may_rest`. Returns the token unless it
+    /// stays.
     pub fn keep_resting(&mut self, token: Token, may_rest: bool, now: Instant) -> Option<Token> {
         self.hold_until(token, self.rest.resume(now).filter(|_| may_rest), now)
     }
@@ -222,16 +232,17 @@ impl TokenHold {
         send_at.is_none()
     }
 
-    /// Whether a new message needs a hold cancel. `announced`: the token has this node's backlog, so it does not rest.
+    /// Whether a new message needs a hold cancel. `announced`: the token already carries this node's backlog, which
+    /// keeps it from resting elsewhere.
     #[inline]
     pub fn needs_cancel(&self, announced: bool, token_late: bool, env: &Env) -> bool {
         let may_rest = self.rests_elsewhere && env.features.all_evensong && !announced;
         self.held.is_none() && (may_rest || !self.requested && self.may_be_held(token_late, env))
     }
 
-    /// Whether the representative may hold the token before it returns. This is assumed one visit early, since nodes
-    /// count differently. corosync also counts duplicates and may be ahead by any number, so beside it a late token may
-    /// be held too.
+    /// Whether the representative may hold the token before it returns here. This is assumed one visit early, since the
+    /// nodes' idle counts differ. corosync also counts duplicate tokens and may be ahead by any number, so on a ring
+    /// with corosync any late token may be a held one.
     #[inline]
     fn may_be_held(&self, token_late: bool, env: &Env) -> bool {
         token_late && !env.features.all_evensong
@@ -240,16 +251,18 @@ impl TokenHold {
 
     pub fn send_cancel(&mut self, ring: RingId, env: &Env, outputs: &mut Outputs) {
         (self.requested, self.rests_elsewhere, self.idle) = (true, false, false);
-        // The other members of a large ring need to know only if the token is lost.
+        // On a large ring only the representative is asked. The other members need the cancel only if the token is
+        // lost.
         let to = if env.is_large() { ring.rep } else { ALL };
         if to != env.me {
             send(outputs, to, Bytes::from(frame::hold_cancel(env.me, ring)));
         }
     }
 
-    /// The token was retransmitted, and its holder may have missed the hold cancel. `queued`: messages wait.
+    /// Repeats the hold cancel after the token was retransmitted, since its holder may have missed the cancel.
+    /// `queued`: messages are waiting.
     ///
-    /// In a large ring only the representative repeats it to all members. If every waiting member did, a late token
+    /// On a large ring, only the representative repeats it to all members. If every waiting member did, a late token
     /// would cause traffic that grows with the square of their number, and that traffic would delay the token further.
     pub fn repeat_cancel(&mut self, queued: bool, ring: RingId, env: &Env, outputs: &mut Outputs) {
         self.requested |= queued && self.may_be_held(true, env);
@@ -259,8 +272,8 @@ impl TokenHold {
         }
     }
 
-    /// Another member asks for the token. Returns whether a late token should now be retransmitted without backoff: if
-    /// the ring was idle, or if this node has to pass the request on. Either holds at most once per visit.
+    /// Handles another member's hold cancel. Returns whether to reset the backoff of token retransmissions: the ring
+    /// was idle, or this node must pass the cancel on if the token is late. Each case applies at most once per visit.
     pub fn on_cancel(&mut self, representative: bool, env: &Env) -> bool {
         if representative {
             self.seq_unchanged = 0;
@@ -270,7 +283,7 @@ impl TokenHold {
         std::mem::take(&mut self.idle) || must_pass_on
     }
 
-    /// Another member has sent frames, after which the token `may_rest` with it.
+    /// Records that another member has sent frames, after which the token `may_rest` at that member.
     #[inline]
     pub fn on_frames(&mut self, may_rest: bool) {
         self.rests_elsewhere = may_rest;
@@ -329,7 +342,7 @@ mod tests {
         }
     }
 
-    /// The other members may be idle already, while this node has backed off behind a lost token.
+    /// The other members may be idle already, while this node is retransmitting a lost token with a long backoff.
     #[test]
     fn the_first_cancel_ends_the_backoff_of_a_large_rings_representative() {
         let (mut env, mut hold) = (Env::new(&NodeConfig::default()), TokenHold::default());

@@ -1,21 +1,47 @@
-//! The Totem membership protocol, with failure detection by leases (`docs/PROTOCOL.md`).
+//! The membership protocol: Totem's gather, commit and recovery states, and evensong's "fast membership".
 //!
-//! In gather, nodes exchange join messages until they agree on a ring. The representative then sends the commit token, whose
-//! first rotation collects each member's state on its old ring and whose second distributes it. After recovery the ring is
-//! installed. [`Membership`] has the only [`State`], and asks its parts what to do:
+//! In gather, nodes exchange join messages until they agree on a ring. The representative (the member with the lowest
+//! id) then sends the commit token. Its first rotation collects each member's state on its old ring, and its second
+//! rotation distributes the result. After recovery the ring is installed.
+//!
+//! Plain Totem needs one timeout to notice a lost token and a second one to find the failed node. With fast membership,
+//! the members poll each other directly while the token is late. They also exchange timed promises, which ensure that a
+//! cut-off node loses quorum before the others remove it. `docs/PROTOCOL.md` has the full design.
+//!
+//! # Terms
+//!
+//! - A *promise* to node X says: "until time T, I will not be quorate in a ring without you". The promises that a node
+//!   holds are its *lease*. When the lease expires, the node *steps down*: it gives up quorum.
+//! - A *leased ring* is one whose members all use fast membership. The *watched ring* is the latest leased ring whose
+//!   regular token has reached this node. Its `Terms` are the timeouts that its members have agreed on.
+//! - A *classic* node, ring or gather follows corosync's rules and has no leases.
+//! - In a *closed gather*, each node proposes a member list that leases and admission have already decided. The joins
+//!   only confirm that list, and joins of other nodes are ignored.
+//! - A *status* is a unicast frame that proves two-way contact and carries a promise. A *visit* is one stay of the
+//!   token at a node. A *stall* is a period in which the ring cannot deliver messages.
+//! - To *reject* (or *give up*) a member is to stop renewing the promise to it and to leave it out of the next ring.
+//! - An *incarnation* is a random number that identifies one run of a daemon. A daemon's *sentinel* is a companion
+//!   process that tells the other members when the daemon exits or hangs.
+//! - A *foreign* node is not a member of this node's ring. A *candidate* is a node that wants to join another ring, its
+//!   *host ring*. While the merged ring forms, the admitted candidates are *guests*. In identifiers, `host` means a
+//!   member of the host ring.
+//!
+//! # Structure
+//!
+//! [`Membership`] owns the [`State`], and delegates the decisions to these parts:
 //!
 //! | part | decides |
 //! |---|---|
-//! | `Round` | when the members agree; beside a node without leases, its `Lists` also decide who they are |
+//! | `Round` | when a gather has reached consensus; in a classic gather, its `Lists` also determine the members |
 //! | `Negotiation` | whether a ring is leased, and its timeouts |
-//! | `Exchange` | which status frames are signs of life |
-//! | `Monitor` | which members to give up, from `Leases`, their `Responses` and the functions of `verdict` |
-//! | `Promises` | whether a ring is safe; it alone issues a `Permit` |
-//! | `Suspension` | when clients are told that this node is not quorate |
+//! | `Exchange` | which status frames prove that their sender is alive and in contact |
+//! | `Monitor` | which members to reject, from `Leases`, their `Responses` and the functions of `verdict` |
+//! | `Promises` | whether a ring would break a promise; no ring is adopted without its `Permit` |
+//! | `Suspension` | when clients are told that this node is not quorate, regardless of the votes |
 //! | `Peers` | which foreign nodes may join, from the `Candidacy` and the stall `Budget` of each |
 //! | `Admission` | when a merge has failed |
 //!
-//! Its own methods are in `gather`, `commit`, `routing`, `statuses`, `merging` and `report`.
+//! Further methods of `Membership` are in `gather`, `commit`, `routing`, `statuses`, `merging` and `report`.
 
 mod admission;
 mod budget;
@@ -83,10 +109,11 @@ pub struct Membership {
     /// The last regular configuration; its members are sorted.
     installed: RingId,
     members: Vec<NodeId>,
-    /// Until when that ring ignores classic nodes, and when it ended.
+    /// Until when the installed ring may ignore foreign classic nodes (see `is_settling`), and when it ended.
     settles_by: Instant,
     ended: Instant,
-    /// Until then this node stays apart, because a classic ring has carried the token but not the data.
+    /// Until then, this node neither sends merge-detects nor merges with classic nodes. It is set when a classic ring
+    /// has ended because it carried the token but not the data.
     backs_off_until: Instant,
     rule: QuorumRule,
     round: Round,
@@ -95,9 +122,9 @@ pub struct Membership {
     exchange: Exchange,
     monitor: Monitor,
     admission: Admission,
-    /// The predecessor's promises, until the start gives them a time.
+    /// The promises of the previous daemon on this machine. `start` moves them to `Promises`, with an absolute expiry.
     inherited: Inherited,
-    /// When the proposal will be permitted.
+    /// Expires when the promises that forbid the proposed ring have run out.
     permit: Timer,
     merge_detect: Timer,
     leaves: Leaves,
@@ -161,7 +188,8 @@ impl Membership {
             && (view.operational || matches!(self.state, State::Recovery { .. }))
     }
 
-    /// Whether multicasts of `ring` are stored. In gather, more frames of the old ring can only improve its recovery.
+    /// Whether multicasts of `ring` are stored. Gather still stores frames of the old ring, because that can only
+    /// improve its recovery.
     #[inline]
     pub fn accepts_frames(&self, ring: RingId, env: &Env) -> bool {
         match self.state {
@@ -178,11 +206,12 @@ impl Membership {
         self.negotiation.is_leased && self.round.is_closed()
     }
 
-    /// The later of the installed ring and the last leased one whose regular token has arrived.
+    /// The last ring known to have formed: the later of the installed ring and the watched ring.
     fn confirmed(&self) -> RingId {
         std::cmp::max_by_key(self.monitor.leases.ring, self.installed, |ring| ring.seq)
     }
 
+    /// Whether `node` is in the lease table, as an active or a rejected member.
     fn watches(&self, node: NodeId) -> bool {
         self.monitor.leases.get(node).is_some()
     }
@@ -194,12 +223,12 @@ impl Membership {
         })
     }
 
-    /// Replaces a working ring.
+    /// Ends an operational ring and starts to form a new one.
     pub fn re_form(&mut self, call: &mut Call<'_>) -> Option<Transition> {
         self.is_operational().then(|| self.enter_gather(call))
     }
 
-    /// Stops for good. The leave message is a join that lists its sender as failed.
+    /// Sends the leave message, which is a join that lists its sender as failed, and stops permanently.
     pub fn leave(&mut self, env: &Env, outputs: &mut Outputs) {
         if env.has_peers && self.is_started() {
             self.send_withdrawal(true, env.me, outputs);
@@ -209,7 +238,8 @@ impl Membership {
         self.round.stop();
     }
 
-    /// Applies changed settings through a new ring. Timeouts that only follow the size of the nodelist wait for the next.
+    /// Plans a new ring if a reload has changed the lease timeouts. A change that only follows from a `resized`
+    /// nodelist waits until a ring forms for another reason.
     pub fn reconfigure(&mut self, resized: bool, env: &Env) {
         if self.members.len() == 1 && self.state == State::Settled {
             self.negotiation = Negotiation::alone(env.own_terms());
@@ -218,25 +248,27 @@ impl Membership {
         }
     }
 
-    /// Takes the quorum rule of the last synchronized ring.
+    /// Stores the quorum rule of the last synchronized ring.
     pub fn set_rule(&mut self, rule: QuorumRule) {
         self.rule = rule;
         self.update_protection();
     }
 
+    /// Recomputes whether this ring is a leased majority, which affects its rank in merges and the length of
+    /// probations.
     fn update_protection(&mut self) {
         let is_majority = self.members.len() > 1 && self.rule.is_majority(self.members.iter().copied());
         self.admission.is_protected = self.negotiation.is_leased && is_majority;
         self.peers.is_strict = self.admission.is_protected && !self.rule.lacks_quorum();
     }
 
-    /// Takes the state of the service synchronization.
+    /// Records what the service synchronization is waiting for.
     pub fn set_sync_wait(&mut self, wait: SyncWait) {
         self.monitor.sync = wait;
     }
 
-    /// A visit of the regular token that has `sent` frames.
-    /// `progress`: the token's aru has advanced or is complete.
+    /// Handles a visit of the regular token in which this node has `sent` frames. `progress` is true if the token's aru
+    /// has advanced or equals its seq.
     #[inline]
     pub fn on_visit(&mut self, token: &mut Token, reach: Reach, progress: bool, sent: u32, env: &Env) {
         let Some(terms) = self.negotiation.terms else { return };
@@ -250,7 +282,7 @@ impl Membership {
 
     pub fn on_suspicion(&mut self, suspicion: Suspicion, call: &mut Call<'_>) -> Option<Transition> {
         let reason = match suspicion {
-            // The leases of a ring replace its token timeout.
+            // A leased ring detects failures by its leases, so a token timeout does not end it.
             Suspicion::TokenTimeout if self.is_closed() && self.monitor.leases.ring == self.ring => {
                 return Some(Transition::AwaitToken)
             }
@@ -265,7 +297,7 @@ impl Membership {
                 log(call.outputs, LogLevel::Error, notices::FAILED_TO_SEND.to_owned());
                 return Some(self.resign(call));
             }
-            // That member removes itself.
+            // The member that fails to receive leaves the ring by itself.
             Suspicion::Stalled(_) => return None,
         };
         match self.state {
@@ -348,7 +380,8 @@ impl Membership {
 
     fn notice_pause(&mut self, now: Instant) {
         self.monitor.notice_pause(&self.peers, now);
-        // A pause of this node breaks no contact, or a member that pauses often would keep every candidate out.
+        // A pause of this node must not count as a gap in its contact with candidates. Otherwise a member that pauses
+        // often would keep every candidate out.
         if let Some(pause) = self.admission.timer.deadline().map(|due| now.since(due)).filter(|it| *it > PERIOD / 4) {
             self.admission.timer.set(now);
             self.peers.iter_mut().for_each(|(_, peer)| peer.candidacy.excuse(pause, now));

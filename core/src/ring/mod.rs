@@ -1,9 +1,10 @@
-//! The Totem single-ring protocol (Amir, Moser, Melliar-Smith, Agarwal and Ciarfella, 1995), with the frames, timers and
-//! rules of corosync 3.1. `docs/PROTOCOL.md` lists the differences from both.
+//! The Totem single-ring protocol (Amir, Moser, Melliar-Smith, Agarwal and Ciarfella, 1995), with the frames, timers
+//! and rules of corosync 3.1. `docs/PROTOCOL.md` lists the differences from both.
 //!
-//! [`Ring`] only routes between its parts, which `docs/ARCHITECTURE.md` lists.
+//! [`Ring`] only routes events between its parts, which `docs/ARCHITECTURE.md` lists. A *visit* is one stay of the
+//! token at a node. `hold` explains when the token is held, resting or throttled, and `send_policy` light senders.
 //!
-//! Messages are opaque: values of type `M` if they stay on the node, and bytes otherwise.
+//! Messages are opaque: values of type `M` on a ring of one, where they never leave the node, and bytes otherwise.
 
 mod congestion;
 mod detector;
@@ -100,14 +101,14 @@ impl<M> Ring<M> {
         self.with_membership(outputs, Membership::start);
     }
 
-    /// Sends the leave message and stops for good.
+    /// Sends the leave message and stops permanently.
     pub fn stop(&mut self, outputs: &mut Outputs) {
         self.membership.leave(&self.env, outputs);
         self.stop_token();
     }
 
-    /// Replaces a working ring by a new one.
-    pub fn form_anew(&mut self, now: Instant, outputs: &mut Outputs) {
+    /// Ends an operational ring and forms a new one.
+    pub fn form_new_ring(&mut self, now: Instant, outputs: &mut Outputs) {
         self.env.now = now;
         self.with_membership(outputs, Membership::re_form);
     }
@@ -153,13 +154,13 @@ impl<M> Ring<M> {
         queue.set_target(self.policy.queued_share(queue.limit(), &self.env));
     }
 
-    /// Converts the queued messages for members that cannot read them, including one that [`Ring::set_features`] has
-    /// restarted.
+    /// Rewrites the queued messages for new members that cannot read their format. That includes a partly sent message
+    /// which [`Ring::set_features`] has queued again from its start.
     pub fn rewrite_queued(&mut self, rewrite: impl Fn(&mut Vec<u8>)) {
         self.outbox.regular.repack(rewrite);
     }
 
-    /// Service synchronization has ended. Client messages are sent again, unless it was that of an earlier ring.
+    /// Service synchronization has ended. Client messages are sent again, unless a newer ring has been installed.
     pub fn sync_done(&mut self) {
         self.outbox.syncing = self.ordering.is_installing();
         self.ordering.reassembler.end_sync();
@@ -174,14 +175,14 @@ impl<M> Ring<M> {
         self.env.rules.switch_off(rule);
     }
 
-    /// Makes this the simulator's stand-in for a corosync node, before it starts.
+    /// Makes this node the simulator's model of a corosync node. Call it before the start.
     #[cfg(feature = "simulated")]
     pub fn emulate_corosync(&mut self) {
         self.policy.selector = |_, _| Box::new(congestion::fixed::FixedWindow);
         Mutation::NOT_IN_COROSYNC.into_iter().for_each(|rule| self.env.rules.switch_off(rule));
     }
 
-    /// Makes the stand-in retransmit a lost token as late as corosync does.
+    /// Makes the model of corosync retransmit a lost token as late as corosync does.
     #[cfg(feature = "simulated")]
     pub fn retransmit_slowly(&mut self) {
         self.env.rules.switch_off(Mutation::QuickRetransmit);
@@ -197,7 +198,7 @@ impl<M> Ring<M> {
 
 /// Frames, timers and membership changes.
 impl<M> Ring<M> {
-    /// Takes received frames.
+    /// Handles a batch of received frames.
     pub fn packets(&mut self, run: &Run, now: Instant, outputs: &mut Outputs) {
         if !self.is_started() {
             return;
@@ -251,7 +252,7 @@ impl<M> Ring<M> {
         self.detector.on_heartbeat(&self.env);
         let view = self.membership.view();
         if mcast.from == self.env.me || mcast.from == NodeId(0) {
-            // Another member has answered a retransmit request before it got here.
+            // This node's own frame: another member has retransmitted it, so some member had lost it.
             if mcast.ring == view.ring {
                 self.policy.on_lost(mcast.seq);
                 self.ordering.on_repaired(mcast.seq);
@@ -296,7 +297,7 @@ impl<M> Ring<M> {
         }
     }
 
-    /// Gives an input to the membership protocol, and lets the other parts follow its transition.
+    /// Passes an input to the membership protocol, and applies any resulting transition to the other parts.
     fn with_membership(
         &mut self,
         outputs: &mut Outputs,
@@ -355,7 +356,7 @@ impl<M> Ring<M> {
 
     fn prepare_ring(&mut self, members: usize) {
         self.stop_token();
-        // The new members have not announced these yet.
+        // The new members have not announced these features yet.
         (self.env.features.adaptive_window, self.env.features.relay) = (None, false);
         self.sender.reset(members == 1, &self.env);
         self.policy.reset(members, &self.env);
@@ -467,7 +468,7 @@ impl<M> Ring<M> {
         self.end_visit(token, outputs);
     }
 
-    /// Sends new frames until the visit has `allowed` frames, the `earlier` ones included. Returns their number.
+    /// Sends new frames until the visit has `allowed` frames, the `earlier` ones included. Returns how many it sent.
     fn send_new(&mut self, token: &mut Token, allowed: u32, earlier: Sent, outputs: &mut Outputs) -> u32 {
         let env = &self.env;
         let mut limit = self.policy.remaining(allowed, earlier, token.seq.distance_from(self.ordering.stable()), env);
@@ -510,14 +511,14 @@ impl<M> Ring<M> {
     }
 
     fn on_hold_cancel(&mut self, ring: RingId, outputs: &mut Outputs) {
-        // Not for every cancel: two requesting nodes would keep resetting each other's backoff.
+        // Do not reset the retransmit backoff for every cancel: two nodes would keep resetting each other's backoff.
         if self.hold.on_cancel(ring.rep == self.env.me, &self.env) {
             self.sender.hasten(self.activity(), &self.env);
         }
         self.send_with_held_token(false, outputs);
     }
 
-    /// A message was queued, so a held token must move.
+    /// A message was queued: sends it if the token is held here, or cancels a hold elsewhere.
     #[inline]
     fn request_token(&mut self, now: Instant, outputs: &mut Outputs) {
         self.env.now = now;
@@ -553,7 +554,7 @@ impl<M> Ring<M> {
         self.hold.is_throttled()
     }
 
-    /// Whether a reader on any node is blocking its senders.
+    /// Sets whether a slow client on any node is blocking the senders of its groups.
     pub fn set_backpressure(&mut self, active: bool) {
         self.policy.backpressure = active;
     }
@@ -602,13 +603,14 @@ impl<M> Ring<M> {
         self.ordering.number_local(message, frames, safe && self.env.honour_safe, &self.env);
     }
 
-    /// Numbers a local message of `len` bytes that the caller delivers itself; false if anything precedes it.
+    /// On a ring of one, assigns sequence numbers to a message of `len` bytes that the caller delivers itself. Returns
+    /// false, and assigns none, if other messages must be delivered first.
     #[inline]
     pub fn number_next(&mut self, len: u64) -> bool {
         self.outbox.is_empty() && self.ordering.pass_through(frames_for(len, self.outbox.regular.limit()))
     }
 
-    /// The token visit of a ring of one.
+    /// On a ring of one, which has no token, assigns sequence numbers to the queued messages.
     #[inline]
     fn number_queued(&mut self) {
         if self.members().len() == 1 && !self.outbox.is_empty() {
@@ -621,7 +623,8 @@ impl<M> Ring<M> {
     pub fn poll_event(&mut self) -> Option<Event<M>> {
         if let Some(event) = self.ordering.has_pending().then(|| self.ordering.poll_pending()).flatten() {
             if matches!(event, Event::Config(_)) && self.members().len() == 1 {
-                // This ring synchronizes at once, so messages of an earlier one would pass for client messages.
+                // A ring of one synchronizes at once, so leftover synchronization messages would be taken for client
+                // messages.
                 self.outbox.sync.clear();
             }
             return Some(event);
@@ -629,7 +632,7 @@ impl<M> Ring<M> {
         if !self.is_operational() {
             return None;
         }
-        // On a ring of one, queued messages wait for the earlier ones, so that their senders are held back.
+        // On a ring of one, queued messages are numbered only after the earlier ones are delivered, for backpressure.
         self.ordering.poll_window().or_else(|| {
             self.outbox.draining &= self.outbox.syncing || !self.outbox.is_empty();
             self.number_queued();
@@ -637,8 +640,8 @@ impl<M> Ring<M> {
         })
     }
 
-    /// Asks to leave the remaining events for later, or reports that there are none. Returns whether they may wait: not
-    /// if they are a single node's own messages, which can be in their sender's memory.
+    /// Asks to postpone the remaining events (`on`), or reports that none remain. Returns whether delivery is paused. A
+    /// ring of one cannot pause its own messages, because they may still be in the sending client's shared memory.
     pub fn pause_delivery(&mut self, on: bool, now: Instant) -> bool {
         let paused = on && (self.members().len() > 1 || self.outbox.draining);
         self.hold.set_delivered(paused.then(|| self.ordering.delivered()), now);
@@ -651,7 +654,7 @@ impl<M> Ring<M> {
         self.ordering.reassembler.found(delivery)
     }
 
-    /// Offers the complete messages that remain in the open frame to `take`, with their memory, until it declines one.
+    /// Passes the remaining complete messages of the frame being delivered to `take`, until it returns false.
     #[inline]
     pub fn take_whole_messages(&mut self, take: impl FnMut(&Bytes, Range<usize>) -> bool) {
         self.ordering.reassembler.take_whole(take);
@@ -674,7 +677,7 @@ impl<M> Ring<M> {
         self.outbox.syncing
     }
 
-    /// Whether the last configuration, and what precedes it, has yet to be delivered.
+    /// Whether the latest configuration change, or messages before it, have yet to be delivered.
     pub fn is_installing(&self) -> bool {
         self.ordering.is_installing()
     }
@@ -685,7 +688,7 @@ impl<M> Ring<M> {
         (!self.outbox.syncing || !self.obeys(Mutation::HoldBack)) && self.is_started()
     }
 
-    /// Whether it takes one now.
+    /// Whether the ring takes client messages and its send queue has free space.
     #[inline]
     pub fn has_room(&self) -> bool {
         self.takes_messages() && self.outbox.regular.has_room()
@@ -702,7 +705,7 @@ impl<M> Ring<M> {
         self.membership.is_singleton() || self.hold.has_token()
     }
 
-    /// Whether new messages cannot leave at once but soon: the token is on its way, or waits here for a burst.
+    /// Whether new messages will leave soon but not at once: the token is on its way, or waits here for more messages.
     pub fn awaits_token(&self) -> bool {
         self.has_peers() && !self.hold.has_token() && !self.hold.is_idle()
     }
@@ -769,7 +772,7 @@ impl<M> Ring<M> {
         &self.membership
     }
 
-    /// The same, for what it must know of quorum and synchronization.
+    /// The membership protocol, for passing it the quorum rule and the state of synchronization.
     pub fn membership_mut(&mut self) -> &mut Membership {
         &mut self.membership
     }

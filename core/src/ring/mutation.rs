@@ -1,49 +1,51 @@
-//! Settings that only the simulator changes. Its self-test disables one rule at a time, to show that the checkers
-//! notice (feature `mutation`). Its stand-in for corosync lacks some rules, and sequence numbers can start just before
-//! they wrap (feature `simulated`). Without these features, every rule is a constant.
+//! Switches that only the simulator changes.
+//!
+//! With the feature `mutation`, the simulator's self-test disables one protocol rule at a time, to show that its
+//! checkers detect the resulting violation. With the feature `simulated`, its model of corosync lacks some rules, and
+//! sequence numbers can start just before they wrap. Without these features, every rule is always on.
 
 use crate::seq::Seq;
 
-/// A rule that can be switched off.
+/// A rule that can be switched off. Each variant describes the correct behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutation {
-    /// Frames that the token asks for are sent again.
+    /// Frames in the token's retransmit list are retransmitted.
     RetransmitList,
-    /// Missing frames are asked for.
+    /// A node requests the retransmission of frames that it misses.
     Asking,
     /// A node that lacks frames lowers the token's aru.
     LowerAru,
-    /// Frames are let go, and safe messages delivered, only after two rotations confirm them.
+    /// Frames are freed, and safe messages delivered, only after two rotations confirm that all members have them.
     TwoRotations,
-    /// Safe messages wait.
+    /// A safe message is delivered only when all members have it.
     SafeWait,
-    /// Frames of the old ring are copied in recovery.
+    /// Frames of the old ring are retransmitted in recovery.
     RecoveryCopies,
-    /// Recovery ends only when all were seen to have all, twice.
+    /// Recovery ends only after two rotations have shown that all members have all frames.
     InstallWait,
-    /// Behind a gap of the old ring only senders that are still there count.
+    /// After a gap in the old ring, only messages from members of the transitional configuration are delivered.
     TransitionalFilter,
-    /// The number of a ring is stored before it is used.
+    /// A ring sequence number is stored before it is used.
     RingSeqStore,
-    /// A ring needs everyone's agreement.
+    /// A ring is formed only when all its members have agreed.
     Consensus,
-    /// Copies of a token are recognized.
+    /// Duplicate tokens are dropped.
     TokenCopies,
     /// Frames of other rings are not stored.
     RingCheck,
-    /// Parts of messages of nodes that left are forgotten.
+    /// Incomplete fragmented messages of nodes that have left are discarded.
     ForgetParts,
     /// The window follows delay and loss.
     Congestion,
-    /// The change of membership is worked off before messages of clients go out.
+    /// Client messages are not sent until service synchronization is complete.
     HoldBack,
-    /// Local clients take turns for the queue in front of the token.
+    /// Local clients take turns for the send queue.
     FairScheduling,
-    /// Senders wait for a reader beyond its soft limit.
+    /// Senders are blocked while a receiving client's backlog exceeds its soft limit.
     Backpressure,
-    /// A reader is disconnected only at the hard limit or after the timeout.
+    /// A client that does not read is disconnected only at the hard limit of its backlog or after the timeout.
     ReaderLimits,
-    /// knet sends data on other links than the preferred one. The simulator applies this and the next two.
+    /// knet fails over to other links than the preferred one. The simulator itself applies this rule and the next two.
     Failover,
     /// A link without pongs goes down.
     LinkTimeout,
@@ -55,7 +57,7 @@ pub enum Mutation {
     SafQuorum,
     /// A merge revokes conflicting locks.
     SafRevocation,
-    /// Undelivered calls keep their order on the next ring.
+    /// Undelivered SA Forum calls keep their order on the next ring.
     SafResendOrder,
     /// A merge delivers no retained event again.
     SafEventsOnce,
@@ -63,29 +65,29 @@ pub enum Mutation {
     SafMessagesOnce,
     /// Duplicate tokens do not count towards an idle ring.
     IdleCount,
-    /// A node whose lease has expired steps down.
+    /// A node gives up quorum when its lease, the other members' promises not to remove it, has expired.
     StepDown,
-    /// A silent member is removed only when the promise to it has expired.
+    /// A silent member is removed only when this node's promise not to remove it has expired.
     PromiseWait,
     /// A member that stalls the ring again and again is removed.
     StallBudget,
     /// Each ring gets a new salt for its session keys. The simulator applies this.
     FreshSalts,
-    /// A classic gather does not start for a stale frame, during synchronization, after a stall, or again for a join that
-    /// adds nothing.
+    /// corosync's gather is not started by a stale frame, during synchronization or right after a stall, and is not
+    /// restarted by a join that adds nothing.
     CalmGather,
     /// A lost token is retransmitted after a few rotation times.
     QuickRetransmit,
     /// A silent member is removed as soon as the promise to it has expired.
     SilentRemoval,
-    /// The first removal of a node earns only a short probation.
+    /// A node that was removed for the first time needs only a short period of good contact to be readmitted.
     ShortProbation,
-    /// Nodes that step down get time to form a ring together.
+    /// Nodes whose leases expire get time to form a ring together.
     MinorityRing,
 }
 
 impl Mutation {
-    /// The rules that the stand-in for corosync lacks.
+    /// The rules that the simulator's model of corosync lacks.
     pub const NOT_IN_COROSYNC: [Mutation; 2] = [Mutation::IdleCount, Mutation::CalmGather];
     /// The rules of the self-test.
     pub const ALL: [Mutation; 33] = [
@@ -143,7 +145,7 @@ impl Rules {
         self.off |= 1 << rule as u32;
     }
 
-    /// The number before the first frame of a ring, and that of the first hop of its token.
+    /// The sequence number before a ring's first frame. It is also the `token_seq` of the token's first hop.
     pub fn start(self) -> Seq {
         self.start
     }

@@ -40,7 +40,7 @@ pub fn unreachable(node: NodeId) -> String {
     format!("No two-way connectivity with node {}; forming a ring without it. Check firewall and routing", node.0)
 }
 
-/// The line for a stall, with the member that it is charged to and that member's recent stalls.
+/// The line for a period without delivery. `culprit`: the member blamed, with the count and total of its stalls.
 pub fn stalled(duration: Span, culprit: Option<(NodeId, (u32, Span))>) -> String {
     let cause = culprit.map_or_else(
         || "; no single node missed most status requests".to_owned(),
@@ -52,7 +52,7 @@ pub fn stalled(duration: Span, culprit: Option<(NodeId, (u32, Span))>) -> String
     format!("The ring stalled for {} ms{cause}", duration.as_millis())
 }
 
-/// The line for a ring that must wait before it is quorate.
+/// The line for a ring that must withhold quorum for `time`, because of promises to absent nodes.
 pub fn owed(time: Span) -> String {
     format!(
         "Withholding quorum for {} ms, or until all nodes have joined: an absent node may still count on a vote of \
@@ -121,7 +121,7 @@ impl Leaves {
         }
     }
 
-    /// Ends the ring. Returns the line that names the members of `left` that sent no leave message, if any.
+    /// Call when the ring ends. Returns a line that names the members of `left` that sent no leave message, if any.
     pub fn finish(&mut self, left: &[NodeId]) -> Option<String> {
         let announced = std::mem::take(&mut self.0);
         let failed: Vec<NodeId> = left.iter().copied().filter(|node| !announced.contains(node)).collect();
@@ -129,7 +129,7 @@ impl Leaves {
     }
 }
 
-/// What this node knows about the packet sizes in a confirmed stall.
+/// What this node knows about packet sizes when a member keeps missing a frame in spite of retransmissions.
 #[derive(Clone, Copy, Debug)]
 pub enum Evidence {
     /// Another member misses a frame of this size.

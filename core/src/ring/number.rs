@@ -1,27 +1,29 @@
-//! Which ring numbers are believed. They only grow, everyone takes over the greatest one that is heard, and
-//! none comes twice: a broken file or a forged join must not bring them near their end, where nobody could
-//! form a ring with anybody any more.
+//! Protects the ring sequence number against exhaustion.
 //!
-//! Up to numbers that no cluster reaches by itself a node follows at once. From there on it follows in steps, one
-//! with each join that it hears: so a forged one leads it only a little on, and others come after.
+//! Ring sequence numbers only grow, and every node adopts the highest one that it receives. A corrupt ring id file or a
+//! forged join must not push them close to their maximum, where no new ring could be formed.
+//!
+//! Up to a value that no cluster reaches by itself, a node adopts a received number at once. Above it, each join raises
+//! the node's number by a limited step. A forged join thus has little effect, and the other nodes still catch up with a
+//! node that has received one.
 
 /// Numbers of successive rings are this far apart, as in corosync.
 pub(super) const STEP: u64 = 4;
-/// No cluster gets here by itself: it would take 2^46 rings.
+/// Numbers up to this one are adopted at once. No cluster reaches it by itself: that would take 2^46 rings.
 const USUAL: u64 = 1 << 48;
-/// How far one join leads beyond that.
+/// The most by which one join raises a number above `USUAL`.
 const LEAP: u64 = 1 << 20;
-/// Greatest number that a node takes out of its file. Others come after within a minute.
+/// The highest number that a node accepts from its ring id file. Other nodes catch up with it within a minute.
 const STORED_MAX: u64 = USUAL + (LEAP << 10);
-/// Greatest number of all: frames with greater ones are not looked at.
+/// Frames with a higher number than this are ignored.
 pub(super) const MAX: u64 = 1 << 56;
 
-/// Whether a node goes on from a number that it has stored; otherwise numbers start anew.
+/// Whether a node may continue from this stored number. Otherwise the sequence restarts from zero.
 pub fn may_be_stored(seq: u64) -> bool {
     seq <= STORED_MAX
 }
 
-/// The greatest number that a node knows after a join, having known `seen` and heard `seq`.
+/// The node's highest known number after a join with `seq`, if it was `seen` before.
 pub(super) fn follow(seen: u64, seq: u64) -> u64 {
     seen.max(seq.min(seen.max(USUAL) + LEAP))
 }
@@ -37,10 +39,10 @@ mod tests {
     }
 
     #[test]
-    fn a_forged_number_leads_a_little_on_and_others_come_after() {
+    fn a_forged_number_advances_one_step_and_other_nodes_catch_up() {
         let led = follow(1000, MAX);
         assert_eq!(led, USUAL + LEAP);
-        assert!(may_be_stored(led + 1000 * STEP), "who restarts goes on from there");
+        assert!(may_be_stored(led + 1000 * STEP), "a restarted node continues from that number");
         let (mut other, next) = (9, led + STEP);
         for _ in 0..2 {
             other = follow(other, next);

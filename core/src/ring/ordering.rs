@@ -1,7 +1,9 @@
 //! The Totem ordering protocol: sequence numbers, aru, retransmission, and delivery with extended virtual synchrony.
 //!
-//! A ring of one numbers its messages as soon as they are queued. It may skip building frames, but consumes the
-//! sequence numbers that they would take.
+//! A ring of one assigns sequence numbers to its messages as soon as they are queued. It may skip building frames, but
+//! consumes the numbers that they would take.
+//!
+//! A *visit* is one stay of the token at a node. A frame is *stable* once all members are known to have it.
 
 mod forwarder;
 mod reassembler;
@@ -48,13 +50,13 @@ pub enum Event<M> {
         /// The message.
         message: M,
     },
-    /// A message out of frames.
+    /// A message that was unpacked from frames.
     Delivery(Delivery),
     /// The configuration changed.
     Config(Arc<TotemConfchg>),
 }
 
-/// Two positions in the sequence of a ring. They differ while a safe message waits for the other members.
+/// How far this node has received and how far it can deliver. The two differ while a safe message is not yet stable.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Reach {
     /// This node has all frames up to here.
@@ -62,7 +64,7 @@ pub struct Reach {
     pub deliverable: Seq,
 }
 
-/// What is delivered before the frames of a newly installed ring.
+/// An event of the membership change that is delivered before the frames of the newly installed ring.
 #[derive(Debug)]
 enum Pending<M> {
     Frame(Entry<M>),
@@ -91,7 +93,7 @@ pub struct Ordering<M> {
     request_after: u32,
     /// Frames that the last visit retransmitted.
     retransmitted: Vec<Seq>,
-    /// The first frame that a member missed, if it is this node's and another member has retransmitted it.
+    /// The first frame that some member misses, if this node sent it and another member has retransmitted it.
     repaired: Option<Seq>,
     /// Frames that this node has originated on any ring.
     originated: u32,
@@ -147,8 +149,8 @@ impl<M> Ordering<M> {
         }
     }
 
-    /// The fast path: stores consecutive agreed frames of a member, from frame `at` on, as one entry if no earlier
-    /// frame is missing. Returns their number.
+    /// The fast path: if no earlier frame is missing, stores consecutive agreed frames of one member, from index `at`
+    /// of the batch on, as one entry. Returns their number, or `None` if the fast path does not apply.
     pub fn receive_run(
         &mut self,
         run: &Run,
@@ -181,9 +183,10 @@ impl<M> Ordering<M> {
         Some(count)
     }
 
-    /// Whether a token fits this node's frames. Its fields are never recomputed, so one damaged value could stall the
-    /// ring without a token timeout. A dropped token is retransmitted intact. If this node holds a forged frame
-    /// instead, the ring ends and recovery brings all members to the same frames.
+    /// Whether a token is consistent with this node's frames. Token fields are never recomputed, so one damaged value
+    /// could stall the ring without a token timeout. An invalid token is dropped, and its sender retransmits it intact.
+    /// If the mismatch comes from a forged frame at this node instead, the ring ends, and recovery brings all members
+    /// to the same frames.
     pub fn is_valid(&self, token: &Token, members: &[NodeId]) -> bool {
         let window = self.live();
         (token.aru_addr == NodeId(0) || members.contains(&token.aru_addr))
@@ -193,8 +196,9 @@ impl<M> Ordering<M> {
             && window.high().is_up_to(token.seq)
     }
 
-    /// Counts this visit for the frames up to `last` that are missing. A frame is lost at its second visit: at the
-    /// first, the token may just have overtaken it. The rotation `took` so long, unless it is the first.
+    /// Counts this visit for each missing frame up to `last`, and returns the newly lost frames. A frame counts as lost
+    /// at the second visit, because at the first the token may merely have overtaken it. `took` is the duration of the
+    /// rotation; `None` for the first.
     pub fn count_missing(&mut self, last: Seq, took: Option<Span>, env: &Env) -> Loss {
         self.request_after = request_after(took.filter(|_| env.is_pure()), env.config.miss_count_const);
         let (mut loss, mut burst, mut missing) = (Loss::default(), 0, Vec::new());
@@ -240,7 +244,8 @@ impl<M> Ordering<M> {
         self.live().stable()
     }
 
-    /// Takes the aru of an arriving token, and returns that of the previous one. Frames are stable once both cover them.
+    /// Records the aru of an arriving token, and returns the previous one. Frames up to the lower of the two are
+    /// stable.
     pub fn on_aru(&mut self, aru: Seq, env: &Env) -> Seq {
         let last = std::mem::replace(&mut self.last_aru, aru);
         self.live_mut().set_stable(if env.rules.on(Mutation::TwoRotations) { aru.earlier(last) } else { aru });
@@ -305,7 +310,7 @@ impl<M> Ordering<M> {
         u32::try_from(frames).unwrap_or(u32::MAX)
     }
 
-    /// Sends new frames within `limit`, at least one if it allows any. A single destination relays them.
+    /// Sends new frames within `limit`, and at least one if it allows any. Unless `to` is `ALL`, that node relays them.
     pub fn originate(
         &mut self,
         token: &mut Token,
@@ -365,7 +370,7 @@ impl<M> Ordering<M> {
             && entry.is_some_and(|it| it.origin == me && missing.distance_from(it.first) < it.frames)
     }
 
-    /// The sizes of the frames from `missing` on, which is the first that `member` lacks.
+    /// What is known about the sizes of the frames from `missing` on, which is the first frame that `member` lacks.
     pub fn evidence(&self, missing: Seq, member: NodeId, me: NodeId) -> Evidence {
         let window = self.live();
         if let Some(frame) = window.frame(missing) {
@@ -398,7 +403,7 @@ impl<M> Ordering<M> {
         self.window.set_stable(self.window.my_aru());
     }
 
-    /// On a ring of one, numbers a message that the caller delivers. False if anything precedes it.
+    /// On a ring of one, numbers a message that the caller delivers. Returns false if other messages must come first.
     #[inline]
     pub fn pass_through(&mut self, frames: u32) -> bool {
         let is_next = !self.has_pending() && self.window.pass_through(frames);
@@ -422,7 +427,7 @@ impl<M> Ordering<M> {
         CommitEntry { aru, high_delivered, received: u32::from(aru == self.window.high()), ring: RingId::default() }
     }
 
-    /// `entries` are those of the members that come from this node's ring.
+    /// Starts recovery. `entries` are the commit token entries of the members that come from this node's old ring.
     pub fn start_recovery(&mut self, entries: &[CommitEntry], env: &Env) {
         self.recovery = Some(Box::new(Recovery::new(&self.window, entries, env)));
     }
@@ -451,7 +456,7 @@ impl<M> Ordering<M> {
             None => (self.window.delivered(), Window::behind(env.rules.start())),
         };
         let mut old = std::mem::replace(&mut self.window, next);
-        // What any transitional member has delivered belongs to the old configuration.
+        // Frames that any transitional member has delivered must be delivered in the old regular configuration.
         old.set_stable(delivered.earlier(old.high()));
         self.pending.extend(std::iter::from_fn(|| old.deliver()).map(Pending::Frame));
         // After a gap, an earlier message of a node outside the transitional configuration may be missing.
@@ -481,7 +486,7 @@ impl<M> Ordering<M> {
         self.reassembler.is_open() || !self.pending.is_empty()
     }
 
-    /// The next message of the open frames, or the next event of an installation.
+    /// The next message of the frames being unpacked, or the next event of the membership change.
     #[inline]
     pub fn poll_pending(&mut self) -> Option<Event<M>> {
         loop {
@@ -511,7 +516,7 @@ impl<M> Ordering<M> {
         }
     }
 
-    /// The first message of an entry.
+    /// Starts to deliver an entry, and returns its first message.
     #[inline]
     fn open(&mut self, entry: Entry<M>) -> Option<Event<M>> {
         match entry.content {
@@ -526,7 +531,7 @@ impl<M> Ordering<M> {
         self.window.high()
     }
 
-    /// The sender of that frame, while it is retained; otherwise 0.
+    /// The sender of the frame with the highest sequence number, while that frame is retained; otherwise 0.
     pub fn last_sender(&self) -> NodeId {
         self.window.entries().next_back().map_or(NodeId(0), |entry| entry.origin)
     }
@@ -549,13 +554,14 @@ impl<M> Ordering<M> {
     }
 }
 
-/// The member to which a received frame is relayed. The chain ends before the frame's origin.
+/// The member to which this node forwards a relayed frame. The last member before the frame's origin forwards nothing.
 #[inline]
 fn next_hop(mcast: Mcast, view: View<'_>, env: &Env) -> Option<NodeId> {
     (mcast.encapsulated == RELAYED).then(|| successor(view.members, env.me)).filter(|to| *to != mcast.from)
 }
 
-/// `miss_count_const` is time for a late frame to arrive. Slow rotations give it that in fewer visits.
+/// The number of visits after which a missing frame is requested. `miss_count_const` exists to give a late frame time
+/// to arrive, and slow rotations give it that time in fewer visits.
 fn request_after(rotation: Option<Span>, miss_count: u32) -> u32 {
     let visits = rotation.map_or(u64::MAX, |took| (u64::from(miss_count) * DELAY_TARGET.0).div_ceil(took.0.max(1)));
     visits.max(2).min(miss_count.into()) as u32

@@ -16,7 +16,7 @@ pub struct Outbox {
     pub regular: Queue,
     pub sync: Queue,
     pub syncing: bool,
-    /// A ring of one has yet to synchronize, or to deliver what was queued before.
+    /// A ring of one has yet to synchronize, or to deliver the messages that were queued before it formed.
     pub draining: bool,
 }
 
@@ -41,7 +41,7 @@ impl Outbox {
         self.regular.len() + self.sync.len()
     }
 
-    /// Those of them that may be sent now.
+    /// The complete payloads that may be sent: client messages do not count during synchronization.
     pub fn backlog(&self) -> usize {
         self.sync.len() + if self.syncing { 0 } else { self.regular.len() }
     }
@@ -56,8 +56,9 @@ impl Outbox {
         self.sync.set_limit(limit);
     }
 
-    /// On a ring of evensong nodes, frames are filled across messages, and a message that the membership change
-    /// interrupted is restarted for the nodes that joined. That is also possible if the previous ring was one.
+    /// Sets whether fragments may share a frame with other messages, which needs a ring of only evensong nodes. If this
+    /// ring or the previous one is such a ring, a fragmented message that the membership change interrupted is sent
+    /// again from its start, so that the nodes that joined receive it.
     pub fn set_fills(&mut self, all_evensong: bool) {
         if all_evensong || self.regular.fills() {
             self.regular.restart();
@@ -65,7 +66,8 @@ impl Outbox {
         self.regular.set_fills(all_evensong);
     }
 
-    /// Completes the partly filled payloads, unless `beyond` others precede them and they may still fill up.
+    /// Closes the partly filled payloads, so that they can be sent. That of the client queue stays open, and may still
+    /// fill up, if at least `beyond` payloads precede it.
     pub fn flush(&mut self, beyond: usize) {
         if self.regular.len() < beyond {
             self.regular.flush();
@@ -73,14 +75,15 @@ impl Outbox {
         self.sync.flush();
     }
 
-    /// The frames for a visit of about `frames` frames and `bytes` bytes that ends at a message boundary, unless
-    /// synchronization messages fill it. See [`Queue::visit`].
+    /// How many frames to send in a token visit of about `frames` frames and `bytes` bytes, so that it ends at a
+    /// message boundary. `None` during synchronization, or if its messages fill the visit. See [`Queue::visit`].
     pub fn fit(&self, frames: u32, bytes: u64) -> Option<u32> {
         let sync = self.sync.len() as u32;
         (sync < frames && !self.syncing).then(|| sync + self.regular.visit(frames - sync, bytes, self.full_frame()))
     }
 
-    /// Takes up to `most` frames, and whether they are safe. `first` is the header of the first.
+    /// Removes up to `most` frames, and returns them and whether they are safe. `first` is the header of the first
+    /// frame.
     pub fn pop(&mut self, first: Mcast, most: usize, env: &Env) -> Option<(Run, bool)> {
         let (mut waiting, regular) = match self.sync.pop(most) {
             Some(waiting) => (waiting, false),

@@ -1,8 +1,9 @@
-//! Messages that wait for the token, packed into payloads.
+//! The send queue: messages that wait for the token, already packed into frame payloads (see `pack`).
 //!
-//! A membership change may interrupt a fragmented message. Joining nodes never saw its start, so it is restarted if all
-//! members run evensong. corosync discards frames that do not continue its partial message: with corosync in the ring,
-//! the message is continued, and frames that were filled across messages are packed again.
+//! A membership change may interrupt a fragmented message. Joining nodes never saw its start, so it is sent again from
+//! the start if all members run evensong. corosync discards frames that do not continue its partial message. So with
+//! corosync in the ring the message is continued instead, and frames that mix fragments with other messages are
+//! repacked.
 
 use std::collections::VecDeque;
 
@@ -22,18 +23,18 @@ pub struct Waiting {
     pub safe: bool,
 }
 
-/// One queue.
+/// One send queue.
 #[derive(Debug)]
 pub struct Queue {
     packer: Packer,
-    /// Whether what is staged is safe.
+    /// Whether the messages in the packer's unfinished payload are safe.
     staged_safe: bool,
     waiting: VecDeque<Waiting>,
     /// Payloads in `waiting`, and how many make the queue full.
     count: usize,
     target: usize,
-    /// Frames that went out with parts of a message whose end has not; the message is the last
-    /// piece of the first frame and all of the others.
+    /// The frames already sent of a fragmented message whose last fragment is still queued. The message is the last
+    /// piece of the first frame, and fills all the others.
     begun: Vec<Run>,
     /// Whether that message is safe.
     begun_safe: bool,
@@ -58,13 +59,13 @@ impl Queue {
         self.packer.limit()
     }
 
-    /// Payloads of another size from now on. What is staged leaves in the old size.
+    /// Changes the size of future payloads. Messages that were already added keep the old size.
     pub fn set_limit(&mut self, limit: usize) {
         self.flush();
         self.packer.set_limit(limit);
     }
 
-    /// Changes the payload size, also of what is queued.
+    /// Changes the payload size, and repacks the queued messages.
     pub fn resize(&mut self, limit: usize) {
         if limit.clamp(PAYLOAD_MIN, PAYLOAD_MAX) != self.limit() {
             self.set_limit(limit);
@@ -72,14 +73,14 @@ impl Queue {
         }
     }
 
-    /// How many payloads a visit of `frames` frames and `bytes` bytes takes.
+    /// How many payloads to send in a token visit that is limited to `frames` frames and `bytes` bytes.
     ///
-    /// A membership change between two visits would lose a partly sent message for the nodes that join. So the visit
-    /// does not end within a message of up to `whole` bytes, and its first message may exceed both limits.
+    /// If the membership changes between two visits, the nodes that join miss a partly sent message. So the visit does
+    /// not end within a message of up to `whole` bytes, and its first message may exceed both limits.
     pub fn visit(&self, frames: u32, bytes: u64, whole: usize) -> u32 {
-        // Payloads within the limits, and those before the current message.
+        // The number of payloads within the limits, and of those before the current message.
         let (mut fitting, mut before) = (0, 0);
-        // A message that is partly sent already is a large one.
+        // A message that is already partly sent counts as larger than `whole`.
         let (mut total, mut message) = (0, if self.begun.is_empty() { 0 } else { whole });
         for (count, payload) in (1..).zip(self.waiting.iter().flat_map(|waiting| waiting.batch.each())) {
             total += payload.len() as u64;
@@ -100,12 +101,12 @@ impl Queue {
         fitting
     }
 
-    /// Whether frames are filled across messages.
+    /// Whether fragments may share a frame with other messages.
     pub fn fills(&self) -> bool {
         self.packer.fills()
     }
 
-    /// Whether frames are filled across messages: only on a ring without corosync.
+    /// Sets whether fragments may share a frame with other messages. That is allowed only on a ring without corosync.
     pub fn set_fills(&mut self, fills: bool) {
         if self.fills() == fills {
             return;
@@ -123,7 +124,8 @@ impl Queue {
         let frames = std::mem::take(&mut self.waiting);
         self.count = 0;
         let mut message = Vec::new();
-        // The message of which a part went out comes first, if there is one.
+        // If the queue starts with the rest of a partly sent message, the number of its last sent fragment; otherwise
+        // 0.
         let mut begun = 0;
         let payloads = frames.iter().flat_map(|waiting| waiting.batch.each().map(|payload| (payload, waiting.safe)));
         for (at, (payload, safe)) in payloads.enumerate() {
@@ -150,7 +152,7 @@ impl Queue {
         self.flush();
     }
 
-    /// Adds the rest of a message that is sent already up to this step of its chain.
+    /// Adds the rest of a message whose last sent fragment had the number `step`.
     fn push_rest(&mut self, rest: &[u8], safe: bool, mut step: u8) {
         let room = self.packer.limit() - PACK_HEADER - PIECE_COST;
         let mut pieces = rest.chunks(room).peekable();
@@ -167,12 +169,12 @@ impl Queue {
         self.waiting.push_back(waiting);
     }
 
-    /// Adds a message, given in parts that are laid one behind the other.
+    /// Adds a message that is the concatenation of `parts`.
     pub fn push(&mut self, parts: &[&[u8]], safe: bool) {
         self.add_with(safe, |packer, emit| packer.push(parts, emit));
     }
 
-    /// Adds a message of which `fill` writes the `len` bytes behind its head, see [`Packer::push_filled`].
+    /// Adds a message that consists of `head` and `len` bytes that `fill` writes. See [`Packer::push_filled`].
     #[inline]
     pub fn push_filled(&mut self, head: &[u8], len: usize, fill: &mut dyn FnMut(&mut [u8]), safe: bool) {
         self.add_with(safe, |packer, emit| packer.push_filled(head, len, fill, emit));
@@ -191,7 +193,7 @@ impl Queue {
         });
     }
 
-    /// Forgets everything.
+    /// Drops all queued messages.
     pub fn clear(&mut self) {
         self.packer.clear();
         self.waiting.clear();
@@ -199,7 +201,7 @@ impl Queue {
         self.begun.clear();
     }
 
-    /// What is staged becomes a payload of its own.
+    /// Closes the packer's unfinished payload, so that it can be sent.
     pub fn flush(&mut self) {
         let Queue { packer, waiting, count, staged_safe, .. } = self;
         packer.flush(|batch| {
@@ -208,8 +210,8 @@ impl Queue {
         });
     }
 
-    /// The payloads that are next, `most` of them at most; not all that wait. Safe ones come one by one:
-    /// each waits for itself until all have it.
+    /// Removes the next payloads: at most `most`, and only from one batch. Safe payloads are returned one at a time,
+    /// because each safe frame waits separately until all members have it.
     pub fn pop(&mut self, most: usize) -> Option<Waiting> {
         let first = self.waiting.front_mut()?;
         let most = if first.safe { 1 } else { most.max(1) };
@@ -222,7 +224,7 @@ impl Queue {
         Some(next)
     }
 
-    /// Payloads that were next went out as these frames.
+    /// Records that the payloads from `pop` were sent as these frames, so that `restart` can resend a partial message.
     pub fn sent(&mut self, frames: &Run, safe: bool) {
         let step = |at: usize| Self::chain_step(frames.frame(at));
         let last = frames.len() - 1;
@@ -239,14 +241,13 @@ impl Queue {
         self.begun_safe = safe;
     }
 
-    /// The step of a chain that a frame is, 0 for its end, and whether a message starts in it
-    /// as its last piece.
+    /// A frame's `fragmented` field (0 if its last message ends in it), and whether its last piece starts a message.
     fn chain_step(frame: &[u8]) -> Option<(u8, bool)> {
         let packed = Packed::decode(frame.get(MCAST_HEADER..)?, Order::NATIVE).ok()?;
         Some((packed.fragmented, packed.continuation == 0 || packed.count() > 1))
     }
 
-    /// A message of which the beginning went out is begun anew.
+    /// If a fragmented message is partly sent, puts the sent part back at the front of the queue.
     pub fn restart(&mut self) {
         let begun = std::mem::take(&mut self.begun);
         let last = begun.iter().flat_map(Run::frames).last();
@@ -260,7 +261,7 @@ impl Queue {
             }
         }
         let room = self.packer.limit() - PACK_HEADER - PIECE_COST;
-        // The numbers of the steps are such that what waits goes on with the last one.
+        // Number the fragments backwards from the last one sent, so that the queued fragments still continue them.
         let mut step = last_step;
         let pieces: Vec<&[u8]> = message.chunks(room).collect();
         for (at, piece) in pieces.iter().enumerate().rev() {
@@ -277,7 +278,7 @@ impl Queue {
         self.count
     }
 
-    /// Whether nothing waits, nothing staged either.
+    /// Whether the queue is empty, including the packer's unfinished payload.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty() && self.packer.is_empty()
@@ -335,10 +336,11 @@ mod tests {
         messages.iter().map(Bytes::len).collect()
     }
 
-    /// Whatever went out before, those who come new lose the one message that was cut in two, and an
-    /// original does not throw away more than that.
+    /// However many frames were sent before corosync joins, the old members get every message, and a new member loses
+    /// only the message that was partly sent. No later frame mixes a fragment with other messages, so corosync discards
+    /// no more than that.
     #[test]
-    fn what_was_packed_for_our_nodes_is_packed_anew_for_others() {
+    fn filled_frames_are_repacked_for_corosync() {
         for before in 0..9 {
             let mut queue = queued(true, &[30, 600, 20, 5, 200, 40]);
             let mut old = Assembler::default();
@@ -359,10 +361,10 @@ mod tests {
         }
     }
 
-    /// However much of a message went out, those who come new get it whole, those who have its
-    /// beginning get it once, and what follows stays as it was.
+    /// However much of a message was sent before the restart, new members get all of it, old members get it once, and
+    /// the later messages are unchanged.
     #[test]
-    fn a_message_that_was_cut_in_two_is_begun_anew() {
+    fn a_partly_sent_message_is_restarted() {
         for before in 0..8 {
             let mut queue = queued(before % 2 == 0, &[30, 600, 20, 5]);
             let mut old = Assembler::default();
@@ -386,7 +388,7 @@ mod tests {
 
     #[test]
     fn a_visit_ends_only_within_a_large_message() {
-        // 3, 3 and 10 payloads.
+        // The messages take 3, 3 and 10 payloads.
         let queue = queued(false, &[270, 270, 900]);
         let (limits, taken) = ([1, 3, 5, 6, 8, 99], [3, 3, 3, 6, 8, 16]);
         assert_eq!(limits.map(|frames| queue.visit(frames, u64::MAX, 300)), taken);
@@ -407,9 +409,9 @@ mod tests {
         assert_eq!(seen, lengths);
     }
 
-    /// What goes out does not depend on how much of it one visit takes.
+    /// The payloads are the same however many of them are taken at a time.
     #[test]
-    fn payloads_leave_as_many_at_a_time_as_are_wanted() {
+    fn payloads_do_not_depend_on_how_many_are_popped_at_once() {
         let taken = |most: usize| {
             let mut queue = Queue::new(100);
             queue.set_fills(true);

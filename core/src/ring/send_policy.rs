@@ -1,4 +1,9 @@
-//! How much a token visit sends: the congestion controller's allowance, shared with other members and light senders.
+//! Decides how much this node sends in one *visit*, which is one stay of the token here.
+//!
+//! The congestion controller sets the window for a whole rotation. *Heavy* senders, which use all that they are
+//! allowed, get equal shares of it. A *light* sender is a client that sends little and needs low latency: a visit may
+//! exceed its share to include such a client's message, and all members shorten the rotations while one is active.
+//! Large visits may be *relayed* from member to member instead of being sent to all (see `relay`).
 
 use evensong_proto::ids::NodeId;
 
@@ -36,12 +41,12 @@ pub type Selector = fn(&Bounds, bool) -> Box<dyn Controller>;
 #[derive(Debug, Default)]
 struct LightSenders {
     last_message: Option<Instant>,
-    /// Until then, one is expected to wait for a heavy sender on any node, and for one on this node.
+    /// Until when a light sender is expected to wait behind a heavy sender on any node, and behind one on this node.
     shared_until: Instant,
     queue_shared_until: Instant,
-    /// A local one has queued a message since the last visit.
+    /// A local light sender has queued a message since the last visit.
     waiting: bool,
-    /// Frames that visits sent beyond this node's share in order to include such messages.
+    /// Frames sent beyond this node's share in order to include such messages. The next visit is shorter by as many.
     debt: u32,
 }
 
@@ -63,7 +68,7 @@ pub struct SendPolicy {
     /// Bytes of the receive and send buffers.
     pub socket_buffers: (u32, u32),
     bounds: Bounds,
-    /// The argument with which the controller was selected.
+    /// Whether the controller was selected for frames that span many datagrams.
     large_frames: bool,
     path: Path,
     relay: Relay,
@@ -76,11 +81,11 @@ pub struct SendPolicy {
     many_small_visits: bool,
     /// Until then, other nodes count as sending heavily.
     contended_until: Instant,
-    /// The latest visit and the backlog that it found: this node's part of the token's sums.
+    /// What the latest visit sent, and the backlog that it found: this node's part of the token's `fcc` and `backlog`.
     sent: Sent,
     backlog: u32,
     light: LightSenders,
-    /// A reader on some node is blocking its senders.
+    /// A slow client on some node is blocking the senders of its groups.
     pub backpressure: bool,
 }
 
@@ -163,24 +168,26 @@ impl SendPolicy {
         outbox.regular.is_empty() && self.sent.frames < self.share(env)
     }
 
-    /// Frames to which a visit may be extended if this empties the queue. Only the delay target yields.
+    /// The most frames to which a visit may be extended if that empties the queue. The extension may exceed the delay
+    /// target, but no other limit.
     fn extended_share(&self) -> u32 {
         let senders = self.load.competitors + 1;
         let bound = self.bounds.visit_of(self.limit).min(self.bounds.window / senders);
         bound.min(2 * self.controller.share(senders, &self.bounds)).max(1)
     }
 
-    /// The part of the share that a byte budget can use if frames of `payload` bytes are half full.
+    /// The frames to queue for a visit: the share, or fewer if half-full frames of `payload` bytes would use up the
+    /// byte budget.
     pub fn queued_share(&self, payload: usize, env: &Env) -> u32 {
         let frames = self.budget(env).map_or(u64::MAX, |(bytes, _)| bytes.div_ceil(payload as u64 / 2));
         frames.min(self.share(env).into()) as u32
     }
 
-    /// Corrects the sums of a token that brings `new` frames after `quiet` visits without any. A damaged sum would
-    /// otherwise circulate for as long as the ring lasts.
+    /// Corrects the `fcc` and `backlog` of a token that brings `new` frames after `quiet` visits without any. A damaged
+    /// value would otherwise circulate for as long as the ring lasts.
     pub fn correct(&self, token: &mut Token, new: u32, quiet: u32) {
         let observed = new.saturating_add(self.sent.frames);
-        // The count also includes retransmissions.
+        // `fcc` also counts retransmissions, so it may exceed the observed frames while there are requests.
         if token.rtr.is_empty() || token.fcc > observed.saturating_add(RTR_MAX as u32) {
             token.fcc = self.controller.reconcile_fcc(token.fcc, observed, &self.bounds);
         }
@@ -194,7 +201,7 @@ impl SendPolicy {
         self.arrived_seq
     }
 
-    /// Takes the retransmit requests of an arriving token. All members have the frames up to `stable`.
+    /// Reports an arriving token's retransmit requests to the controller. All members have the frames up to `stable`.
     pub fn on_requests(&mut self, token: &Token, stable: Seq) {
         token.rtr.iter().filter(|(ring, _)| *ring == token.ring).for_each(|(_, seq)| self.controller.on_lost(*seq));
         self.controller.on_stable(stable);
@@ -205,8 +212,9 @@ impl SendPolicy {
         self.controller.on_lost(seq);
     }
 
-    /// Takes the rotation that `token` ends, unless it is the first. Its times and loss are given, and `received` lists
-    /// its frames as for [`RotationLoad::of`]. Returns whether it was lossless, if it was loaded.
+    /// Reports the rotation that `token` ends to the controller. `rotation` has its times and loss, and is `None` for
+    /// the first token. `received` lists its frames as for [`RotationLoad::of`]. If the rotation was loaded, returns
+    /// whether it was lossless.
     pub fn on_rotation(
         &mut self,
         token: &Token,
@@ -236,7 +244,8 @@ impl SendPolicy {
         (load.frames >= LOADED).then_some(lossless)
     }
 
-    /// Applies the other members' feedback in the token, and replaces this node's. It lacks `missing` frames.
+    /// Applies the other members' congestion feedback in the token, and updates this node's. `missing` is the number of
+    /// frames that this node lacks.
     pub fn exchange_feedback(&mut self, token: &mut Token, missing: usize, view: View<'_>, env: &Env) {
         let was_relayed = self.relay.is_on();
         token.relay = self.relay.exchange(token.relay && env.features.relay && env.config.relay, missing, env.now);
@@ -273,9 +282,9 @@ impl SendPolicy {
         allowed.min(env.config.window_size.saturating_sub(token.fcc).max(guaranteed))
     }
 
-    /// Where so many new frames go: to all members, or to the successor, which relays them.
+    /// The destination for this number of new `frames`: all members, or the successor, which relays them.
     pub fn destination(&self, frames: u32, syncing: bool, view: View<'_>, env: &Env) -> NodeId {
-        // Each member has a small visit in every step of synchronization.
+        // A large ring also relays small visits when many members have one, as in every step of synchronization.
         let is_large = view.operational && view.members.len() > LARGE_RING && env.is_large();
         let is_bundled = is_large && (syncing || self.many_small_visits);
         match if frames >= LARGE_VISIT { self.relay.is_on() } else { is_bundled && env.may_relay() } {
@@ -284,39 +293,41 @@ impl SendPolicy {
         }
     }
 
-    /// Forgets a rate that has become stale while this node held the token.
+    /// Resets a window that has gone unused while this node held the token.
     pub fn expire(&mut self, now: Instant) {
         self.controller.expire(&self.path, &self.bounds, now);
     }
 
-    /// The new frames and bytes that remain of `allowed` frames after `earlier` ones in the same visit, while some
-    /// member may lack `unstable` frames.
+    /// The frames and bytes that remain for new messages in a visit of `allowed` frames that has sent `earlier` ones.
+    /// `unstable` is the number of frames that some member may still lack; no frames remain if those could overflow
+    /// `WINDOW`.
     pub fn remaining(&self, allowed: u32, earlier: Sent, unstable: u32, env: &Env) -> Sent {
         let (allowed, window) = (allowed.saturating_sub(earlier.frames), self.bounds.frames(self.controller.window()));
         let frames = if unstable > WINDOW.saturating_sub(allowed).saturating_sub(window) { 0 } else { allowed };
         Sent { frames, bytes: self.budget(env).map_or(u64::MAX, |(bytes, _)| bytes.saturating_sub(earlier.bytes)) }
     }
 
-    /// Records `new` frames that followed `earlier` ones in the same visit, and replaces this node's part of the
-    /// token's frame count. `regular`: client messages are being sent.
+    /// Records `new` frames that followed `earlier` ones in the same visit, and updates this node's part of the token's
+    /// `fcc`. `regular`: client messages are being sent.
     pub fn on_sent(&mut self, token: &mut Token, earlier: Sent, new: Sent, regular: bool, env: &Env) {
         let config = &env.config;
         self.controller.on_sent(Seq(token.seq.0.wrapping_sub(new.frames)).next(), new, earlier.bytes);
         let sent = Sent { frames: earlier.frames + new.frames, bytes: earlier.bytes + new.bytes };
         let count = token.fcc.saturating_sub(self.sent.frames).saturating_add(sent.frames);
-        // corosync takes a count above its window for an unlimited window.
+        // corosync treats an `fcc` above `window_size` as an unlimited window.
         token.fcc = if env.is_adaptive() { count } else { count.min(config.window_size.max(token.fcc)) };
         self.sent = sent;
         if self.backpressure && regular && self.budget(env).is_some() {
-            // corosync ignores holds, but sends only what the count leaves of the window. It gets the bytes of a visit
-            // on udpu, which throttling the token can slow to a reader's pace. The next evensong node corrects the count.
+            // corosync ignores evensong's backpressure, but sends only `window_size - fcc` frames. Leave it the bytes
+            // of one udpu visit, which is little enough that delaying the token can slow it to the pace of a slow
+            // client. The next evensong node corrects `fcc`.
             let frames = config.max_messages.saturating_mul(UDPU_FRAME).div_ceil(self.frame_size.configured);
             token.fcc = config.window_size.saturating_sub(frames);
         }
     }
 
-    /// Puts the `backlog` that this visit found into the token. Returns the frames of `payload` bytes to queue for
-    /// the next one.
+    /// Puts the `backlog` that this visit found into the token. Returns how many frames of `payload` bytes to queue for
+    /// the next visit.
     pub fn end_visit(&mut self, token: &mut Token, backlog: u32, payload: usize, env: &Env) -> u32 {
         token.backlog = token.backlog.wrapping_add(backlog).wrapping_sub(std::mem::replace(&mut self.backlog, backlog));
         let share = self.share(env);
@@ -368,7 +379,7 @@ impl SendPolicy {
         self.backlog
     }
 
-    /// The window in use. A node that is alone uses none, and reports its configuration.
+    /// The window in use. A ring of one uses none, and reports the configured values.
     pub fn stats(&self, alone: bool, env: &Env) -> WindowStats {
         let (frames, visit_frames) = match alone {
             true => (env.config.window_size, env.config.max_messages),
@@ -416,7 +427,8 @@ fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, is_long:
         receivers,
         corosync: (config.max_messages, size.is_large(false)),
     };
-    // A long path needs corosync's visit, and leases that are not shortened survive it wherever corosync does.
+    // A high-latency path needs visits as large as corosync's. Unless the failure timeout is set below its default, the
+    // membership survives such a visit wherever corosync's does.
     let lease = env.terms.filter(|terms| is_long && !terms.is_shortened()).map_or(Span(0), Terms::lease);
     let usual = u64::from(MAX_MESSAGES) * u64::from(size.configured);
     (bounds.draining_within(Span(bounds.timeout.0 / 3 * 2), usual, lease), large_frames)

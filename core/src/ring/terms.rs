@@ -1,20 +1,26 @@
-//! The timeouts of a leased ring, and those that follow from them.
+//! The *terms* of a ring with fast membership: the two timeouts that its members have agreed on, and derived times.
+//!
+//! Members give each other *promises*: "until this time, I will not be quorate in a ring without you". A node relies on
+//! the promises that it holds, its *lease*, for slightly less time than they bind their makers. That guard time lets it
+//! give up quorum before the others remove it. See `membership` for the protocol.
 
 use crate::config::{FailureConfig, Inherited, NodeConfig};
 use crate::time::Span;
 
 const TICK_MAX: Span = Span::from_millis(200);
-/// With a shorter hold, an idle daemon would use more CPU time than corosync.
+/// If the token were held for less time, an idle daemon would use more CPU time than corosync.
 const HOLD_MIN: Span = Span::from_millis(80);
 const MARGIN_MIN: Span = Span::from_millis(100);
-/// The most by which a promise exceeds the failure timeout, so that no gap is noticeably longer than on corosync.
+/// The most by which a promise exceeds the failure timeout, so that a failure does not stop delivery for noticeably
+/// longer than with corosync.
 const GUARD_MAX: Span = Span::from_millis(250);
 
 /// The timeouts that the members have agreed on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Terms {
-    /// The failure timeout.
+    /// The failure timeout: how long a member may be silent before it is removed.
     pub timeout: Span,
+    /// How long a member whose machine still responds, for example with a hung daemon, may stop the ring.
     pub stall_limit: Span,
 }
 
@@ -25,17 +31,18 @@ impl From<FailureConfig> for Terms {
 }
 
 impl Terms {
-    /// How long a whole promise binds its maker. Its holder needs a guard time to step down, and would leave before
-    /// corosync removes it if that were taken from the timeout.
+    /// How long a promise of full length binds its maker: the failure timeout plus the guard time. If the guard time
+    /// were taken out of the timeout, the holder would give up earlier than corosync would remove it.
     pub fn promise(self) -> Span {
         self.timeout + (self.margin() + self.timeout / 100).min(GUARD_MAX)
     }
 
-    /// No status is believed that states a longer one.
+    /// The limit on the promise that a status frame may state.
     pub fn longest_promise(self) -> Span {
         self.stall_limit.max(self.promise())
     }
 
+    /// The length of `count` ticks. A tick is the interval at which members are polled while the token is late.
     pub fn ticks(self, count: u64) -> Span {
         (self.timeout / 25).min(TICK_MAX) * count
     }
@@ -45,34 +52,35 @@ impl Terms {
         self.ticks(2).min(HOLD_MIN).max(self.ticks(1))
     }
 
-    /// A lease of this age is renewed by status. The token of an idle ring renews it from the visit before the last.
+    /// When the token's last renewal of the lease is this old, status frames take over. It covers two holds, because
+    /// the token proves promises only from the visit before the last.
     pub fn late(self) -> Span {
         self.hold() * 2 + self.ticks(1)
     }
 
-    /// Whether the setting is below the default.
+    /// Whether the failure timeout is configured below its default.
     pub fn is_shortened(self) -> bool {
         self.timeout < self.stall_limit
     }
 
-    /// The time that a node has to react, of which stepping down may take half.
+    /// The time that a node has to react to the expiry of its lease. Giving up quorum may take half of it.
     pub fn margin(self) -> Span {
         self.ticks(1).max(MARGIN_MIN)
     }
 
-    /// How long the holder of a whole promise relies on it.
+    /// How long the holder of a full-length promise relies on it.
     pub fn lease(self) -> Span {
         self.lease_of(self.promise())
     }
 
-    /// The same for a promise of any length. Clock rates may differ by 1 %.
+    /// How long the holder relies on a `promise` of any length. The two nodes' clock rates may differ by 1 %.
     pub fn lease_of(self, promise: Span) -> Span {
         promise - self.margin() - promise / 100
     }
 }
 
 impl Inherited {
-    /// The most that a daemon with this configuration can have promised, if it has only just ended.
+    /// The worst case if the previous daemon left no record: it had this configuration and has only just exited.
     pub fn unknown(config: &NodeConfig) -> Inherited {
         let left = config.ring_timers().failure.map_or(Span::ZERO, |failure| Terms::from(failure).promise());
         Inherited { left, holders: None }

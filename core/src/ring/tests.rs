@@ -1,4 +1,5 @@
-//! A ring of one: its first configuration, numbers with and without frames, order, and merging after a stall.
+//! Tests of `Ring`, mostly as a ring of one: its first configuration, sequence numbers with and without frames, joins,
+//! and merging after a path has dropped large frames.
 
 use std::collections::VecDeque;
 
@@ -46,7 +47,7 @@ fn the_first_ring() {
     assert_eq!((&second.members, &second.joined), (&vec![NodeId(7)], &vec![NodeId(7)]));
     assert_eq!(second.ring, RingId { rep: NodeId(7), seq: 5 });
     assert!(ring.poll_event().is_none());
-    assert_eq!(ring.next_deadline(), None, "an only node has nobody to look for");
+    assert_eq!(ring.next_deadline(), None, "a node without configured peers needs no timer");
 }
 
 #[test]
@@ -66,7 +67,7 @@ fn safe_frames_wait_unless_that_is_switched_off() {
     }
 }
 
-/// Each join goes to every peer, so one join per peer heard would be a quadratic cost for each node.
+/// Each join goes to every peer, so answering every received join would cost each node a quadratic number of packets.
 #[test]
 fn joins_do_not_multiply_with_the_number_of_peers() {
     for count in [16, 32, 64, 128] {
@@ -127,7 +128,7 @@ fn a_node_with_peers_looks_for_them() {
 #[test]
 fn merges_back_off_and_resume_when_the_path_heals() {
     const HEALS_MS: u64 = 70_000;
-    // Which nodes lose large packets. Status frames test the path without another merge.
+    // `victims`: which nodes lose large packets. Status frames test the path, so only one merge is attempted.
     for victims in [[true, true], [false, true]] {
         let nodes = [NodeId(7), NodeId(9)];
         let both = NodeConfig { nodes: nodes.to_vec(), ..config(false) };
@@ -165,7 +166,7 @@ fn merges_back_off_and_resume_when_the_path_heals() {
 }
 
 proptest! {
-    /// The same messages, kept and framed: same numbers, same order, same bytes.
+    /// A ring of one delivers the same bytes with the same sequence numbers, whether or not it builds frames.
     #[test]
     fn frames_make_no_difference(
         messages in proptest::collection::vec((proptest::collection::vec(any::<u8>(), 1..3000), any::<bool>()), 1..30)

@@ -1,4 +1,7 @@
 //! Forwards the token and retransmits it until the next one arrives.
+//!
+//! corosync retransmits only after `token_retransmit`. Unless the ring is idle, evensong instead derives the timeout
+//! from the measured rotation time, and doubles it with each retransmission.
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
@@ -22,10 +25,10 @@ const QUICK_START: Span = Span::from_millis(100);
 /// What may delay the token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Activity {
-    /// The representative may hold it.
+    /// The ring is idle, so the representative may hold the token.
     Idle,
     Light,
-    /// It may wait behind data.
+    /// The ring is loaded, so the token may be queued behind data.
     Loaded,
 }
 
@@ -45,13 +48,13 @@ pub struct TokenSender {
     /// The sequence number and time of the last token that arrived.
     token_seq: Seq,
     arrived: Option<Instant>,
-    /// Smoothed; zero if unknown.
+    /// The smoothed rotation time; zero if unknown.
     rotation: Span,
     /// The last loaded rotations, newest last; zero for those that lost frames.
     loaded: [Span; 3],
     last: Option<(NodeId, Bytes)>,
     timer: Timer,
-    /// Retransmissions of the last token, and of all.
+    /// The number of retransmissions of the last token, and of all tokens.
     retries: u32,
     total: u64,
     jitter: Jitter,
@@ -117,7 +120,8 @@ impl TokenSender {
     fn transmit(&mut self, activity: Activity, env: &Env, outputs: &mut Outputs) {
         if let Some((to, token)) = self.last.clone() {
             let mut timeout = self.next_timeout(activity, env);
-            // Statuses that pass a lossy or flapping link keep its node in, so the token gets as many chances as they do.
+            // With fast membership, status frames that pass a lossy or flapping link keep its node in the ring. So
+            // retransmit the token as often as they are sent, to give it the same chances.
             let tick = env.terms.map(|terms| terms.ticks(1).min(env.config.token_retransmit));
             if let Some(tick) = tick.filter(|tick| self.retries > 0 && timeout >= *tick) {
                 timeout = tick - self.jitter.below(tick / 3);
@@ -127,7 +131,7 @@ impl TokenSender {
         }
     }
 
-    /// The ring is no longer idle, so a lost token must not cost the whole configured time.
+    /// The ring is no longer idle: resets the backoff, so that a lost token does not cost all of `token_retransmit`.
     pub fn hasten(&mut self, activity: Activity, env: &Env) {
         self.retries = 0;
         self.timer.hasten(env.now.after(self.next_timeout(activity, env)));
@@ -138,13 +142,14 @@ impl TokenSender {
         self.timer.stop();
     }
 
-    /// corosync always waits for the configured time, as evensong does on an idle ring.
+    /// The time until the next retransmission. corosync always waits `token_retransmit`, as evensong does on an idle
+    /// ring.
     fn next_timeout(&self, activity: Activity, env: &Env) -> Span {
         let activity = if env.rules.on(Mutation::QuickRetransmit) { activity } else { Activity::Idle };
         self.timeout(activity, env.config.token_retransmit)
     }
 
-    /// Doubles with each retransmission, up to the `configured` time.
+    /// The retransmit timeout, which doubles with each retransmission, up to the `configured` time.
     fn timeout(&self, activity: Activity, configured: Span) -> Span {
         let first = match self.rotation.0 {
             _ if activity == Activity::Idle => return configured,

@@ -4,7 +4,7 @@ use evensong_proto::Value;
 
 use crate::health::{Delivery, Diagnosis, Report};
 
-/// What all these keys begin with.
+/// The prefix of these keys.
 pub const PREFIX: &str = "stats.health.";
 /// `running`, `interrupted` or `stalled`.
 pub const DELIVERY: &str = "stats.health.delivery";

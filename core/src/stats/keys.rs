@@ -71,7 +71,7 @@ impl RingKeys {
             long("operational_entered", now.rings - before.rings),
             long("operational_token_lost", now.token_lost - before.token_lost),
             long("gather_entered", now.gathered - before.gathered),
-            // There is no token while members are looked for.
+            // Gather has no token that could be lost.
             long("gather_token_lost", 0),
             long("commit_entered", now.committed - before.committed),
             long("commit_token_lost", now.commit_lost - before.commit_lost),
@@ -81,14 +81,14 @@ impl RingKeys {
             long("rx_msg_dropped", now.bad_frames + now.foreign - before.bad_frames - before.foreign),
             long("time_since_token_last_received", stats.since_token.0 / 1_000_000),
             own("continuous_gather", Value::U32(now.gathered_in_vain)),
-            // Frames that cannot be sent are the transport's matter, which counts and tells them.
+            // The transport counts and logs failed sends itself.
             own("continuous_sendmsg_failures", Value::U32(0)),
             own("firewall_enabled_or_nic_failure", Value::U8(u8::from(now.gathered_in_vain > FAILED_GATHERS_MAX))),
             own("mtt_rx_token", ms(stats.token_rotation)),
             own("avg_token_workload", ms(stats.token_hold)),
             own("avg_backlog_calc", Value::U32(stats.backlog)),
             ("stats.pg.msg_queue_avail".to_owned(), Value::U32(stats.queue_free)),
-            // Nothing is reserved: what is taken has its place.
+            // Evensong never reserves queue space: a message is queued when it is accepted.
             ("stats.pg.msg_reserved".to_owned(), Value::U32(0)),
             (TOKEN_ROTATION.to_owned(), Value::U64(stats.token_rotation.0)),
             ("stats.window.bytes".to_owned(), Value::U64(stats.window.bytes)),

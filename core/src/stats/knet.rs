@@ -38,14 +38,14 @@ pub struct LinkCounters {
     pub down_count: u32,
     /// Times that it became slow or lossy.
     pub impaired_count: u32,
-    /// Its present quality.
+    /// The link's current quality.
     pub quality: LinkQuality,
 }
 
 /// What the recent pings of a link show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkQuality {
-    /// The verdict.
+    /// Whether the link is impaired.
     pub condition: Condition,
     /// The last round-trip time in microseconds.
     pub round_trip_us: u32,
@@ -63,12 +63,12 @@ pub enum Condition {
     Slow,
     /// Pings are lost.
     Lossy,
-    /// The fault has ended, but the link has not yet proved itself.
+    /// The fault has ended, but the link has not been good for long enough yet.
     Recovering,
 }
 
 impl Condition {
-    /// Its name in the statistics and the log.
+    /// The name used in the statistics and the log.
     pub fn name(self) -> &'static str {
         match self {
             Condition::Good => "good",
@@ -99,15 +99,15 @@ pub struct PacketCounters {
 /// Counters that belong to no link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HandleCounters {
-    /// Packets sealed.
+    /// Packets encrypted.
     pub tx_crypt_packets: u64,
-    /// Bytes that sealing added.
+    /// Bytes that encryption added.
     pub tx_crypt_byte_overhead: u64,
-    /// Time to seal a packet.
+    /// Time to encrypt a packet.
     pub tx_crypt_time: Timing,
-    /// Packets opened.
+    /// Packets decrypted.
     pub rx_crypt_packets: u64,
-    /// Time to open a packet.
+    /// Time to decrypt a packet.
     pub rx_crypt_time: Timing,
     /// Frames sent uncompressed although compression is configured.
     pub tx_uncompressed_packets: u64,
@@ -151,7 +151,7 @@ pub struct DropCounters {
     pub malformed: u64,
     /// Already delivered. Normal with `link_mode: active`.
     pub duplicate: u64,
-    /// Sealed with the session keys of another ring, or forged. Normal during a membership change.
+    /// Encrypted with the session keys of another ring, or forged. Normal during a membership change.
     pub stale: u64,
 }
 

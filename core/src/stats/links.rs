@@ -51,7 +51,7 @@ pub fn show(own: NodeId, links: &[Link], map: &mut Map) {
     }
 }
 
-/// Sets the state of a peer's link that [`show`] has seen.
+/// Sets the state keys of a peer's link, which [`show`] must have created.
 pub fn show_state(link: &Link, map: &mut Map) {
     if link.connected.is_some() {
         set(map, &prefix(link.node, link.number), of_state(link));

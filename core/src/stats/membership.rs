@@ -13,7 +13,8 @@ const PREFIX: &str = "stats.membership.";
 /// The ring's failure timeout; 0 if it does not use fast membership.
 pub const FAILURE_TIMEOUT: &str = "stats.membership.failure_timeout_ms";
 
-/// The keys of a node's recent stalls, their total length, and its probation. They exist while any is not 0.
+/// The keys for the number of a node's recent stalls, their total duration, and the time until it is readmitted. They
+/// exist only while any of these is not 0.
 pub fn standing_keys(node: NodeId) -> [String; 3] {
     ["stalls", "stalled_ms", "probation_ms"].map(|name| format!("{PREFIX}node{}.{name}", node.0))
 }
@@ -23,7 +24,7 @@ pub fn overlaps(prefix: &str) -> bool {
     prefix.starts_with(PREFIX) || PREFIX.starts_with(prefix)
 }
 
-/// Makes the map show these values, and no others.
+/// Sets these values in the map, and deletes all other keys under `stats.membership`.
 pub fn show(map: &mut Map, failure_timeout: Option<Span>, standings: &[Standing]) {
     let ms = |span: Span| span.0.div_ceil(1_000_000);
     let values = |one: &Standing| [one.stalls.into(), ms(one.stalled), ms(one.probation)];

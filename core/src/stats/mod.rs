@@ -44,7 +44,7 @@ pub struct WindowStats {
     pub frames: u32,
     /// Frames per token visit.
     pub visit_frames: u32,
-    /// Whether large visits are relayed.
+    /// Whether large batches of frames are relayed from member to member.
     pub relayed: bool,
 }
 
@@ -65,18 +65,18 @@ pub struct FrameCounts {
     pub hold_cancel: u64,
 }
 
-/// What happened on the network, since the node was made.
+/// Counts of protocol events since the node was created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RingCounters {
-    /// Frames that made no sense.
+    /// Invalid frames.
     pub bad_frames: u64,
     /// Frames of rings that this node is not on.
     pub foreign: u64,
-    /// Frames sent again because others asked.
+    /// Frames that this node retransmitted.
     pub resent: u64,
-    /// Frames asked for.
+    /// Retransmit requests that this node made.
     pub asked: u64,
-    /// Tokens sent again.
+    /// Token retransmissions.
     pub token_resent: u64,
     /// Times that the token of a ring was lost.
     pub token_lost: u64,
@@ -84,16 +84,16 @@ pub struct RingCounters {
     pub commit_lost: u64,
     /// Times that the token was lost in recovery.
     pub recovery_lost: u64,
-    /// Times that members were looked for, and how many of them since the last agreement.
+    /// Times that gather was entered.
     pub gathered: u64,
-    /// As above.
+    /// Times that gather was entered since the last consensus.
     pub gathered_in_vain: u32,
-    /// Times that there was no agreement in time.
+    /// Consensus timeouts.
     pub disagreed: u64,
-    /// Times that a commit token came around, and that recovery began.
+    /// Times that the commit state was entered.
     pub committed: u64,
-    /// As above.
+    /// Times that the recovery state was entered.
     pub recovered: u64,
-    /// Rings that this node was on.
+    /// Rings that this node has installed.
     pub rings: u64,
 }

@@ -1,6 +1,8 @@
-//! Small relayed multicast frames that share one datagram.
+//! Bundles: several small multicast frames in one datagram. Evensong nodes use them when they relay frames from each
+//! member to its successor.
 //!
-//! A bundle is a hold cancel frame for ring 0, followed by `evb1` and, for each frame, its length (2 bytes) and itself.
+//! A bundle is a hold cancel frame for ring 0, followed by the tag `evb1` and then the frames, each preceded by its
+//! length in 2 bytes.
 
 use bytes::Bytes;
 use evensong_proto::cursor::{Order, Reader, Writer};
@@ -21,7 +23,7 @@ pub fn is_bundle(frame: &[u8]) -> bool {
     frame.get(TYPE_AT) == Some(&(FrameType::HoldCancel as u8)) && frame.get(HOLD_CANCEL..HEADER) == Some(&MAGIC)
 }
 
-/// The number of a frame's type for statistics, in which a bundle is a multicast.
+/// The frame type under which a frame is counted in the statistics. A bundle counts as a multicast.
 #[inline]
 pub fn counted_type(frame: &[u8]) -> Option<u8> {
     frame.get(TYPE_AT).map(|kind| if is_bundle(frame) { FrameType::Mcast as u8 } else { *kind })
@@ -39,7 +41,7 @@ pub fn encode(from: NodeId, frames: &[Bytes]) -> Bytes {
     out.into()
 }
 
-/// The frames of a bundle; `None` if one is truncated or no multicast.
+/// The frames of a bundle; `None` if any of them is truncated or is not a multicast.
 pub fn decode(bundle: &Bytes, order: Order) -> Option<Vec<Bytes>> {
     let (mut rest, mut frames) = (bundle.get(HEADER..)?, Vec::new());
     while !rest.is_empty() {

@@ -2,30 +2,30 @@
 //!
 //! | offset | width | field |
 //! |---|---|---|
-//! | 0 | 13 | header; its node is who sent this hop |
-//! | 13 | 4 | token seq: hops |
+//! | 0 | 13 | header; its node is the sender of this hop |
+//! | 13 | 4 | token seq: the number of hops |
 //! | 17 | 12 | id of the new ring |
 //! | 29 | 4 | retransmit flag, not used |
 //! | 33 | 4 | number of entries that are filled in |
 //! | 37 | 4 | number n of members, 1 to 384 |
 //! | 41 | 4n | the members, ascending |
 //! | 41+4n | 24n | their entries: previous ring id 12, aru 4, high delivered 4, received flag 4 |
-//! | 41+28n | 17+4n | optional [`LeaseOffer`]: `evl2`, three times in milliseconds, a flag byte, the incarnations |
+//! | 41+28n | 17+4n | optional [`LeaseOffer`]: `evl2`, three durations in ms, a flag byte, the incarnations |
 //!
-//! A member that misses the offer would take a leased ring for a classic one, so a truncated offer is an error.
+//! The offer is an evensong extension that negotiates fast membership (see `ring::membership`). A member that missed it
+//! would wrongly fall back to corosync's rules, so a truncated offer is an error.
 //!
-//! A compact token has 1 in the header's `encapsulated` field, or 2 if it has an offer. In place of the members and their
-//! entries, it has:
+//! The compact token is another extension. It has 1 in the header's `encapsulated` field, or 2 if it has an offer. In
+//! place of the members and their entries, it has:
 //!
 //! | width | field |
 //! |---|---|
 //! | 2 | number s of distinct entries that are not empty |
 //! | 24s | these entries |
-//! | 8 each | runs of members with consecutive ids and one entry: first id 4, count 2, number of the entry 2 (0: empty) |
+//! | 8 each | ranges of consecutive ids that share an entry: first id 4, count 2, number of the entry 2 (0: empty) |
 //!
-//! The original does not convert an entry whose previous ring has the representative 0 when the
-//! frame comes from a machine of the other byte order (nobody has filled it in yet); the same
-//! here. Other bytes after the entries are ignored.
+//! An entry whose previous ring has the representative 0 is not filled in yet. Like corosync, the decoder does not
+//! convert the byte order of such an entry. Other bytes after the entries are ignored.
 
 use std::ops::RangeInclusive;
 
@@ -48,7 +48,7 @@ pub const COMMIT: usize = 41;
 pub const COMMIT_ENTRY: usize = RING_ID + 3 * 4;
 const _: () = assert!(HEADER + RING_ID + 4 * 4 == COMMIT);
 
-/// Agreement on a ring: its id, its members, and what they bring along.
+/// A commit token: the id and members of a new ring, and each member's state on its previous ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitToken {
     /// Hops so far.
@@ -65,22 +65,23 @@ pub struct CommitToken {
     pub entries: Vec<CommitEntry>,
     /// Present while every member that has forwarded the token uses fast membership.
     pub lease: Option<LeaseOffer>,
-    /// Its encoding, which only members with fast membership read.
+    /// Whether the token uses the compact encoding, which only members with fast membership can read.
     pub compact: bool,
 }
 
-/// The terms of a leased ring: the highest timeouts of the members so far.
+/// The proposal to run a ring with fast membership. It carries the highest timeouts of the members so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaseOffer {
     /// The failure timeout.
     pub timeout_ms: u32,
-    /// The stall limit.
+    /// How long a single member may stop the ring from delivering.
     pub stall_limit_ms: u32,
-    /// For how long a restarted member's predecessor has promised not to be quorate without a node that is absent.
+    /// How long the ring must withhold quorum, because a member, or the daemon before its restart, has promised an
+    /// absent node not to be quorate without it.
     pub owed_ms: u32,
-    /// The ring has all members of a quorate one, so no absent node can be quorate.
+    /// The ring includes all members of a quorate ring, so no absent node can be quorate.
     pub extends_quorum: bool,
-    /// One for each member.
+    /// For each member, the random number that identifies this run of its daemon.
     pub incarnations: Vec<Incarnation>,
 }
 
@@ -106,16 +107,16 @@ impl LeaseOffer {
     }
 }
 
-/// What a member brings along from its previous ring.
+/// A member's state on its previous ring.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CommitEntry {
     /// The previous ring.
     pub ring: RingId,
-    /// It had all frames of that ring up to here.
+    /// The member has all frames of that ring up to here.
     pub aru: Seq,
-    /// It delivered all up to here.
+    /// The member has delivered all frames up to here.
     pub high_delivered: Seq,
-    /// Not 0 if it misses nothing that others of that ring have.
+    /// Not 0 if the member lacks no frame that other members of that ring have.
     pub received: u32,
 }
 
@@ -126,7 +127,7 @@ impl CommitToken {
         CommitToken { token_seq: Seq(0), ring, retrans: 0, memb_index: 0, addrs, entries, lease: None, compact }
     }
 
-    /// Bytes of the classic frame for this many members, with its [`LeaseOffer`].
+    /// The size of a token in corosync's encoding for this many members, with its [`LeaseOffer`].
     pub fn leased_size(members: usize) -> usize {
         COMMIT + (4 + COMMIT_ENTRY) * members + LeaseOffer::size(members)
     }

@@ -1,22 +1,23 @@
-//! Frames of the ring: the common header, multicast frames, merge detect, hold cancel. The
-//! frames with lists have their own files.
+//! Totem frames: the common header, multicast, merge detect and hold cancel. Tokens and joins have their own modules.
 //!
-//! Header of every frame, packed, numbers in the sender's byte order:
+//! The header of every frame is packed, with integers in the sender's byte order:
 //!
 //! | offset | width | field |
 //! |---|---|---|
-//! | 0 | 2 | magic 0xC070; which way round it stands tells the sender's byte order |
+//! | 0 | 2 | magic 0xC070, which also shows the sender's byte order |
 //! | 2 | 1 | version, 3 |
 //! | 3 | 1 | type |
-//! | 4 | 1 | encapsulated: 2 = ordinary, 1 = recovery copy, 3 = relayed (evensong); the tokens have their own values |
-//! | 5 | 4 | node id: originator of a mcast, else who sent the frame |
+//! | 4 | 1 | encapsulated: 2 = ordinary, 1 = recovery copy, 3 = relayed (evensong); tokens have other values |
+//! | 5 | 4 | node id: the originator of a multicast, otherwise the sender |
 //! | 9 | 4 | target node id, 0 = all |
 //!
-//! Multicast (type 1) goes on: system_from u32 @13, seq u32 @17, frames ever sent by the
-//! originator u32 @21, ring id (u32 representative, u64 number) @25, 0 u32 @37, guarantee
-//! u32 @41, payload @45. Merge detect (type 2): system_from u32 @13, ring id @17; 29 in all.
-//! Hold cancel (type 5): ring id @13; 25 in all. Receivers of the original compare its ring id
-//! as bytes, so between machines of unlike byte order it never fits there; here it is converted.
+//! These fields follow, with their offsets:
+//!
+//! - Multicast (type 1): `system_from` u32 @13, seq u32 @17, the originator's total of sent frames u32 @21, ring id
+//!   (u32 representative, u64 sequence number) @25, a zero u32 @37, guarantee u32 @41, payload @45.
+//! - Merge detect (type 2): `system_from` u32 @13, ring id @17; 29 bytes in total.
+//! - Hold cancel (type 5): ring id @13; 25 bytes in total. corosync compares this ring id without converting it, so it
+//!   never matches between machines of different byte order. Evensong converts it.
 
 use bytes::Bytes;
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
@@ -26,11 +27,11 @@ use crate::seq::Seq;
 
 const MAGIC: u16 = 0xc070;
 const VERSION: u8 = 3;
-/// Where `encapsulated` stands in the common header.
+/// The offset of `encapsulated` in the common header.
 const ENCAPSULATED_AT: usize = 4;
 /// Size of the common header.
 pub const HEADER: usize = 13;
-/// Where a multicast frame has its number; how many the originator ever sent stands behind it.
+/// The offset of a multicast frame's sequence number. The originator's total of sent frames follows it.
 const SEQ_AT: usize = HEADER + 4;
 /// Size of a multicast frame's header.
 pub const MCAST_HEADER: usize = 45;
@@ -49,15 +50,15 @@ const _: () = assert!(HEADER + RING_ID == HOLD_CANCEL);
 pub enum FrameType {
     /// The token.
     Token = 0,
-    /// Messages.
+    /// A multicast frame, which carries messages.
     Mcast = 1,
-    /// Looks for other rings.
+    /// Merge detect: lets other rings discover the sender's ring.
     MergeDetect = 2,
-    /// Wish to form a ring.
+    /// Join message: the sender's proposal for the next membership.
     Join = 3,
-    /// Agreement on a ring.
+    /// The commit token, which establishes a new ring.
     CommitToken = 4,
-    /// Asks the holder of the token to let it go.
+    /// Asks the node that holds the token to release it.
     HoldCancel = 5,
 }
 
@@ -68,12 +69,11 @@ pub struct FrameHeader {
     pub order: Order,
     /// Type of the frame.
     pub kind: FrameType,
-    /// Encapsulated, see the module's head.
+    /// The `encapsulated` field; see the module description.
     pub encapsulated: u8,
     /// Originator or sender.
     pub node: NodeId,
-    /// Who should get it, 0 for all. Over udp and udpu nobody may rely on it: the original
-    /// leaves it to chance there.
+    /// The addressee, or 0 for all nodes. It is unreliable over udp and udpu, where corosync leaves it undefined.
     pub target: NodeId,
 }
 
@@ -127,7 +127,7 @@ pub fn is_addressed_to(frame: &[u8], node: NodeId) -> bool {
         || FrameHeader::decode(frame).is_ok_and(|header| header.target == node)
 }
 
-/// The ring of a multicast, a token or a hold cancel: the frames that only its members need.
+/// The ring id of a multicast, a token or a hold cancel, which concern only that ring's members; otherwise `None`.
 pub fn ring_of(frame: &[u8]) -> Option<RingId> {
     let header = FrameHeader::decode(frame).ok()?;
     let at = match header.kind {
@@ -148,7 +148,7 @@ pub const RELAYED: u8 = 3;
 /// The guarantee of a safe frame; that of an agreed one is 0.
 pub const SAFE: u32 = 3;
 
-/// A multicast frame as it is retransmitted: its receivers do not relay it.
+/// Prepares a multicast frame for retransmission: clears [`RELAYED`], so that its receivers do not forward it.
 pub fn direct(frame: Bytes) -> Bytes {
     if frame.get(ENCAPSULATED_AT) != Some(&RELAYED) {
         return frame;
@@ -158,20 +158,20 @@ pub fn direct(frame: Bytes) -> Bytes {
     copy.into()
 }
 
-/// Header of a multicast frame behind the common one.
+/// The fields of a multicast frame's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mcast {
-    /// [`ORDINARY`], [`RECOVERY`] or [`RELAYED`]; corosync takes anything but 1 for ordinary.
+    /// [`ORDINARY`], [`RECOVERY`] or [`RELAYED`]. corosync treats any value but 1 as ordinary.
     pub encapsulated: u8,
     /// Originator.
     pub from: NodeId,
-    /// Number within the ring.
+    /// The sequence number within the ring.
     pub seq: Seq,
-    /// Frames the originator ever sent before this one.
+    /// The total of frames that the originator has sent before this one.
     pub sent: u32,
     /// Ring that the frame was sent in.
     pub ring: RingId,
-    /// Guarantee; receivers of the original ignore it, ours hold back a safe frame (3).
+    /// The delivery guarantee. corosync ignores it; evensong delivers a [`SAFE`] frame only when all members have it.
     pub guarantee: u32,
 }
 
@@ -189,8 +189,8 @@ impl Mcast {
         writer.u32(self.guarantee);
     }
 
-    /// Writes the headers of several frames, each `stride` bytes behind the one before: this one's, and
-    /// those that follow it.
+    /// Writes the headers of consecutive frames that are `stride` bytes apart. The first frame gets this header, and
+    /// each further one the next sequence number.
     pub fn write_run(&self, stride: usize, frames: &mut [u8]) {
         let mut header = Vec::with_capacity(MCAST_HEADER);
         self.encode(Order::NATIVE, &mut header);
@@ -217,8 +217,7 @@ impl Mcast {
     }
 }
 
-/// Whether a multicast frame is the `nth` behind `first` from the same sender, on the same ring, with
-/// the same guarantee.
+/// Whether `frame` is the `nth` multicast after `first`, with the same sender, ring and guarantee.
 #[inline]
 pub fn follows(first: &[u8], frame: &[u8], order: Order, nth: u32) -> bool {
     const BEHIND: usize = SEQ_AT + 2 * 4;
@@ -230,7 +229,7 @@ pub fn follows(first: &[u8], frame: &[u8], order: Order, nth: u32) -> bool {
     frame[..SEQ_AT] == first[..SEQ_AT] && frame[BEHIND..] == first[BEHIND..] && seq(first).plus(nth) == seq(frame)
 }
 
-/// A whole merge detect frame.
+/// Builds a merge detect frame.
 pub fn merge_detect(from: NodeId, ring: RingId) -> Vec<u8> {
     let mut out = Vec::with_capacity(MERGE_DETECT);
     plain(FrameType::MergeDetect, from).encode(&mut out);
@@ -240,14 +239,14 @@ pub fn merge_detect(from: NodeId, ring: RingId) -> Vec<u8> {
     out
 }
 
-/// Reads a merge detect frame: who sent it, on which ring.
+/// Reads the sender and the ring of a merge detect frame.
 pub fn decode_merge_detect(bytes: &[u8], order: Order) -> Result<(NodeId, RingId), DecodeError> {
     let mut reader = Reader::new(bytes, order);
     reader.skip(HEADER, "header")?;
     Ok((NodeId(reader.u32("system_from")?), read_ring(&mut reader)?))
 }
 
-/// A whole hold cancel frame.
+/// Builds a hold cancel frame.
 pub fn hold_cancel(from: NodeId, ring: RingId) -> Vec<u8> {
     let mut out = Vec::with_capacity(HOLD_CANCEL);
     plain(FrameType::HoldCancel, from).encode(&mut out);
@@ -262,7 +261,7 @@ pub fn decode_hold_cancel(bytes: &[u8], order: Order) -> Result<RingId, DecodeEr
     read_ring(&mut reader)
 }
 
-/// Header of a frame to all, from this machine.
+/// The header of a broadcast frame, in this machine's byte order.
 fn plain(kind: FrameType, node: NodeId) -> FrameHeader {
     FrameHeader { order: Order::NATIVE, kind, encapsulated: 0, node, target: NodeId(0) }
 }
@@ -285,7 +284,7 @@ pub(crate) fn write_nodes(writer: &mut Writer<'_>, nodes: &[NodeId]) {
     }
 }
 
-/// Reads a list of so many nodes; nothing is allocated before all of it is known to be there.
+/// Reads a list of `count` nodes. Nothing is allocated until the frame is known to contain all of them.
 pub(crate) fn read_nodes(
     reader: &mut Reader<'_>,
     count: usize,
@@ -327,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_has_the_headers_of_frames_that_follow_each_other() {
+    fn a_batch_gets_consecutive_headers() {
         let first = Mcast { seq: Seq(u32::MAX), ..sample() };
         let mut frames = vec![7; 2 * 60 + 50];
         first.write_run(60, &mut frames);
@@ -341,7 +340,7 @@ mod tests {
 
     /// Captured from corosync 3.1.7: seq 23 of ring 1:48.
     #[test]
-    fn bytes_of_the_original() {
+    fn the_encoding_matches_a_frame_of_corosync() {
         let captured = [
             0x70, 0xc0, 0x03, 0x01, 0x02, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0x17, 0, 0, 0, 0x5e, 0, 0, 0, 1, 0, 0, 0,
             0x30, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,

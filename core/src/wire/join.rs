@@ -1,16 +1,16 @@
-//! The join and the leave (type 3), offsets from the start of the frame.
+//! The join message (type 3), which also serves as the leave message. Offsets are from the start of the frame.
 //!
 //! | offset | width | field |
 //! |---|---|---|
-//! | 0 | 13 | header; its node is the sender, 0 in a leave |
+//! | 0 | 13 | header; its node is the sender, or 0 in a leave message |
 //! | 13 | 4 | the sender |
 //! | 17 | 4 | number p of nodes in the processor list, at most 384 |
 //! | 21 | 4 | number f of nodes in the failed list, at most 384 |
-//! | 25 | 8 | number of the sender's ring |
-//! | 33 | 4p | processor list, in no order that means anything |
+//! | 25 | 8 | the sender's ring sequence number |
+//! | 33 | 4p | processor list, unordered |
 //! | 33+4p | 4f | failed list |
 //!
-//! Bytes behind the lists are passed over, as the original does.
+//! Bytes after the lists are ignored, as in corosync.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, NODES_MAX};
@@ -21,18 +21,18 @@ use super::frame::{read_nodes, write_nodes, FrameHeader, FrameType, HEADER};
 pub const JOIN: usize = 33;
 const _: () = assert!(HEADER + 3 * 4 + 8 == JOIN);
 
-/// The wish of a node to form a ring with others, or its farewell.
+/// A node's proposal for the next membership, or its leave message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Join {
-    /// Who sent it.
+    /// The sender.
     pub from: NodeId,
-    /// Whether the sender leaves; it is in its own failed list then, and not in `proc`.
+    /// Whether this is a leave message. The sender is then in `failed`, and not in `proc`.
     pub leaves: bool,
     /// Nodes that the sender knows of.
     pub proc: Vec<NodeId>,
-    /// Those among them that it holds for failed.
+    /// The nodes among them that the sender considers failed.
     pub failed: Vec<NodeId>,
-    /// Number of the sender's ring.
+    /// The sender's ring sequence number.
     pub ring_seq: u64,
 }
 
@@ -42,7 +42,7 @@ impl Join {
         self.leaves || self.failed.contains(&self.from)
     }
 
-    /// Bytes of the frame, without what ours append.
+    /// The size of the frame, without the trailer that evensong nodes append.
     pub fn size(&self) -> usize {
         JOIN + 4 * (self.proc.len() + self.failed.len())
     }

@@ -1,7 +1,7 @@
-//! What every service message starts with on the wire.
+//! The headers at the start of every service message on the wire.
 //!
-//! First the header of the message's totempg group: u16 number of names, u16 length of each,
-//! the names. Services use one name, "a". Then, unaligned, the service header:
+//! The totempg group header comes first: a u16 count of names, a u16 length for each, and the names. Services use the
+//! single name "a". The service header follows without alignment:
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -10,9 +10,8 @@
 //! | 8 | 4 | size of the message, this header included |
 //! | 12 | 4 | padding |
 //!
-//! Padding may hold anything. Receivers of the original go by the first field alone; here the
-//! size is checked too, but only where the service is one we know: of messages for others
-//! nothing is demanded, they are passed over (some of the original's never set the size).
+//! Padding may hold anything. corosync reads only the first field. Evensong also validates the size, but only for the
+//! services that it implements, because some of corosync's other services never set it.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{GroupName, GROUP_NAME_MAX};
@@ -39,9 +38,9 @@ pub struct Incoming<'a> {
     pub service: u32,
     /// Number of the function.
     pub function: u32,
-    /// The message from its service header on, as long as it says it is.
+    /// The message from its service header on, with the length that the header states.
     pub bytes: &'a [u8],
-    /// Where `bytes` start in what was decoded.
+    /// The offset of `bytes` in the decoded input.
     pub offset: usize,
     /// Byte order of the sender.
     pub order: Order,
@@ -57,7 +56,7 @@ pub fn begin(out: &mut Vec<u8>, service: u32, function: u32, size: usize) {
     writer.u32(0);
 }
 
-/// Reads both headers; `None` when the message is for other totempg groups than ours.
+/// Reads both headers; `None` if the message is not addressed to the totempg group "a".
 pub fn decode(bytes: &[u8], order: Order) -> Result<Option<Incoming<'_>>, DecodeError> {
     let Some(mut reader) = message_for(b"a", bytes, order)? else { return Ok(None) };
     let offset = reader.position();
@@ -76,8 +75,8 @@ pub fn decode(bytes: &[u8], order: Order) -> Result<Option<Incoming<'_>>, Decode
     Ok(Some(Incoming { service, function: id & 0xffff, bytes: &bytes[offset..offset + size], offset, order }))
 }
 
-/// Reads the header of a totempg group; the reader stands at the message behind it. `None` when
-/// `name` is not among the names.
+/// Reads the totempg group header. Returns a reader at the message that follows, or `None` if `name` is not among the
+/// groups.
 #[inline]
 pub(crate) fn message_for<'a>(name: &[u8], bytes: &'a [u8], order: Order) -> Result<Option<Reader<'a>>, DecodeError> {
     let mut reader = Reader::new(bytes, order);

@@ -1,8 +1,12 @@
-//! The frames of fast membership. `docs/PROTOCOL.md` has their layout.
+//! The frames of fast membership, evensong's extension of Totem. `docs/PROTOCOL.md` has their layout.
+//!
+//! Nodes exchange *status* frames to prove two-way contact, to check a node before it is admitted, and to make
+//! *promises*: "for this long, I will not be quorate in a ring without you". A *sentinel* is a companion process that
+//! reports when its daemon exits or hangs. `ring::membership` explains the protocol and its other terms.
 //!
 //! Status and sentinel frames are hold cancel frames for ring 0, which does not exist, so corosync and earlier releases
-//! ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect. The tags of release 0.3.0
-//! end in 1 instead of 2, so it and this release take each other for daemons without fast membership.
+//! ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect. The magic tags of release
+//! 0.3.0 end in 1 instead of 2, so that release and this one treat each other as daemons without fast membership.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
@@ -19,9 +23,9 @@ pub mod flag {
     pub const PROTECTED: u16 = 1;
     /// The sender's ring is installed, and its services are synchronized.
     pub const SETTLED: u16 = 1 << 1;
-    /// The sender's ring does not deliver.
+    /// The sender's ring is stalled: it cannot deliver messages.
     pub const STALLED: u16 = 1 << 2;
-    /// The sender still receives the frames of a long token visit.
+    /// The token is late, but the sender is still receiving the frames that its holder has sent.
     pub const RECEIVING: u16 = 1 << 3;
     /// The sender's synchronization waits for its quorum device.
     pub const DEVICE: u16 = 1 << 4;
@@ -35,13 +39,13 @@ pub mod flag {
     pub const PADDED: u16 = 1 << 8;
     /// The sender's ring has quorum.
     pub const QUORATE: u16 = 1 << 9;
-    /// This join belongs to a closed gather.
+    /// This join belongs to a closed gather, in which joins only confirm a member list that is already decided.
     pub const CLOSED: u16 = 1 << 10;
-    /// A member has kept the sender waiting in this stall.
+    /// In the current stall, a member has left the sender's status requests unanswered.
     pub const WAITING: u16 = 1 << 11;
-    /// Two or more have.
+    /// Two or more members have left the sender's status requests unanswered.
     pub const WAITING_FOR_MANY: u16 = 1 << 12;
-    /// The sender has given up a member for its stalls.
+    /// The sender has rejected a member for stalling the ring.
     pub const ACCUSES: u16 = 1 << 13;
 }
 
@@ -54,7 +58,7 @@ pub struct Incarnation(pub u32);
 pub struct Status {
     /// See [`flag`].
     pub flags: u16,
-    /// How many frames of this exchange are to follow.
+    /// How many more frames the two nodes are to exchange. If it is not 0, the addressee replies with one less.
     pub replies: u8,
     /// The sender's clock, plus a random offset.
     pub stamp: u64,
@@ -64,9 +68,9 @@ pub struct Status {
     pub promise_ms: u32,
     /// `totem.config_version`.
     pub config_version: u64,
-    /// The members that the sender has given up.
+    /// The members that the sender has rejected, that is, will leave out of the next ring.
     pub rejected: Vec<NodeId>,
-    /// Those of them that are known to have ended or to be on another ring.
+    /// The rejected members that are known to have exited or to be on another ring.
     pub released: Vec<NodeId>,
     /// The sender's ring, if the addressee is not on it.
     pub members: Vec<NodeId>,
@@ -74,7 +78,7 @@ pub struct Status {
     pub hears: Vec<NodeId>,
 }
 
-/// What a frame says.
+/// The content of a status or sentinel frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
     /// From a daemon.
@@ -96,7 +100,7 @@ pub struct StatusFrame {
     pub incarnation: Incarnation,
     /// The ring that the sender is on or has committed to.
     pub ring: RingId,
-    /// The rest.
+    /// The content.
     pub body: Body,
 }
 
@@ -107,7 +111,7 @@ pub fn is_status(frame: &[u8]) -> bool {
         && frame.get(HOLD_CANCEL..).is_some_and(|rest| rest.starts_with(&MAGIC))
 }
 
-/// What a sentinel's frame says; `None` for any other frame.
+/// The content of a sentinel frame; `None` for any other frame.
 pub fn sentinel_report(frame: &[u8]) -> Option<Body> {
     match frame.get(HOLD_CANCEL + MAGIC.len()).filter(|_| is_status(frame))? {
         2 => Some(Body::Ended),
@@ -191,7 +195,7 @@ fn sorted_nodes(reader: &mut Reader<'_>, field: &'static str) -> Result<Vec<Node
     }
 }
 
-/// Ends a join or merge-detect of a node that uses fast membership. Its numbers are little-endian.
+/// The trailer that a node with fast membership appends to a join or merge-detect. Its integers are little-endian.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Mark {
     /// See [`flag`].
@@ -203,7 +207,7 @@ pub struct Mark {
 }
 
 impl Mark {
-    /// Its bytes.
+    /// The encoded size in bytes.
     pub const SIZE: usize = 2 + 4 + 8 + MARK_MAGIC.len();
 
     /// Whether it has a [`flag`].

@@ -1,5 +1,5 @@
-//! Messages of the sync engine: totempg group "sync" (its header: 01 00 04 00 and the name, 8
-//! bytes on a little-endian machine), then, offsets from there:
+//! The messages of service synchronization. They start with the header of the totempg group "sync", which has 8 bytes:
+//! 01 00 04 00 on a little-endian machine, and the name. The offsets count from the end of that header:
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -11,8 +11,8 @@
 //! | 32 | 4 | build: number of services, padding |
 //! | 40 | 512 | build: their ids u32 × 128, ascending, the rest 0 |
 //!
-//! A barrier ends at 32. The original converts none of this between byte orders; the decoder
-//! does. Like the original it looks at no size field.
+//! A barrier ends at offset 32. corosync does not convert these messages between byte orders, but this decoder does.
+//! Like corosync, it ignores the size field.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::RingId;
@@ -24,7 +24,7 @@ use crate::wire::frame::{read_ring, write_ring, RING_ID};
 const NAME: &[u8; 4] = b"sync";
 const BARRIER: u32 = 0;
 const BUILD: u32 = 1;
-/// Services there can be; nodes of the original use ids as places in a table of this size.
+/// The limit for service ids. corosync uses them as indexes into a table of this size.
 pub const SERVICES_MAX: usize = 64;
 /// Slots for services in a message.
 const SLOTS: usize = 128;
@@ -44,7 +44,7 @@ pub enum SyncMessage {
         /// Ids, ascending, below [`SERVICES_MAX`].
         services: Vec<u32>,
     },
-    /// The sender is done with the service whose turn it is.
+    /// The sender has finished synchronizing the current service.
     Barrier {
         /// The new ring.
         ring: RingId,
@@ -69,7 +69,7 @@ impl SyncMessage {
         write_ring(&mut writer, *ring);
         writer.u32(0);
         if let SyncMessage::Build { services, .. } = self {
-            assert!(services.len() <= SERVICES_MAX, "nodes of the original have room for no more");
+            assert!(services.len() <= SERVICES_MAX, "corosync cannot handle more services");
             writer.count(services.len());
             writer.u32(0);
             for service in services {
@@ -79,8 +79,7 @@ impl SyncMessage {
         }
     }
 
-    /// Reads a message from its group header on; `None` when it is for another group, or of a
-    /// kind this build does not know.
+    /// Reads a message, starting at its group header; `None` if it is for another group or of an unknown type.
     pub fn decode(bytes: &[u8], order: Order) -> Result<Option<SyncMessage>, DecodeError> {
         let Some(mut reader) = message_for(NAME, bytes, order)? else { return Ok(None) };
         let id = reader.u32("id")?;

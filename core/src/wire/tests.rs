@@ -1,4 +1,4 @@
-//! Frames of every type: round trips in both byte orders, prefixes, limits, hostile bytes.
+//! Tests the codecs of all frame types: round trips in both byte orders, truncation, limits and malformed input.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order};
 use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
@@ -13,7 +13,7 @@ use crate::seq::Seq;
 
 const ORDERS: [Order; 2] = [Order::Little, Order::Big];
 
-/// A frame of any type but those without lists, which have their tests beside them.
+/// A decoded frame. The tests here generate no merge detect or hold cancel; those are tested in `frame.rs`.
 #[derive(Clone, Debug, PartialEq)]
 enum Frame {
     Token(Token),
@@ -56,7 +56,7 @@ impl Frame {
     }
 
     /// What the decoder allocated for lists, in bytes.
-    fn held(&self) -> usize {
+    fn allocated(&self) -> usize {
         let node = size_of::<NodeId>();
         match self {
             Frame::Token(token) => token.rtr.capacity() * size_of::<(RingId, Seq)>(),
@@ -154,17 +154,17 @@ proptest! {
                 prop_assert!(Frame::decode(&bytes[..len]).is_err(), "{} of {}", len, bytes.len());
             }
             bytes.extend([0xa5; 7]);
-            prop_assert_eq!(Frame::decode(&bytes), Ok(frame.clone()), "more behind it is passed over");
+            prop_assert_eq!(Frame::decode(&bytes), Ok(frame.clone()), "trailing bytes are ignored");
         }
     }
 
     #[test]
-    fn near_misses(frame in frame(), order in 0usize..2, at in any::<prop::sample::Index>(), value in any::<u8>()) {
+    fn one_corrupt_byte_causes_no_large_allocation(frame in frame(), order in 0usize..2, at in any::<prop::sample::Index>(), value in any::<u8>()) {
         let mut bytes = frame.encode(ORDERS[order]);
         let at = at.index(bytes.len());
         bytes[at] = value;
         if let Ok(frame) = Frame::decode(&bytes) {
-            prop_assert!(frame.held() <= 2 * bytes.len());
+            prop_assert!(frame.allocated() <= 2 * bytes.len());
         }
     }
 }
@@ -203,7 +203,7 @@ proptest! {
     }
 
     #[test]
-    fn hostile_bytes(bytes in vec(any::<u8>(), 0..2000), kind in 0u8..6, order in 0usize..2) {
+    fn random_bytes_cause_no_large_allocation(bytes in vec(any::<u8>(), 0..2000), kind in 0u8..6, order in 0usize..2) {
         let kinds = [
             FrameType::Token,
             FrameType::Mcast,
@@ -219,7 +219,7 @@ proptest! {
             .encode(&mut framed);
         framed.extend(bytes);
         if let Ok(frame) = Frame::decode(&framed) {
-            prop_assert!(frame.held() <= 2 * framed.len());
+            prop_assert!(frame.allocated() <= 2 * framed.len());
         }
     }
 }
@@ -256,7 +256,7 @@ fn requests_of_the_token_at_their_limit() {
     }
 }
 
-/// The counts that once added up to nothing in the original, and those around the limit.
+/// Tests list lengths just above the limit, and pairs whose 32-bit sum overflows to 0, which corosync once accepted.
 #[test]
 fn lists_of_a_join_at_their_limit() {
     let full = Join {
@@ -320,11 +320,11 @@ fn a_truncated_frame_loses_neither_its_lease_offer_nor_its_mark() {
         Vec::from_iter((HEADER..bytes.len()).filter(|length| fault(&bytes[..*length]).is_none()))
     };
     assert_eq!([commit(true), marked].map(accepted_prefixes), [[0; 0]; 2]);
-    // That is the frame which corosync forwards.
+    // The one accepted prefix is the token without its offer, which is how corosync forwards it.
     assert_eq!(accepted_prefixes(commit(false)), [COMMIT + 2 * (4 + COMMIT_ENTRY)]);
 }
 
-/// An entry that nobody has filled in is not converted.
+/// The byte order of a commit token entry that is not filled in yet is not converted.
 #[test]
 fn entries_without_a_ring_stay_as_they_are() {
     let order = if Order::NATIVE == Order::Little { Order::Big } else { Order::Little };
@@ -342,7 +342,7 @@ fn entries_without_a_ring_stay_as_they_are() {
     let mut bytes = Vec::new();
     commit.encode(NodeId(1), NodeId(2), order, &mut bytes);
     put(&mut bytes, Order::NATIVE, COMMIT + 4 + 12, 77);
-    let decoded = CommitToken::decode(&bytes, order).expect("sound");
+    let decoded = CommitToken::decode(&bytes, order).expect("a valid token");
     assert_eq!(decoded.entries[0].aru, Seq(77));
     assert_eq!(decoded.addrs, [NodeId(1)]);
 }

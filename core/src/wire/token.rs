@@ -1,26 +1,30 @@
-//! The token's frame (type 0), offsets from the start of the frame.
+//! The regular token (type 0). Offsets are from the start of the frame.
 //!
 //! | offset | width | field |
 //! |---|---|---|
-//! | 0 | 13 | header; its node is who sent this hop |
-//! | 13 | 4 | seq: highest number given to a multicast |
-//! | 17 | 4 | token seq: hops in this ring |
+//! | 0 | 13 | header; its node is the sender of this hop |
+//! | 13 | 4 | seq: the highest sequence number assigned to a multicast |
+//! | 17 | 4 | token seq: the number of hops on this ring |
 //! | 21 | 4 | aru |
-//! | 25 | 4 | aru address: who lowered aru, 0 = nobody |
+//! | 25 | 4 | aru address: the node that lowered the aru, or 0 |
 //! | 29 | 12 | ring id |
-//! | 41 | 4 | backlog: what waits at all members |
+//! | 41 | 4 | backlog: frames queued at all members |
 //! | 45 | 4 | fcc: frames sent in the last rotation |
 //! | 49 | 4 | retransmit flag, used in recovery |
 //! | 53 | 4 | number of retransmit requests, at most 30 |
 //! | 57 | 16 each | requests: ring id, seq |
 //!
-//! On a ring whose members all announce congestion control, 16 bytes of feedback may follow: the tag 0x45564c31,
-//! the node (0: none) and bytes of a [`Limit`], and the node with a light sender (0: none). A word of flags may follow:
-//! 1 while the ring relays, and 2 if a last word names a member of a leased ring whose visit has made no promise.
-//! Such a token also has 1 in the header's `encapsulated` field, so that a truncated one cannot pass for a promise.
+//! If all members support it, evensong appends these extensions, in 32-bit words:
 //!
-//! Other bytes behind the requests are passed over, as the original does; a frame above 1500 bytes is
-//! refused, as its later versions do.
+//! - Congestion feedback: the tag 0x45564c31, the node (0: none) and the bytes of a [`Limit`], and a node with a light
+//!   sender (0: none), which is a client that sends little and needs low latency.
+//! - Optional flags: 1 while frames are relayed from member to member, and 2 if the next word is present.
+//! - The [`Token::withholder`]. With fast membership, forwarding the token is a promise not to remove any member for a
+//!   while, and this word names a member that has not made that promise. Such a token also has 1 in the header's
+//!   `encapsulated` field, so that truncation cannot turn it into a promise.
+//!
+//! Other bytes after the requests are ignored, as in corosync. A frame above 1500 bytes is rejected, as in corosync's
+//! later versions.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId};
@@ -34,7 +38,7 @@ pub const RTR_MAX: usize = 30;
 pub const TOKEN: usize = 57;
 /// Size of one request.
 pub const RTR_ENTRY: usize = RING_ID + 4;
-/// Longest frame taken for a token.
+/// The longest frame that is accepted as a token.
 pub const TOKEN_FRAME_MAX: usize = 1500;
 const _: () = assert!(HEADER + RING_ID + 8 * 4 == TOKEN && TOKEN + RTR_MAX * RTR_ENTRY <= TOKEN_FRAME_MAX);
 
@@ -42,7 +46,7 @@ const FEEDBACK_TAG: u32 = 0x4556_4c31;
 const RELAY: u32 = 1;
 const WITHHELD: u32 = 2;
 
-/// The lowest window that a member asks for because a queue on the way to it overflows.
+/// The window limit that a member requests because a network queue on the path to it overflows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit {
     /// The member; only it raises the limit again.
@@ -60,34 +64,34 @@ fn read_feedback(reader: &mut Reader<'_>) -> Option<(Option<Limit>, NodeId, bool
     Some(((limit.node != NodeId(0)).then_some(limit), light, flags & RELAY != 0, withholder))
 }
 
-/// The circulating right to send.
+/// The regular token. Only the node that holds it may send new multicasts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Token {
-    /// Highest number given to a multicast frame of the ring.
+    /// The highest sequence number assigned to a multicast frame of the ring.
     pub seq: Seq,
     /// Hops so far.
     pub token_seq: Seq,
     /// Every member has all frames up to here, as far as this rotation knows.
     pub aru: Seq,
-    /// The member that lowered `aru`; 0 for nobody.
+    /// The member that lowered `aru`, or 0.
     pub aru_addr: NodeId,
     /// The ring.
     pub ring: RingId,
-    /// Sum of what waits at the members.
+    /// The total of frames that are queued at the members.
     pub backlog: u32,
     /// Frames sent in the last rotation.
     pub fcc: u32,
-    /// Recovery: not 0 while a member has copies left to send.
+    /// In recovery, not 0 while a member has old-ring frames left to retransmit.
     pub retrans: u32,
     /// Frames that members miss; at most [`RTR_MAX`].
     pub rtr: Vec<(RingId, Seq)>,
-    /// An extension that corosync never receives.
+    /// Extension: the lowest window limit of any member. corosync never receives this field or the following ones.
     pub limit: Option<Limit>,
-    /// Likewise: the member whose light sender asks for short rotations; 0 for none.
+    /// Extension: a member with a light sender, which asks for short rotations; 0 for none.
     pub light: NodeId,
-    /// Likewise: large visits are relayed.
+    /// Extension: large batches of frames are relayed from member to member.
     pub relay: bool,
-    /// Likewise: the last member that has made no promise at its latest visit; 0 if all have.
+    /// Extension: the last member that made no promise when it last had the token; 0 if all members made one.
     pub withholder: NodeId,
 }
 

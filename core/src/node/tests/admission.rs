@@ -1,4 +1,7 @@
 //! Submissions under flow control, on a single node.
+//!
+//! A *burst* is a series of multicasts that one client submits together, and a *pass* is one sweep of the daemon over
+//! all active clients.
 
 use super::*;
 use crate::input::ReaderLevel;

@@ -1,4 +1,4 @@
-//! The service on a node that is alone: what programs are answered, votes, reading again.
+//! Tests the cfg service on a single node: link status, the vote on a shutdown, reloads and the reopening of logs.
 
 use evensong_proto::cfg::LinkStatus;
 use evensong_proto::cfg::{Answer, Event, Request};
@@ -27,12 +27,12 @@ struct Bench {
     now: Instant,
 }
 
-/// Something that left the node.
+/// An output of the node.
 #[derive(Debug, PartialEq)]
 enum Seen {
-    /// A client was answered.
+    /// A reply: the client and the error code.
     Reply(u32, u32),
-    /// A client was asked about a shutdown.
+    /// A shutdown request for a client to vote on: the client and the flags.
     Asked(u32, u32),
     Shutdown(u8),
     Reload,
@@ -133,10 +133,10 @@ fn links_and_addresses() {
 }
 
 #[test]
-fn nobody_minds_a_shutdown() {
+fn a_shutdown_without_other_voters_proceeds() {
     let mut bench = Bench::new(2);
     bench.ask(0, Request::TrackStart);
-    assert_eq!(bench.ask(0, STOP), [Seen::Reply(0, OK), Seen::Shutdown(0)], "who asks is not asked");
+    assert_eq!(bench.ask(0, STOP), [Seen::Reply(0, OK), Seen::Shutdown(0)], "the requesting client does not vote");
 }
 
 #[test]
@@ -147,11 +147,11 @@ fn all_must_agree_in_time() {
     assert_eq!(bench.ask(1, STOP), [Seen::Reply(1, Status::Exist as u32)], "one at a time");
     for _ in 0..3 {
         let seen = bench.ask(1, Request::ReplyShutdown { yes: true });
-        assert_eq!(seen, [Seen::Reply(1, OK)], "however often it says so");
+        assert_eq!(seen, [Seen::Reply(1, OK)], "a repeated vote counts once");
     }
-    assert_eq!(bench.feed(Input::Disconnect { client: ClientId(2) }), [], "who goes away agrees");
+    assert_eq!(bench.feed(Input::Disconnect { client: ClientId(2) }), [], "a disconnect counts as agreement");
     assert_eq!(bench.wait(4999), []);
-    assert_eq!(bench.wait(1), [Seen::Reply(0, BUSY)], "no answer is a no");
+    assert_eq!(bench.wait(1), [Seen::Reply(0, BUSY)], "a missing answer counts as a refusal");
 
     bench.ask(0, STOP);
     bench.ask(3, Request::ReplyShutdown { yes: true });
@@ -166,13 +166,13 @@ fn flags_of_a_shutdown() {
     let timeout = MapEdit::Set { key: "cfg.shutdown_timeout".into(), value: Value::U32(100) };
     bench.feed(Input::Map(vec![timeout]));
     assert_eq!(bench.ask(0, Request::TryShutdown { flags: REGARDLESS }), [Seen::Asked(1, REGARDLESS)]);
-    assert_eq!(bench.wait(100), [Seen::Reply(0, OK), Seen::Shutdown(0)], "heard, but not heeded");
+    assert_eq!(bench.wait(100), [Seen::Reply(0, OK), Seen::Shutdown(0)], "the shutdown proceeds without agreement");
     let seen = bench.ask(0, Request::TryShutdown { flags: IMMEDIATE });
     assert_eq!(seen, [Seen::Reply(0, OK), Seen::Shutdown(0)]);
 }
 
 #[test]
-fn who_asked_is_gone() {
+fn the_vote_ends_when_the_requesting_client_disconnects() {
     let mut bench = Bench::new(2);
     bench.ask(1, Request::TrackStart);
     bench.ask(0, STOP);
@@ -191,11 +191,11 @@ fn a_node_is_killed() {
 }
 
 #[test]
-fn the_configuration_is_read_again() {
+fn reloads_run_one_after_another() {
     let mut bench = Bench::new(3);
     assert_eq!(bench.ask(0, Request::Reload), [Seen::Reload]);
     assert_eq!(bench.key(RELOADING), Some(Value::U8(1)));
-    assert_eq!(bench.ask(1, Request::Reload), [], "after the first one");
+    assert_eq!(bench.ask(1, Request::Reload), [], "the second reload waits for the first");
     assert_eq!(bench.ask(2, Request::Reload), []);
     bench.feed(Input::Disconnect { client: ClientId(2) });
     bench.feed(Input::Connect { client: ClientId(2), service: Service::Cfg, pid: 9 });
@@ -205,12 +205,12 @@ fn the_configuration_is_read_again() {
     assert_eq!(bench.key("totem.token"), Some(Value::U32(1000)));
     let bad = Status::InvalidParam;
     let seen = bench.feed(Input::Reloaded(None));
-    assert_eq!(seen, [Seen::Reply(1, bad as u32)], "the third one is somebody else now");
+    assert_eq!(seen, [Seen::Reply(1, bad as u32)], "the new client with the third id gets no reply");
     assert_eq!((bench.key(RELOADING), bench.key(RELOAD_STATUS)), (Some(Value::U8(0)), Some(Value::I32(bad as i32))));
 }
 
 #[test]
-fn log_files_are_opened_again() {
+fn log_files_are_reopened() {
     let mut bench = Bench::new(1);
     assert_eq!(bench.ask(0, Request::ReopenLogs), [Seen::Reopen(1)]);
     assert_eq!(bench.feed(Input::LogsReopened { ticket: 7, done: true }), []);

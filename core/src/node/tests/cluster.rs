@@ -1,4 +1,5 @@
-//! Several nodes wired to each other, with a clock of their own: rings form, order, break.
+//! A harness of several nodes on a simulated network with a virtual clock, and tests of ring formation, message order,
+//! loss and partitions.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -15,37 +16,37 @@ use crate::time::Span;
 use crate::wire::frame::FrameType;
 
 mod budget;
+mod clients;
 mod compact;
 mod health;
+mod invalid;
 mod knet;
 mod leases;
-mod lies;
 mod logs;
-mod programs;
 mod registry;
 mod rest;
 mod window;
 
-/// Nodes and what is under way between them; a frame takes a tenth of a millisecond.
+/// The nodes and the frames in flight between them. A frame takes 0.1 ms.
 struct Cluster {
     nodes: BTreeMap<u32, Node>,
     now: Instant,
-    /// When, to whom, what; in order.
+    /// The frames in flight, in order: arrival time, destination and bytes.
     wire: VecDeque<(Instant, u32, Bytes)>,
-    /// Pairs that do not hear each other.
+    /// Pairs of nodes that cannot reach each other.
     cut: Vec<(u32, u32)>,
     stored: BTreeMap<u32, u64>,
-    /// What the client of each node saw, in short words.
+    /// The events that the client of each node has received, as short strings.
     seen: BTreeMap<u32, Vec<String>>,
-    /// Every how many-th frame is lost, tokens among them; 0: none.
+    /// Every n-th frame is lost, including tokens; 0 for no loss.
     lose: u32,
     /// A type of frame that is always lost.
     filtered: Option<FrameType>,
     sent: u32,
     quorum: QuorumOptions,
-    /// The ring that the votequorum client of a node was told of last.
-    told: BTreeMap<u32, RingId>,
-    /// Who was answered: node and client.
+    /// The ring that was last reported to each node's votequorum client.
+    notified: BTreeMap<u32, RingId>,
+    /// The node and client of each reply.
     answered: Vec<(u32, ClientId)>,
     /// Log lines, each with its node.
     logs: Vec<(u32, String)>,
@@ -72,7 +73,7 @@ impl Cluster {
             filtered: None,
             sent: 0,
             quorum,
-            told: BTreeMap::new(),
+            notified: BTreeMap::new(),
             answered: Vec::new(),
             logs: Vec::new(),
             submitted: Vec::new(),
@@ -89,7 +90,7 @@ impl Cluster {
             nodes: ids.iter().copied().map(NodeId).collect(),
             last_ring_seq: self.stored.get(&id).copied().unwrap_or(0),
             quorum: self.quorum.clone(),
-            // As in the daemon, every start has its own.
+            // As in the daemon, every start has a different seed.
             seed: self.now.0,
             ..NodeConfig::default()
         };
@@ -140,7 +141,7 @@ impl Cluster {
                 }
                 Output::ControlEvent { event, .. } => {
                     if let ControlEvent::Votequorum(votequorum::Event::Nodes { ring, .. }) = *event {
-                        self.told.insert(id, ring);
+                        self.notified.insert(id, ring);
                     }
                 }
                 _ => {}
@@ -180,7 +181,7 @@ impl Cluster {
             }
             self.now = self.now.max(next);
             if packet == Some(next) {
-                let (_, to, bytes) = self.wire.pop_front().expect("it is there");
+                let (_, to, bytes) = self.wire.pop_front().expect("a frame is in flight");
                 self.feed(to, Input::Packet { bytes });
             } else if let Some((_, id)) = due {
                 self.feed(id, Input::Tick);
@@ -223,7 +224,7 @@ fn three_nodes_form_a_ring_and_agree() {
     cluster.run(500);
     for id in 1..=3 {
         assert_eq!(cluster.members(id), [1, 2, 3]);
-        assert!(cluster.nodes[&id].has_room(), "the change is worked off");
+        assert!(cluster.nodes[&id].has_room(), "synchronization is complete");
     }
     for id in [2, 3, 1] {
         cluster.join(id);
@@ -247,7 +248,7 @@ fn three_nodes_form_a_ring_and_agree() {
     assert_eq!(first, cluster.take(3));
 }
 
-/// A caller that asks may leave clients alone until the token comes, so it must come.
+/// While `awaits_token` is true, the daemon may stop polling clients, so the token must then really come soon.
 #[test]
 fn a_node_knows_whether_the_token_comes_soon() {
     let mut cluster = Cluster::new(&[1, 2, 3]);
@@ -259,14 +260,14 @@ fn a_node_knows_whether_the_token_comes_soon() {
     cluster.mcast(2, &vec![7; 20_000], Guarantee::Agreed);
     assert!(cluster.nodes[&2].has_room());
     cluster.run(1);
-    assert!(waiting(&cluster) >= 2, "one has it at most");
+    assert!(waiting(&cluster) >= 2, "at most one node has the token");
     for _ in 0..2000 {
         cluster.mcast(2, &vec![7; 1000], Guarantee::Agreed);
     }
     assert!(!cluster.nodes[&2].has_room());
 }
 
-/// Whoever kept the token of an idle ring lets it go for anybody, however long the ring has been idle.
+/// The node that holds the token of an idle ring releases it for any sender, however long the ring has been idle.
 #[test]
 fn an_idle_ring_takes_a_message_at_once() {
     let ids = [1, 2, 3];
@@ -289,7 +290,7 @@ fn an_idle_ring_takes_a_message_at_once() {
     }
 }
 
-/// The frame that asks for the token of an idle ring is lost, or the token that was let go is.
+/// Either the hold cancel is lost, or the token that it has released.
 #[test]
 fn an_idle_ring_takes_a_message_soon_when_frames_are_lost() {
     let ids = [1, 2, 3];
@@ -300,7 +301,7 @@ fn an_idle_ring_takes_a_message_soon_when_frames_are_lost() {
         for sender in ids {
             cluster.run(1000);
             ids.iter().for_each(|id| drop(cluster.take(*id)));
-            // Each step is the way of one frame, and what is sent in this one does not arrive.
+            // Each step is one hop of a frame. The frames sent in step number `lost` are dropped.
             cluster.lose = u32::from(lost == 0);
             cluster.mcast(sender, b"now", Guarantee::Agreed);
             for step in 1..=lost {
@@ -364,7 +365,7 @@ fn a_node_dies_and_comes_back() {
 }
 
 #[test]
-fn a_cut_ring_goes_on_in_parts_and_comes_together() {
+fn a_partitioned_ring_continues_in_parts_and_merges() {
     let mut cluster = Cluster::new(&[1, 2, 3]);
     cluster.run(500);
     (1..=3).for_each(|id| cluster.join(id));
@@ -397,9 +398,9 @@ fn an_orderly_stop_is_seen_at_once() {
     assert_eq!(cluster.take(3).last().map(String::as_str), Some("[1/0 3/0] -2/3 +"));
 }
 
-/// A node that was busy reads the token that confirms a safe message, and right behind it that somebody leaves.
+/// A busy node reads the token that confirms a safe message and, in the same batch, another node's leave message.
 #[test]
-fn what_was_confirmed_on_the_old_ring_comes_before_the_change_everywhere() {
+fn all_nodes_deliver_a_safe_message_on_the_same_side_of_a_change() {
     let frame_to_second = |cluster: &mut Cluster, kind: FrameType| {
         let at = cluster.wire.iter().position(|(_, to, frame)| *to == 2 && frame[3] == kind as u8)?;
         cluster.wire.remove(at).map(|(_, _, frame)| frame)
@@ -440,10 +441,10 @@ fn what_was_confirmed_on_the_old_ring_comes_before_the_change_everywhere() {
     assert!((1..20).contains(&before_change), "{before_change}");
 }
 
-/// Half of a cluster goes on when its quorum device says so; until then, or until the device is
-/// late, the change of membership is not worked off and nobody may send.
+/// Half of a cluster continues when its quorum device votes. Until then, or until the device times out, service
+/// synchronization does not complete and no client may send.
 #[test]
-fn a_device_is_waited_for_also_by_a_node_alone() {
+fn even_a_ring_of_one_waits_for_its_quorum_device() {
     let ids = [1, 2];
     let nodes = ids.map(|id| NodeVotes { node: NodeId(id), votes: 1 }).to_vec();
     let device = Some(DeviceOptions { votes: Some(1), timeout_ms: Some(60_000), sync_timeout_ms: None });
@@ -456,7 +457,7 @@ fn a_device_is_waited_for_also_by_a_node_alone() {
         cluster.run(1000);
     };
     let poll = |cluster: &mut Cluster, id| {
-        let ring = cluster.told[&id];
+        let ring = cluster.notified[&id];
         ask(cluster, id, votequorum::Request::Poll { name: name.clone(), votes: true, ring: Some(ring) });
     };
     for id in ids {

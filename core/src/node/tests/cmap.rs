@@ -1,4 +1,4 @@
-//! The service on a node that is alone: settings that follow from keys, members, versions.
+//! Tests the cmap service on a single node: settings that follow keys, trackers, member keys and config versions.
 
 use evensong_proto::cmap::{Event, Request};
 use evensong_proto::control::{ControlEvent, ControlRequest};
@@ -24,7 +24,7 @@ struct Bench {
 }
 
 impl Bench {
-    /// What the file would say is in the map before the node starts.
+    /// Starts a node whose map has the keys of `file`, as if they came from the configuration file.
     fn new(file: &[(&str, Value)]) -> Bench {
         Bench::with(NodeConfig::default(), file)
     }
@@ -44,22 +44,22 @@ impl Bench {
         std::iter::from_fn(|| self.node.poll_output()).collect()
     }
 
-    /// Asks, and returns the code and what was written into the log or told to trackers.
+    /// Makes a request. Returns its error code, and the log lines and tracker notifications that it caused.
     fn ask(&mut self, request: Request) -> (u32, Vec<String>) {
         let request = Asked::Control(Box::new(ControlRequest::Cmap(request)));
-        let (mut code, mut said) = (0, Vec::new());
+        let (mut code, mut lines) = (0, Vec::new());
         for output in self.feed(Call::Request { client: ClientId(0), request }) {
             match output {
                 Output::Reply { reply, .. } => code = reply.error,
-                Output::Log(event) => said.push(event.text),
+                Output::Log(event) => lines.push(event.text),
                 Output::ControlEvent { event, .. } => {
                     let ControlEvent::Cmap(Event::Changed { key, .. }) = *event else { continue };
-                    said.push(key);
+                    lines.push(key);
                 }
                 _ => {}
             }
         }
-        (code, said)
+        (code, lines)
     }
 
     fn set(&mut self, key: &str, value: Value) -> (u32, Vec<String>) {
@@ -77,7 +77,7 @@ fn edit(key: &str, value: Value) -> MapEdit {
 }
 
 #[test]
-fn timers_follow_keys_that_a_program_sets() {
+fn timers_follow_keys_that_a_client_sets() {
     let mut bench = Bench::new(&[("totem.token", Value::U32(1000)), ("totem.join", Value::U32(60))]);
     bench.has("runtime.config.totem.token", Value::U32(1000));
     bench.has("runtime.config.totem.consensus", Value::U32(1200));
@@ -101,24 +101,24 @@ fn timers_follow_a_longer_list_of_nodes() {
 }
 
 #[test]
-fn values_that_no_ring_can_run_on_change_nothing() {
+fn invalid_totem_values_change_nothing() {
     let mut bench = Bench::new(&[("totem.token", Value::U32(1000))]);
-    let (code, said) = bench.set("totem.token", Value::U32(10));
-    assert!(code == 1 && said.iter().any(|line| line.contains("totem.token: is 10 ms")), "{said:?}");
+    let (code, lines) = bench.set("totem.token", Value::U32(10));
+    assert!(code == 1 && lines.iter().any(|line| line.contains("totem.token: is 10 ms")), "{lines:?}");
     bench.has("runtime.config.totem.token", Value::U32(1000));
     assert_eq!(bench.set("totem.token", Value::U32(2000)), (1, vec![]));
     bench.has("runtime.config.totem.token", Value::U32(2000));
 }
 
 #[test]
-fn votes_follow_keys_that_a_program_sets() {
+fn votes_follow_keys_that_a_client_sets() {
     let nodes = vec![NodeVotes { node: NodeId(1), votes: 1 }];
     let quorum = QuorumOptions { votequorum: true, nodes, ..QuorumOptions::default() };
     let mut bench = Bench::with(NodeConfig { quorum, ..NodeConfig::default() }, &[]);
     bench.has("runtime.votequorum.ev_barrier", Value::U32(1));
     assert_eq!(bench.set("quorum.expected_votes", Value::U32(3)).0, 1);
     bench.has("runtime.votequorum.ev_barrier", Value::U32(3));
-    // What else the ring is told to take on leaves it as it is.
+    // A change of another setting keeps the value.
     assert_eq!(bench.set("totem.token", Value::U32(2000)).0, 1);
     bench.has("runtime.votequorum.ev_barrier", Value::U32(3));
     assert_eq!(bench.set("quorum.two_node", Value::U8(1)).0, 1);
@@ -128,7 +128,7 @@ fn votes_follow_keys_that_a_program_sets() {
 }
 
 #[test]
-fn who_tracks_a_key_hears_of_what_follows_from_another() {
+fn a_tracker_is_notified_of_a_derived_key() {
     let mut bench = Bench::new(&[]);
     let key = "runtime.config.totem.token".to_owned();
     assert_eq!(bench.ask(Request::TrackAdd { key: key.clone(), events: 7, mark: 1 }).0, 1);
@@ -136,7 +136,7 @@ fn who_tracks_a_key_hears_of_what_follows_from_another() {
 }
 
 #[test]
-fn who_tracks_figures_as_in_corosync_1_hears_of_new_values_if_they_are_wanted() {
+fn a_corosync_1_statistics_tracker_gets_new_values_only_on_request() {
     let mut bench = Bench::new(&[]);
     let active =
         |value| Input::Map(vec![MapEdit::SetFigure { key: "stats.ipcs.active".into(), value: Value::U64(value) }]);
@@ -144,16 +144,16 @@ fn who_tracks_figures_as_in_corosync_1_hears_of_new_values_if_they_are_wanted() 
     for (prefix, values, mark) in [("stats.ipcs.", true, 1), ("stats.ipcs.", false, 2), ("stats.", true, 3)] {
         assert_eq!(bench.ask(Request::TrackFigures { prefix: prefix.into(), values, mark }).0, 1);
     }
-    let told = bench.feed(active(2)).into_iter().filter_map(|output| match output {
+    let events = bench.feed(active(2)).into_iter().filter_map(|output| match output {
         Output::ControlEvent { event, .. } => Some(*event),
         _ => None,
     });
-    let marks = told.map(|event| match event {
+    let marks = events.map(|event| match event {
         ControlEvent::Cmap(Event::Changed { mark, .. }) => mark,
         other => panic!("{other:?}"),
     });
     assert_eq!(marks.collect::<Vec<_>>(), [1, 3]);
-    // What the ring does not count itself the caller is to read, now and then.
+    // The daemon is periodically asked to update the tracked statistics that the ring does not count itself.
     bench.node.handle(Input::Tick, Instant(1).after(Span::from_millis(1500)));
     let outputs: Vec<Output> = std::iter::from_fn(|| bench.node.poll_output()).collect();
     let read = outputs.iter().filter_map(|output| match output {
@@ -164,7 +164,7 @@ fn who_tracks_figures_as_in_corosync_1_hears_of_new_values_if_they_are_wanted() 
 }
 
 #[test]
-fn members_and_the_versions_that_they_tell() {
+fn member_keys_show_addresses_and_config_versions() {
     let mut bench = Bench::new(&[("totem.config_version", Value::U64(7))]);
     bench.has("runtime.members.1.ip", Value::text("r(0) ip(127.0.0.1) "));
     bench.has("runtime.members.1.status", Value::text("joined"));
@@ -180,7 +180,7 @@ fn members_and_the_versions_that_they_tell() {
 }
 
 #[test]
-fn an_operator_can_have_the_ring_formed_anew() {
+fn force_gather_forms_a_new_ring() {
     let mut bench = Bench::new(&[]);
     let rings = |bench: &Bench| bench.node.ring_counters().rings;
     assert_eq!((bench.set("runtime.force_gather", Value::text("no")).0, rings(&bench)), (1, 1));
@@ -206,7 +206,7 @@ fn only_privileged_clients_see_the_secret_key() {
 }
 
 #[test]
-fn notifications_of_many_trackers_are_sent_in_portions() {
+fn notifications_of_many_trackers_are_sent_in_batches() {
     let mut bench = Bench::new(&[]);
     for mark in 0..1000 {
         bench.ask(Request::TrackAdd { key: "large".to_owned(), events: 7, mark });

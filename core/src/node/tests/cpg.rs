@@ -1,5 +1,5 @@
-//! What corosync 3.1.7 was seen to do (a C program run against it), replayed on a node, with
-//! and without frames.
+//! Tests cpg on a single node, with and without building frames. The expected results were observed by running a C
+//! client against corosync 3.1.7.
 
 use evensong_proto::ids::ClientId;
 use evensong_proto::{CpgConfchg, CpgMember, IterationKind, Part, ReplyBody, Request, Service, Status};
@@ -44,14 +44,14 @@ fn items(bench: &mut Bench, kind: IterationKind, group: &str) -> Vec<(String, u3
         out.push((String::from_utf8_lossy(group.bytes()).into_owned(), *pid));
     }
     let again = bench.ask(5, Request::CpgIterationNext { iteration });
-    assert_eq!(again == [reply(5, Status::NoSections)], out.is_empty(), "it begins anew");
+    assert_eq!(again == [reply(5, Status::NoSections)], out.is_empty(), "a finished iteration starts again");
     assert_eq!(bench.ask(5, Request::CpgIterationEnd { iteration }), [reply(5, Status::Ok)]);
     assert_eq!(bench.ask(5, Request::CpgIterationNext { iteration }), [reply(5, Status::Library)]);
     out
 }
 
 #[test]
-fn join_answers_first_then_tells() {
+fn the_join_reply_precedes_the_confchg() {
     both(|bench| {
         assert_eq!(bench.leave(1, 10, "A"), [reply(1, Status::NotExist)]);
         assert_eq!(bench.mcast(1, b"x"), []);
@@ -72,7 +72,7 @@ fn join_answers_first_then_tells() {
 }
 
 #[test]
-fn a_client_that_left_hears_no_more_and_can_join_again() {
+fn a_client_that_left_gets_no_events_and_can_join_again() {
     both(|bench| {
         bench.join(1, 10, "A");
         bench.join(2, 20, "A");
@@ -88,7 +88,7 @@ fn a_client_that_left_hears_no_more_and_can_join_again() {
             [reply(3, Status::Ok), confchg(2, "A", &[10, 20], &[], &[10]), confchg(3, "A", &[10, 20], &[], &[10])],
             "another handle of the process"
         );
-        assert_eq!(bench.join(1, 10, "A"), [reply(1, Status::Exist)], "the process is in it by the other");
+        assert_eq!(bench.join(1, 10, "A"), [reply(1, Status::Exist)], "the process is a member through its other handle");
         assert_eq!(bench.join(1, 10, "B"), [reply(1, Status::Ok), confchg(1, "B", &[10], &[], &[10])]);
         assert_eq!(bench.leave(1, 10, "B"), [reply(1, Status::Ok), confchg(1, "B", &[], &[(10, 2)], &[])]);
         assert_eq!(items(bench, IterationKind::NameOnly, ""), [("A".into(), 0)]);
@@ -97,7 +97,7 @@ fn a_client_that_left_hears_no_more_and_can_join_again() {
             bench.join(1, 10, "A"),
             [reply(1, Status::Ok), confchg(2, "A", &[10, 20], &[], &[10]), confchg(1, "A", &[10, 20], &[], &[10])]
         );
-        assert_eq!(bench.mcast(1, b"z"), [deliver(2, 10, b"z"), deliver(1, 10, b"z")], "in the order of listening");
+        assert_eq!(bench.mcast(1, b"z"), [deliver(2, 10, b"z"), deliver(1, 10, b"z")], "in the order in which the clients joined");
         assert_eq!(bench.feed(Input::Disconnect { client: ClientId(1) }), [confchg(2, "A", &[20], &[(10, 5)], &[])]);
     });
 }
@@ -133,7 +133,7 @@ fn finalize_ends_events_and_the_disconnect_leaves() {
 }
 
 #[test]
-fn pieces_are_interrupted_by_a_change() {
+fn a_fragmented_message_is_interrupted_by_a_group_change() {
     both(|bench| {
         assert_eq!(bench.partial(1, Part::First, b"a"), [reply(1, Status::NotExist)]);
         bench.join(1, 10, "A");
@@ -152,7 +152,7 @@ fn pieces_are_interrupted_by_a_change() {
 }
 
 #[test]
-fn iterations_in_the_order_of_the_original() {
+fn iterations_have_the_order_of_corosync() {
     both(|bench| {
         for (client, pid, group) in [(1, 30, "A"), (2, 10, "B"), (3, 20, "A"), (4, 40, "A")] {
             bench.join(client, pid, group);
@@ -187,13 +187,13 @@ fn membership_and_local() {
 }
 
 #[test]
-fn lists_are_cut_at_what_libraries_show() {
+fn member_lists_are_truncated_at_the_library_limit() {
     let mut bench = Bench::new(false);
     bench.logs.clear();
     for client in 0..130 {
         bench.connect(client, Service::Cpg);
         bench.join(client, 1000 + client, "A");
-        assert_eq!(bench.logs.len(), usize::from(client >= 128), "once, with the first that is not shown");
+        assert_eq!(bench.logs.len(), usize::from(client >= 128), "logged once, for the first member beyond the limit");
     }
     assert!(bench.logs[0].starts_with("Group A has 129 members"), "{:?}", bench.logs);
     let seen = bench.ask(0, Request::CpgMembership { group: name("A") });

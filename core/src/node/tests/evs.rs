@@ -1,4 +1,4 @@
-//! Groups of a client up to the limit, and messages that carry so many.
+//! Tests an evs client with the maximum number of groups, and the size limit of messages that name them all.
 
 use evensong_proto::ids::EvsGroup;
 use evensong_proto::request::EVS_BYTES_MAX;
@@ -46,7 +46,7 @@ fn as_many_groups_as_a_message_carries() {
         let asked = Request::EvsMcastGroups { guarantee: Guarantee::Agreed, groups: all.clone(), payload };
         assert_eq!(bench.ask(2, asked), [evs_deliver(1, b"to all"), evs_deliver(2, b"to all")]);
 
-        // All but the first, which is asked for twice.
+        // Leave all groups, and the first one twice, which fails with `CS_ERR_NOT_EXIST`.
         let asked = all[1..].iter().chain(&all[..1]).chain(&all[..1]).copied().collect();
         assert_eq!(bench.ask(1, Request::EvsLeave { groups: asked }), [reply(1, Status::NotExist)]);
         let payload = bench.message(b"nobody");

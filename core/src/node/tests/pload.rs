@@ -1,4 +1,4 @@
-//! The load test on a node that is alone.
+//! Tests the load test service (pload) on a single node.
 
 use evensong_proto::control::ControlRequest;
 use evensong_proto::ids::ClientId;
@@ -16,7 +16,7 @@ use crate::time::Span;
 
 const CLIENT: ClientId = ClientId(1);
 
-/// What the client was answered, and the lines of the log.
+/// Makes a call. Returns the error codes of the replies, and the service's log lines.
 fn feed(node: &mut Node, call: impl Into<Call>, now: Instant) -> (Vec<u32>, Vec<String>) {
     call.into().apply(node, &[], now);
     let (mut answers, mut lines) = (Vec::new(), Vec::new());
@@ -49,7 +49,7 @@ fn a_test_ends_with_a_line_in_the_log() {
         now = now.after(Span::from_millis(1));
         lines.extend(feed(&mut node, Input::Tick, now).1);
     }
-    // Two at a time, a millisecond each.
+    // The service sends two messages per tick, and a tick takes 1 ms here.
     let result = " 1000 Writes 100000 bytes per write   0.499 seconds runtime,  2004.008 TP/S,   191.117 MB/S.";
     assert_eq!(lines, ["Node 1 started a load test: 1000 messages of 100000 bytes", result]);
 }

@@ -1,4 +1,4 @@
-//! A node with limits for memory and load, and with programs that watch themselves.
+//! Tests resource monitoring: limits on memory and load, and processes that report their own health through cmap.
 use evensong_proto::Value;
 
 use crate::config::NodeConfig;
@@ -25,7 +25,7 @@ impl Bench {
         (bench, seen)
     }
 
-    /// What concerns resources.
+    /// Handles an input, and returns the outputs that concern resources.
     fn feed(&mut self, input: Input) -> Vec<Output> {
         self.node.handle(input, self.now);
         let all = std::iter::from_fn(|| self.node.poll_output());
@@ -39,7 +39,7 @@ impl Bench {
         self.feed(Input::Map(vec![set(key, value)]))
     }
 
-    /// Lets time pass, tick by tick.
+    /// Advances the clock, with a tick at each deadline.
     fn wait(&mut self, ms: u64) -> Vec<Output> {
         let until = self.now.after(Span::from_millis(ms));
         let mut seen = Vec::new();
@@ -63,7 +63,7 @@ impl Bench {
 }
 
 #[test]
-fn without_limits_the_keys_are_there_and_nothing_is_done() {
+fn without_limits_the_keys_exist_and_nothing_is_measured() {
     let (mut bench, seen) = Bench::new(Vec::new());
     assert_eq!(seen, []);
     for (key, value) in [
@@ -80,7 +80,7 @@ fn without_limits_the_keys_are_there_and_nothing_is_done() {
 }
 
 #[test]
-fn a_limit_is_watched_and_what_fails_recovers_as_configured() {
+fn an_exceeded_limit_triggers_the_configured_recovery_once() {
     let (mut bench, _) = Bench::new(vec![
         set("system.memory_used.max", Value::text("80")),
         set("system.memory_used.poll_period", Value::U64(1000)),
@@ -100,7 +100,7 @@ fn a_limit_is_watched_and_what_fails_recovers_as_configured() {
     }
     let recovered = seen.iter().filter(|output| **output == Output::Recover(Recovery::Reboot)).count();
     assert_eq!(recovered, 1, "{seen:?}");
-    // Another limit is another chance.
+    // Changing the limit resets the failed state.
     bench.set("system.memory_used.max", Value::text("90"));
     assert_eq!(bench.get("system.memory_used.state"), Value::text("running"));
     bench.feed(Input::Map(vec![MapEdit::Delete { key: "resources.system.memory_used.max".to_owned() }]));
@@ -117,7 +117,7 @@ fn a_limit_is_the_number_that_its_text_begins_with() {
 }
 
 #[test]
-fn a_program_that_falls_silent_lets_the_watchdog_bite() {
+fn a_process_that_stops_reporting_triggers_the_watchdog() {
     let (mut bench, _) = Bench::new(Vec::new());
     let key = |name: &str| format!("process.4711.{name}");
     for (name, value) in [
@@ -138,7 +138,7 @@ fn a_program_that_falls_silent_lets_the_watchdog_bite() {
 }
 
 #[test]
-fn a_timeout_that_cannot_be_is_put_back() {
+fn an_invalid_watchdog_timeout_is_reverted() {
     let (mut bench, _) = Bench::new(vec![set("watchdog_timeout", Value::U32(1))]);
     assert_eq!(bench.get("watchdog_timeout"), Value::U32(6));
     assert!(bench.set("watchdog_timeout", Value::U32(20)).contains(&Output::Follow(Follower::Watchdog)));

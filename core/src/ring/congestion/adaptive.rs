@@ -1,8 +1,13 @@
-//! The adaptive window: corosync's default (50 frames per rotation, 17 per visit), scaled.
+//! The adaptive window: corosync's default (50 frames per rotation, 17 per token visit), scaled up or down so that the
+//! load adds no more than a target delay to each rotation.
 //!
-//! Each node derives it from the load and duration of the last rotation. All nodes observe the same rotations, so they
-//! arrive at about the same window. Only the receiver observes loss; its limit travels in the token. Every frame is
-//! charged at full size, since switch queues and socket buffers charge a short packet almost as much as a long one.
+//! Each node derives the window from the load and duration of the last rotation. All nodes observe the same rotations,
+//! so they arrive at about the same value. Loss is visible only to the receiver, which therefore puts its limit into
+//! the token. Every frame is charged at full size, since switch queues and socket buffers charge a short packet almost
+//! as much as a long one.
+//!
+//! In a *relayed* rotation, each member forwards frames to its successor (see `ring::relay`). The parent module defines
+//! long paths and light senders.
 
 use super::overflow::Overflow;
 use super::{scale, Bounds, Controller, Path, Rotation, DELAY_TARGET, VALID_FOR};
@@ -11,9 +16,9 @@ use crate::time::{Instant, Span};
 
 /// The delay target while a light sender shares the ring with a heavy one.
 pub(super) const DELAY_TARGET_SHARED: Span = Span(150_000);
-/// The delay that a relayed rotation may have for each receiver: that of corosync's visit at 100 Mbit/s.
+/// The delay target of a relayed rotation, per receiver: the time that corosync's visit takes at 100 Mbit/s.
 const RELAY_DELAY: Span = Span::from_millis(2);
-/// If a member fails, recovery sends a relayed rotation directly. That may take this long.
+/// If a member fails, recovery must send the frames of a relayed rotation to every member. This limits that time.
 const RELAY_RECOVERY: Span = Span::from_millis(200);
 /// Most bytes per rotation on a path that has not been measured: corosync's default in jumbo frames.
 const UNMEASURED_MAX: u64 = WINDOW_SIZE as u64 * 9216;
@@ -46,17 +51,18 @@ impl AdaptiveWindow {
         }
     }
 
-    /// The most that the window may grow to after a rotation that used this much of it.
+    /// The upper limit for the window after a rotation that `used` this many bytes of it.
     ///
-    /// On a long path that has never overflowed, it grows by all that a burst carries, the last partial visit included.
-    /// The next burst of that size then takes one visit.
+    /// On a long path that has never overflowed, the window grows by all bytes of a burst, including its last, partial
+    /// visit. The next burst of that size then fits into one visit.
     fn grown(&mut self, used: u64, path: &Path, bounds: &Bounds) -> u64 {
         let exhausted = used >= self.window / 4 * 3;
         let in_burst = std::mem::replace(&mut self.exhausted, exhausted) || exhausted;
         if in_burst && path.is_long() && !self.limited {
             self.window + used
         } else {
-            // Shares are whole frames: with one frame for each sender, half as much again would add none.
+            // Grow by half, but double up to corosync's window. Shares are whole frames, so with one frame per sender,
+            // growing by half would add none.
             (used + used / 2).max((2 * used).min(bounds.initial()))
         }
     }
@@ -95,7 +101,7 @@ impl Controller for AdaptiveWindow {
         // The smallest window that allows this load.
         let for_visit = (u64::from(load.largest) * bounds.initial()).div_ceil(MAX_MESSAGES.into());
         let used = for_visit.max(u64::from(load.frames) * frame);
-        // On a long path the window runs further ahead of the load.
+        // On a long path the window grows further ahead of the load, so a smaller load counts as filling it.
         let filled = used >= self.window / if path.is_long() { 4 } else { 2 };
         if filled {
             self.validated = now;
@@ -107,14 +113,15 @@ impl Controller for AdaptiveWindow {
             self.overflow.on_long_path(bounds);
         }
         if load.frames == 0 {
-            // Whatever pushed the window below corosync's, the next burst gets a fresh start.
+            // The ring is idle. Even if the window was pushed below corosync's, the next burst starts from the default.
             self.window = self.window.max(unmeasured(bounds));
         }
 
         let delay = took.0.saturating_sub(path.base().0).max(1);
         let least_delay = delay.saturating_sub(hold.0).max(1);
         let target = delay_target(path.base(), shared).min(timeout.0 / 8);
-        // Every hop idles the sender's link, so a relayed visit may take as long as corosync's direct one.
+        // The sender's link idles while a visit is relayed hop by hop, so that may take as long as corosync's direct
+        // one.
         let relay_target = match relayed && !shared {
             true => (RELAY_DELAY.0 * receivers).min(RELAY_RECOVERY.0 / receivers).min(timeout.0 / 8),
             false => 0,
@@ -137,7 +144,7 @@ impl Controller for AdaptiveWindow {
         } else if least_delay > (8 * target.max(DELAY_TARGET.0)).min(timeout.0 / 4) {
             self.window = fitting;
         } else if filled {
-            // A slow link delays every rotation; a busy CPU or a lost token only some.
+            // Shrink only if all recent rotations agree: a slow link delays all, a busy CPU or a lost token only some.
             self.window = self.window.min(self.fitting.into_iter().fold(0, u64::max));
         }
         self.window = self.window.max(bounds.smallest_window());

@@ -1,8 +1,9 @@
-//! Bytes per visit on a knet ring with corosync.
+//! Congestion control for a knet ring with corosync: a budget of bytes per token visit.
 //!
-//! There the window counts frames of up to 64 KiB, so it says little about the load, and the token carries no
-//! feedback. Each sender therefore limits its own bytes, from the duration of rotations and from the retransmissions
-//! of its frames. It spreads them over the frames that the window allows: one lost datagram loses a whole frame.
+//! On such a ring the window counts frames of up to 64 KiB, so it says little about the load, and the token carries no
+//! feedback. Each evensong node therefore limits the bytes that it sends, based on the duration of rotations and on the
+//! retransmissions of its frames. It spreads those bytes over as many frames as the window allows, because one lost
+//! datagram loses a whole frame. On a *long* path, a rotation takes a noticeable time even without load.
 
 use std::collections::VecDeque;
 
@@ -13,12 +14,13 @@ use crate::time::{Instant, Span};
 
 /// Time that the load may add to a rotation. corosync needs several milliseconds to process a large visit.
 const DELAY_TARGET: Span = Span::from_millis(25);
-/// The smallest frame: three datagrams on Ethernet. A default visit of these holds one frame of corosync.
+/// The smallest frame: three datagrams on Ethernet. 17 of these, a default visit, carry one 64 KiB frame of corosync.
 pub const FRAME_MIN: u64 = 4096;
-/// A frame is at most this fraction of the budget, before rounding, so that it passes a queue that the visit overflows.
+/// The budget is split into at least this many frames (before rounding), so that single frames still pass a queue that
+/// the whole visit overflows.
 const PARTS_MIN: u32 = 4;
 const BYTES_MIN: u64 = PARTS_MIN as u64 * FRAME_MIN;
-/// The first visit of a burst.
+/// The budget of the first visit of a burst.
 const BYTES_INITIAL: u64 = 17 * FRAME_MIN;
 /// Visits whose losses are tracked.
 const HISTORY: usize = 32;
@@ -28,20 +30,21 @@ const HISTORY: usize = 32;
 struct Visit {
     first: Seq,
     frames: u32,
-    /// Bytes of the retransmissions, and of the new frames behind them.
+    /// Bytes of the retransmissions, and of the new frames that followed them.
     retransmitted: u64,
     bytes: u64,
-    /// One bit for each of the first 128 frames.
+    /// One bit for each of the first 128 frames, set if it was lost.
     lost: u128,
 }
 
 impl Visit {
-    /// The lost frames, and all frames from the first of these on.
+    /// The number of lost frames, and the number of frames from the first lost one to the end of the visit.
     fn losses(&self) -> (u32, u32) {
         (self.lost.count_ones(), self.frames.min(u128::BITS).saturating_sub(self.lost.trailing_zeros()))
     }
 
-    /// The bytes that passed, if a queue overflowed. A full queue damages nearly every frame that follows.
+    /// The bytes that passed before a queue overflowed, if one did. A full queue damages nearly every frame that
+    /// follows.
     fn before_overflow(&self) -> Option<u64> {
         let (lost, tail) = self.losses();
         let passed = self.retransmitted + scale(self.bytes, self.lost.trailing_zeros().into(), self.frames.into());
@@ -56,15 +59,15 @@ impl Visit {
 
 #[derive(Debug)]
 pub struct Budget {
-    /// What the delay allows.
+    /// Bytes per visit that meet the delay target.
     bytes: u64,
-    /// What keeps this node's share beside a sender that does not yield.
+    /// Bytes per visit that keep this node's share against a sender that does not back off, such as corosync.
     matching: u64,
-    /// What the queues on the path hold.
+    /// Bytes per visit that the queues on the path hold.
     limit: u64,
-    /// What the socket buffers hold.
+    /// Bytes per visit that the socket buffers hold.
     buffered: u64,
-    /// The visits that would have met the delay target in the last loaded rotations.
+    /// The budgets that would have met the delay target in the last loaded rotations.
     fitting: [u64; 3],
     /// When the load last came close to the budget.
     validated: Instant,
@@ -121,14 +124,14 @@ impl Controller for Budget {
             }
             let complete = visit.first.plus(visit.frames - 1).is_up_to(stable);
             if complete && visit.bytes >= self.limit / 4 {
-                // Random loss sometimes looks like an overflow.
+                // Raise the limit faster under random loss, which may have been mistaken for an overflow.
                 self.limit += self.limit / if visit.has_random_loss() { 8 } else { 256 };
             }
             !complete
         });
     }
 
-    /// A long path keeps what it has carried.
+    /// Resets a budget that has not been used for a while. A long path keeps its measured `bytes`.
     fn expire(&mut self, path: &Path, _bounds: &Bounds, now: Instant) {
         if now.since(self.validated) > VALID_FOR.max(Span(path.base().0.saturating_mul(8))) {
             self.matching = 0;
@@ -145,14 +148,15 @@ impl Controller for Budget {
         let (largest, timeout, base) = (own.max(other), bounds.timeout.0, path.base());
         let delay = took.0.saturating_sub(base.0).max(1);
         let least_delay = delay.saturating_sub(hold.0).max(1);
-        // Retransmit requests come several rotations after a loss, which may be an overflow.
+        // Grow slowly while frames are missing: the retransmit requests that would reveal an overflow come several
+        // rotations after the loss.
         let step = match lossless {
             true if path.is_long() && self.limit == u64::MAX => 1,
             true => 2,
             false => 16,
         };
         let grown = |bytes: u64| bytes + bytes / step;
-        // Less than the other visit, so that two evensong nodes do not keep each other's budget up.
+        // Stay below the other node's visit, so that two evensong nodes do not keep each other's budget up.
         let matching = (other / 4 * 3).min(scale(largest, (timeout / 3).saturating_sub(delay), delay));
         self.matching = matching.min(grown(self.bytes()));
         if largest == 0 {
@@ -163,7 +167,8 @@ impl Controller for Budget {
         }
         self.validated = now;
 
-        // A visit cannot be recalled, so it must drain soon at the fallback rate, unless a long path needs more.
+        // Queued frames cannot be recalled, so a visit must drain quickly at `FALLBACK_RATE`, unless a long path needs
+        // more.
         let drains = scale(FALLBACK_RATE, (timeout / 2).min(500_000_000), 1_000_000_000) / bounds.receivers.max(1);
         let fits = |delay: u64| {
             let within = |target: u64| scale(largest, target.min(timeout / 8), delay);
@@ -179,7 +184,7 @@ impl Controller for Budget {
         } else if least_delay > (timeout / 4).min(8 * DELAY_TARGET.0.max(base.0)) {
             fitting
         } else {
-            // A slow link delays every rotation; a busy CPU only some.
+            // Shrink only if all recent rotations agree: a slow link delays every rotation, a busy CPU only some.
             self.bytes.min(self.fitting.into_iter().fold(0, u64::max))
         };
         self.bytes = bytes.min(u64::from(bounds.visit.max(PARTS_MIN)) * bounds.frame).max(BYTES_MIN);
@@ -202,7 +207,7 @@ mod tests {
         path
     }
 
-    /// After a flood beside a node that sends `other` bytes per visit.
+    /// The budget after this node has flooded the ring alongside a node that sends `other` bytes per visit.
     fn flooded(mbit: u64, base: Span, other: u64) -> Budget {
         let mut budget = Budget::new(&BOUNDS);
         for _ in 0..30 {

@@ -1,8 +1,8 @@
-//! corosync's flow control, for the simulator's stand-in.
+//! corosync's flow control with a fixed window. Only the simulator uses it, for the nodes that model corosync.
 
 use super::{Bounds, Controller};
 
-/// Sends up to `max_messages` frames of what the token's count leaves of `window_size`.
+/// Sends up to `max_messages` frames per token visit, limited to `window_size` minus the token's `fcc`.
 #[derive(Debug)]
 pub struct FixedWindow;
 
@@ -15,7 +15,7 @@ impl Controller for FixedWindow {
         0
     }
 
-    /// corosync trusts the count, which backpressure over knet relies on.
+    /// corosync trusts the token's `fcc`. Over knet, evensong relies on that: it raises `fcc` to slow corosync down.
     fn reconcile_fcc(&self, claimed: u32, observed: u32, bounds: &Bounds) -> u32 {
         if bounds.corosync.1 && claimed < bounds.window {
             claimed

@@ -1,4 +1,4 @@
-//! Tells the overflow of a queue from random loss, at the receiver.
+//! Distinguishes the overflow of a network queue from random loss, at the receiver, and derives a window limit.
 //!
 //! An overflow drops consecutive frames or a large fraction, and does so again whenever the load is as high.
 //! Random loss does neither, and a smaller window would not reduce it.
@@ -11,10 +11,10 @@ const BURST: u32 = 3;
 const SCORE_MAX: u32 = 6;
 /// Bytes that one random drop can take when packets are merged by segmentation offload.
 const MERGED_MAX: u64 = 64 << 10;
-/// Rotations at the limit before a higher one is tried.
+/// Rotations that run at the limit before a higher limit is tried.
 const HOLD: u32 = 384;
-/// The same for a limit below corosync's window on a long path, where 384 rotations can take a minute. Lost GSO
-/// batches look like an overflow, and end when their sender switches offload off.
+/// Replaces `HOLD` for a limit below corosync's window on a high-latency path, where 384 rotations can take a minute.
+/// Lost GSO batches look like an overflow, but stop when their sender switches offload off.
 const HOLD_LONG_PATH: u32 = 16;
 
 /// The frames that a node lost in one rotation.
@@ -30,7 +30,7 @@ pub struct Overflow {
     /// The window used, and the frames that other nodes sent, in the previous rotation.
     previous: (u64, u32),
     score: u32,
-    /// The part of the window that arrived in the last suspicious rotation.
+    /// The bytes of the window that arrived in the last suspicious rotation.
     arrived: u64,
     limit: Option<u64>,
     hold: u32,
@@ -49,7 +49,8 @@ impl Overflow {
         }
     }
 
-    /// `used` and `expected` describe the rotation that just ended, `loss` the one before.
+    /// `used` (bytes of the window) and `expected` (frames of other nodes) describe the rotation that has just ended.
+    /// `loss` describes the one before, because a frame counts as lost only after a further rotation.
     pub fn on_rotation(&mut self, used: u64, expected: u32, loss: Loss, bounds: &Bounds) {
         if used == 0 && self.previous.0 == 0 {
             // A limit below corosync's window lasts only as long as the load.
@@ -58,7 +59,8 @@ impl Overflow {
         let (used, expected) = std::mem::replace(&mut self.previous, (used, expected));
         let lost = loss.frames.min(expected);
         let burst = loss.burst.min(lost) >= BURST;
-        // Heavy random loss has bursts too. Below corosync's window only a single gap counts.
+        // Heavy random loss has bursts too. So up to corosync's window, loss is suspicious only if it forms a single
+        // gap.
         let gap = burst && loss.burst == loss.frames;
         if gap || (burst || lost > expected / 8) && used > bounds.initial() {
             self.arrived = scale(used, (expected - lost).into(), expected.into());

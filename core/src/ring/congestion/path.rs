@@ -1,8 +1,9 @@
-//! The length of the path: how long a rotation takes without load.
+//! Estimates the *base* rotation time: how long a token rotation takes without load. The congestion controllers treat
+//! any time above it as queueing delay.
 //!
-//! Every rotation is an upper bound. Only one that is nearly empty gives a lower bound, since under load a longer
-//! path looks like a slower link. If the load never pauses, the members therefore probe: for a few rotations each
-//! sends one frame per visit. They pick the same rotations by the token's hop count, so no message is needed.
+//! Every rotation gives an upper bound. Only a nearly empty one gives a lower bound, since under load a longer path
+//! looks like a slower link. If the load never pauses, the members therefore *probe*: for a few rotations, each sends
+//! only one frame per visit. They pick the same rotations from the token's hop count, so no message is needed.
 
 use super::{scale, Rotation, DELAY_TARGET, FALLBACK_RATE};
 use crate::time::Span;
@@ -13,12 +14,12 @@ const LIGHT: u32 = 2;
 const SAMPLES: usize = 3;
 /// Visits of a probe. The first rotation still includes full visits of other members.
 const PROBE_VISITS: u32 = SAMPLES as u32 + 1;
-/// A probe is due after delayed rotations have lasted as long as this many unloaded ones, within the bounds below.
+/// A probe is due once rotations have been delayed for this many base rotation times, clamped to the bounds below.
 const PROBE_AFTER: u64 = 64;
 const PROBE_AFTER_MIN: Span = Span::from_millis(1000);
 const PROBE_AFTER_MAX: Span = Span::from_millis(4000);
-/// A probe starts in a rotation whose number is a multiple of the period. The period doubles while probes fail,
-/// as they do beside a sender that takes no part.
+/// A probe starts in a rotation whose number is a multiple of the period. The period doubles while probes fail, as they
+/// do if a sender such as corosync takes no part in them.
 const PERIOD_MIN: u32 = 16;
 const PERIOD_MAX: u32 = 256;
 
@@ -47,7 +48,8 @@ impl Path {
         self.base
     }
 
-    /// Whether the path, rather than the fixed delay target, determines how much a rotation should carry.
+    /// Whether the path is long: its latency, and not the fixed delay target, determines how much a rotation should
+    /// carry.
     pub fn is_long(&self) -> bool {
         self.base.0 > DELAY_TARGET.0 / 4
     }
@@ -57,7 +59,8 @@ impl Path {
         self.probe > 0
     }
 
-    /// `bytes`: what the rotation put on the links, all copies counted. `filled`: the load came close to the window.
+    /// Records a rotation that put `bytes` on the links, all copies counted. `filled`: the load came close to the
+    /// window.
     pub(super) fn on_rotation(&mut self, rotation: &Rotation, bytes: u64, filled: bool) {
         let Rotation { took, hold, number, load, .. } = *rotation;
         let light = load.largest <= LIGHT;

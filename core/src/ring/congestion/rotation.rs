@@ -1,4 +1,5 @@
-//! One token rotation, as a node observed it.
+//! The measurements of one token rotation, which are the input of the congestion controllers. A *visit* is one stay of
+//! the token at a node.
 
 use evensong_proto::ids::NodeId;
 
@@ -9,18 +10,18 @@ use crate::time::Span;
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rotation {
     pub took: Span,
-    /// The most of that time for which the representative may have held the token.
+    /// The longest part of `took` for which the representative may have held the token.
     pub hold: Span,
-    /// Counts rotations, equally on all members.
+    /// The number of the rotation, which is the same on all members.
     pub number: u32,
     pub load: RotationLoad,
     /// Frames of the previous rotation that have still not arrived.
     pub loss: Loss,
     /// All members have the frames of earlier rotations.
     pub lossless: bool,
-    /// A light sender is expected to wait for a heavy one.
+    /// A light sender, which needs low latency, is expected to wait behind a heavy one.
     pub shared: bool,
-    /// Its large visits were relayed.
+    /// Large visits were relayed from member to member instead of being sent to all (see `ring::relay`).
     pub relayed: bool,
 }
 
@@ -40,8 +41,8 @@ pub struct RotationLoad {
 }
 
 impl RotationLoad {
-    /// Sums up a rotation of `frames` frames. `received` lists the origin, frames and bytes of the runs that arrived,
-    /// in ring order or its reverse. `share` is this node's allowance per visit.
+    /// Sums up a rotation of `frames` frames. `received` lists the batches that arrived as (origin, frames, bytes), in
+    /// ring order or its reverse. `share` is the number of frames that this node may send per visit.
     pub fn of(me: NodeId, frames: u32, received: impl Iterator<Item = (NodeId, u32, u64)>, share: u32) -> RotationLoad {
         let (mut load, mut seen) = (RotationLoad::default(), 0);
         let mut runs = received.peekable();
@@ -58,7 +59,7 @@ impl RotationLoad {
             }
         }
         load.frames = frames.max(seen);
-        // The origin of lost frames is unknown.
+        // The senders of lost frames are unknown, so assume that the competitors sent equal parts.
         load.largest += (load.frames - seen) / load.competitors.max(1);
         load
     }

@@ -1,4 +1,4 @@
-//! The congestion window against modelled links.
+//! Tests the adaptive congestion window on a modelled link with a given rate, latency and queue size.
 
 use evensong_proto::ids::NodeId;
 
@@ -24,7 +24,7 @@ struct Link {
     shared: bool,
     now: Instant,
     base: Span,
-    /// What the node assumes of the representative.
+    /// How long the node assumes that the representative has held the token.
     hold: Span,
     mbit: u64,
     /// Frames of a visit that fit into the bottleneck queue.
@@ -81,7 +81,7 @@ impl Link {
         took
     }
 
-    /// What the next visit may send.
+    /// Frames that the next token visit may send.
     fn allowance(&self) -> u32 {
         if self.path.is_probing() {
             1
@@ -90,7 +90,7 @@ impl Link {
         }
     }
 
-    /// Sends `frames` frames, and returns in how many visits.
+    /// Sends `frames` frames, and returns the number of visits that this took.
     fn burst(&mut self, mut frames: u32) -> u32 {
         let before = self.rotations;
         while frames > 0 {
@@ -101,7 +101,7 @@ impl Link {
         self.rotations - before
     }
 
-    /// Rotations in which the representative holds the token. So it does in the next one.
+    /// Runs idle rotations, in which the representative holds the token. It also holds it in the next rotation.
     fn idle(&mut self, rotations: u32) {
         self.hold = Span::from_millis(685);
         for _ in 0..rotations {
@@ -109,7 +109,7 @@ impl Link {
         }
     }
 
-    /// Floods and takes part in probes. Returns the number of visits that they limited.
+    /// Floods the link for `ms`, and obeys the probes of `Path`. Returns the number of visits that a probe limited.
     fn flood_for(&mut self, ms: u64) -> u32 {
         let (until, mut probes) = (self.now.after(Span::from_millis(ms)), 0);
         while self.now < until {
@@ -119,7 +119,7 @@ impl Link {
         probes
     }
 
-    /// Returns the longest rotation.
+    /// Floods the link and ignores probes. Returns the longest rotation.
     fn flood(&mut self, rotations: u32) -> Span {
         (0..rotations).map(|_| self.rotate(self.visit(), Span(0))).max().expect("a rotation")
     }

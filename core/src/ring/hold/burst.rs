@@ -1,11 +1,14 @@
-//! How many messages the local clients send before they wait for a delivery.
+//! Estimates the burst length: how many messages the local clients send before they wait for a delivery.
 //!
-//! A client that waits for a reply to each message, or that the daemon preempts, never has several queued by itself. So
-//! now and then a burst ends only with silence. A client that awaits each delivery pays for ever fewer such probes.
+//! While the token rests at this node (see `rest`), the node waits for that many messages and sends them together. A
+//! client that waits for the daemon's reply to each message, or that the daemon preempts, never has several messages
+//! queued, so its true burst length would stay unknown. Occasionally the node therefore *probes*: it keeps waiting
+//! until the client falls silent. Probes delay a client that awaits each delivery, so they become rarer while they find
+//! no longer burst.
 
-/// Most messages that are waited for.
+/// The most messages that the node waits for.
 const EXPECTED_MAX: u32 = 64;
-/// Bursts in a row that must end early to lower the estimate. A single one does when its client loses the CPU.
+/// This many consecutive short bursts lower the estimate. A single one may only mean that its client lost the CPU.
 const SHORT_BURSTS: u32 = 3;
 /// The fewest and the most bursts between two probes.
 const PROBE_MIN: u32 = 16;
@@ -17,9 +20,9 @@ pub(super) struct BurstLength {
     /// Messages since the last send.
     queued: u32,
     expected: u32,
-    /// The bursts in a row that were waited for in vain, and the longest of them.
+    /// The number of consecutive bursts that were shorter than expected, and the longest of them.
     short: (u32, u32),
-    /// Bursts since the last probe, and how many start the next.
+    /// The number of bursts since the last probe, and the number after which the next probe starts.
     unprobed: u32,
     backoff: u32,
 }
@@ -34,7 +37,7 @@ impl BurstLength {
         self.expected
     }
 
-    /// Whether no further message is to be waited for.
+    /// Whether the burst is complete, so that the node should not wait for another message.
     #[inline]
     pub fn is_complete(&self) -> bool {
         self.queued >= if self.probes() { EXPECTED_MAX } else { self.expected }
@@ -44,7 +47,7 @@ impl BurstLength {
         self.unprobed >= self.backoff.max(PROBE_MIN)
     }
 
-    /// The queued messages have left. `waited`: more were waited for in vain.
+    /// Records that the queued messages were sent. `waited`: the node had waited for more, and none came.
     pub fn on_sent(&mut self, waited: bool) {
         let burst = std::mem::take(&mut self.queued);
         if self.probes() && (waited || burst == EXPECTED_MAX) {
@@ -67,7 +70,8 @@ impl BurstLength {
 mod tests {
     use super::*;
 
-    /// A client sends up to `window` messages, one at a time. Returns the burst, and whether more were waited for.
+    /// A client sends up to `window` messages, one at a time. Returns the burst length, and whether the node waited for
+    /// more.
     fn burst(length: &mut BurstLength, window: u32) -> (u32, bool) {
         let complete = (1..=window).find(|_| {
             length.on_message();

@@ -1,14 +1,14 @@
 //! Defers the token while this node's deliveries lag behind the ring, which slows the senders down.
 //!
-//! The token waits until little is left, but only for this node's share of the token timeout. It waits longer only
-//! if the backlog would otherwise grow from one visit to the next. That bounds the memory, and takes no longer than
-//! delivering the frames of one rotation.
+//! The token waits until at most a default window of frames is undelivered, but only for this node's share of the token
+//! timeout. It waits longer only if the backlog would otherwise grow from one token visit to the next. That bounds the
+//! memory, and takes no longer than delivering the frames of one rotation.
 
 use crate::config::WINDOW_SIZE;
 use crate::seq::Seq;
 use crate::time::{Instant, Span};
 
-/// The undelivered frames of this node, as far as they concern the token.
+/// This node's backlog of undelivered frames.
 #[derive(Debug, Default)]
 pub struct CatchUp {
     /// The last delivered frame, while delivery is paused.
@@ -24,7 +24,8 @@ impl CatchUp {
         Some(seq.distance_from(self.delivered?)).filter(|frames| *frames > WINDOW_SIZE)
     }
 
-    /// When to ask again about a token at `seq`, unless delivery advances before. `None`: it need not wait.
+    /// Whether a token at `seq` must wait. Returns the time at which to check again, or `None` if it may proceed. The
+    /// caller also checks again when delivery advances.
     pub fn wait(&mut self, seq: Seq, share: Span, now: Instant) -> Option<Instant> {
         let backlog = self.backlog_at(seq)?;
         let until = self.arrived.get_or_insert(now).after(share);
@@ -34,7 +35,7 @@ impl CatchUp {
         self.backlog.is_some_and(|before| backlog > before).then(|| now.after(share))
     }
 
-    /// The token at `seq` gets its visit. A backlog from before clients `may_send` is no measure for later ones.
+    /// Records the backlog when the token at `seq` proceeds. It is compared with later ones only if clients `may_send`.
     pub fn on_visit(&mut self, seq: Seq, may_send: bool) {
         self.arrived = None;
         self.backlog = self.backlog_at(seq).filter(|_| may_send);
@@ -48,7 +49,7 @@ mod tests {
     #[test]
     fn the_token_waits_beyond_the_share_only_for_a_growing_backlog() {
         let mut catch_up = CatchUp::default();
-        // Delivered frames, the token's frames, the time, and the end of the wait.
+        // Each row: the last delivered frame, the token's seq, the time, and the expected end of the wait.
         for (delivered, seq, now, until) in [
             (None, 100, 0, None),
             (Some(100), 200, 1, Some(11)),

@@ -1,32 +1,40 @@
-//! The check that foreign nodes pass before they join a ring.
+//! Admission: the connectivity check that foreign nodes pass before they join a leased ring.
 //!
-//! Rings have a [`Rank`], and each node is a candidate of the highest ring whose members it all reaches. That ring, the
-//! host, ignores its joins and keeps running. Each member exchanges status frames with the candidate and tells it when
-//! the contact has lasted long enough. When all have, the candidate tells the representative, which proposes the merged
-//! ring. A merge that does not form promptly is abandoned as a whole.
+//! A failed merge stops delivery on the ring that was working, so the paths are first tested with status frames while
+//! both rings keep running. Rings have a [`Rank`]. A node is a *candidate* of the highest-ranking ring whose members it
+//! can all reach, its *host ring*. (In identifiers, `hosts` are that ring's members and `guests` are the candidates
+//! being admitted.)
 //!
-//! A ring that is about to lose its quorum takes the candidates that reach its remaining members, in the same change.
+//! The host ring ignores a candidate's joins. Each of its members exchanges status frames with the candidate, and sets
+//! `flag::READY` once their two-way contact has lasted long enough (the *probation*). When all members have done so,
+//! the candidate is *accepted* and sends `flag::ACCEPTED` to the representative, which proposes the merged ring. A
+//! merge that does not form promptly is abandoned as a whole.
+//!
+//! A ring that is about to lose its quorum skips the probation: in the same membership change, it admits the candidates
+//! that reach its remaining members.
 
 use std::collections::BTreeSet;
 
 use evensong_proto::ids::NodeId;
 
 use super::budget::SHORT_WAIT;
-use super::candidacy::{Rank, PATIENCE, PERIOD};
+use super::candidacy::{Rank, OUTSIDE_TIMEOUT, PERIOD};
 use super::peers::Peers;
 use crate::health::Fault;
 use crate::time::{Instant, Span};
 use crate::wire::status::flag;
 
-/// The pairs of nodes that ask each other in every period. More wait longer, or a large ring that starts would not form.
+/// Up to this many pairs of nodes poll each other in every `PERIOD`. More pairs poll less often, because the traffic
+/// would keep a large cluster from forming its first ring.
 const FULL_RATE_PAIRS: u64 = 512;
-/// The most periods between two requests.
+/// The most periods between two status requests to one node.
 const PERIODS_MAX: u64 = 32;
-/// An accepted candidate waits this long for a member of its ring that does not reach all hosts.
+/// How long an accepted candidate waits for a member of its own ring that does not reach the whole host ring.
 const COMPANION_WAIT: Span = Span::from_millis(800);
 
 impl Peers {
-    /// The nodes to ask now, by one of so many `members`. The representative of its `host` needs its latest status.
+    /// Returns the foreign nodes that are due for a status request. `members` is the size of this node's ring. The
+    /// representative of the host ring (`host`) is always due, because it needs this node's latest status.
     pub fn take_due(&mut self, members: usize, host: Option<NodeId>, now: Instant) -> Vec<NodeId> {
         let mut polled = self.nodes(|_, it| it.is_polled(now));
         // The nodes outside the largest ring exchange statuses with all others.
@@ -44,7 +52,7 @@ impl Peers {
         self[node].candidacy.contact(now).is_some()
     }
 
-    /// The representative of the highest ring above this node's `own` whose members it all reaches.
+    /// The representative of this node's host ring: the highest ring above its `own` rank whose members it all reaches.
     pub fn host(&self, own: Rank, now: Instant) -> Option<NodeId> {
         let higher = self
             .iter()
@@ -53,46 +61,48 @@ impl Peers {
         reached.max_by_key(|(_, it)| it.candidacy.rank(now)).map(|(node, _)| node)
     }
 
-    /// Whether this node would follow a node's invitation to join so many `hosts`, which may be the rest of its ring.
-    /// They must rank above its `own` ring, and not come from a lower one than its host's.
+    /// Whether this node would accept an invitation from `node` to join `hosts` other nodes, which may be only a part
+    /// of the inviting node's ring. That part must rank above this node's `own` ring, and the inviting node's ring must
+    /// not rank below the current host ring.
     pub fn would_join(&self, node: NodeId, hosts: usize, own: Rank, now: Instant) -> bool {
         let offered = self[node].candidacy.rank(now);
         offered.is_some_and(|rank| rank.part(hosts) > own)
             && offered >= self.host(own, now).and_then(|host| self[host].candidacy.rank(now))
     }
 
-    /// The contact that a node needs. The members of a ring join together, so the most trusted one decides.
+    /// The length of a node's probation. The members of a ring join together, so the shortest probation among them
+    /// applies.
     fn wait(&self, node: NodeId) -> Span {
         let own = self[node].budget.wait();
         let least = self[node].candidacy.members.iter().map(|other| self[*other].budget.wait()).fold(own, Span::min);
         least.min(if self.is_strict { own } else { SHORT_WAIT })
     }
 
-    /// Whether a candidate has had that contact.
+    /// Whether a candidate has completed its probation.
     pub fn has_passed(&self, node: NodeId, now: Instant) -> bool {
         self[node].candidacy.remaining(self.wait(node), now) == Some(Span::ZERO)
     }
 
-    /// The nodes on probation that are known to run, with the contact that they still need.
+    /// The running nodes that are on probation, each with the time that remains of it.
     pub fn on_probation(&self, now: Instant) -> Vec<(NodeId, Span)> {
         let needed = |node: NodeId| self[node].candidacy.remaining(self.wait(node), now).unwrap_or(self.wait(node));
         let waiting = self.nodes(|node, it| it.running(now).is_some() && needed(node) > Span::ZERO);
         waiting.into_iter().map(|node| (node, needed(node))).collect()
     }
 
-    /// Why running nodes stay outside for another reason.
+    /// The fault to report if running nodes stay outside the ring for a reason other than probation.
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
         let any = |nodes: Vec<NodeId>| Some(nodes).filter(|nodes| !nodes.is_empty());
         let suspect = any(self.nodes(|node, it| it.is_unreachable(now) && self[node].needs_full_size));
         let unreachable = any(self.nodes(|_, it| it.is_unreachable(now)));
-        let apart = any(self.nodes(|node, it| it.contact(now) > Some(self.wait(node) + PATIENCE)));
+        let apart = any(self.nodes(|node, it| it.contact(now) > Some(self.wait(node) + OUTSIDE_TIMEOUT)));
         suspect
             .map(Fault::MergeBackoff)
             .or(unreachable.map(Fault::PartialConnectivity))
             .or(apart.map(Fault::NotAdmitted))
     }
 
-    /// Whether a candidate can be on one ring with these other `guests`.
+    /// Whether a candidate can share a ring with these other `guests`: each is on its ring or in contact with it.
     fn fits(&self, node: NodeId, guests: &[NodeId], now: Instant) -> bool {
         let hears = |one: NodeId, other: NodeId| self[one].candidacy.hears_all(&[other], now);
         guests
@@ -100,8 +110,9 @@ impl Peers {
             .all(|guest| self[node].candidacy.members.contains(guest) || hears(node, *guest) && hears(*guest, node))
     }
 
-    /// The members of a foreign ring to admit to these `hosts`. They wait for each other, because clients must not see
-    /// nodes part that belong together. A member that does not reach all hosts is left behind.
+    /// The members of a foreign `ring` to admit to these `hosts`, or `None` while they wait for each other. They join
+    /// together, because their clients must not see connected nodes leave. A member that does not reach all `hosts` is
+    /// left behind after `COMPANION_WAIT`.
     fn accepted_of(&self, ring: &[NodeId], hosts: &[NodeId], now: Instant) -> Option<Vec<NodeId>> {
         let of = |node: &NodeId| &self[*node].candidacy;
         let is_accepted = |node: &NodeId| {
@@ -112,14 +123,15 @@ impl Peers {
         others.iter().all(|node| has_waited && !of(node).hears_all(hosts, now)).then_some(accepted)
     }
 
-    /// The nodes to admit: accepted candidates that all hear each other. Unless they have `waited`, none while another
-    /// candidate is about to be accepted.
+    /// Selects the nodes to admit: accepted candidates that are all in contact with each other. Unless the caller has
+    /// `waited` for its periodic timer, it selects none while another candidate has only just made contact and is about
+    /// to be accepted too.
     pub fn select(&self, hosts: &[NodeId], waited: bool, now: Instant) -> Vec<NodeId> {
         let accepted = self.iter().map(|(_, peer)| &peer.candidacy).filter(|it| it.says(flag::ACCEPTED, now));
         let rings = BTreeSet::from_iter(accepted.map(|it| &it.members));
         let mut guests: Vec<NodeId> = Vec::new();
         for group in rings.into_iter().filter_map(|ring| self.accepted_of(ring, hosts, now)) {
-            // A node with a record comes alone, so that a failure is charged to no other.
+            // A ring that had a probation is admitted alone, so that a failed merge is not charged to other guests.
             if self.is_strict && group.iter().any(|node| self.wait(*node) > Span::ZERO) {
                 return group;
             } else if group.iter().all(|node| self.fits(*node, &guests, now)) {
@@ -132,7 +144,8 @@ impl Peers {
         guests
     }
 
-    /// The candidates that are in no change and reach these `hosts` and each other, whatever they would have to wait for.
+    /// Selects candidates regardless of probation: those whose own ring is settled and that reach these `hosts` and
+    /// each other.
     pub fn select_at_once(&self, hosts: &[NodeId], now: Instant) -> Vec<NodeId> {
         let mut guests: Vec<NodeId> = Vec::new();
         for node in self.nodes(|_, it| it.says(flag::SETTLED, now) && it.hears_all(hosts, now)) {

@@ -1,23 +1,26 @@
-//! The stall budget of a node, and how long it must stay in contact before it is admitted again.
+//! The stall budget: how much a node may stall the ring before it is removed, and how long it is then kept out.
 //!
-//! The budget is a leaky bucket. Each stall that a node causes fills it, also one that ends in its removal or is a failed
-//! merge. A node whose bucket is full is removed, and kept out until its contact is steady. A restart empties the bucket.
+//! A *stall* is a period in which the ring cannot deliver. The budget is a leaky bucket. Each stall that a node causes
+//! adds its duration, including a stall that ends in the node's removal and a failed merge. A node whose bucket is full
+//! is removed. To be readmitted, a removed node must stay in unbroken two-way contact for a while: its *probation*.
+//! Restarting the daemon empties the bucket.
 
 use crate::time::{Instant, Span};
 
-/// The contact that any removed node needs. It keeps out a node whose link works only now and then.
+/// The probation of any removed node. It keeps out a node whose link works only intermittently.
 pub const SHORT_WAIT: Span = Span::from_millis(1000);
-/// The contact that a node needs after it has used up its budget.
+/// The probation of a node that has used up its budget.
 pub const LONG_WAIT: Span = Span::from_millis(10_000);
-/// The bucket leaks this part of the time that passes, so a node may stall the ring for a tenth of the time.
+/// The bucket leaks a tenth of the elapsed time, so a node may stall the ring for a tenth of the time.
 const LEAK_DIVISOR: u64 = 10;
-/// Two stalls never use up the budget, such as the pauses of a snapshot. The others must take this part of it.
+/// Two stalls alone, such as the two pauses of a VM snapshot, never use up the budget: the stalls other than the two
+/// longest must add up to a tenth of it.
 const REST_DIVISOR: u64 = 10;
 
-/// The stalls of one incarnation.
+/// The stalls charged to one run of another node's daemon.
 #[derive(Debug, Default)]
 pub struct Budget {
-    /// The level of the bucket at the end of the last stall, and the stalls since it was empty.
+    /// The level of the bucket at the end of the last stall, that time, and the number of stalls since it was empty.
     level: Span,
     charged_at: Instant,
     stalls: u32,
@@ -25,7 +28,7 @@ pub struct Budget {
     longest: [Span; 2],
     rest: Span,
     is_exhausted: bool,
-    /// The contact that it needs, while it is outside.
+    /// The node's probation; zero while it is a member.
     wait: Span,
 }
 
@@ -48,7 +51,8 @@ impl Budget {
         self.is_exhausted
     }
 
-    /// The node is outside after its last stall.
+    /// Sets the probation of a node that was removed or has failed to merge. `is_lenient` is false only when the
+    /// simulator disables the short probation.
     pub fn on_removal(&mut self, is_lenient: bool) {
         self.wait = if self.is_exhausted || !is_lenient { LONG_WAIT } else { SHORT_WAIT };
     }
@@ -57,12 +61,12 @@ impl Budget {
         (self.wait, self.is_exhausted) = (Span::ZERO, false);
     }
 
-    /// The contact that the node needs to be admitted.
+    /// The node's probation.
     pub fn wait(&self) -> Span {
         self.wait
     }
 
-    /// The number of its recent stalls, and what is left of them in the bucket.
+    /// The number of the node's recent stalls, and the current level of the bucket.
     pub fn charges(&self, now: Instant) -> (u32, Span) {
         Some((self.stalls, self.level_at(now))).filter(|(_, level)| *level > Span::ZERO).unwrap_or_default()
     }
@@ -74,7 +78,7 @@ mod tests {
 
     const BUDGET: Span = Span::from_millis(20_000);
 
-    /// Charges stalls, each after some calm, in ms. Returns the time at which the budget is used up.
+    /// Charges stalls, given as (ms since the previous stall, ms of the stall). Returns when the budget is used up.
     fn exhausted_at(stalls: &[(u64, u64)]) -> Option<u64> {
         let (mut budget, mut now) = (Budget::default(), Instant(0));
         let is_last = |(calm, stall): &&(u64, u64)| {

@@ -1,4 +1,8 @@
-//! What the exchange of statuses has shown about a node outside the ring.
+//! The state of one foreign node (a node outside this node's ring), as learned from status frames.
+//!
+//! A foreign node is *running* if there was any recent sign of it, and *in contact* if it keeps answering this node's
+//! status requests. `admission` uses this evidence to decide which rings merge. Before a node that was removed is
+//! readmitted, its contact must last for a *probation* period.
 
 use std::cmp::Reverse;
 
@@ -10,17 +14,18 @@ use crate::wire::status::{flag, Status};
 
 /// The interval of status requests to foreign nodes.
 pub const PERIOD: Span = Span::from_millis(200);
-/// A longer gap breaks the contact.
+/// A longer gap between two answers breaks the contact.
 pub const GAP: Span = Span(3 * PERIOD.0);
-/// A foreign node is asked for this long after its last frame.
+/// A foreign node is polled for this long after the last sign of it.
 pub const INTEREST: Span = Span::from_millis(3000);
-/// The time after which a node that runs and stays outside is reported.
-pub const PATIENCE: Span = Span::from_millis(2000);
+/// A running node that stays outside the ring for this long is reported as a fault. A merge also gets this much time
+/// beyond the token timeout.
+pub const OUTSIDE_TIMEOUT: Span = Span::from_millis(2000);
 
-/// Of two rings, the lower one joins the higher one.
+/// Orders rings for merging: the lower ring joins the higher one. The fields are compared in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// 2 for a majority, and 1 for any other ring with quorum.
+    /// 2 for a majority, 1 for any other ring with quorum, and 0 otherwise.
     claim: u8,
     size: usize,
     representative: Reverse<Option<NodeId>>,
@@ -36,7 +41,7 @@ impl Rank {
         }
     }
 
-    /// The rank of a part of that ring, which has at most this `size`.
+    /// The rank of a subset of this ring that has at most `size` members.
     pub fn part(self, size: usize) -> Rank {
         Rank { size: size.min(self.size), ..self }
     }
@@ -45,66 +50,70 @@ impl Rank {
 /// The evidence about one foreign node.
 #[derive(Debug, Default)]
 pub struct Candidacy {
-    /// The start of unbroken two-way contact, and its last proof.
+    /// When the current unbroken two-way contact began, and when it was last confirmed.
     contact: Option<(Instant, Instant)>,
-    /// The same for signs that it runs, and whether the lack of contact has been logged since.
+    /// The first and last sign that the node is running, and whether its lack of contact has been logged.
     running: Option<(Instant, Instant)>,
     reported: bool,
-    /// Since when every request has been answered.
+    /// Since when the node has answered every request.
     steady_since: Instant,
-    /// Since when it says that all members have accepted it.
+    /// Since when the node reports `flag::ACCEPTED`: all members of this ring have found it ready to join.
     pub accepted_since: Instant,
     poll_until: Instant,
-    /// What the pause between requests adds to the limits above.
+    /// Extra time on the timeouts above, for large clusters that poll less often than every `PERIOD`.
     slack: Span,
     flags: u16,
-    /// Its ring, and the other nodes with which it has contact.
+    /// The members of the node's ring, and (`hears`) the nodes outside that ring with which it has contact.
     pub members: Vec<NodeId>,
     hears: Vec<NodeId>,
 }
 
 impl Candidacy {
-    /// For how long the contact has lasted, if it does.
+    /// How long the current contact has lasted; `None` without contact.
     pub fn contact(&self, now: Instant) -> Option<Span> {
         self.contact.filter(|(_, last)| now.since(*last) <= GAP + self.slack).map(|(since, _)| now.since(since))
     }
 
+    /// Whether the node is in contact and its latest status has `flag`.
     pub fn says(&self, flag: u16, now: Instant) -> bool {
         self.flags & flag != 0 && self.contact(now).is_some()
     }
 
-    /// Whether it is forming a merged ring with this node. While that `is_gathering`, it may still await the invitation.
+    /// Whether the node still takes part in a merge with this node. While this node `is_gathering`, the other one may
+    /// still be on its old ring, waiting for the join that invites it.
     pub fn is_willing(&self, is_gathering: bool, now: Instant) -> bool {
         let has_left_its_ring = !self.says(flag::SETTLED, now) && (self.says(flag::READY, now) || !is_gathering);
         has_left_its_ring || is_gathering && self.says(flag::ACCEPTED, now)
     }
 
-    /// The rank of its ring, while there is contact.
+    /// The rank of the node's ring; `None` without contact.
     pub fn rank(&self, now: Instant) -> Option<Rank> {
         self.contact(now).map(|_| Rank::of(self.flags, &self.members))
     }
 
+    /// Whether the node is in contact, and reports contact with all of `nodes`.
     pub fn hears_all(&self, nodes: &[NodeId], now: Instant) -> bool {
         self.contact(now).is_some() && nodes.iter().all(|node| self.hears.binary_search(node).is_ok())
     }
 
-    /// The rest of a probation of this length; `None` without contact.
+    /// The time that remains of a probation of length `wait`; `None` without contact. During the last `SHORT_WAIT` of
+    /// it, the node must answer every request.
     pub fn remaining(&self, wait: Span, now: Instant) -> Option<Span> {
         Some((wait - self.contact(now)?).max(wait.min(SHORT_WAIT) - now.since(self.steady_since)))
     }
 
-    /// For how long it is known to have been running, if it still is.
+    /// How long the node is known to have been running; `None` if there is no recent sign of it.
     pub fn running(&self, now: Instant) -> Option<Span> {
         self.running.filter(|(_, last)| now.since(*last) <= INTEREST + self.slack).map(|(since, _)| now.since(since))
     }
 
-    /// Whether it has been running for a while without any two-way contact.
+    /// Whether the node has been running for a while without any two-way contact.
     pub fn is_unreachable(&self, now: Instant) -> bool {
-        let patience = PATIENCE + self.slack;
-        self.running(now) > Some(patience) && self.contact.is_none_or(|(_, last)| now.since(last) > patience)
+        let timeout = OUTSIDE_TIMEOUT + self.slack;
+        self.running(now) > Some(timeout) && self.contact.is_none_or(|(_, last)| now.since(last) > timeout)
     }
 
-    /// Whether that is so for the first time since it runs.
+    /// Like `is_unreachable`, but true only once while the node keeps running, so that it is logged once.
     pub fn take_unreachable(&mut self, now: Instant) -> bool {
         self.is_unreachable(now) && !std::mem::replace(&mut self.reported, true)
     }
@@ -117,7 +126,7 @@ impl Candidacy {
         now < self.poll_until + self.slack
     }
 
-    /// Whether a request is due, if there are so many `periods` between two and the last status was `sent` then.
+    /// Whether a status request is due, if requests are `periods` periods apart and the last status went out at `sent`.
     pub fn take_turn(&mut self, periods: u64, sent: Option<Instant>, now: Instant) -> bool {
         let is_due = periods == 1 || sent.is_none_or(|sent| now.since(sent) >= PERIOD * periods);
         // The contact must last until the answer to the next request.
@@ -125,18 +134,21 @@ impl Candidacy {
         is_due
     }
 
-    /// Records a sign that it runs, which proves no contact. Only a node that is asked can be unreachable.
+    /// Records a sign that the node is running, which does not prove two-way contact. The sign counts only while the
+    /// node is being polled, because otherwise it cannot be called unreachable.
     pub fn on_sign(&mut self, now: Instant) {
         let running = self.running(now);
         self.reported &= running.is_some();
         self.running = self.is_polled(now).then(|| (now - running.unwrap_or_default(), now));
     }
 
-    /// Takes a fresh status. `answers`: it echoes a later stamp than any before. Returns the flags that are new for its ring.
+    /// Records a fresh status. `answers` is true if it echoes a later timestamp of this node than any status before.
+    /// Returns the flags that are newly set; all flags count as new if the contact is new or the node's ring has
+    /// changed.
     pub fn on_status(&mut self, status: Status, answers: bool, now: Instant) -> u16 {
         let lasted = self.contact(now);
         let raised = status.flags & !lasted.filter(|_| self.members == status.members).map_or(0, |_| self.flags);
-        // Without a list, the sender still counts this node as a member.
+        // An empty member list means that the sender still counts this node as a member of its ring.
         if status.members.is_empty() {
             self.contact = None;
         } else if answers {
@@ -152,12 +164,13 @@ impl Candidacy {
         raised
     }
 
-    /// This node has not run for the time of a `pause`.
+    /// Discounts a `pause` of this node, so that it does not break the contact.
     pub fn excuse(&mut self, pause: Span, now: Instant) {
         self.contact = self.contact.map(|(since, last)| (since, now.min(last + pause)));
     }
 
-    /// This node's ring has changed or a merge has failed, so it must pass the check again; from the start if it `is_to_blame`.
+    /// Makes the node pass the admission check again, after this node's ring has changed or a merge has failed. If it
+    /// `is_to_blame`, its contact so far no longer counts.
     pub fn start_over(&mut self, is_to_blame: bool) {
         self.flags &= !(flag::ACCEPTED | flag::READY);
         self.contact = self.contact.filter(|_| !is_to_blame);

@@ -1,4 +1,6 @@
-//! Why a member is given up.
+//! The reasons for which this node rejects a member of a leased ring, that is, leaves it out of the next ring.
+//!
+//! The terms promise, lease and sentinel are defined in the parent module.
 
 use std::fmt;
 
@@ -10,26 +12,30 @@ use crate::time::Span;
 /// The evidence against a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// Its sentinel or its next incarnation has shown that the daemon has exited.
+    /// The member's daemon has exited, as shown by its sentinel process or by a status of a restarted daemon.
     Ended,
+    /// The member has sent its leave message.
     Left,
-    /// It has installed a ring without this node.
+    /// The member has installed a ring without this node.
     MovedOn,
-    /// This member knows one of those three.
+    /// The given node reports that the member has exited, left or installed another ring.
     Reported(NodeId),
+    /// The member has not answered for this long, and this node's promise to it has expired.
     Silent(Span),
-    /// This node's own lease has expired.
+    /// This node's own lease has expired, and the member has not answered for this long.
     Outvoted(Span),
+    /// The member has rejected this node. Rejection is mutual.
     RejectsThisNode,
-    /// It and this member cannot share a ring.
+    /// Either the member or the given node has rejected the other, so only one of them can stay.
     Conflict(NodeId),
+    /// The member has stalled the ring too often or for too long.
     Stalls {
         count: u32,
         total: Span,
     },
     /// This node leaves its ring.
     Resigned,
-    /// The nodes agreed on a ring without it, or abandoned the one that it was to join.
+    /// The nodes agreed on a ring without the member, or abandoned the ring that it was to join.
     Omitted,
 }
 
@@ -39,7 +45,7 @@ impl Cause {
         matches!(self, Cause::Ended | Cause::Left | Cause::MovedOn | Cause::Reported(_))
     }
 
-    /// What it shows about `node`; nothing if this node only follows the others or leaves itself.
+    /// The departure to record for `node`; `None` if this node only follows the others' decision or is leaving itself.
     pub fn observation(self, node: NodeId) -> Option<Observation> {
         let reason = match self {
             Cause::Ended => Departure::Exited,

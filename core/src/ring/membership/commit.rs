@@ -1,4 +1,8 @@
-//! The way of an agreed ring: its commit token, its first regular token, its installation and its synchronization.
+//! The steps from consensus to a working ring: the commit token, the first regular token, installation, and the end of
+//! service synchronization.
+//!
+//! On a leased ring (see the parent module for the terms), these steps also start the leases of the new ring and put
+//! the removed members on probation.
 
 use std::collections::BTreeMap;
 
@@ -26,11 +30,11 @@ use crate::wire::commit::{CommitEntry, CommitToken};
 /// corosync passes tokens to itself to form a ring of one, and ignores other nodes meanwhile.
 const COROSYNC_SINGLETON_TIME: Span = Span::from_millis(1);
 
-/// How long a new ring of one ignores classic nodes. It forms while the joins of its gather are still in flight. If it
-/// answered them, their failure marks would end its next gather too, and so on without end.
+/// How long a new ring of one ignores classic nodes. The ring forms while the joins of its gather are still in flight.
+/// If the node reacted to them, their failed lists would end its next gather too, and so on indefinitely.
 fn singleton_time(env: &Env) -> Span {
     if env.rules.on(Mutation::CalmGather) {
-        // A peer that gathers meanwhile must not give this node up.
+        // The time must be short enough that a peer in gather does not mark this node failed.
         env.config.join.min(env.config.consensus / 4)
     } else {
         COROSYNC_SINGLETON_TIME
@@ -42,7 +46,7 @@ impl Membership {
         RingId { rep: me, seq: self.ring_seq_max + number::STEP }
     }
 
-    /// Adopts a ring id. It is stored before it is sent, so that no two rings share one.
+    /// Adopts a ring id. Its sequence number is stored before it is sent, so that no two rings share an id.
     fn adopt(&mut self, ring: RingId, members: &[NodeId], permit: Permit, call: &mut Call<'_>) {
         assert_eq!(members, permit.members(), "the permit is for another ring");
         self.monitor.leases.promises.adopt(&permit);
@@ -77,14 +81,16 @@ impl Membership {
             State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
                 Some(self.shift_to_recovery(token, call))
             }
-            // A retransmission of the first rotation means that the second was lost, and must be sent again.
+            // The token is back at the representative after its second rotation. A retransmitted token of the first
+            // rotation, which has fewer hops, means that the second was lost and must be sent again.
             State::Recovery { started: started @ false, .. }
                 if self.ring.rep == me && token.ring == self.ring && token.token_seq.0 as usize > nodes =>
             {
                 *started = true;
                 Some(Transition::CreateToken)
             }
-            // The representative has started over, and its join has overtaken the token that it abandoned.
+            // The representative has abandoned the ring and sent a new commit token; its join has overtaken the old
+            // one.
             State::Commit(members) | State::Recovery { members, .. }
                 if *members == token.addrs && token.ring.seq > self.ring.seq =>
             {
@@ -119,7 +125,8 @@ impl Membership {
         let (transitional, entries) = self.origin(call).transitional(&token);
         self.counters.recovered += 1;
         self.negotiation.conclude(&token);
-        // Other members make promises to this node before it gets the first token, so they must learn of its end.
+        // The other members make promises to this node before it gets the first token, so its sentinel must be able to
+        // tell them from here on if the daemon exits.
         let orders =
             self.negotiation.agreement.iter().map(|it| it.sentinel_orders(call.env.me, self.exchange.incarnation));
         call.outputs.extend(orders.map(|orders| Output::Sentinel(Box::new(orders))));
@@ -128,7 +135,7 @@ impl Membership {
         Transition::Recovery(token, entries)
     }
 
-    /// The first regular token of a leased ring has arrived.
+    /// Starts the leases of a new ring, when its first regular token arrives.
     #[cold]
     pub(super) fn watch(&mut self, env: &Env) {
         let Some(agreement) = self.negotiation.agreement.take() else { return };
@@ -158,7 +165,9 @@ impl Membership {
         self.install(members, transitional, env, outputs)
     }
 
-    /// A node that was away between the two rings is reported as having both left and joined.
+    /// Installs a ring, and returns the transitional and the regular configuration. `stayed` are the members that come
+    /// from this node's old ring. A node that was away between the two rings is reported as having both left and
+    /// joined.
     fn install(
         &mut self,
         members: Vec<NodeId>,
@@ -191,7 +200,8 @@ impl Membership {
         ]
     }
 
-    /// Applies what the installed ring owes, and ends the leases if it has none.
+    /// Suspends quorum for as long as the installed ring would break a promise (`owed`). Ends the leases if the ring is
+    /// classic or has only this node.
     fn install_leases(&mut self, env: &Env, outputs: &mut Outputs) {
         let (owed, is_alone) = (self.negotiation.owed, self.members.len() == 1);
         self.monitor.suspension.on_install(owed, env.now);
@@ -212,7 +222,7 @@ impl Membership {
         }
     }
 
-    /// Services are synchronized, so the quorum verdict no longer depends on former members.
+    /// Service synchronization is complete, so the quorum state no longer depends on former members.
     pub fn on_synchronized(&mut self, env: &Env) {
         if self.state != State::Synchronizing {
             return;
@@ -223,22 +233,23 @@ impl Membership {
         if let Some(terms) = self.monitor.leases.terms {
             self.dismiss(former, terms, env);
         }
-        // Former members may be waiting for the confirmation.
+        // Former members may be waiting for a status that confirms the new ring, so poll them at once.
         self.admission.timer.hasten(env.now);
     }
 
-    /// Former members become foreign nodes.
+    /// Turns former members into foreign nodes: polls them, charges the stall to them and puts them on probation.
     fn dismiss(&mut self, former: BTreeMap<NodeId, Member>, terms: Terms, env: &Env) {
         let stall = env.now.since(self.monitor.stalls.progress()) - UNCHARGED;
         for (node, member) in former {
             if matches!(member.rejected, Some(Cause::Ended | Cause::Left)) {
                 continue;
             }
-            // Without multicasts, the first sign of a node comes only when its last stamp has aged for the timeout.
+            // If IP multicast has stopped working, no merge-detect arrives. The first sign of the node then comes only
+            // when its last timestamp is a failure timeout old, so polling must last longer than that.
             let extra = if env.data_path == DataPath::Multicast { INTEREST } else { Span::ZERO };
             self.poll(node, terms.timeout + extra, env.now);
             let budget = &mut self.peers.meet(node, member.incarnation).budget;
-            // A ring without a majority cannot tell whose fault it was.
+            // A ring without a majority cannot tell which side caused the stall.
             if self.admission.is_protected && member.rejected != Some(Cause::Omitted) {
                 budget.charge(stall, env.stall_budget(), env.now);
             }

@@ -1,31 +1,33 @@
-//! Stamps and their echoes, which prove two-way contact without a common clock.
+//! Proves two-way contact between two nodes without a common clock, by timestamps that the receiver echoes.
 //!
-//! A stamp is the sender's clock plus a random offset. A status is fresh if it is newer than every fresh one before, and
-//! echoes a stamp of its addressee that is recent or whose promise still holds. Only fresh frames are signs of life, so a
-//! replayed or forged one is none.
+//! Every status frame carries a *stamp*, which is the sender's clock plus a random offset, and echoes the latest stamp
+//! received from its addressee. A status is *fresh* if its stamp is newer than that of every earlier fresh status, and
+//! the echoed stamp is recent, or young enough that the promise in the status has not expired. (A promise is a time for
+//! which the sender will not be quorate without the addressee.) Only a fresh status shows that its sender is alive, so
+//! replayed and forged frames have no effect.
 
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::wire::status::{Incarnation, Status};
 
-/// An echo is accepted for the failure timeout, and at least this long.
+/// An echoed stamp may be as old as the failure timeout, or as this if the timeout is shorter.
 const ECHO_AGE_MIN: Span = Span::from_millis(2000);
 /// An answer may take this much longer than one and a half round trips.
 const JITTER: Span = Span::from_millis(50);
-/// The longest round trip for which that allowance is made.
+/// Longer round trips count as this long when the time for an answer is computed.
 const LONG_PATH: Span = Span::from_millis(1000);
 
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Receipt {
-    /// Its sender had received what this node sent at this time.
+    /// The sender has received the status that this node sent at this time.
     Fresh(Instant),
-    /// Nothing, but the sender needs an answer to make contact.
+    /// The status is not fresh, but its sender needs an answer to establish contact.
     Unproven,
     Duplicate,
 }
 
-/// The stamp to echo.
+/// The other node's stamp that this node echoes next, and when it arrived.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Echo {
     pub stamp: u64,
@@ -41,9 +43,9 @@ pub struct Contact {
     newest: u64,
     pub heard: Option<Instant>,
     pub echo: Echo,
-    /// When this node sent the latest stamp that came back.
+    /// When this node sent the latest stamp that was echoed.
     pub answered: Instant,
-    /// The same for one that came back in a reply, and how long that took.
+    /// When this node sent the latest stamp that was echoed in a direct reply, and that reply's round-trip time.
     pub replied: Instant,
     pub round_trip: Span,
     pub sent: Option<Instant>,
@@ -55,7 +57,7 @@ impl Contact {
         self.round_trip.min(LONG_PATH) * 3 / 2 + JITTER
     }
 
-    /// Whether each side still has a stamp of the other that it can echo.
+    /// Whether each side still has a stamp of the other that is recent enough to echo.
     pub fn is_current(&self, terms: Option<Terms>, now: Instant) -> bool {
         self.heard.is_some() && now.since(self.answered) <= echo_age(terms) / 2
     }
@@ -80,14 +82,15 @@ impl Exchange {
         Exchange { incarnation: Incarnation((seed ^ seed >> 32) as u32), offset, last_stamp: 0 }
     }
 
-    /// The stamp of a status.
+    /// Returns the stamp for an outgoing status, and records when it was sent. Stamps increase strictly.
     pub fn stamp(&mut self, to: &mut Contact, now: Instant) -> u64 {
         to.sent = Some(now);
         self.last_stamp = self.offset.saturating_add(now.0).max(self.last_stamp + 1);
         self.last_stamp
     }
 
-    /// Takes a status under the `terms` of the watched ring.
+    /// Classifies a status from the daemon incarnation `run`, and updates `contact`. `terms` are the timeouts of the
+    /// current leased ring, if any.
     pub fn receive(
         &self,
         contact: &mut Contact,
@@ -104,7 +107,8 @@ impl Exchange {
         }
         let echo = Echo { stamp: status.stamp, incarnation: run, arrived: now };
         let age = max_age.max(Span::from_millis(status.promise_ms.into()).min(longest_promise));
-        // An earlier run cannot have seen a later stamp than its successor.
+        // Accept another incarnation only if it echoes a later stamp: an earlier run of the daemon cannot have seen a
+        // later stamp than its successor.
         let Some(sent) = sent.filter(|sent| now.since(*sent) <= age && (same_run || *sent > contact.answered)) else {
             if !contact.is_current(terms, now) {
                 contact.echo = echo;
@@ -112,7 +116,8 @@ impl Exchange {
             return Receipt::Unproven;
         };
         contact.answered = contact.answered.max(sent);
-        // A request has an odd count, and its echo has waited.
+        // Only a reply measures the round trip. A request, which has an odd `replies` count, echoes a stamp that
+        // arrived some time ago.
         if sent > contact.replied && status.replies.is_multiple_of(2) {
             (contact.replied, contact.round_trip) = (sent, now.since(sent));
         }

@@ -1,4 +1,8 @@
-//! The gather state: which ring this node proposes, and when that may be formed.
+//! The gather state: which ring this node proposes in its joins, and when that ring may be formed.
+//!
+//! A *classic* gather finds the members from the joins, as corosync does. In a *closed* gather, this node proposes the
+//! members that it has not rejected, plus the guests of a merge. Either kind of ring needs a `Permit`, which states
+//! that it breaks none of this node's promises. The parent module defines these terms.
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
@@ -16,8 +20,9 @@ use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
 use crate::wire::status::Mark;
 
-/// A classic ring cannot test a path before a merge. Without this pause, one that drops large packets would break it
-/// every second, which is several times as often as among corosync nodes.
+/// How long a node avoids merging after a classic ring has stalled. Such a ring cannot test a path before a merge.
+/// Without this pause, a path that drops large packets would break it every second, several times as often as among
+/// corosync nodes.
 const BACKOFF: Span = Span::from_millis(8000);
 
 impl Membership {
@@ -34,7 +39,7 @@ impl Membership {
         self.check_consensus(call).unwrap_or(Transition::Gather)
     }
 
-    /// Ends the ring or the attempt to form one. A classic gather starts again.
+    /// Ends the ring, or the attempt to form one, and enters gather. A classic gather that is running starts again.
     pub(super) fn shift_to_gather(&mut self, call: &Call<'_>) {
         let env @ &Env { me, now, .. } = call.env;
         self.counters.gathered += 1;
@@ -46,7 +51,8 @@ impl Membership {
             self.backs_off_until = now + BACKOFF;
         }
         if let (State::Commit(members), true) = (&self.state, self.is_slow(env)) {
-            // Whichever of them stays outside may have lost the commit token for its size.
+            // The commit token may have been dropped for its size, so test the paths to these nodes with full-size
+            // frames.
             self.peers.suspect_paths(members);
         }
         let before = std::mem::replace(&mut self.state, State::Gather);
@@ -63,16 +69,16 @@ impl Membership {
         self.merge_detect.stop();
     }
 
-    /// Whether the change of the ring has lasted a token timeout, beyond the joins of a large ring.
+    /// Whether the membership change has lasted a token timeout, plus the time that a large ring needs for its joins.
     pub(super) fn is_slow(&self, env: &Env) -> bool {
-        !self.is_operational() && env.now.since(self.ended) >= env.gather_patience()
+        !self.is_operational() && env.now.since(self.ended) >= env.gather_timeout()
     }
 
-    /// Gives up all members, and forms a ring of one.
+    /// Rejects all members, and forms a ring of one.
     pub(super) fn resign(&mut self, call: &mut Call<'_>) -> Transition {
         let me = call.env.me;
         self.give_up(|_| true, Cause::Resigned, call);
-        // Candidates must not delay this ring, which may be the only way to tell the clients.
+        // A merge must not delay the ring of one, which may be the only way to tell clients that this node is cut off.
         self.abort_merge(call.env);
         if !self.is_closed() {
             self.send_withdrawal(false, me, call.outputs);
@@ -82,13 +88,13 @@ impl Membership {
         self.enter_gather(call)
     }
 
-    /// Sends a join that lists this node as failed. One that `leaves` lacks it in the other list.
+    /// Sends a join that lists this node as failed. If the node `leaves`, it also omits itself from the `proc` list.
     pub(super) fn send_withdrawal(&self, leaves: bool, me: NodeId, outputs: &mut Outputs) {
         let proc = self.members.iter().copied().filter(|node| !leaves || *node != me).collect();
         send(outputs, ALL, encode(&Join { from: me, leaves, proc, failed: vec![me], ring_seq: self.ring.seq }, None));
     }
 
-    /// This node and the members that it has not given up, sorted.
+    /// This node and the members that it has not rejected, sorted.
     pub(super) fn remaining(&self, me: NodeId) -> Vec<NodeId> {
         let mut members = self.monitor.leases.nodes(|member| member.rejected.is_none());
         members.insert(members.partition_point(|node| *node < me), me);
@@ -114,9 +120,10 @@ impl Membership {
         self.check_consensus(call)
     }
 
-    /// Joins from all to all are a quadratic cost. The representative's closed join starts the gather, and that of a
-    /// merge's proposer invites the guests. The others go only to the representative, and to their sender's successor in
-    /// case that hears neither.
+    /// Sends this node's join. Joins from all nodes to all others have a quadratic cost, so a closed gather broadcasts
+    /// only two: the representative's, which starts the gather, and that of a merge's proposer, which invites the
+    /// guests. Any other join goes to the representative, and to its sender's successor in case that node has received
+    /// neither broadcast.
     pub(super) fn send_join(&mut self, call: &mut Call<'_>) {
         let env @ &Env { me, .. } = call.env;
         let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers).map(Lists::into_parts) else {
@@ -155,8 +162,8 @@ impl Membership {
         leases.promises.permit(members, &leases.rivals(env.me), is_merge, &self.rule, now)
     }
 
-    /// Permits a ring of these sorted members. If promises forbid it, this node stops renewing them, and a review
-    /// follows when they have expired.
+    /// Requests the permit for a ring of these sorted members. If promises to other nodes forbid the ring, this node
+    /// stops renewing them, and tries again when they have expired.
     pub(super) fn permit(&mut self, members: &[NodeId], call: &mut Call<'_>) -> Option<Permit> {
         let permit = self.ask_permit(members, call.env);
         if let Err(from) = permit {
@@ -167,7 +174,7 @@ impl Membership {
     }
 }
 
-/// A join, which ends with its sender's mark if that has one.
+/// Encodes a join. The `mark` is the trailer that identifies a node with fast membership.
 fn encode(join: &Join, mark: Option<Mark>) -> Bytes {
     let mut frame = Vec::new();
     join.encode(Order::NATIVE, &mut frame);

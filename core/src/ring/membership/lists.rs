@@ -1,17 +1,18 @@
 //! The two lists of a join, and corosync's rule for merging them.
 //!
-//! `proc` has the nodes that take part, and `failed` those of them that are left out. In the classic gather both only grow
-//! until a ring is installed, which is why it converges (Amir et al., 1995).
+//! `proc` lists the nodes that take part in the gather, and `failed` those of them that are left out of the ring. In
+//! corosync's gather both lists only grow until a ring is installed, which is why it converges (Amir et al., 1995).
 
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
-/// What a join has meant for the lists.
+/// The effect of a received join on this node's lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum News {
-    /// It had nothing that they lack.
+    /// The join added nothing.
     None,
-    /// A foreign node has marked others failed, which only a member of the old ring may do.
+    /// The join lists failed nodes that this node did not adopt: only members of its old ring may mark others failed.
     Disagreement,
+    /// At least one list has grown.
     Growth,
 }
 
@@ -51,7 +52,7 @@ impl Lists {
         grow(&mut self.failed, &known)
     }
 
-    /// Adds what is new in the lists of the node `from`. This node comes from the ring of these `members`.
+    /// Merges the lists of a join that the node `from` has sent. `members` is the ring that this node comes from.
     pub fn merge(&mut self, from: NodeId, theirs: &Lists, me: NodeId, members: &[NodeId]) -> News {
         if self.failed.contains(&from) {
             return News::None;
@@ -88,7 +89,7 @@ mod tests {
         ids.iter().copied().map(NodeId).collect()
     }
 
-    /// Gives node 1, which comes from the ring of 1, 2 and 3, these joins. Returns its proposal.
+    /// Feeds joins (sender, proc, failed) to node 1, which comes from the ring of 1, 2 and 3. Returns its proposal.
     fn proposal(joins: &[(u32, &[u32], &[u32])]) -> Vec<NodeId> {
         let members = nodes(&[1, 2, 3]);
         let mut lists = Lists::new(&members, &[]);

@@ -1,10 +1,15 @@
-//! Merges, as a host and as a candidate. `admission` explains the check that precedes them.
+//! Merges of leased rings, on both sides: in the *host ring*, which admits nodes, and at a *candidate* that joins it.
+//!
+//! `admission` explains the connectivity check that comes first. The host ring's representative then becomes the
+//! *proposer*: its join lists the merged ring and so invites the candidates, which are *guests* until that ring is
+//! installed. A *rescue* is a merge by which a ring that is losing its majority replaces the lost votes at once. In
+//! identifiers, `host` means a member of the host ring. The parent module defines promises and leases.
 
 use std::cmp::Reverse;
 
 use evensong_proto::ids::NodeId;
 
-use super::candidacy::{Rank, GAP, INTEREST, PATIENCE, PERIOD};
+use super::candidacy::{Rank, GAP, INTEREST, OUTSIDE_TIMEOUT, PERIOD};
 use super::cause::Cause;
 use super::state::{Demand, State};
 use super::Membership;
@@ -17,9 +22,10 @@ use crate::time::{Instant, Span};
 use crate::wire::join::Join;
 use crate::wire::status::{flag, Incarnation, Mark, Status};
 
-/// The time to agree on a merged ring, beyond four join intervals and two round trips.
-const MERGE_PATIENCE: Span = Span::from_millis(1200);
-/// A candidate's promise to its hosts. It must run out within that time if the candidate chooses between them.
+/// The time to agree on a merged ring, in addition to four join intervals and two round trips.
+const MERGE_TIMEOUT: Span = Span::from_millis(1200);
+/// The length of a candidate's promise to the members of a ring that it may join. If the candidate has promised two
+/// rings and then joins one, the promise to the other must expire within `MERGE_TIMEOUT`.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
 
 /// A merged ring that is being formed.
@@ -28,25 +34,25 @@ pub struct Merge {
     /// Sorted.
     pub members: Vec<NodeId>,
     began: Instant,
-    /// The first of the hosts.
+    /// The member of the host ring with the lowest id.
     proposer: NodeId,
-    /// By then all must have agreed, as the proposer sees it. The others wait for longer.
+    /// When all nodes must have agreed. Only the proposer has this deadline; the other nodes wait longer.
     deadline: Option<Instant>,
 }
 
-/// This node's part in admission, on both sides of the check.
+/// This node's admission state, both as a member of a host ring and as a candidate.
 #[derive(Debug, Default)]
 pub struct Admission {
     pub merge: Option<Merge>,
-    /// The next period of status requests to foreign nodes.
+    /// Expires when the next status requests to foreign nodes are due.
     pub timer: Timer,
-    /// This node's ring is a leased majority.
+    /// This node's ring is leased, has several members and holds a majority of the votes.
     pub is_protected: bool,
     /// This node was a guest of the last merge that began since its ring was installed.
     pub is_guest: bool,
-    /// It has been on a ring with others.
+    /// This daemon has been on a ring with other nodes.
     has_merged: bool,
-    /// A higher `config_version` of the first ring that it tried to join.
+    /// The `config_version` of the first ring that this daemon tried to join, if it is higher than the daemon's own.
     pub newer_config: Option<u64>,
 }
 
@@ -60,7 +66,7 @@ impl Admission {
         self.merge.as_ref().is_some_and(|merge| merge.proposer == node)
     }
 
-    /// All proposed members agree. The commit token may take long to come.
+    /// All proposed members have agreed. The deadline ends here, because the commit token may take long to arrive.
     pub fn on_consensus(&mut self) {
         self.merge.iter_mut().for_each(|merge| merge.deadline = None);
     }
@@ -71,7 +77,7 @@ impl Admission {
 }
 
 impl Membership {
-    /// The flags that rank this node's ring.
+    /// The status flags that determine the rank of this node's ring.
     pub(super) fn rank_flags(&self) -> u16 {
         let is_quorate = self.rule.quorate_ring.as_ref().is_some_and(|ring| !ring.is_empty());
         (flag::PROTECTED * u16::from(self.admission.is_protected)) | (flag::QUORATE * u16::from(is_quorate))
@@ -81,6 +87,8 @@ impl Membership {
         Rank::of(self.rank_flags(), &self.members)
     }
 
+    /// Handles a fresh status of a node outside the ring. `sent` is when this node sent the timestamp that it echoes,
+    /// and `answers` is true if that echo is new and came back fast enough.
     pub(super) fn on_foreign_status(
         &mut self,
         from: NodeId,
@@ -99,11 +107,12 @@ impl Membership {
             self.vouch_for(from, now);
         }
         if self.rank_flags() != 0 {
-            self.monitor.leases.borrow(from, sent, Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE));
+            self.monitor.leases.on_candidate_promise(from, sent, Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE));
         }
         self.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
         let raised = self.peers.meet(from, run).candidacy.on_status(status, answers, now);
-        // Only the answer to a status that has followed the repeated invitation says whether its sender takes part.
+        // A status shows whether its sender takes part in the merge only if it answers a request that was sent after
+        // the inviting join had been repeated.
         let has_answered = |merge: &Merge| {
             let is_partner = merge.proposer == from || merge.proposer == env.me && merge.members.contains(&from);
             is_partner && sent > merge.began + env.config.join * 2
@@ -138,7 +147,7 @@ impl Membership {
         }
     }
 
-    /// Asks a foreign node for its status for this `time`.
+    /// Polls a foreign node for its status during the next `time`.
     pub(super) fn poll(&mut self, node: NodeId, time: Span, now: Instant) {
         self.peers.entry(node).candidacy.poll_until(now + time);
         if !self.admission.timer.is_running() {
@@ -146,7 +155,7 @@ impl Membership {
         }
     }
 
-    /// Another node knows that these foreign ones run, so this one tries to reach them too.
+    /// Starts to poll foreign nodes that another node reports as running.
     pub(super) fn on_hearsay(&mut self, nodes: impl IntoIterator<Item = NodeId>, now: Instant) {
         for node in nodes {
             self.poll(node, INTEREST, now);
@@ -154,12 +163,13 @@ impl Membership {
         }
     }
 
-    /// Promises a host to be quorate in no ring without it. If that host loses a member, it can then keep its quorum
-    /// until this node has replaced that member. With a lowered threshold, this also prevents a second quorate ring.
+    /// As a candidate, promises `host` not to be quorate in a ring without it. If the host ring loses a member, it can
+    /// then keep its quorum until this node has replaced that member. Where the quorum threshold has been lowered, the
+    /// promise also prevents a second quorate ring.
     fn vouch_for(&mut self, host: NodeId, now: Instant) {
         let is_free = self.state == State::Settled || self.admission.is_merging(host);
         if is_free && !self.rule.could_be_quorate(&self.members) {
-            self.monitor.leases.promises.lend(host, now + CANDIDATE_PROMISE, now);
+            self.monitor.leases.promises.promise_as_candidate(host, now + CANDIDATE_PROMISE, now);
         }
     }
 
@@ -168,16 +178,18 @@ impl Membership {
         self.is_operational() && self.admission.newer_config.is_none() && !self.monitor.leases.has_rejected()
     }
 
-    /// Whether this node can tell the representative of the ring that it wants to join that all its members are ready.
+    /// Whether this node may report `flag::ACCEPTED` to `host`, the representative of its host ring: all members of
+    /// that ring are ready for it, and its own state and promises allow the merge.
     pub(super) fn is_accepted_by(&self, host: NodeId, env: &Env) -> bool {
         let hosts = &self.peers[host].candidacy.members;
         let are_ready = hosts.iter().all(|node| self.peers[*node].candidacy.says(flag::READY, env.now));
         are_ready && self.is_available() && self.ask_permit(&union(hosts, &self.members), env).is_ok()
     }
 
-    /// The representative proposes a merge with the accepted candidates.
+    /// At the representative, proposes a merge with the accepted candidates. See `Peers::select` for `waited`.
     fn admit(&mut self, waited: bool, env: &Env) -> Option<Demand> {
-        // During synchronization other members may still be in recovery, unless it only waits for a quorum device.
+        // No merge starts during synchronization, because other members may still be in recovery. The exception is a
+        // synchronization that only waits for the quorum device.
         let is_stable = match self.state {
             State::Settled => self.members.len() == 1 || !self.monitor.stalls.is_stalled(env.now),
             _ => self.state == State::Synchronizing && self.monitor.sync.device,
@@ -193,8 +205,8 @@ impl Membership {
 
     fn propose_merge(&mut self, members: Vec<NodeId>, env: &Env) -> Demand {
         let round_trip = members.iter().map(|node| self.peers[*node].contact.round_trip).max().unwrap_or_default();
-        let patience = MERGE_PATIENCE + env.config.join * 4 + env.config.send_join + env.join_round() + round_trip * 2;
-        self.begin_merge(members, Some(env.now + patience), env);
+        let timeout = MERGE_TIMEOUT + env.config.join * 4 + env.config.send_join + env.join_round() + round_trip * 2;
+        self.begin_merge(members, Some(env.now + timeout), env);
         Demand::Gather
     }
 
@@ -209,7 +221,8 @@ impl Membership {
         self.admission.timer.set(now + PERIOD);
     }
 
-    /// Whether a foreign node's closed join invites this node to a higher ring. It leaves the members that are not invited.
+    /// Accepts a foreign node's closed join if it invites this node into a higher-ranking ring, and returns whether it
+    /// did. This node then rejects those of its members that are not invited.
     pub(super) fn accept_invitation(&mut self, join: &Join, call: &mut Call<'_>) -> bool {
         let Env { me, now, .. } = *call.env;
         let hosts = join.proc.iter().filter(|node| !self.members.contains(node)).count();
@@ -222,17 +235,19 @@ impl Membership {
         accepts
     }
 
-    /// Takes the closed join of a member or guest.
+    /// Handles the closed join of a member or guest, which may start or abort a merge on this node.
     pub(super) fn on_proposal(&mut self, join: &Join, mark: Mark, call: &mut Call<'_>) {
         let (env, members) = (call.env, self.members.clone());
         let (remaining, is_rescue) = (self.remaining(env.me), self.is_losing_majority(env.me));
         let is_guest = |node: &&NodeId| !remaining.contains(node);
         let is_welcome = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);
         match &self.admission.merge {
-            // In a rescue, the other hosts propose a ring without guests until they have the first one's join.
+            // Only the proposer's join can abort the merge. The proposer also aborts it for a differing join of another
+            // node, except in a rescue: there the other members propose a ring without guests until they get its join.
             Some(merge) if merge.proposer != join.from && (merge.proposer != env.me || is_rescue) => {}
             Some(merge) if merge.members != join.proc => self.abort_merge(env),
-            // Only the first member's join counts then, or two members would keep taking up each other's failed merge.
+            // Follow a merge that another member has begun. In a rescue only the join of the lowest remaining member
+            // counts, or two members would keep restarting each other's failed merge.
             None if (self.is_operational() || is_rescue && remaining.first() == Some(&join.from))
                 && join.proc.len() > remaining.len()
                 && remaining.iter().all(|node| join.proc.contains(node))
@@ -242,18 +257,20 @@ impl Membership {
             }
             _ => {}
         }
-        // Its sender has abandoned the watched ring without a token, so nobody has installed that.
+        // The sender has abandoned the newest leased ring without ever receiving its regular token, so no node has
+        // installed that ring. Fall back to the members of the installed one.
         if !self.is_operational() && mark.ring_seq < self.confirmed().seq {
             self.give_up(|node| !members.contains(&node), Cause::Omitted, call);
         }
     }
 
-    /// Whether the members that remain of a quorate or protected ring are no majority.
+    /// Whether this node's ring had quorum or a majority, and the members that it has not rejected are no majority.
     pub(super) fn is_losing_majority(&self, me: NodeId) -> bool {
         self.rank_flags() != 0 && self.is_closed() && !self.rule.is_majority(self.remaining(me))
     }
 
-    /// The first of those members replaces the missing votes by candidates, so that no ring without quorum comes between.
+    /// At the lowest remaining member, replaces the lost votes with candidates in the same membership change, so that
+    /// no ring without quorum is installed in between.
     pub(super) fn rescue(&mut self, env: &Env) {
         let hosts = self.remaining(env.me);
         let guests = self.peers.select_at_once(&hosts, env.now).into_iter().filter(|node| !self.watches(*node));
@@ -265,7 +282,8 @@ impl Membership {
         }
     }
 
-    /// Abandons a merge. Its hosts charge the time to the guests, unless a member or a classic daemon has interfered.
+    /// Abandons a merge. The host ring charges the lost time to the guests' stall budgets, unless the rejection of a
+    /// member or a classic daemon has interfered.
     pub(super) fn abort_merge(&mut self, env: &Env) {
         let Some(Merge { members, began, .. }) = self.admission.merge.take() else { return };
         let blames = !self.admission.is_guest && self.round.is_closed() && !self.monitor.leases.has_rejected();
@@ -279,7 +297,7 @@ impl Membership {
         }
     }
 
-    /// Asks the foreign nodes for their status, and advances admission.
+    /// Runs periodically: polls the foreign nodes, aborts a merge that has failed, and admits accepted candidates.
     pub(super) fn check_foreign(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (env, now, rank) = (call.env, call.env.now, self.rank());
         if self.admission.merge.is_some() || self.peers.iter().any(|(_, peer)| peer.candidacy.is_polled(now)) {
@@ -291,7 +309,7 @@ impl Membership {
         if let Some(Merge { members, began, deadline, .. }) = &self.admission.merge {
             deadline.filter(|at| *at > now).inspect(|at| self.admission.timer.hasten(*at));
             let is_late =
-                self.state == State::Gather && now >= deadline.unwrap_or(*began + env.config.token + PATIENCE);
+                self.state == State::Gather && now >= deadline.unwrap_or(*began + env.config.token + OUTSIDE_TIMEOUT);
             let is_whole =
                 members.iter().all(|node| self.members.contains(node) || self.peers.is_in_contact(*node, now));
             return (is_late || !is_whole).then(|| {
@@ -304,7 +322,7 @@ impl Membership {
                 log(call.outputs, LogLevel::Warning, notices::unreachable(node));
             }
         }
-        // A member that a candidate cannot reach learns only from the others that it runs.
+        // If a candidate cannot reach some member, that member learns of the candidate only from this node's status.
         let candidates = self.peers.nodes(|_, it| it.contact(now) > Some(GAP) && it.rank(now) < Some(rank));
         for member in self.members.clone().into_iter().filter(|member| *member != env.me) {
             if candidates.iter().any(|node| !self.peers[*node].candidacy.hears_all(&[member], now)) {

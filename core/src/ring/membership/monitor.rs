@@ -1,4 +1,15 @@
-//! Watches the members of a leased ring, and decides which to give up.
+//! The failure detector of a leased ring: watches the members, and decides which of them to reject.
+//!
+//! While the token arrives on time, it renews all promises and nothing is done here. Once it is late or the ring has
+//! stalled, the members poll each other with status frames, and [`Monitor::check`] applies these rules:
+//!
+//! - If this node's own lease has expired, it steps down (`step_down`).
+//! - A member is rejected when this node's promise to it has expired (`reject_silent`).
+//! - If one member has rejected another, which is a *conflict*, one of the two is rejected (`resolve_conflicts`).
+//! - A member that stalls the ring too often or for too long is rejected (`limits`).
+//!
+//! A *long visit* is a token visit whose frames take so long to transmit that the token is late although no node has
+//! failed. The parent module defines the other terms, and `Terms` the tick and the margin.
 
 mod limits;
 
@@ -24,15 +35,16 @@ use crate::time::{Instant, Span};
 use crate::votes::QuorumRule;
 use crate::wire::status::flag;
 
-/// A member that has missed a request within this time still misses them.
+/// A member that has missed a status request within this time counts as still missing requests.
 const LATELY: Span = Span::from_millis(800);
-/// A fault that has shown within this time can be the reason for another member's verdict.
+/// If this node has seen a member miss a request within this time, that fault can explain why another member has
+/// rejected it.
 const RECENTLY: Span = Span::from_millis(2000);
-/// Nodes that start together join within this time.
+/// Members that joined within this time of each other count as equally old, as when they start together.
 const SAME_AGE: Span = Span::from_millis(3000);
 /// The rotations that a new ring needs until it is installed.
 const JOIN_ROTATIONS: u64 = 8;
-/// A busy host reads queued frames at least this much faster than they arrived.
+/// After a pause, a busy machine reads the queued frames at least this much faster than they arrived.
 const READING_SPEEDUP: u64 = 16;
 const READING_MAX: Span = Span::from_millis(1000);
 
@@ -53,7 +65,7 @@ pub struct SyncWait {
     pub missing: Vec<NodeId>,
 }
 
-/// The rest of the node during one call.
+/// The parts of the node that the monitor needs during one call.
 #[derive(Debug)]
 pub struct Scene<'a> {
     pub env: &'a Env,
@@ -63,7 +75,7 @@ pub struct Scene<'a> {
     pub state: &'a State,
     /// The highest sequence number of the ring, and its sender.
     pub high: (Seq, NodeId),
-    /// The members of the installed ring, unless they are the guests of a merge.
+    /// The members of the installed ring; `None` if this node is itself a guest in a merge.
     pub hosts: Option<&'a [NodeId]>,
 }
 
@@ -84,18 +96,18 @@ pub struct Monitor {
     pub sync: SyncWait,
     /// The ring's highest sequence number at the last check, and when it was seen to grow.
     high: (Seq, Instant),
-    /// When it was last seen to keep growing.
+    /// When the sequence number was last seen to grow in consecutive checks without a token visit in between.
     streamed: Instant,
     /// The last round of status requests.
     polled: Instant,
-    /// When a large visit last called for a round, and whether that is still to be sent.
+    /// When a large visit of this node last called for status requests to all members, and whether those are unsent.
     stamped: Instant,
     stamps_due: bool,
     /// Frames of a long visit are still arriving here.
     receiving: bool,
     /// How many members have kept this node waiting in this stall.
     suspects: usize,
-    /// Members were given up since [`Monitor::take_news`], and whether the others may not know why.
+    /// Set if members were rejected since [`Monitor::take_news`]; true if the other members may not know the reason.
     news: Option<bool>,
 }
 
@@ -104,7 +116,7 @@ impl Monitor {
         Monitor { pacer: Pacer::new(seed), ..Monitor::default() }
     }
 
-    /// A token visit that has `sent` frames. `progress`: the ring delivers.
+    /// Records a token visit in which this node has `sent` frames. `progress` is true if the ring is delivering.
     #[inline]
     pub fn on_visit(&mut self, terms: Terms, progress: bool, sent: u32, now: Instant) {
         if progress {
@@ -115,7 +127,8 @@ impl Monitor {
         if now < self.quiet_until(terms) {
             self.pacer.end_grace();
         }
-        // If this node's link slows down, the members can count their promises only from a stamp that has left before.
+        // If this node's link slows down, its statuses queue up behind its data. The members can then renew their
+        // promises only by echoing a timestamp that left earlier, so a heavy sender sends them one regularly.
         if sent > MAX_MESSAGES && terms.is_shortened() && now.since(self.stamped) > terms.stall_limit / 8 {
             (self.stamped, self.stamps_due) = (now, true);
             self.pacer.set_deadline(Some(now));
@@ -141,7 +154,7 @@ impl Monitor {
         flags.iter().filter(|(_, set)| *set).fold(0, |all, (flag, _)| all | flag)
     }
 
-    /// Gives a member up, and logs why.
+    /// Rejects a member, and logs why.
     pub fn reject(&mut self, node: NodeId, cause: Cause, now: Instant, outputs: &mut Outputs) {
         let is_first = !self.leases.has_rejected();
         if !self.leases.reject(node, cause) {
@@ -162,13 +175,13 @@ impl Monitor {
         }
     }
 
-    /// Whether members were given up since the last call; if so, whether the others must be told at once.
+    /// `Some` if members were rejected since the last call; it holds true if the other members must be told at once.
     pub fn take_news(&mut self) -> Option<bool> {
         self.news.take()
     }
 
-    /// Whether a node with this `round_trip` could keep its lease, and join within the stall limit. If a member is as far
-    /// away, the fault may be that one's.
+    /// Whether a node with this `round_trip` could keep its lease, and join within the stall limit. Any round trip is
+    /// tolerated if that of a member is over the limit too, because the delay may then not be the new node's fault.
     pub fn tolerates(&self, round_trip: Span, peers: &Peers) -> bool {
         let limit = self
             .leases
@@ -181,7 +194,8 @@ impl Monitor {
     pub fn notice_pause(&mut self, peers: &Peers, now: Instant) {
         let Some(terms) = self.leases.terms.filter(|terms| self.pacer.was_paused(terms.margin(), now)) else { return };
         let round_trip = self.leases.all().map(|(node, _)| peers[node].contact.round_trip).min().unwrap_or_default();
-        // Frames have queued up meanwhile. Only a lease that has ended anyway leaves time to read them.
+        // Frames have queued up during the pause. Extra time to read them is granted only if the lease has lapsed
+        // anyway.
         self.leases.update();
         let lapsed = self.leases.all().map(|(_, member)| now.since(Leases::lapses_at(member, terms))).min();
         let reading = (lapsed.unwrap_or_default() / READING_SPEEDUP).min(READING_MAX);
@@ -190,7 +204,7 @@ impl Monitor {
         self.stalls.observe(true, now);
     }
 
-    /// Applies the rules. Returns the status requests that are due, and what else must happen.
+    /// Applies the rules in the module description. Returns which members to poll, and any state change that is needed.
     pub fn check(&mut self, scene: &mut Scene<'_>) -> (Poll, Option<Demand>) {
         let now = scene.env.now;
         let Some(terms) = self.leases.terms else {
@@ -227,15 +241,16 @@ impl Monitor {
         (if poll == Poll::Due && self.needs_round(terms, scene) { Poll::All } else { poll }, demand)
     }
 
-    /// Whether a large ring must not pause between rounds, because this node's lease is about to expire.
+    /// Whether a large ring must poll all members without its usual pause, because this node's lease is about to
+    /// expire.
     fn needs_round(&self, terms: Terms, scene: &Scene<'_>) -> bool {
         let is_near = |expiry: Instant| scene.env.now < expiry && expiry <= scene.env.now.after(terms.late());
         self.leases.slack() > Span::ZERO && self.leases.expiry(scene.env.me, scene.rule).is_some_and(is_near)
     }
 
-    /// Whether this node, or a member that has answered lately, has a flag.
+    /// Whether this node, or a member that has answered recently, reports `flag`.
     fn anyone_says(&self, flag: u16, scene: &Scene<'_>) -> bool {
-        // On a slow link, a recent status echoes an old request.
+        // Go by the arrival time of the status: on a slow link, even a recent one echoes an old request.
         let limit = STALL + self.leases.slack();
         let is_recent = |node| scene.peers[node].contact.heard.is_some_and(|at| scene.env.now.since(at) <= limit);
         self.flags(scene.state, scene.env.now) & flag != 0
@@ -255,7 +270,8 @@ impl Monitor {
         }
         let (high, origin) = scene.high;
         if std::mem::replace(&mut self.high.0, high) != high {
-            // The frames of a short visit arrive together, however late its token was.
+            // Only growth in two consecutive checks indicates a long visit. The frames of a short visit arrive
+            // together, however late its token was.
             let grew = std::mem::replace(&mut self.high.1, now);
             if grew > self.leases.visit() && now.since(grew) <= STALL {
                 self.streamed = now;
@@ -277,10 +293,11 @@ impl Monitor {
         self.review_trust(scene.peers, now);
     }
 
+    /// Reassesses how likely each member is to be the cause of the stall.
     fn review_trust(&mut self, peers: &Peers, now: Instant) {
         let (worst, is_explained) = (self.leases.worst_wait(now), self.leases.has_rejected());
         self.suspects = self.leases.all().filter(|(_, it)| it.responses.waited(now) >= verdict::SUSPECT_AFTER).count();
-        // A member with several bad paths explains why their other ends wait.
+        // If a member waits for several others, suspect only that member: its bad paths explain why the others wait.
         let has_many = self.leases.active().any(|(_, member)| member.flags & flag::WAITING_FOR_MANY != 0);
         let waits = if has_many { flag::WAITING_FOR_MANY } else { flag::WAITING };
         for (node, member) in self.leases.all_mut() {
@@ -298,21 +315,24 @@ impl Monitor {
         self.leases.expiry(scene.env.me, scene.rule).is_none_or(|expiry| expiry > scene.env.now)
     }
 
-    /// When this node must have lost quorum, if it could be quorate now.
+    /// By when this node must have given up quorum after its lease expired at `expiry`; `None` if its ring could not be
+    /// quorate anyway.
     fn hard_deadline(&self, expiry: Instant, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
         let nodes = Vec::from_iter(self.leases.all().map(|(node, _)| node).chain([scene.env.me]));
         let time = if scene.env.rules.on(Mutation::MinorityRing) { terms.margin() / 2 } else { Span::ZERO };
         scene.rule.could_be_quorate(&nodes).then(|| expiry + time)
     }
 
-    /// With an expired lease, keeps only the members that it still hears. If their ring is late, quorum is suspended.
-    /// Without a quorum provider, only a ring of one can tell the clients.
+    /// If this node's lease has expired, rejects the members whose promises have lapsed, so that the others can form a
+    /// ring. If that ring is not ready by the hard deadline, quorum is suspended. Without a quorum provider, the node
+    /// forms a ring of one instead, because nothing else would tell its clients.
     fn step_down(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
         let (now, obeys) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
         let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
         let lapsing = |(_, member): &(NodeId, &Member)| {
             let has_missed = member.responses.has_missed_within(terms.late(), now);
-            // These two will promise again: one with the token of the new ring, the other when it resumes.
+            // Keep the members that will promise again: a reinstated one with the token of the new ring, and a hung one
+            // when it resumes.
             !member.reinstated
                 && !member.is_hung(terms, now)
                 && Leases::lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }
@@ -342,7 +362,7 @@ impl Monitor {
         silent.into_iter().for_each(|(node, cause)| self.reject(node, cause, now, scene.outputs));
     }
 
-    /// The active members that have given up others, each with one of those.
+    /// The open conflicts, as (active member, its record, an active member that it has rejected).
     fn reports(&self) -> impl Iterator<Item = (NodeId, &Member, NodeId)> {
         self.leases.active().flat_map(move |(node, member)| {
             let accused = member.rejects.iter().filter(|other| self.leases.is_active(**other));
@@ -350,7 +370,7 @@ impl Monitor {
         })
     }
 
-    /// Gives up one party of each report, when the other members' reports have had time to arrive.
+    /// Rejects one party of each conflict. Unless the loser is evident, it first waits for the other members' statuses.
     fn resolve_conflicts(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
         let Some(age) = self.reports().map(|(_, member, _)| now.since(member.rejects_since)).max() else { return };
@@ -361,7 +381,7 @@ impl Monitor {
         );
         let is_lowest = self.leases.active().all(|(node, _)| node > scene.env.me || records.contains_key(&node));
         let mut losers = verdict::evident_losers(&pairs, &records);
-        if losers.is_empty() && age >= terms.margin() * verdict::patience(&records, is_lowest) {
+        if losers.is_empty() && age >= terms.margin() * verdict::margins_to_wait(&records, is_lowest) {
             losers = verdict::losers(&pairs, &records);
         }
         for (node, with) in losers {
@@ -379,7 +399,7 @@ impl Monitor {
         let eldest = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);
         Record {
             is_guest: scene.is_guest(node),
-            // During short stalls, a large ring asks only the suspects.
+            // Silence needs a missed request, because during short stalls a large ring polls only the suspects.
             is_silent: member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now),
             is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
             is_spare: self.can_spare(&[node], scene),
@@ -391,7 +411,7 @@ impl Monitor {
         }
     }
 
-    /// Whether a member has removed nodes for their stalls, and this node has seen enough to agree about all of them.
+    /// Whether `accuser` has rejected nodes for their stalls, and this node's own evidence agrees for all of them.
     fn shares_verdict(&self, accuser: &Member, scene: &Scene<'_>) -> bool {
         let (now, half) = (scene.env.now, scene.env.stall_budget() / 2);
         let mut accused = self.leases.active().filter(|(node, _)| accuser.rejects.contains(node));
@@ -400,7 +420,7 @@ impl Monitor {
             && accused.all(|(node, it)| is_faulty(it, now) && scene.peers[node].budget.charges(now).1 >= half)
     }
 
-    /// The next instant at which time alone changes a verdict.
+    /// The next time at which a promise or this node's lease expires, so that the rules must be applied again.
     fn next_expiry(&self, terms: Terms, scene: &Scene<'_>) -> Option<Instant> {
         let expiry = self.leases.expiry(scene.env.me, scene.rule);
         let silent = self.leases.active().map(|(node, member)| self.leases.silent_at(node, member));

@@ -1,8 +1,8 @@
-//! The negotiation of a leased ring in the commit token.
+//! Negotiates, in the commit token, whether a new ring is *leased* (uses fast membership) and with which timeouts.
 //!
-//! The representative appends an offer to the commit token, and each member raises it to its own timeouts. A daemon
-//! without fast membership forwards the token without the offer, so the second rotation tells all whether the ring is
-//! leased.
+//! The representative appends a `LeaseOffer` to the commit token, and each member raises the timeouts in it to its own.
+//! A daemon without fast membership forwards the token without the offer, so the second rotation tells all members
+//! whether the ring is leased. The agreed timeouts are the ring's `Terms`.
 
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
@@ -14,10 +14,10 @@ use crate::time::{Instant, Span};
 use crate::wire::commit::{CommitToken, LeaseOffer};
 use crate::wire::status::{Body, Incarnation, StatusFrame};
 
-/// The other nodes get this long to reload a lower timeout too, so that one new ring applies it.
+/// The delay before a lowered timeout is applied. The other nodes can reload meanwhile, so one new ring suffices.
 const RELOAD_SPREAD: Span = Span::from_millis(2000);
 
-/// A leased ring in recovery.
+/// The result of the negotiation for a leased ring that is in recovery.
 #[derive(Debug)]
 pub struct Agreement {
     pub ring: RingId,
@@ -26,7 +26,7 @@ pub struct Agreement {
 }
 
 impl Agreement {
-    /// What the sentinel of this node is to send to the other members.
+    /// The frames that this node's sentinel process sends to the other members if the daemon exits or hangs.
     pub fn sentinel_orders(&self, from: NodeId, incarnation: Incarnation) -> SentinelOrders {
         let frame =
             |body| StatusFrame { from, to: NodeId(0), incarnation, ring: self.ring, body }.encode(Order::NATIVE).into();
@@ -35,26 +35,27 @@ impl Agreement {
     }
 }
 
-/// What this node has offered, and what came of it.
+/// The terms that this node has offered, and the outcome of the negotiation.
 #[derive(Debug, Default)]
 pub struct Negotiation {
     offered: Option<Terms>,
-    /// The settings of a reload since then.
+    /// The terms from a configuration reload since that offer.
     reloaded: Option<Terms>,
     /// The terms of the last ring that reached recovery.
     pub terms: Option<Terms>,
-    /// For how long that ring must do without quorum, because of the promises of its members.
+    /// How long that ring must withhold quorum, because its members have made promises to nodes outside it.
     pub owed: Span,
-    /// That ring, until its regular token arrives.
+    /// The agreement for that ring, kept until its first regular token arrives.
     pub agreement: Option<Agreement>,
-    /// Every node that may be quorate with this one obeys its lease, so leases may replace the classic timeouts.
+    /// Every node that may be quorate with this one obeys its lease, so leases may replace corosync's timeouts.
     pub is_leased: bool,
     /// When a new ring is to apply changed settings.
     pub renew: Timer,
 }
 
 impl Negotiation {
-    /// Adds this node, whose turn it is, to the offer of a commit token's first rotation.
+    /// During the commit token's first rotation, adds this node's timeouts and incarnation (`run`) to the offer. If the
+    /// node has no terms of its `own`, it removes the offer.
     pub fn sign(&mut self, token: &mut CommitToken, own: Option<Terms>, run: Incarnation, extends_quorum: bool) {
         (self.offered, self.reloaded, self.renew, self.agreement) = (own, None, Timer::default(), None);
         if token.memb_index == 0 {
@@ -72,7 +73,7 @@ impl Negotiation {
         });
     }
 
-    /// Takes the result from the second rotation.
+    /// Reads the result from the commit token's second rotation.
     pub fn conclude(&mut self, token: &CommitToken) {
         let ms = |ms: u32| Span::from_millis(ms.into());
         self.agreement = token.lease.as_ref().map(|offer| Agreement {
@@ -85,18 +86,18 @@ impl Negotiation {
         // A corrupt value must not suspend quorum for days.
         self.owed = owing.zip(self.terms).map_or(Span::ZERO, |(it, terms)| ms(it.owed_ms).min(terms.longest_promise()));
         self.is_leased &= self.terms.is_some();
-        // Another member has offered what this node loaded after it had signed.
+        // This node reloaded after it had made its offer, but another member has offered the new terms already.
         if self.reloaded.is_some() && self.terms == self.reloaded {
             self.renew.stop();
         }
     }
 
-    /// The negotiation of a node that is alone.
+    /// The state for a ring of one.
     pub fn alone(own: Option<Terms>) -> Negotiation {
         Negotiation { offered: own, is_leased: own.is_some(), ..Negotiation::default() }
     }
 
-    /// Plans a new ring if the settings would change its terms.
+    /// Schedules a new ring if the reloaded settings (`own`) would change the terms of the current one.
     pub fn reconfigure(&mut self, own: Option<Terms>, now: Instant) {
         let exceeds = |own: Terms, terms: Terms| own.timeout > terms.timeout || own.stall_limit > terms.stall_limit;
         self.reloaded = own;

@@ -1,7 +1,8 @@
-//! What a node contributes to a commit token, and what it takes from it.
+//! This node's entry in the commit token, which describes its old ring, and the entries that it reads for recovery.
 //!
-//! Recovery needs only the lowest aru of an old ring, its highest delivered frame, and whether a member lacks frames.
-//! So in a compact token all members of an old ring share one entry, and a node that comes alone has an empty one.
+//! For each old ring, recovery needs only the lowest aru, the highest delivered frame, and whether any member lacks
+//! frames. So in evensong's compact form of the token, all members of an old ring share one entry, and a node that is
+//! the only one from its old ring has an empty entry.
 
 use evensong_proto::ids::NodeId;
 
@@ -14,7 +15,7 @@ pub struct Origin<'a> {
     pub me: NodeId,
     /// Sorted.
     pub members: &'a [NodeId],
-    /// Its id, and this node's state on it.
+    /// That ring's id, and this node's state on it.
     pub entry: CommitEntry,
 }
 
@@ -23,7 +24,7 @@ impl Origin<'_> {
         token.compact && !self.members.iter().any(|node| *node != self.me && token.addrs.binary_search(node).is_ok())
     }
 
-    /// Fills in the next entry of a token in its first rotation, and makes it the successor's turn.
+    /// Fills in this node's entry during the token's first rotation, and advances the index to the successor.
     pub fn sign(&self, token: &mut CommitToken) {
         let at = token.memb_index as usize;
         token.memb_index += 1;
@@ -46,14 +47,14 @@ impl Origin<'_> {
         }
     }
 
-    /// Whether all entries are filled in, the one at index `at` by this run of the daemon.
+    /// Whether all entries are filled in, and the one at index `at` was written by this run of the daemon.
     pub fn is_complete(&self, token: &CommitToken, at: usize) -> bool {
         let ring = if self.needs_no_entry(token) { Default::default() } else { self.entry.ring };
         token.memb_index as usize == token.addrs.len() && token.entries[at].ring == ring
     }
 
-    /// The members that come from the same ring, and their entries. One that restarted, or was on another ring
-    /// meanwhile, reports another ring id.
+    /// The members that come from the same old ring as this node, and their entries. A member that has restarted, or
+    /// was on another ring meanwhile, reports a different ring id.
     pub fn transitional(&self, token: &CommitToken) -> (Vec<NodeId>, Vec<CommitEntry>) {
         let is_empty = self.needs_no_entry(token);
         let entries = token.addrs.iter().zip(&token.entries);

@@ -1,4 +1,7 @@
-//! When leases need attention, and whether this node has been paused.
+//! The timers of the failure detector (`monitor`): when to poll the members, and when a promise or lease expires.
+//!
+//! An overdue timer also reveals that this node has been paused, for example with its virtual machine. The other
+//! members are not to blame for that silence, so a *grace period* follows in which nothing expires.
 
 use crate::ring::timer::{Jitter, Timer};
 use crate::time::{Instant, Span};
@@ -26,7 +29,7 @@ impl Pacer {
         *self = Pacer { jitter: self.jitter, ..Pacer::default() };
     }
 
-    /// Plans a check, no earlier than the next round of status requests.
+    /// Schedules a check, no earlier than the next round of status requests.
     #[inline]
     pub fn check_at(&mut self, at: Instant) {
         self.check.set(at.max(self.next_poll));
@@ -39,8 +42,8 @@ impl Pacer {
         }
     }
 
-    /// Whether a round of status requests is due, which the next follows within `interval`. At fixed intervals, loss
-    /// of every other packet could hit each retransmission of the token and no status.
+    /// Whether a round of status requests is due. If so, schedules the next at a random time within `interval`. With
+    /// fixed intervals, the loss of every other packet could hit every retransmission of the token but no status.
     pub fn take_poll(&mut self, interval: Span, now: Instant) -> bool {
         let due = self.next_poll <= now;
         if due {
@@ -53,12 +56,13 @@ impl Pacer {
         self.next_poll = until;
     }
 
-    /// Whether a timer is overdue by more than `margin`, so that this node cannot have run.
+    /// Whether a timer is overdue by more than `margin`, which means that this node has been paused.
     pub fn was_paused(&self, margin: Span, now: Instant) -> bool {
         self.next_timer().deadline().is_some_and(|due| now.since(due) > margin)
     }
 
-    /// Starts a grace period, unless the pause has interrupted one: an overloaded node must still step down.
+    /// Starts a grace period after a pause. A pause that interrupted a grace period gets no new one, because an
+    /// overloaded node must still give up quorum when its lease expires.
     pub fn resume(&mut self, grace: Span, now: Instant) {
         let paused_by = self.next_timer().deadline().unwrap_or(now);
         self.grace = self.grace.filter(|until| *until >= paused_by).or(Some(now.after(grace)));
@@ -97,7 +101,7 @@ mod tests {
         let (mut pacer, grace) = (Pacer::default(), Span(100));
         pacer.check_at(Instant(0));
         pacer.resume(grace, Instant(300));
-        // The token returned at once, so the grace period was never seen to end.
+        // The token returned at once, so no check ran that would have cleared the grace period.
         pacer.check_at(Instant(900));
         pacer.resume(grace, Instant(7000));
         assert_eq!(pacer.grace(Instant(7000)), Some(Instant(7100)));

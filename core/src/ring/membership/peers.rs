@@ -1,4 +1,5 @@
-//! One record for each other node, which outlasts the rings.
+//! One record for each other node, kept across membership changes: the exchange of status frames with it, its progress
+//! towards admission, and the stalls charged to it.
 
 use std::collections::BTreeMap;
 use std::ops::Index;
@@ -16,10 +17,10 @@ use crate::wire::status::{Incarnation, Mark};
 pub struct Peer {
     pub contact: Contact,
     pub candidacy: Candidacy,
-    /// The run of its daemon that the next two fields describe.
+    /// The incarnation (run of the node's daemon) that the next two fields describe.
     run: Option<Incarnation>,
     pub budget: Budget,
-    /// Its path has dropped large frames, so only statuses of full size prove contact.
+    /// The path to the node may drop large frames, so only statuses padded to full size prove contact.
     pub needs_full_size: bool,
 }
 
@@ -28,7 +29,8 @@ pub struct Peer {
 pub struct Peers {
     known: BTreeMap<NodeId, Peer>,
     unknown: Peer,
-    /// This node's ring is a majority with quorum to defend, so that a node which has used up its budget must wait long.
+    /// This node's ring is a majority with quorum. Only such a ring imposes the long probation on a node that has used
+    /// up its stall budget.
     pub is_strict: bool,
 }
 
@@ -41,7 +43,7 @@ impl Index<NodeId> for Peers {
 }
 
 impl Peers {
-    /// Makes room by dropping the node that has been silent longest.
+    /// The record of a node, created if needed. A full table first drops the node that has been silent longest.
     pub fn entry(&mut self, node: NodeId) -> &mut Peer {
         if self.known.len() >= 2 * NODES_MAX && !self.known.contains_key(&node) {
             let oldest = self.iter().min_by_key(|(_, peer)| peer.contact.heard).map(|(node, _)| node);
@@ -50,7 +52,8 @@ impl Peers {
         self.known.entry(node).or_default()
     }
 
-    /// The record of this `run`. A new daemon starts afresh; it may also have a lower `netmtu`.
+    /// The record of a node whose daemon has the incarnation `run`. A restarted daemon gets an empty stall budget and
+    /// needs no padded statuses, since it may have a lower `netmtu`.
     pub fn meet(&mut self, node: NodeId, run: Incarnation) -> &mut Peer {
         let peer = self.entry(node);
         if peer.run.replace(run).is_some_and(|before| before != run) {
@@ -72,7 +75,8 @@ impl Peers {
         self.iter().filter(|(node, peer)| selected(*node, &peer.candidacy)).map(|(node, _)| node).collect()
     }
 
-    /// Takes the mark of a join or merge-detect. A classic daemon has none, and is no candidate.
+    /// Records the `mark` of a join or merge-detect, which is the trailer that nodes with fast membership append. A
+    /// daemon that sends none, such as corosync, takes no part in admission.
     pub fn on_mark(&mut self, node: NodeId, mark: Option<Mark>, now: Instant) {
         match mark {
             Some(mark) => self.meet(node, mark.incarnation).candidacy.on_sign(now),
@@ -80,12 +84,12 @@ impl Peers {
         }
     }
 
-    /// Large frames may not pass between this node and these.
+    /// Records that the paths to these nodes may drop large frames.
     pub fn suspect_paths(&mut self, nodes: &[NodeId]) {
         nodes.iter().for_each(|node| self.entry(*node).needs_full_size = true);
     }
 
-    /// A ring of these members is installed.
+    /// A ring of these members was installed: resets their records, and makes all other nodes pass admission again.
     pub fn on_install(&mut self, members: &[NodeId]) {
         self.known.values_mut().for_each(|peer| peer.candidacy.start_over(false));
         for node in members {

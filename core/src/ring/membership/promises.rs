@@ -1,13 +1,16 @@
-//! The safety rule: no two sides of a split are quorate at once.
+//! The safety rule of fast membership: the two sides of a split are never quorate at the same time.
 //!
-//! A promise says: "until this time, I am quorate in no ring without you". A node steps down before the promises that it
-//! holds have run out, so it is enough that every node keeps the promises that it has made. [`Promises`] records them,
-//! and issues the [`Permit`] without which no ring is adopted. A wrong decision elsewhere costs only availability.
+//! A *promise* from its maker to its holder says: "until this time, I will not be quorate in a ring without you". A
+//! holder gives up quorum before the promises that it holds expire, so safety only requires that every node keeps the
+//! promises that it has made. [`Promises`] records those, and issues the [`Permit`] without which no ring is adopted. A
+//! wrong decision elsewhere in the membership code costs only availability.
 //!
-//! A promise ends early only if its holder is known not to rely on it: its daemon has ended, it has confirmed a later
-//! ring, or a quorate ring has formed without it. A ring waits for the promises of its members, unless it has no quorum
-//! to keep: a merge of a node without quorum, and the rings of a restarted daemon. Those form at once, and
-//! [owe](Permit::owed) the rest of the time.
+//! A promise ends early only if its holder is known not to rely on it: the holder's daemon has exited, the holder has
+//! confirmed a later ring, or a quorate ring has formed without it.
+//!
+//! Normally a ring is not formed until its members' promises to outside nodes have expired. A node with no quorum to
+//! lose does not wait, namely when it merges while it lacks quorum and when its daemon has restarted. Its ring forms at
+//! once but withholds quorum until the promises expire. The ring is said to [owe](Permit::owed) that time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +41,7 @@ impl Permit {
     }
 }
 
-/// The latest promise to a node. It outlives the ring.
+/// The latest promise to one node. It stays in force after its ring has ended.
 #[derive(Clone, Copy, Debug)]
 struct Promise {
     until: Instant,
@@ -49,17 +52,19 @@ struct Promise {
     follows_token: bool,
 }
 
-/// The promises of one node.
+/// The promises that this node has made.
 #[derive(Debug, Default)]
 pub struct Promises {
     made: BTreeMap<NodeId, Promise>,
-    /// The end of the promise that the last token visit made. It is kept once, so that a visit takes constant time.
+    /// The expiry of the promise that the last token visit made to all members. It is stored here and not per member,
+    /// so that a visit takes constant time.
     by_token: Instant,
-    /// The promises that this node has made as a candidate of another ring. They end early only on a common ring.
-    lent: BTreeMap<NodeId, Instant>,
-    /// The end of the predecessor's promises, and their holders if those are known.
+    /// The promises that this node has made, as a candidate, to members of rings that it may join. They are not
+    /// released early; once both nodes are on one ring, they become ordinary promises.
+    as_candidate: BTreeMap<NodeId, Instant>,
+    /// The expiry of the promises of the previous daemon on this machine, and their holders if those are known.
     inherited: (Instant, Option<Vec<NodeId>>),
-    /// The ring that was adopted last, if it could be quorate. A promise to any other node would be false.
+    /// The members of the last adopted ring, if it could be quorate. That ring would break a promise to any other node.
     adopted: Option<Vec<NodeId>>,
 }
 
@@ -69,8 +74,8 @@ impl Promises {
         self.inherited = (now + inherited.left, inherited.holders);
     }
 
-    /// This node is in a ring that owes nothing, which includes any classic one. If that could be quorate, no node
-    /// outside it is, and a later ring would protect nobody by waiting or by withholding quorum.
+    /// This node has installed a ring that need not withhold quorum, which includes any ring with corosync. If the ring
+    /// could be quorate, no node outside it is. The promises to such nodes then protect nothing, and are dropped.
     pub fn settle(&mut self) {
         if let Some(members) = &self.adopted {
             self.inherited = Default::default();
@@ -78,8 +83,8 @@ impl Promises {
         }
     }
 
-    /// What a daemon inherits that replaces this one at `now`.
-    pub fn bequest(&self, now: Instant) -> Inherited {
+    /// The promises that the next daemon inherits if this one stops at `now`.
+    pub fn to_inherit(&self, now: Instant) -> Inherited {
         let valid = || self.ends().filter(|(_, end)| *end > now);
         let (inherited_until, inherited_holders) = self.inherited.clone();
         let earlier = if inherited_until > now { inherited_holders } else { Some(Vec::new()) };
@@ -90,7 +95,7 @@ impl Promises {
         }
     }
 
-    /// From now on, the token renews the promises to these `peers` and to no others.
+    /// Makes token visits renew the promises to these `peers`, and to no other nodes.
     pub fn follow_token(
         &mut self,
         peers: impl IntoIterator<Item = (NodeId, Incarnation)>,
@@ -103,7 +108,7 @@ impl Promises {
         for (node, incarnation) in peers {
             assert!(self.may_promise(node), "the token of a ring that was not adopted");
             let until = self.made.get(&node).map_or(now, |promise| promise.until);
-            let until = self.lent.remove(&node).map_or(until, |lent| lent.max(until));
+            let until = self.as_candidate.remove(&node).map_or(until, |candidate| candidate.max(until));
             self.made.insert(node, Promise { until, incarnation, ring_seq, follows_token: true });
         }
     }
@@ -114,7 +119,7 @@ impl Promises {
         self.by_token = self.by_token.max(until);
     }
 
-    /// Makes a promise to one node. No promise is ever shortened, and none is made that the adopted ring breaks.
+    /// Makes a promise to one node. A promise is never shortened, and none is made that the adopted ring would break.
     pub fn make(&mut self, node: NodeId, incarnation: Incarnation, ring_seq: u64, until: Instant) {
         if !self.may_promise(node) {
             return;
@@ -123,22 +128,22 @@ impl Promises {
         *promise = Promise { until: promise.until.max(until), incarnation, ring_seq, ..*promise };
     }
 
-    /// Makes a promise to a member of the ring that this node wants to join.
-    pub fn lend(&mut self, host: NodeId, until: Instant, now: Instant) {
+    /// Makes a promise to `host`, a member of a ring that this node wants to join.
+    pub fn promise_as_candidate(&mut self, host: NodeId, until: Instant, now: Instant) {
         if self.may_promise(host) {
-            self.lent.retain(|_, until| *until > now);
-            self.lent.entry(host).and_modify(|end| *end = until.max(*end)).or_insert(until);
+            self.as_candidate.retain(|_, until| *until > now);
+            self.as_candidate.entry(host).and_modify(|end| *end = until.max(*end)).or_insert(until);
         }
     }
 
-    /// The end of that promise.
-    pub fn lent_until(&self, host: NodeId) -> Option<Instant> {
-        self.lent.get(&host).copied()
+    /// The expiry of this node's promise, as a candidate, to `host`.
+    pub fn candidate_promise_until(&self, host: NodeId) -> Option<Instant> {
+        self.as_candidate.get(&host).copied()
     }
 
     fn ends(&self) -> impl Iterator<Item = (NodeId, Instant)> + '_ {
         let made = self.made.iter().map(|(node, promise)| (*node, self.end_of(promise)));
-        made.chain(self.lent.iter().map(|(node, until)| (*node, *until)))
+        made.chain(self.as_candidate.iter().map(|(node, until)| (*node, *until)))
     }
 
     fn may_promise(&self, node: NodeId) -> bool {
@@ -152,18 +157,20 @@ impl Promises {
         }
     }
 
-    /// This incarnation has ended, or has left the rings before `ring_seq`. Returns whether that ends a promise.
+    /// Drops the promise to a daemon `incarnation` that has exited, or has left all rings before `ring_seq`. Returns
+    /// whether there was such a promise.
     pub fn release(&mut self, node: NodeId, incarnation: Incarnation, ring_seq: u64) -> bool {
         let fits = |promise: &Promise| promise.incarnation == incarnation && promise.ring_seq < ring_seq;
         self.made.get(&node).is_some_and(fits) && self.made.remove(&node).is_some()
     }
 
-    /// A node has left from the ring `ring_seq`, which need not be leased. The leave of an earlier run has a lower number.
+    /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`, which need not be leased. A
+    /// delayed leave message of an earlier daemon has a lower sequence number, and drops nothing.
     pub fn on_leave(&mut self, node: NodeId, ring_seq: u64) {
         self.made.retain(|holder, promise| *holder != node || promise.ring_seq > ring_seq);
     }
 
-    /// The end of the promise to this incarnation.
+    /// The expiry of the promise to this incarnation of a node.
     pub fn until(&self, node: NodeId, incarnation: Incarnation) -> Option<Instant> {
         self.made.get(&node).filter(|promise| promise.incarnation == incarnation).map(|promise| self.end_of(promise))
     }
@@ -176,23 +183,25 @@ impl Promises {
         }
     }
 
-    /// Until when the promises to former members forbid a ring of these `members`. The `rivals` have given this node up.
+    /// Until when the promises to former members forbid a ring of these `members`. `rivals` are the former members that
+    /// have rejected this node.
     fn made_until(&self, members: &[NodeId], rivals: &[NodeId], rule: &QuorumRule) -> Instant {
-        // If the rivals could be quorate too, neither side steps down, and each would wait for the other's
-        // confirmation. A majority always waits.
+        // If the rivals could be quorate too (`two_node`, a quorum device), neither side gives up quorum, and each
+        // would wait for the other to confirm a new ring. So promises to the rivals then bind only a majority.
         let is_rivalry = rule.could_be_quorate(rivals) && !rule.is_majority(members.iter().copied());
         let binds = |node: &NodeId| members.binary_search(node).is_err() && !(is_rivalry && rivals.contains(node));
         let last = self.made.iter().filter(|(node, _)| binds(node)).map(|(_, promise)| self.end_of(promise)).max();
         last.filter(|_| rule.could_be_quorate(members)).unwrap_or_default()
     }
 
-    /// The same for the promises of a candidate. It has missed the rings of its hosts, which may have moved the tie-breaker.
-    fn lent_to_others_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
-        let lent = self.lent.iter().filter(|(node, _)| members.binary_search(node).is_err()).map(|(_, until)| *until);
-        lent.max().filter(|_| rule.with_any_tie_holder().could_be_quorate(members)).unwrap_or_default()
+    /// Until when this node's promises as a candidate forbid a ring of these `members`. A candidate has missed the
+    /// other nodes' rings, which may have moved the tie-breaker, so it assumes that any node could hold that.
+    fn as_candidate_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
+        let candidate = self.as_candidate.iter().filter(|(node, _)| members.binary_search(node).is_err()).map(|(_, until)| *until);
+        candidate.max().filter(|_| rule.with_any_tie_holder().could_be_quorate(members)).unwrap_or_default()
     }
 
-    /// The same for the promises of the predecessor.
+    /// Until when the previous daemon's promises keep a ring of these `members` from being quorate.
     fn inherited_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
         let (until, holders) = &self.inherited;
         let lacks_holder = |holders: &Vec<NodeId>| holders.iter().any(|node| members.binary_search(node).is_err());
@@ -201,7 +210,7 @@ impl Promises {
             .unwrap_or_default()
     }
 
-    /// Permits a ring of these sorted `members`, or says from when it will.
+    /// Permits a ring of these sorted `members`, or returns the time from which it will be permitted.
     pub fn permit(
         &self,
         members: &[NodeId],
@@ -211,21 +220,22 @@ impl Promises {
         now: Instant,
     ) -> Result<Permit, Instant> {
         assert!(members.is_sorted(), "the members of a ring are sorted");
-        let (made, lent) = (self.made_until(members, rivals, rule), self.lent_to_others_until(members, rule));
+        let (made, candidate) = (self.made_until(members, rivals, rule), self.as_candidate_until(members, rule));
         let could_be_quorate = rule.could_be_quorate(members);
-        // The hosts of a candidate may still have quorum, which they would lose if the ring owed its short promises.
+        // A merging node without quorum waits only for the short promises that it made as a candidate. The ring that it
+        // joins may still have quorum, and would lose it if the merged ring had to withhold quorum for them.
         let from = match is_merge && rule.lacks_quorum() {
-            true => Some(lent).filter(|_| could_be_quorate).unwrap_or_default(),
-            false => lent.max(made),
+            true => Some(candidate).filter(|_| could_be_quorate).unwrap_or_default(),
+            false => candidate.max(made),
         };
         if from > now {
             return Err(from);
         }
-        let owed = made.max(lent).max(self.inherited_until(members, rule)).since(now);
+        let owed = made.max(candidate).max(self.inherited_until(members, rule)).since(now);
         Ok(Permit { members: members.to_vec(), could_be_quorate, owed })
     }
 
-    /// This node adopts a ring.
+    /// Records the ring that this node adopts. If it could be quorate, promises to nodes outside it are not renewed.
     pub fn adopt(&mut self, permit: &Permit) {
         self.adopted = permit.could_be_quorate.then(|| permit.members.clone());
         let outside = Vec::from_iter(self.made.keys().copied().filter(|node| !self.may_promise(*node)));
@@ -264,7 +274,7 @@ mod tests {
         promises
     }
 
-    /// The time that the ring would owe, or from when it is permitted.
+    /// Requests a permit. Returns how long the ring would withhold quorum, or as the error when it will be permitted.
     fn ask(promises: &Promises, members: &[u32], seconds: u64) -> Result<Instant, Instant> {
         promises.permit(&ids(members), &[], false, &three(), at(seconds)).map(|permit| at(0) + permit.owed())
     }
@@ -302,15 +312,15 @@ mod tests {
         let permit = promises.permit(&ids(&[1, 2]), &[], false, &three(), at(9)).expect("the promise has expired");
         promises.adopt(&permit);
         promises.make(NodeId(3), RUN, 8, at(20));
-        promises.lend(NodeId(3), at(20), at(9));
+        promises.promise_as_candidate(NodeId(3), at(20), at(9));
         promises.on_token(at(20));
-        assert_eq!((promises.until(NodeId(3), RUN), promises.lent_until(NodeId(3))), (Some(at(8)), None));
+        assert_eq!((promises.until(NodeId(3), RUN), promises.candidate_promise_until(NodeId(3))), (Some(at(8)), None));
     }
 
     #[test]
     fn a_candidate_keeps_its_promise_to_a_host_that_has_moved_on() {
         let mut promises = Promises::default();
-        promises.lend(NodeId(3), at(2), at(1));
+        promises.promise_as_candidate(NodeId(3), at(2), at(1));
         promises.release(NodeId(3), RUN, 12);
         assert_eq!([[1, 2], [1, 3]].map(|ring| ask(&promises, &ring, 1)), [Err(at(2)), Ok(at(0))]);
     }
@@ -327,9 +337,9 @@ mod tests {
         let mut promises = Promises::default();
         let mut predecessor = after_visit();
         predecessor.release(NodeId(2), RUN, u64::MAX);
-        promises.inherit(predecessor.bequest(at(2)), at(100));
+        promises.inherit(predecessor.to_inherit(at(2)), at(100));
         assert_eq!([[1, 2], [1, 3]].map(|ring| ask(&promises, &ring, 101)), [Ok(at(5)), Ok(at(0))]);
-        assert_eq!(promises.bequest(at(101)), Inherited { left: Span::from_millis(5000), holders: Some(ids(&[3])) });
+        assert_eq!(promises.to_inherit(at(101)), Inherited { left: Span::from_millis(5000), holders: Some(ids(&[3])) });
         promises.inherit(Inherited { left: Span::from_millis(8000), holders: None }, at(100));
         assert_eq!([&[1, 3][..], &[1, 2, 3]].map(|ring| ask(&promises, ring, 101)), [Ok(at(7)), Ok(at(0))]);
     }

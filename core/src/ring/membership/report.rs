@@ -1,4 +1,6 @@
-//! What the membership protocol tells the rest of the node and its operator.
+//! Queries of the membership state, for the rest of the node and for status and health reports.
+//!
+//! The parent module defines the terms lease, promise and stall, and `admission` explains probation.
 
 use evensong_proto::ids::NodeId;
 
@@ -11,7 +13,7 @@ use crate::stats::RingCounters;
 use crate::time::{Instant, Span};
 
 impl Membership {
-    /// The terms of the ring in recovery or operation, if it is leased.
+    /// The agreed timeouts of the ring in recovery or operation, if it is leased.
     pub fn terms(&self) -> Option<Terms> {
         self.negotiation.terms
     }
@@ -22,18 +24,18 @@ impl Membership {
         self.monitor.suspension.is_active()
     }
 
-    /// What a daemon inherits that replaces this one at `now`.
-    pub fn bequest(&self, now: Instant) -> Inherited {
-        self.monitor.leases.promises.bequest(now)
+    /// The promises that the next daemon inherits if this one stops at `now`.
+    pub fn to_inherit(&self, now: Instant) -> Inherited {
+        self.monitor.leases.promises.to_inherit(now)
     }
 
-    /// Whether at least two other members of a leased ring have a majority without this node.
+    /// Whether the ring is leased and has at least two other members, which are a majority without this node.
     pub fn is_spare(&self, me: NodeId) -> bool {
         let others = self.members.iter().copied().filter(|node| *node != me);
         self.is_closed() && self.members.len() > 2 && self.rule.is_majority(others)
     }
 
-    /// The higher `config_version` of the first ring that this node has tried to join.
+    /// The `config_version` of the first ring that this node has tried to join, if it is higher than this node's.
     #[inline]
     pub fn newer_config(&self) -> Option<u64> {
         self.admission.newer_config
@@ -50,7 +52,8 @@ impl Membership {
         }
     }
 
-    /// Why running nodes are not admitted. The short probation of a ring without a majority is no fault.
+    /// Why running nodes are not admitted. Probation counts as a fault only on a ring with a majority; on others it is
+    /// short.
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
         let (nodes, times): (Vec<NodeId>, Vec<Span>) = self.peers.on_probation(now).into_iter().unzip();
         let remaining = times.into_iter().max().filter(|_| self.admission.is_protected);

@@ -1,25 +1,29 @@
-//! How one member answers status requests. This is the only measure of its silence and of its packet loss.
+//! Tracks how one member answers this node's status requests. The failure detector has no other measure of a member's
+//! silence or packet loss.
+//!
+//! A request that gets no reply in time is a *miss*. The time spent waiting on missed requests shows which member
+//! causes a stall, and a decaying count of misses estimates its packet loss.
 
 use crate::time::{Instant, Span};
 
-/// The unit of [`Responses::loss`].
+/// The amount that one miss adds to [`Responses::loss`], which is a fixed-point number.
 const ONE_MISS: u32 = 1 << 16;
-/// So many recent misses are no accident: a fault of the member itself would have shown at every other member too.
+/// This much recent loss is not accidental. If the fault is the member's own, all other members have seen it too.
 const EVIDENT: u32 = 5 * ONE_MISS;
 
-/// The requests to a member, and what became of them.
+/// The status requests to one member, and their outcome.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Responses {
-    /// It has received something that this node sent at this time.
+    /// When this node sent the latest frame that the member is known to have received.
     answered: Instant,
-    /// The last request, the first since the last answer, and the oldest that is not judged yet.
+    /// The times of the last request, of the first since the last answer, and of the oldest whose outcome is open.
     asked: Instant,
     first_asked: Instant,
     awaited: Option<Instant>,
     /// When the last miss was noticed.
     missed_at: Instant,
     loss: u32,
-    /// The time that went into missed requests of this stall, up to the last miss or answer.
+    /// The time spent waiting on missed requests in the current stall, up to the last miss or answer.
     waited: Span,
 }
 
@@ -35,7 +39,7 @@ impl Responses {
         }
     }
 
-    /// The member has received what this node `sent`.
+    /// Records that the member has received the frame that this node sent at the time `sent`.
     pub fn on_answer(&mut self, sent: Instant) {
         if self.is_missing() && sent >= self.first_asked {
             self.waited = self.waited(sent);
@@ -43,8 +47,8 @@ impl Responses {
         self.answered = self.answered.max(sent);
     }
 
-    /// Judges the oldest request, unless its reply is still within the `allowance`. The member has `replied` to a request
-    /// of that time.
+    /// Counts the oldest open request as answered or missed, unless its reply may still arrive within the `allowance`.
+    /// `replied` is the time of the latest request to which the member has replied.
     pub fn judge(&mut self, replied: Instant, allowance: Span, now: Instant) {
         let Some(asked) = self.awaited.take_if(|asked| replied >= *asked || now.since(*asked) > allowance) else {
             return;
@@ -56,7 +60,7 @@ impl Responses {
         }
     }
 
-    /// Forgets the time that this node has waited. The reason is not the member's, or the stall is over.
+    /// Resets the waiting time, because the delay was not the member's fault or the stall is over.
     pub fn excuse(&mut self, now: Instant) {
         (self.waited, self.awaited) = (Span::ZERO, None);
         if self.is_missing() {
@@ -77,7 +81,7 @@ impl Responses {
         self.waited + if self.is_missing() { now.since(self.missed_at) } else { Span::ZERO }
     }
 
-    /// Whether it has missed a request and not answered that or a later one.
+    /// Whether the member has missed a request, and has answered neither that nor a later one.
     pub fn is_missing(&self) -> bool {
         self.answered < self.first_asked && self.first_asked < self.missed_at
     }
@@ -86,7 +90,7 @@ impl Responses {
         self.is_missing() || now.since(self.missed_at) < time
     }
 
-    /// Its recent misses. Each judged request takes 1/32 off.
+    /// A decaying count of recent misses, in units of `ONE_MISS`. Each request, answered or missed, reduces it by 1/32.
     pub fn loss(&self) -> u32 {
         self.loss
     }
@@ -106,7 +110,7 @@ mod tests {
         Instant(0) + Span::from_millis(ms)
     }
 
-    /// Asks every 200 ms from second 1 on, and gets the answers that `pattern` marks with an x.
+    /// Sends a request every 200 ms from second 1 on. Those that `pattern` marks with an x are answered.
     fn after(pattern: &str) -> (Responses, Instant) {
         let (mut responses, mut now, mut replied) = (Responses::default(), at(1000), at(0));
         for answer in pattern.chars() {

@@ -1,7 +1,8 @@
 //! One gather: the exchange of join messages until all proposed members agree.
 //!
-//! In a closed gather, leases and admission decide the proposal, and joins only confirm it. A node sends its closed join
-//! when the safety rule permits that ring. The classic gather finds the members from the joins, as corosync does.
+//! A *classic* gather finds the members from the joins, as corosync does. Nodes with fast membership use a *closed*
+//! gather: failure detection and admission have already decided the proposal, and joins only confirm it. A node sends
+//! its closed join only once its promises to other nodes permit that ring (see `promises`).
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ use crate::time::{Instant, Span};
 
 /// The time to send one copy of a join.
 const JOIN_COST: Span = Span(50_000);
-/// A join is repeated after one configured interval for each this many nodes, which keeps each node's packet rate constant.
+/// The join interval is `totem.join` for every this many nodes, which keeps each node's packet rate constant.
 const NODES_PER_INTERVAL: u64 = 8;
 /// Fewest joins per consensus timeout.
 const JOINS_MIN: u64 = 4;
@@ -22,7 +23,7 @@ const JOINS_MIN: u64 = 4;
 /// The gather that is running, or that would follow the installed ring.
 #[derive(Debug, Default)]
 pub struct Round {
-    /// The lists of a classic gather outlast a failed attempt to form their ring.
+    /// Whether the gather is classic. It stays so, and keeps its lists, after a failed attempt to form the ring.
     is_classic: bool,
     own: Lists,
     /// A closed join may be sent.
@@ -48,12 +49,12 @@ impl Round {
         !self.is_classic
     }
 
-    /// A ring is installed. The next gather is closed, unless it is opened.
+    /// Resets the state after a ring was installed. The next gather is closed, unless `open` is called.
     pub fn finish(&mut self) {
         *self = Round { jitter: self.jitter, ..Round::default() };
     }
 
-    /// Uses the classic gather from now on. Returns its lists, which begin with the `members` and this node.
+    /// Switches to the classic gather. Returns its lists, which start out with the `members` and this node.
     pub fn open(&mut self, members: &[NodeId], me: NodeId) -> &mut Lists {
         if !std::mem::replace(&mut self.is_classic, true) {
             self.own = Lists::new(&[&[me], members].concat(), &[]);
@@ -61,7 +62,7 @@ impl Round {
         &mut self.own
     }
 
-    /// Starts the gather, or starts it again. All must agree anew.
+    /// Starts or restarts the gather. Earlier joins of other nodes no longer count as agreement.
     pub fn begin(&mut self, env: &Env) {
         (self.began, self.awaits_commit, self.is_permitted) = (env.now, false, false);
         self.others.clear();
@@ -80,7 +81,7 @@ impl Round {
 
     /// Whether a join goes to all nodes, because the gather is classic or late.
     pub fn is_public(&self, env: &Env) -> bool {
-        self.is_classic || env.now.since(self.began) >= env.gather_patience()
+        self.is_classic || env.now.since(self.began) >= env.gather_timeout()
     }
 
     /// Sets the proposal of a closed gather. Returns whether that still needs a permit.
@@ -91,7 +92,7 @@ impl Round {
         !self.is_classic && !self.is_permitted
     }
 
-    /// The safety rule permits that proposal.
+    /// Records that this node's promises permit the proposal.
     pub fn on_permit(&mut self) {
         self.is_permitted = true;
     }
@@ -113,8 +114,8 @@ impl Round {
         self.own.proposed().filter(move |node| *node != me && self.others.get(node) != Some(&self.own))
     }
 
-    /// The time between repetitions of a join, and the least time between two different ones. Without the second, each
-    /// peer's first join would trigger one to all, and a large ring would not form.
+    /// The time between repetitions of a join, and the minimum time between two different joins. Without that minimum,
+    /// each peer's first join would trigger a broadcast, and a large ring would not form.
     fn intervals(&self, env: &Env) -> (Span, Span) {
         let (nodes, config) = (self.own.proposed().count() as u64, &env.config);
         let all_to_all = if self.is_closed() { Span::ZERO } else { env.join_round() };
@@ -123,8 +124,9 @@ impl Round {
         (repeat, (JOIN_COST * nodes * (nodes / 2).max(1)).max(all_to_all).min(repeat / 4))
     }
 
-    /// This node's join has changed. Returns whether to send it now; otherwise the join timer will expire. A ring of one
-    /// forms at once, and its last join tells the others to stop waiting for this node.
+    /// This node's join has changed. Returns whether to send it at once; otherwise the join timer sends it later. A
+    /// proposal of this node alone is always sent at once: that ring forms immediately, and its last join tells the
+    /// other nodes to stop waiting for this one.
     pub fn is_change_due(&mut self, env: &Env) -> bool {
         let earliest = self.sent.map_or(env.now, |sent| sent + self.intervals(env).1);
         let due = earliest.max(env.now + self.jitter.below(env.config.send_join));
@@ -132,7 +134,7 @@ impl Round {
         due <= env.now || self.proposed() == [env.me]
     }
 
-    /// Plans the next repetition, and returns the lists to send now, if there are any.
+    /// Schedules the next repetition. Returns the lists to send, unless the proposal still lacks its permit.
     pub fn take_join(&mut self, env: &Env) -> Option<Lists> {
         self.join.set(env.now + self.intervals(env).0);
         (self.is_classic || self.is_permitted).then(|| {

@@ -1,7 +1,9 @@
-//! Joins, merge-detects and the multicasts of other rings: which gather they belong to, if any.
+//! Handles joins, merge-detects and the multicasts of other rings, and decides which kind of gather they start.
 //!
-//! Only a classic daemon, or a member that has met one, opens the classic gather on a leased ring. The frames of any other
-//! foreign node just start the exchange of statuses that leads to its admission.
+//! Nodes with fast membership append a `Mark` to their joins and merge-detects, and form rings in a *closed* gather
+//! whose members are decided beforehand. They fall back to corosync's *classic* gather only when they meet a daemon
+//! without fast membership, or a member that has met one. The frames of any other foreign node merely start the
+//! exchange of status frames that leads to its admission. The parent module defines the other terms.
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
@@ -19,29 +21,29 @@ use crate::wire::frame;
 use crate::wire::join::Join;
 use crate::wire::status::{flag, Mark};
 
-/// What the sender of a join is to this node.
+/// The relation of a join's sender to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Sender {
-    /// A member, whose join was sent on the watched ring or later.
+    /// A member, whose join was sent on the last ring known to have formed, or on a later one.
     Member,
-    /// A member that is rejected, or whose join is older.
+    /// A member that this node has rejected, or whose join is from an older ring.
     Outdated,
     /// Part of the merged ring that is being formed.
     Guest,
-    /// It has a member's id, but has restarted or moved on. Status frames will prove that.
+    /// A node with a member's id that has restarted or moved to a later ring. Its status frames will confirm that.
     Former,
     Foreign,
 }
 
 impl Membership {
-    /// The end of this node's joins and merge-detects.
+    /// The trailer of this node's joins and merge-detects; `None` unless its ring is leased.
     pub(super) fn mark(&self) -> Option<Mark> {
         let flags = if self.is_closed() && self.state == State::Gather { flag::CLOSED } else { 0 };
         let mark = Mark { flags, incarnation: self.exchange.incarnation, ring_seq: self.confirmed().seq };
         self.negotiation.is_leased.then_some(mark)
     }
 
-    /// Takes a join or leave message.
+    /// Handles a join or leave message.
     pub fn on_join(&mut self, frame: &[u8], order: Order, call: &mut Call<'_>) -> Option<Transition> {
         let me = call.env.me;
         let Ok(join) = Join::decode(frame, order) else {
@@ -69,7 +71,7 @@ impl Membership {
         }
     }
 
-    /// Takes a leave message. The leave of an earlier run has a lower ring number.
+    /// Handles a leave message. That of an earlier run of the daemon has a lower ring sequence number, and is ignored.
     fn on_leave(&mut self, join: &Join, call: &mut Call<'_>) -> Option<Demand> {
         self.monitor.leases.promises.on_leave(join.from, join.ring_seq);
         if join.ring_seq >= self.monitor.leases.ring.seq {
@@ -91,7 +93,7 @@ impl Membership {
         }
     }
 
-    /// Takes a join on a leased ring.
+    /// Handles a join on a leased ring.
     fn route_join(&mut self, join: Join, mark: Option<Mark>, call: &mut Call<'_>) -> Option<Transition> {
         let (sender, closed) = (self.sender(&join, mark), mark.filter(|mark| mark.has(flag::CLOSED)));
         self.peers.on_mark(join.from, mark, call.env.now);
@@ -120,7 +122,7 @@ impl Membership {
             self.round.count(join.from, lists);
             return self.review(call);
         }
-        // A member that proposes another ring will not accept the commit token.
+        // A member that proposes a different ring will not accept the commit token, so the gather must start again.
         let is_new = join.ring_seq >= self.ring.seq || matches!(&self.state, State::Commit(it) if *it != join.proc);
         self.state.committed().is_none_or(|members| is_new && members.contains(&join.from)).then(|| {
             self.shift_to_gather(call);
@@ -133,7 +135,8 @@ impl Membership {
         let (me, is_current) = (call.env.me, join.ring_seq >= self.ring.seq);
         let is_calm = call.env.rules.on(Mutation::CalmGather);
         let is_heeded = match &self.state {
-            // The lists of a gather that has left this node out would make the next one fail too, and so on in turn.
+            // Ignore a join that marks this node failed, unless its sender is proposed already. Its lists would make
+            // this gather fail too, and two sets of nodes could keep excluding each other in turn.
             State::Gather if join.failed.contains(&me) && is_calm => self.round.proposed().contains(&join.from),
             State::Gather => true,
             State::Commit(members) | State::Recovery { members, .. } => is_current && members.contains(&join.from),
@@ -158,14 +161,16 @@ impl Membership {
         self.check_consensus(call)
     }
 
-    /// Whether other members may still be in recovery, or this node backs off. Foreign nodes repeat their messages.
+    /// Whether to ignore foreign classic nodes for the moment: the ring is so new that other members may still be in
+    /// recovery, or this node is backing off after a stall. Nothing is lost, because foreign nodes repeat their
+    /// messages.
     fn is_settling(&self, call: &Call<'_>) -> bool {
         let is_young = self.members.len() == 1 || call.syncing && call.env.rules.on(Mutation::CalmGather);
         is_young && call.env.now < self.settles_by || call.env.now < self.backs_off_until
     }
 
-    /// Takes a multicast of a ring for which [`Membership::accepts_frames`] is false. A classic daemon answers this node's
-    /// own traffic with a join, so a leased ring need not react to it.
+    /// Handles a multicast of a ring for which [`Membership::accepts_frames`] is false. A leased ring only polls the
+    /// sender: if that is a classic daemon, it will react to this node's own traffic with a join.
     pub fn on_foreign_frame(&mut self, from: NodeId, ring: RingId, call: &mut Call<'_>) -> Option<Transition> {
         self.counters.foreign += u64::from(self.is_operational() || self.state == State::Gather);
         (!self.is_stale(from, ring, call.env)).then(|| self.on_foreign_node(from, false, call))?
@@ -190,7 +195,8 @@ impl Membership {
         self.members.contains(&from) && ring.seq < self.ring.seq && env.rules.on(Mutation::CalmGather)
     }
 
-    /// A node of another ring is probed, unless it or this node `is_classic`. Then it takes part in the next gather.
+    /// Reacts to a node of another ring. A leased ring polls it for its status, unless it `is_classic`. In all other
+    /// cases the node is added to a classic gather.
     fn on_foreign_node(&mut self, node: NodeId, is_classic: bool, call: &mut Call<'_>) -> Option<Transition> {
         if self.negotiation.is_leased && !is_classic {
             self.probe(node, false, call);
@@ -213,7 +219,8 @@ impl Membership {
         }
     }
 
-    /// The representative sends merge-detects while the ring multicasts nothing else, unless every node is a member.
+    /// Starts or stops merge-detects. The representative sends them while the ring multicasts nothing else, unless
+    /// every configured node is a member.
     pub fn set_idle(&mut self, idle: bool, env: &Env) {
         if !idle {
             self.merge_detect.stop();
@@ -226,7 +233,7 @@ impl Membership {
         }
     }
 
-    /// A ring of one has no token visits, and is idle for as long as peers are configured.
+    /// Starts merge-detects on a ring of one if other nodes are configured. Such a ring has no token visits to do that.
     pub fn look_for_peers(&mut self, env: &Env) {
         if env.has_peers && self.is_singleton() {
             self.set_idle(true, env);

@@ -1,20 +1,23 @@
-//! The periods in which the ring does not deliver.
+//! Measures stalls: periods in which the ring makes no progress and so cannot deliver messages.
+//!
+//! A stall is later charged to the member that caused it (see `budget`). Time that no member is to blame for is
+//! *excused*. One example is a *long visit*, in which the token holder's frames take a long time to transmit.
 
 use crate::time::{Instant, Span};
 
-/// A ring without progress for this long has stalled. A short failure timeout does not lower it, since a busy host
-/// delays the token by more than its ticks.
+/// A ring without progress for this long has stalled. The value does not shrink with the failure timeout, because a
+/// busy machine can delay the token by more than the polling interval of a short timeout.
 pub const STALL: Span = Span::from_millis(600);
 
-/// The part of a stall that is charged to nobody. The token may have been held before the fault began, and is
-/// retransmitted only some time after it has ended.
+/// The part of each stall that is not charged. The token may have been held before the fault began, and is
+/// retransmitted only some time after the fault has ended.
 pub const UNCHARGED: Span = Span::from_millis(300);
 
 /// One period without progress.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Stall {
     start: Instant,
-    /// The first progress after it.
+    /// When the ring made progress again.
     end: Option<Instant>,
     observed: Instant,
     /// The time in which a long visit was still arriving, a quorum device was awaited, or this node did not run.
@@ -22,7 +25,7 @@ pub struct Stall {
 }
 
 impl Stall {
-    /// Its end, or the last time at which it was seen to last.
+    /// The end of the stall or, while it lasts, when it was last observed.
     pub fn end(&self) -> Instant {
         self.end.unwrap_or(self.observed)
     }
@@ -31,13 +34,14 @@ impl Stall {
         self.end().since(self.start) - self.excused
     }
 
-    /// Whether a member can be to blame. The start and the end of a long visit look like a stall.
+    /// Whether the stall can be charged to a member: less than half of it is excused. The start and the end of a long
+    /// visit are not excused, and would otherwise look like a stall.
     pub fn is_chargeable(&self) -> bool {
         self.excused < self.duration()
     }
 }
 
-/// The last progress, and the stall that has followed it or that it has ended.
+/// The time of the ring's last progress, and the current or just finished stall.
 #[derive(Debug, Default)]
 pub struct StallClock {
     progress: Instant,
@@ -63,7 +67,7 @@ impl StallClock {
         self.progress
     }
 
-    /// From when the ring needs attention.
+    /// When the failure detector must look at the ring: when a stall would begin, or at once if one is recorded.
     #[inline]
     pub fn due(&self) -> Instant {
         self.current.as_ref().map_or(self.progress + STALL, |stall| stall.start)
@@ -73,7 +77,7 @@ impl StallClock {
         now.since(self.progress) >= STALL
     }
 
-    /// For how long nothing has happened that could end the stall.
+    /// The time that counts towards the stall limit: since the last progress or `restart_wait`.
     pub fn waited(&self, now: Instant) -> Span {
         now.since(self.progress.max(self.restarted))
     }
@@ -93,12 +97,12 @@ impl StallClock {
         }
     }
 
-    /// The stall that has not been taken yet.
+    /// The recorded stall, which may have ended.
     pub fn current(&self) -> Option<Stall> {
         self.current
     }
 
-    /// Takes it, if it has ended.
+    /// Removes and returns the recorded stall, if it has ended.
     pub fn take_ended(&mut self) -> Option<Stall> {
         self.current.take_if(|stall| stall.end.is_some())
     }

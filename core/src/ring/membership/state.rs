@@ -5,7 +5,7 @@ use evensong_proto::TotemConfchg;
 
 use crate::wire::commit::{CommitEntry, CommitToken};
 
-/// The states of Totem. Its operational state has two parts.
+/// The states of Totem. Its operational state is split into `Synchronizing` and `Settled`.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub enum State {
     #[default]
@@ -18,8 +18,9 @@ pub enum State {
         transitional: Vec<NodeId>,
         started: bool,
     },
-    /// The ring is installed, but its services may still have the quorum verdict of the previous one.
+    /// The ring is installed, but its services may still report the quorum state of the previous ring.
     Synchronizing,
+    /// Service synchronization is complete.
     Settled,
     Left,
 }
@@ -39,16 +40,16 @@ impl State {
     }
 }
 
-/// What leases or admission require of the state.
+/// A state change that the failure detector or the admission of foreign nodes requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Demand {
     /// Leave the current ring or attempt, if any, and propose the next ring.
     Gather,
-    /// Give up the members that have not agreed to that proposal.
+    /// Remove the proposed members that have not agreed in the current gather.
     Refuse,
-    /// Give up all members.
+    /// Remove all other members, and form a ring of one.
     Resign,
-    /// A proposal that had to wait may be permitted now.
+    /// Check again whether a proposed ring may form, since the promises that forbade it may have ended.
     Review,
 }
 
@@ -65,6 +66,6 @@ pub enum Transition {
     CreateToken,
     /// A ring of one was installed, with these transitional and regular configurations.
     Singleton(Box<[TotemConfchg; 2]>),
-    /// The ring continues, and its token gets another timeout.
+    /// The ring continues, and the token timeout starts again.
     AwaitToken,
 }

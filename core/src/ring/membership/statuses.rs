@@ -1,4 +1,8 @@
-//! Status frames: what this node sends, and what follows from those of members and sentinels.
+//! Sends status frames, and handles those of other daemons and of their sentinels.
+//!
+//! A status is a unicast frame by which nodes with fast membership prove two-way contact (see `exchange`), renew their
+//! promises while the token is late, and report the members that they have rejected. A sentinel is a companion process
+//! that reports when its daemon exits or hangs. The parent module defines the other terms.
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
@@ -17,11 +21,12 @@ use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
 use crate::wire::status::{flag, Body, Incarnation, Status, StatusFrame};
 
-/// Frames after a request that give both sides a promise, if neither has a recent stamp of the other.
+/// The number of frames that must follow a request to give both sides a promise, if neither has a recent timestamp of
+/// the other to echo.
 const HANDSHAKE: u8 = 3;
 
 impl Membership {
-    /// Takes a status or sentinel frame.
+    /// Handles a status or sentinel frame.
     pub fn on_status(&mut self, frame: &[u8], call: &mut Call<'_>) -> Option<Transition> {
         let Ok(StatusFrame { from, to, incarnation, ring, body }) = StatusFrame::decode(frame) else {
             self.counters.bad_frames += 1;
@@ -46,7 +51,8 @@ impl Membership {
         self.on_demand(demand, call)
     }
 
-    /// An incarnation has ended, or has left the rings before `ring_seq`.
+    /// The daemon incarnation `run` has exited, or has left all rings before `ring_seq`. Drops the promise to it, and
+    /// rejects it if it is a member.
     fn release(
         &mut self,
         node: NodeId,
@@ -71,7 +77,8 @@ impl Membership {
     ) -> Option<Demand> {
         let (&Env { me, now, .. }, has) = (call.env, |flag: u16| status.flags & flag != 0);
         let (stamp, replies, is_foreign) = (status.stamp, status.replies.min(HANDSHAKE), !status.members.is_empty());
-        // A confirmation is a fact, however old the frame is.
+        // A node that has settled on a ring without this one no longer needs its promise, even if the frame is not
+        // fresh.
         let moved_on = has(flag::SETTLED) && is_foreign && !status.members.contains(&me);
         let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
         let (is_member, peer) = (self.watches(from), self.peers.entry(from));
@@ -84,7 +91,7 @@ impl Membership {
         };
         match receipt {
             Receipt::Duplicate => return demand,
-            // If multicasts do not pass, no merge-detect arrives to keep up the interest in this node.
+            // If the path drops multicasts, no merge-detect arrives to keep this node polling the sender.
             Receipt::Unproven if needs_padding && call.env.data_path == DataPath::Multicast => {
                 self.poll(from, INTEREST, now)
             }
@@ -98,8 +105,9 @@ impl Membership {
             }
         }
         if replies > 0 {
-            // A node that still waits for this one, or that large frames do not reach, learns from a small one that this
-            // node runs. That must not pass for a large one.
+            // Echo nothing to a node that still counts this one as a member, or whose large frames do not arrive. The
+            // reply is then unpadded: it shows that this node is running, but cannot pass for proof that large frames
+            // arrive.
             let echo = if needs_padding && (!is_foreign || receipt == Receipt::Unproven) { 0 } else { stamp };
             self.send_status(from, replies - 1, Some(echo), call);
         }
@@ -116,11 +124,12 @@ impl Membership {
         call: &mut Call<'_>,
     ) -> Option<Demand> {
         let (&Env { me, now, .. }, leases) = (call.env, &mut self.monitor.leases);
-        // A member that is on a later ring has given this node up, even if it cannot confirm that ring yet.
+        // A member that is on a later ring without this node has rejected it, even if that ring has not settled yet.
         if ring.seq > self.ring.seq && !status.members.is_empty() {
             status.rejected = vec![me];
         }
-        // Every member had committed to the watched ring before its token came here.
+        // The status applies to the watched ring if it names that ring, or answers a frame sent after that ring's first
+        // token arrived here: every member had committed to the ring by then.
         let applies = ring == leases.ring || sent >= leases.since;
         let member = leases.get_mut(from)?;
         if member.incarnation != run {
@@ -147,7 +156,7 @@ impl Membership {
         demand.or(self.permit.is_running().then_some(Demand::Review))
     }
 
-    /// Gives up the `selected` members.
+    /// Rejects the `selected` members.
     pub(super) fn give_up(
         &mut self,
         selected: impl Fn(NodeId) -> bool,
@@ -160,7 +169,8 @@ impl Membership {
         self.report_news(call)
     }
 
-    /// Follows up on members that were given up.
+    /// If members were rejected, aborts any merge, tries to replace lost votes, informs the others and requests a
+    /// gather.
     pub(super) fn report_news(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (is_urgent, env) = (self.monitor.take_news()?, call.env);
         self.abort_merge(env);
@@ -170,7 +180,7 @@ impl Membership {
         if is_urgent {
             self.poll_members(true, call);
         }
-        // The next ring usually forms before then.
+        // Skip the next round of status requests: the next ring usually forms before it.
         self.monitor.pacer.postpone_poll(env.now.after(self.monitor.leases.terms?.ticks(1)));
         self.monitor.pacer.set_deadline(Some(env.now));
         Some(Demand::Gather)
@@ -189,7 +199,8 @@ impl Membership {
         demand.or(news)
     }
 
-    /// Asks a node that is not known to be a member for its status: at once if there is no contact, or if `is_urgent`.
+    /// Starts to poll a node that is not known to be a member. The first request goes out at once if there is no
+    /// contact or if it `is_urgent`.
     pub(super) fn probe(&mut self, node: NodeId, is_urgent: bool, call: &mut Call<'_>) {
         let now = call.env.now;
         if !self.watches(node) {
@@ -207,7 +218,7 @@ impl Membership {
         self.send_status(to, if is_current { 1 } else { HANDSHAKE }, None, call);
     }
 
-    /// Sends a status. A reply has the stamp to `echo`.
+    /// Sends a status that asks for `replies` further frames. If it is a reply, `echo` is the timestamp of the request.
     pub(super) fn send_status(&mut self, to: NodeId, replies: u8, echo: Option<u64>, call: &mut Call<'_>) {
         let (env, now, contact, leases) = (call.env, call.env.now, self.peers[to].contact, &self.monitor.leases);
         let (echo, is_member) = (echo.unwrap_or(contact.echo.stamp), self.watches(to));
@@ -240,19 +251,22 @@ impl Membership {
         let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));
         let mut frame =
             StatusFrame { from: env.me, to, incarnation, ring: self.confirmed(), body }.encode(Order::NATIVE);
-        // A path that passes statuses but not the larger commit token would fail every attempt. So they become as large,
-        // and the member behind that path falls silent.
+        // A path that passes statuses but not the larger commit token would fail every attempt to form a ring. So in a
+        // slow membership change, statuses are padded to that token's size, and the member behind such a path counts as
+        // silent.
         let nodes = (is_member && self.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
         let padding = nodes.map_or(0, CommitToken::leased_size).min(call.full_frame);
         frame.resize(frame.len().max(if flags & flag::PADDED != 0 { call.full_frame } else { padding }), 0);
-        // A padded status tests the way that data takes. The other nodes see that it is not addressed to them.
+        // A padded status must test the path that data takes, so it is multicast if data is. Other receivers ignore it,
+        // because it is not addressed to them.
         let is_multicast = flags & flag::PADDED != 0 && env.data_path == DataPath::Multicast;
         send(call.outputs, if is_multicast { ALL } else { to }, Bytes::from(frame));
     }
 
-    /// Asks the members whose status is due, or `all` that run.
+    /// Sends status requests to the members that are due, or to `all` that have not exited or left.
     pub(super) fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
-        // A busy large ring takes some time to rotate, and longer to change. A round of requests would prolong both.
+        // A busy large ring takes some time to rotate, and longer to change its membership. A round of requests would
+        // prolong both, so that usual time does not count as a stall here.
         let usual = self.monitor.leases.slack() * if self.state == State::Settled { 1 } else { 2 };
         let stalled = self.monitor.stalls.is_stalled(call.env.now - usual);
         let asked = self.monitor.leases.ask(all, stalled, call.env.now);

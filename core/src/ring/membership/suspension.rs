@@ -1,4 +1,8 @@
-//! When a node tells its clients that it is not quorate, whatever the votes of its ring say.
+//! Suspension of quorum: when a node tells its clients that it is not quorate, although its ring has enough votes.
+//!
+//! Nodes promise each other not to be quorate without the other for a certain time (see `promises`). A node suspends
+//! quorum if the promises that it holds (its *lease*) have expired, or if its ring would break a promise that a member
+//! has made.
 
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
@@ -6,11 +10,12 @@ use crate::time::{Instant, Span};
 /// The two reasons to suspend quorum. Neither changes the membership.
 #[derive(Debug, Default)]
 pub struct Suspension {
-    /// The lease has expired, and the next ring is late.
+    /// This node's lease has expired, and the next ring has not formed in time.
     stepped_down: bool,
-    /// The installed ring breaks a promise until then.
+    /// Until then, quorum on the installed ring would break a promise.
     owed_until: Option<Instant>,
-    /// It runs only once the ring has synchronized, so that all members have the same first verdict.
+    /// Ends `owed_until`. It starts only once the ring has synchronized, so that all members report the same initial
+    /// quorum state.
     timer: Timer,
 }
 
@@ -29,12 +34,12 @@ impl Suspension {
         self.stepped_down = false;
     }
 
-    /// A ring is installed that `owes` this time.
+    /// A ring was installed that must withhold quorum for the time `owes`.
     pub fn on_install(&mut self, owes: Span, now: Instant) {
         *self = Suspension { owed_until: (owes > Span::ZERO).then(|| now + owes), ..Suspension::default() };
     }
 
-    /// It has its own verdict, which depends on no former member.
+    /// The new ring has computed its own quorum state, which depends on no former member's promise.
     pub fn on_synchronized(&mut self) {
         self.stepped_down = false;
         if let Some(until) = self.owed_until {
@@ -46,7 +51,7 @@ impl Suspension {
         self.timer
     }
 
-    /// Whether the owed time ends at `due`.
+    /// Ends the withholding of quorum if its timer expires at `due`, and returns whether it did.
     pub fn expire(&mut self, due: Instant) -> bool {
         let expired = self.timer.expire(due);
         self.owed_until = self.owed_until.filter(|_| !expired);

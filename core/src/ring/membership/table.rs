@@ -1,7 +1,12 @@
-//! The members of the watched ring: the promises that this node exchanges with them, and which it has given up.
+//! The lease table: the members of the current leased ring, the promises exchanged with each, and which are rejected.
 //!
-//! The token carries promises, and status frames do while it is late. The promises that a node holds are its lease. When they no
-//! longer prevent a quorum without it, it steps down, a guard time before they expire at their makers.
+//! A *promise* says: "until this time, I will not be quorate in a ring without you". The token renews the promises
+//! among all members, and status frames do so while it is late. The promises that a node holds are its *lease*. When
+//! they no longer rule out a quorum without the node, it gives up quorum ("steps down"). It counts each promise as
+//! shorter than its maker does, so that it steps down before the others can remove it.
+//!
+//! The *watched ring* is the latest leased ring whose regular token has reached this node. The parent module defines
+//! the other terms, and `Terms` the tick and the length of a whole promise.
 
 use std::collections::BTreeMap;
 
@@ -23,14 +28,15 @@ use crate::votes::QuorumRule;
 use crate::wire::status::Incarnation;
 use crate::wire::token::Token;
 
-/// The longest time by which a status request is postponed. It is below the shortest interval of the default tick.
+/// The longest time by which a status request to a member is postponed. It is shorter than any polling interval at the
+/// default tick, so it only matters with a short failure timeout.
 const REST_MAX: Span = Span::from_millis(125);
-/// Members that can be asked at every tick.
+/// Up to this many members are all polled at every tick.
 const FULL_RATE_MEMBERS: u64 = 16;
-/// Members that a larger ring asks again at each tick between its rounds, if they have not answered.
+/// Between its rounds of requests, a larger ring polls at most this many unresponsive members at each tick.
 const FOLLOW_UPS: usize = 2;
 
-/// Another member of the watched ring, or of the one before until the new ring has its quorum verdict.
+/// Another member of the watched ring. A removed member stays in the table until the new ring has synchronized.
 #[derive(Debug, Default)]
 pub struct Member {
     pub incarnation: Incarnation,
@@ -38,24 +44,26 @@ pub struct Member {
     pub since: Instant,
     pub responses: Responses,
     pub trust: Trust,
-    /// Until when this node relies on its promises.
+    /// Until when this node relies on the member's promises.
     lease_until: Instant,
-    /// The end of the last promise that it got without any doubt, or of the time that its sentinel has won for it.
+    /// The earliest time at which the member may be removed as silent: the expiry of the last promise that it got while
+    /// it was not a suspect, or later if its sentinel reports that it hangs.
     term: Instant,
-    /// The last report of its sentinel.
+    /// When the member's sentinel last reported that the daemon hangs.
     stalled_at: Option<Instant>,
     pub rejected: Option<Cause>,
+    /// The member is known not to rely on this node's promises any more.
     pub released: bool,
-    /// It was given up, and is part of the ring that is being formed all the same.
+    /// The member was rejected, but a classic gather has included it in the ring that is being formed.
     pub reinstated: bool,
-    /// The flags of its last status, and the members that it has given up since `rejects_since`.
+    /// The flags of the member's last status, the nodes that it has rejected, and since when it has rejected any.
     pub flags: u16,
     pub rejects: Vec<NodeId>,
     pub rejects_since: Instant,
 }
 
 impl Member {
-    /// Whether its sentinel still reports that its daemon hangs.
+    /// Whether the member's sentinel still reports that the daemon hangs.
     pub fn is_hung(&self, terms: Terms, now: Instant) -> bool {
         self.stalled_at.is_some_and(|at| now.since(at) < terms.lease())
     }
@@ -70,14 +78,14 @@ pub struct Leases {
     pub terms: Option<Terms>,
     members: BTreeMap<NodeId, Member>,
     pub promises: Promises,
-    /// Until when this node relies on the promises of candidates.
-    borrowed: BTreeMap<NodeId, Instant>,
-    /// [`Leases::update`] applies them to the members, so that a visit takes constant time.
+    /// Until when this node relies on the promises of candidates: foreign nodes that want to join its ring.
+    from_candidates: BTreeMap<NodeId, Instant>,
+    /// The token's visits. [`Leases::update`] applies them to the members lazily, so that a visit takes constant time.
     visits: Visits,
     outdated: bool,
-    /// When the frames of a long visit were last known to arrive somewhere. That is progress, as a visit is.
+    /// When the frames of a long token visit were last known to arrive at some member. That counts as progress.
     received: Instant,
-    /// When all members that were due were last asked.
+    /// When the last full round of status requests was sent.
     round: Option<Instant>,
 }
 
@@ -101,7 +109,7 @@ impl Leases {
         self.visits = Visits::new(now);
     }
 
-    /// Stops watching, and returns the members. The promises remain.
+    /// Stops watching the ring, and returns its members. This node's promises stay in force.
     pub fn clear(&mut self) -> BTreeMap<NodeId, Member> {
         self.update();
         self.terms = None;
@@ -109,17 +117,18 @@ impl Leases {
         std::mem::take(&mut self.members)
     }
 
-    /// A new ring has its quorum verdict. Removes and returns the rejected members.
+    /// A new ring has synchronized and computed its quorum. Removes and returns the rejected members.
     pub fn on_synchronized(&mut self) -> BTreeMap<NodeId, Member> {
-        // A candidate that has been a member meanwhile regards its promise as released.
-        self.borrowed.clear();
+        // A candidate that has been a member meanwhile no longer keeps the promise that it made as a candidate.
+        self.from_candidates.clear();
         let (taken, kept) =
             std::mem::take(&mut self.members).into_iter().partition(|(_, member)| member.rejected.is_some());
         self.members = kept;
         taken
     }
 
-    /// An open gather has agreed on `members`, perhaps with rejected ones. This node's lease still depends on those.
+    /// A classic gather has agreed on `members`. Rejected ones among them become active again, because this node's
+    /// lease still depends on them.
     pub fn reinstate(&mut self, members: &[NodeId], now: Instant) {
         self.members.retain(|node, member| !member.released || !members.contains(node));
         for node in members {
@@ -135,7 +144,7 @@ impl Leases {
     pub fn on_visit(&mut self, token: &mut Token, reach: Reach, env: &Env) -> bool {
         let Some(terms) = self.terms else { return false };
         let is_productive = self.visits.record(token, env.me, reach, env.now);
-        // Only the withholder clears the field, so a corrupt value needs an owner.
+        // Only the node named as `withholder` clears that field, so this node takes over a value that names no member.
         if token.withholder != NodeId(0) && !self.is_active(token.withholder) {
             token.withholder = env.me;
         }
@@ -144,18 +153,18 @@ impl Leases {
         is_productive
     }
 
-    /// The last visit.
+    /// The time of the last token visit.
     pub fn visit(&self) -> Instant {
         self.visits.last().unwrap_or(self.since)
     }
 
-    /// The time from which the token has renewed all leases.
+    /// The time from which the promises that the token has proved are counted.
     #[inline]
     pub fn renewed(&self) -> Instant {
         self.visits.renewed().unwrap_or(self.since)
     }
 
-    /// Must precede every use of the members' times.
+    /// Applies the token's latest visits to each member. It must be called before any of the members' times is read.
     pub fn update(&mut self) {
         let (true, Some(terms)) = (std::mem::take(&mut self.outdated), self.terms) else { return };
         let (promised, renewed) = (self.visits.promised(), self.visits.renewed());
@@ -195,13 +204,13 @@ impl Leases {
         self.all().any(|(_, member)| member.rejected.is_some())
     }
 
-    /// Whether one of `nodes` was given up that has not left in order.
+    /// Whether any of `nodes` was rejected for a failure, as opposed to an orderly departure.
     pub fn has_failed(&self, nodes: &[NodeId]) -> bool {
         let is_planned = |cause: Cause| matches!(cause, Cause::Left | Cause::Omitted | Cause::Resigned);
         self.all().any(|(node, it)| nodes.contains(&node) && it.rejected.is_some_and(|cause| !is_planned(cause)))
     }
 
-    /// The members that do not answer, or whose promise this node waits out.
+    /// The members that do not answer, and the rejected ones that this node's promise may still make it wait for.
     pub fn unresponsive(&self, now: Instant) -> Vec<NodeId> {
         self.nodes(|member| match member.rejected {
             None => now.since(self.renewed()) > STALL && self.is_late(member, STALL, now),
@@ -214,17 +223,19 @@ impl Leases {
         self.all().filter(|(_, member)| selected(member)).map(|(node, _)| node).collect()
     }
 
-    /// Whether a member has not answered for `time`, apart from the pause in which a large ring has not asked it.
+    /// Whether a member has not answered for `time`. Unless it has missed a request, the pause between the polling
+    /// rounds of a large ring does not count.
     pub fn is_late(&self, member: &Member, time: Span, now: Instant) -> bool {
         now.since(member.responses.answered())
             > time + if member.responses.is_missing() { Span::ZERO } else { self.slack() }
     }
 
-    /// The running members to ask for their status now. Unless `all` are wanted, a short tick does not hurry a member
-    /// that has just answered, nor a stalled daemon, which must read every request when it resumes.
+    /// Returns the members to send a status request to, and records the requests. Members that have exited or left are
+    /// never polled. Unless `all` is set, two kinds of members are polled less often than a short tick would allow: one
+    /// that has just answered, and a hung daemon, which must read every request when it resumes.
     ///
-    /// Between its rounds, a large ring asks only a few members that have missed requests. If rounds are rare, one
-    /// waits until the ring has `stalled`, so that it tells the members of that.
+    /// Between its rounds, a large ring polls only a few members that have missed requests. If rounds are rare, a round
+    /// is delayed until the ring has `stalled`, so that its statuses report the stall.
     pub fn ask(&mut self, all: bool, stalled: bool, now: Instant) -> Vec<NodeId> {
         let (rest, slack) = (self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX), self.slack());
         let is_round = all || self.round.is_none_or(|round| now.since(round) >= slack) && (stalled || slack <= STALL);
@@ -247,7 +258,7 @@ impl Leases {
         asked.into_iter().map(record).collect()
     }
 
-    /// Makes a whole promise to an active member.
+    /// Makes a promise of full length, counted from `at`, to an active member.
     fn promise(&mut self, node: NodeId, at: Instant) {
         if let Some(terms) = self.terms {
             self.promise_until(node, at + terms.promise(), Trust::Clear);
@@ -262,14 +273,14 @@ impl Leases {
         self.promises.make(node, member.incarnation, self.ring.seq, until);
     }
 
-    /// Makes the promise that a member earns with a status, which proves contact at `proof`.
+    /// Renews the promise to a member that has answered the frame which this node sent at `proof`.
     pub fn reward(&mut self, node: NodeId, proof: Instant, allowance: Span, now: Instant) {
         let (Some(terms), Some(&Member { trust, term, .. })) = (self.terms, self.get(node)) else { return };
         let answer = Answer { proof, now, stall_began: self.stall_began(), term, delay: self.slack() * 2 + allowance };
         self.promise_until(node, verdict::promise_end(trust, answer, terms), trust);
     }
 
-    /// The start of the clock of the current stall.
+    /// When the current stall began. The promises made during a stall are limited relative to this time.
     pub fn stall_began(&self) -> Instant {
         self.visits.promised().max(self.received)
     }
@@ -279,21 +290,22 @@ impl Leases {
         self.received = now;
     }
 
-    /// New frames of a member's long visit have arrived. Its statuses wait behind them, so they earn a promise, which
-    /// ends no later than the stall limit after its last answer.
+    /// Renews the promise to a member whose long visit is still delivering frames, since its statuses queue up behind
+    /// them. Such a promise ends no later than about the stall limit after the member's last answer.
     pub fn on_frames(&mut self, node: NodeId, now: Instant) {
         let (Some(terms), Some(member)) = (self.terms, self.get(node)) else { return };
         self.promise(node, now.min(member.responses.answered() + (terms.stall_limit - terms.timeout)));
     }
 
-    /// How long the promise to an active member or a host lasts, from the arrival of its stamp.
+    /// The length of this node's promise to an active member, or as a candidate to a foreign node. It is counted from
+    /// the arrival of that node's timestamp in `echo`.
     pub fn promise_since(&self, node: NodeId, echo: Echo) -> Span {
         let until = self.promises.until(node, echo.incarnation).filter(|_| self.is_active(node));
-        let until = until.or(self.promises.lent_until(node).filter(|_| self.get(node).is_none()));
+        let until = until.or(self.promises.candidate_promise_until(node).filter(|_| self.get(node).is_none()));
         until.map_or(Span::ZERO, |until| until.since(echo.arrived))
     }
 
-    /// A member has received what this node sent at `sent`, and its promise lasts for `timeout` from then.
+    /// A member has answered the frame that this node sent at `sent`, with a promise that lasts `timeout` from then.
     pub fn on_answer(&mut self, node: NodeId, sent: Instant, timeout: Span) {
         let (Some(terms), Some(member)) = (self.terms, self.members.get_mut(&node)) else { return };
         member.responses.on_answer(sent);
@@ -303,15 +315,16 @@ impl Leases {
         }
     }
 
-    /// A candidate has received what this node `sent`, and its promise lasts for `time` from then.
-    pub fn borrow(&mut self, node: NodeId, sent: Instant, time: Span) {
+    /// A candidate has answered the frame that this node sent at `sent`, with a promise that lasts `time` from then.
+    pub fn on_candidate_promise(&mut self, node: NodeId, sent: Instant, time: Span) {
         let Some(terms) = self.terms else { return };
-        self.borrowed.retain(|_, until| *until > sent);
-        let until = self.borrowed.entry(node).or_default();
+        self.from_candidates.retain(|_, until| *until > sent);
+        let until = self.from_candidates.entry(node).or_default();
         *until = (*until).max(sent + terms.lease_of(time));
     }
 
-    /// Takes a sentinel's report of a stalled daemon. It postpones the removal up to the stall limit, and promises nothing.
+    /// Records a sentinel's report that its daemon hangs. That postpones the member's removal up to the stall limit,
+    /// but extends no promise.
     pub fn on_stalled(&mut self, node: NodeId, incarnation: Incarnation, now: Instant) {
         let Some(terms) = self.terms else { return };
         let limit = self.stall_began() + terms.stall_limit + terms.ticks(4);
@@ -320,7 +333,7 @@ impl Leases {
         }
     }
 
-    /// Gives a member up; true if it was active.
+    /// Rejects a member. Returns whether it was still active.
     pub fn reject(&mut self, node: NodeId, cause: Cause) -> bool {
         self.update();
         let Some(member) = self.members.get_mut(&node) else { return false };
@@ -330,15 +343,15 @@ impl Leases {
             self.promises.release(node, member.incarnation, u64::MAX);
         }
         let was_active = member.rejected.is_none();
-        // An exit says more than any suspicion before it.
+        // A known exit replaces any earlier suspicion as the cause.
         if was_active || matches!(cause, Cause::Ended | Cause::Left) {
             member.rejected = Some(cause);
         }
         was_active
     }
 
-    /// Drops the promise to this incarnation, if it was made on a ring before `ring_seq`. Returns whether that
-    /// describes a member.
+    /// Drops the promise to this incarnation, if it was made on a ring before `ring_seq`. Returns whether the
+    /// incarnation is a member that must be rejected as a result.
     pub fn release(&mut self, node: NodeId, incarnation: Incarnation, ring_seq: u64) -> bool {
         self.update();
         let released = self.promises.release(node, incarnation, ring_seq);
@@ -356,12 +369,12 @@ impl Leases {
         self.members.values().map(|member| member.responses.waited(now)).max().unwrap_or_default()
     }
 
-    /// The active members that have kept this node waiting for more than `factor` times as long as most, worst first.
+    /// The active members that have kept this node waiting more than `factor` times as long as the median, worst first.
     pub fn culprits(&self, factor: u64, now: Instant) -> Vec<NodeId> {
         verdict::outliers(self.active().map(|(node, member)| (member.responses.waited(now), node)).collect(), factor)
     }
 
-    /// Starts the evidence of a stall anew.
+    /// Discards the evidence against all members in the current stall.
     pub fn excuse_all(&mut self, now: Instant) {
         for member in self.members.values_mut() {
             member.responses.excuse(now);
@@ -369,15 +382,16 @@ impl Leases {
         }
     }
 
-    /// The pause of a large ring between rounds of status requests. Every member asks every other, which would keep an
-    /// overloaded ring stalled, so the total rate stays constant as long as five requests fit into the timeout.
+    /// The extra pause between the rounds of status requests on a large ring. Every member polls every other, and that
+    /// traffic would keep an overloaded ring stalled. The pause keeps the total rate constant, as long as five rounds
+    /// still fit into the failure timeout.
     pub fn slack(&self) -> Span {
         let ticks = (self.members.len() as u64).pow(2) / FULL_RATE_MEMBERS.pow(2);
         let slack = |terms: Terms| terms.ticks(ticks.max(1)).min(terms.timeout / 5) - terms.ticks(1);
         self.terms.map_or(Span::ZERO, slack)
     }
 
-    /// When this node stops expecting a promise of the member. A new member has a whole lease to make its first.
+    /// When the member's promise to this node lapses. A new member has the length of a lease to make its first promise.
     pub fn lapses_at(member: &Member, terms: Terms) -> Instant {
         match member.lease_until {
             Instant(0) => member.since.after(terms.lease()),
@@ -385,12 +399,12 @@ impl Leases {
         }
     }
 
-    /// When this node's lease expires: a member's promise has lapsed, and the nodes without a valid promise could be
-    /// quorate while the rest could not.
+    /// When this node's lease expires: some member's promise has lapsed, and the nodes whose promises this node no
+    /// longer holds could be quorate, while it and the remaining nodes could not.
     pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
         let terms = self.terms?;
         let first_lapse = self.members.values().map(|member| Leases::lapses_at(member, terms)).min()?;
-        let mut held = if rule.counts_absent_nodes() { self.borrowed.clone() } else { BTreeMap::new() };
+        let mut held = if rule.counts_absent_nodes() { self.from_candidates.clone() } else { BTreeMap::new() };
         for (node, member) in self.all() {
             held.entry(node).and_modify(|until| *until = member.lease_until.max(*until)).or_insert(member.lease_until);
         }
@@ -405,7 +419,7 @@ impl Leases {
         Some(outvoted.max(first_lapse))
     }
 
-    /// The members that have given this node up, sorted.
+    /// The members that have rejected this node, sorted.
     pub fn rivals(&self, me: NodeId) -> Vec<NodeId> {
         self.nodes(|member| member.rejects.binary_search(&me).is_ok())
     }

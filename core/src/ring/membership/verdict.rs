@@ -1,8 +1,13 @@
-//! The decisions about members, as pure functions of the evidence.
+//! The failure detector's decisions about members, as pure functions of the evidence.
 //!
-//! A member is removed when the promise to it runs out, so the main decision is how far an answer extends that promise.
-//! A stall has one clock, which starts at the last token visit. The member that causes it must be out one failure
-//! timeout later, however often it answers meanwhile. Any other member needs as much time as corosync would give it.
+//! A member is removed when this node's promise to it expires (see `promises`), so the main decision is how far each
+//! answer to a status request extends that promise. If every answer earned a full promise, a link that fails
+//! intermittently could stop the ring for much longer than the failure timeout. So all promises in a *stall*, a period
+//! without delivery, are measured from its start. The member that causes the stall must be out one failure timeout
+//! later, however often it answers meanwhile. Any other member gets as much time as corosync would give it.
+//!
+//! The second decision settles a *conflict*: one member has rejected another, and only one of them can stay. Times
+//! called margins are `Terms::margin`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,31 +16,32 @@ use evensong_proto::ids::NodeId;
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 
-/// The promise to a suspect. It spans several status requests, and fits into the 2 s that a removal may take.
+/// The length of a promise to a suspect. It spans several status requests, and fits into the 2 s by which a removal may
+/// exceed the failure timeout.
 const SHORT_PROMISE: Span = Span::from_millis(1150);
-/// A member that has kept this node waiting for less is no suspect.
+/// A member is no suspect until it has kept this node waiting for this long.
 pub const SUSPECT_AFTER: Span = Span::from_millis(300);
 
-/// What a member has to do with the current stall.
+/// How likely a member is to be the cause of the current stall.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Trust {
-    /// Nothing, as far as is known.
+    /// Nothing points to this member.
     #[default]
     Clear,
-    /// It may be the cause, but answers now or is not the likeliest one.
+    /// The member may be the cause, but it is answering again or is not the likeliest cause.
     Doubted,
-    /// It is the likeliest cause, and still misses requests.
+    /// The member is the likeliest cause, and still misses requests.
     Failing,
 }
 
 /// What this node knows of a member during a stall.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Evidence {
-    /// For how long it has kept this node waiting, and the longest such time of any member.
+    /// How long the member has kept this node waiting, and the longest such time of any member.
     pub waited: Span,
     pub worst: Span,
     pub has_missed_lately: bool,
-    /// It reports that it waits for a member itself.
+    /// The member reports that it is itself waiting for another member.
     pub is_waiting: bool,
     /// Another member is being removed, which explains the stall.
     pub is_explained: bool,
@@ -44,7 +50,7 @@ pub struct Evidence {
 pub fn trust(evidence: Evidence) -> Trust {
     let Evidence { waited, worst, has_missed_lately, is_waiting, is_explained } = evidence;
     match worst >= SUSPECT_AFTER {
-        // The fault is between two other members, and either can be the cause.
+        // All members answer this node, so the fault lies between two other members, and either can be the cause.
         false if is_waiting => Trust::Doubted,
         true if waited >= worst * 3 / 4 && has_missed_lately && !is_explained => Trust::Failing,
         true if waited >= worst / 2 => Trust::Doubted,
@@ -55,22 +61,22 @@ pub fn trust(evidence: Evidence) -> Trust {
 /// The times on which the promise for an answer depends.
 #[derive(Clone, Copy, Debug)]
 pub struct Answer {
-    /// When this node sent what the member has answered, and when the answer arrived.
+    /// When this node sent the request that the member has answered, and when the answer arrived.
     pub proof: Instant,
     pub now: Instant,
     pub stall_began: Instant,
-    /// The end of the last promise that the member got without any doubt.
+    /// The expiry of the last promise that the member got while it was `Trust::Clear`.
     pub term: Instant,
     /// What a long path and the rare requests of a large ring add to the time between two answers.
     pub delay: Span,
 }
 
-/// The end of the promise that an answer earns.
+/// The expiry of the promise that a member gets for an answer.
 pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
     let Answer { proof, now, stall_began, term, delay } = answer;
     let short = (SHORT_PROMISE + delay).min(terms.promise());
     match trust {
-        // The margins let a link that recovers at the last moment pass the token.
+        // The two extra margins give a link that recovers at the last moment time to pass the token.
         Trust::Failing => (proof + short).min(term + terms.margin() * 2),
         Trust::Doubted => now + short,
         Trust::Clear => {
@@ -83,48 +89,51 @@ pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
     }
 }
 
-/// The nodes whose measure is more than `factor` times the median, worst first. What all share singles out nobody,
-/// but an only peer has nobody to share it with.
+/// The nodes whose measure is more than `factor` times the median, worst first. A delay that affects all nodes alike
+/// singles out none. With a single node there is nothing to compare, so any delay counts.
 pub fn outliers(mut measures: Vec<(Span, NodeId)>, factor: u64) -> Vec<NodeId> {
     measures.sort_unstable();
     let median = if measures.len() > 1 { measures[(measures.len() - 1) / 2].0 } else { Span::ZERO };
     measures.into_iter().rev().take_while(|(measure, _)| *measure > median * factor).map(|(_, node)| node).collect()
 }
 
-/// What speaks against one party of a conflict, weightiest first.
+/// The evidence against one party of a conflict. Records compare by their fields, the most important first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Record {
     pub is_guest: bool,
     pub is_silent: bool,
-    /// A member has removed it, and perhaps others, for stalls that this node has seen too.
+    /// Another member has rejected it for stalls, and this node has seen those stalls too.
     pub is_convicted: bool,
-    /// The rest is a majority without it.
+    /// The other members are a majority without it.
     pub is_spare: bool,
-    /// It has missed many requests of this node, and one lately.
+    /// It has missed many requests of this node, and one of them recently.
     pub is_faulty: bool,
     pub loss: u32,
-    /// It has not removed the other party for its stalls. A faulty node divides its blame, so it is rarely the first.
+    /// It has not rejected any node for stalls. A faulty node spreads its blame over all peers, so it is rarely the
+    /// first to reject one.
     pub is_no_accuser: bool,
     /// The level of its stall budget.
     pub stalled: Span,
-    /// How much later than others it has joined. It runs fewer resources then.
+    /// How much later than the oldest member it joined. A newer member runs fewer resources, so removing it costs less.
     pub juniority: u64,
 }
 
-/// Pairs of members, of which the first has given up the second.
+/// Pairs of members, of which the first has rejected the second.
 pub type Conflicts = BTreeSet<(NodeId, NodeId)>;
 
-/// The parties that lose whatever else is reported, each with its opponent: guests, and members that are silent or
-/// stalling here too. The buckets differ a little, so one member is the first to remove several nodes for their stalls.
+/// The parties that lose at once, each with its opponent: nodes that are only being admitted (guests), and members that
+/// this node also finds silent or stalling. The last case exists because the members' stall budgets differ slightly, so
+/// one member is the first to reject the stalling nodes.
 pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(NodeId, NodeId)> {
     let evidence = |node: &NodeId| (records[node].is_guest, records[node].is_silent, records[node].is_convicted);
     let both_ways = pairs.iter().flat_map(|&(by, node)| [(node, by), (by, node)]);
     both_ways.filter(|(node, other)| evidence(node) > evidence(other)).collect()
 }
 
-/// For how many margins the other conflicts wait. Members may judge a single pair differently, so they take turns, and the
-/// report of the first breaks the tie for the rest: one that finds a party faulty, then the one that `is_lowest`.
-pub fn patience(records: &BTreeMap<NodeId, Record>, is_lowest: bool) -> u64 {
+/// How many margins to wait before the remaining conflicts are settled. Members may judge a single pair differently, so
+/// they decide in turn, and the status of the first breaks the tie for the others. A member that finds a party faulty
+/// goes first, then the uninvolved member with the lowest id (`is_lowest`).
+pub fn margins_to_wait(records: &BTreeMap<NodeId, Record>, is_lowest: bool) -> u64 {
     match records.len() {
         2 if records.values().any(|record| record.is_faulty) => 1,
         2 if !is_lowest => 5,
@@ -132,8 +141,8 @@ pub fn patience(records: &BTreeMap<NodeId, Record>, is_lowest: bool) -> u64 {
     }
 }
 
-/// The nodes to give up so that no conflict remains, each with one of its opponents. The first is the one with the most
-/// conflicts, then with the worst record, then with the highest id.
+/// The nodes to reject so that no conflict remains, each with one of its opponents. The node with the most conflicts
+/// goes first, then the one with the worst record, then the one with the highest id.
 pub fn losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(NodeId, NodeId)> {
     let mut opponents: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
     for &(one, other) in pairs {
@@ -178,7 +187,7 @@ mod tests {
         assert_eq!(loser_ids(&[(1, 2), (3, 4)], 0, 0), [4, 2]);
     }
 
-    /// The end of the promise for an answer `ms` into a stall, with a timeout of 11 s and a promise of 11.25 s.
+    /// The expiry of the promise for an answer `ms` into a stall, with a timeout of 11 s and a full promise of 11.25 s.
     fn end(trust: Trust, ms: u64) -> u64 {
         let terms = Terms { timeout: Span::from_millis(11_000), stall_limit: Span::from_millis(11_000) };
         let (stall_began, delay) = (Instant(0), Span::ZERO);

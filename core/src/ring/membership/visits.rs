@@ -1,8 +1,12 @@
-//! What the visits of the token promise and prove.
+//! Renews promises through the token, so that a healthy ring needs no other traffic for its leases.
 //!
-//! A visit is a promise to all members, and the token's return proves theirs, made after the previous visit. But a token
-//! that gets through only now and then must not restart the clock of a stall. So a node that has not been able to deliver
-//! for a while marks the token, which then proves nothing and gets no promise that counts from its arrival.
+//! A *promise* says: "until this time, I will not be quorate in a ring without you". Each visit of the token at a node
+//! is a promise of that node to all members. The token's return thus proves that all other members have made a promise
+//! since the previous visit.
+//!
+//! However, a token that gets through only occasionally must not keep a stalled ring alive. So a node that has not been
+//! able to deliver for a while *marks* the token, by writing its id into `Token::withholder`. A marked token proves no
+//! promises, and no node makes a promise that counts from its arrival.
 
 use evensong_proto::ids::NodeId;
 
@@ -11,13 +15,13 @@ use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::wire::token::Token;
 
-/// A longer rotation is late, and a visit that comes this long after the last productive one makes no promise.
+/// A longer rotation is late. A node marks the token if its last productive visit is longer ago than this.
 const PROMPT: Span = Span::from_millis(1000);
 
 #[derive(Clone, Copy, Debug)]
 struct Visit {
     at: Instant,
-    /// The token's sequence number, and how far this node could deliver.
+    /// The token's sequence number, and up to which frame this node could deliver.
     sent: Seq,
     deliverable: Seq,
     /// The token left without a mark.
@@ -28,14 +32,15 @@ struct Visit {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Visits {
     last: Option<Visit>,
-    /// The last one at which this node had all frames and was not held up, or delivered more after a prompt rotation.
+    /// The last productive visit: this node had all frames and no safe message was stuck, or it could deliver more
+    /// frames after a rotation that was not late.
     productive: Instant,
     promised: Instant,
     renewed: Option<Instant>,
 }
 
 impl Visits {
-    /// The token is about to arrive for the first time.
+    /// Starts the record for a ring whose token is about to arrive for the first time.
     pub fn new(now: Instant) -> Visits {
         Visits { productive: now, promised: now, ..Visits::default() }
     }
@@ -52,7 +57,7 @@ impl Visits {
         }
         if now.since(self.productive) > PROMPT {
             token.withholder = me;
-            // A ring whose rotations are all late still needs a clock that advances.
+            // Promise from the previous visit, so that a ring that delivers is kept even if all its rotations are late.
             if is_complete || has_advanced {
                 self.promised = previous.at;
             }
@@ -77,7 +82,7 @@ impl Visits {
         self.promised
     }
 
-    /// All members have made a whole promise since then.
+    /// All members have made a promise of full length since this time.
     #[inline]
     pub fn renewed(&self) -> Option<Instant> {
         self.renewed
@@ -92,8 +97,8 @@ mod tests {
         Instant(0) + Span::from_millis(ms)
     }
 
-    /// Visits of node 1, each with its time, the frames that it lacks and the token's withholder. Returns the visits, and
-    /// for each the start of the promise and the withholder that the token leaves with.
+    /// Plays visits at node 1, given as (time, frames that it lacks, the token's withholder). Returns the record, and
+    /// for each visit the start of the promise and the withholder that the token leaves with.
     fn play(steps: &[(u64, u32, u32)]) -> (Visits, Vec<(u64, u32)>) {
         let mut visits = Visits::new(at(0));
         let visit = |&(ms, lacks, withholder): &(u64, u32, u32)| {

@@ -1,4 +1,6 @@
-//! Sends relayed frames to the successor. Small ones wait for the token, so that they share datagrams.
+//! Sends relayed frames, which travel from each member to its successor instead of directly to all (`ring::relay`).
+//!
+//! Small frames are buffered until the token moves on, so that several share one datagram: a *bundle*.
 
 use bytes::Bytes;
 use evensong_proto::ids::NodeId;
@@ -7,7 +9,7 @@ use crate::ring::env::{send, Env, Outputs};
 use crate::run::Run;
 use crate::wire::bundle::{self, HEADER, PREFIX};
 
-/// The frames that wait, at most one bundle.
+/// The buffered frames, which fill at most one bundle.
 #[derive(Debug, Default)]
 pub struct Forwarder {
     /// Most bytes of a bundle.
@@ -18,7 +20,7 @@ pub struct Forwarder {
 }
 
 impl Forwarder {
-    /// Sends frames in the order of the calls.
+    /// Sends or buffers frames. Their order is preserved.
     #[inline]
     pub fn push(&mut self, to: NodeId, run: Run, env: &Env, outputs: &mut Outputs) {
         let (len, room) = (PREFIX + run.bytes().len(), self.limit.min(u16::MAX.into()).saturating_sub(HEADER));
@@ -34,7 +36,7 @@ impl Forwarder {
         }
     }
 
-    /// Sends what waits.
+    /// Sends the buffered frames.
     #[inline]
     pub fn flush(&mut self, env: &Env, outputs: &mut Outputs) {
         match &self.frames[..] {
@@ -45,7 +47,7 @@ impl Forwarder {
         self.clear();
     }
 
-    /// Drops what waits.
+    /// Drops the buffered frames.
     pub fn clear(&mut self) {
         self.frames.clear();
         self.bytes = 0;

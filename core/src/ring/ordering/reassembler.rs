@@ -12,7 +12,7 @@ use crate::pack::{Assembler, Piece};
 use crate::run::Run;
 use crate::wire::frame::{FrameHeader, MCAST_HEADER};
 
-/// A message out of frames. Its bytes can be found until the next event.
+/// A message that was unpacked from frames. `Ring::found` returns its bytes until the next event is polled.
 #[derive(Debug)]
 pub struct Delivery {
     /// Its sender.
@@ -33,18 +33,19 @@ struct Open {
     sync: bool,
 }
 
-/// The open frames and all incomplete messages.
+/// The frames that are being unpacked (the *open* frames), and all incomplete messages.
 #[derive(Debug, Default)]
 pub struct Reassembler {
     open: Option<Open>,
-    /// By sender: client messages, and those of service synchronization.
+    /// One assembler per sender: index 0 for client messages, and index 1 for service synchronization.
     assemblers: [BTreeMap<NodeId, Assembler>; 2],
     syncing: bool,
     bad_frames: u64,
 }
 
 impl Reassembler {
-    /// The old ring has ended without the nodes in `left`. The next frames belong to service synchronization.
+    /// The old ring has ended: drops the incomplete messages of the nodes in `left`. The next frames belong to service
+    /// synchronization.
     pub fn start_sync(&mut self, left: &[NodeId]) {
         self.assemblers.iter_mut().for_each(|assemblers| assemblers.retain(|node, _| !left.contains(node)));
         self.syncing = true;
@@ -59,7 +60,7 @@ impl Reassembler {
         self.open.is_some()
     }
 
-    /// Opens frames, and returns their first message.
+    /// Starts to unpack a batch of frames, and returns their first message.
     #[inline]
     pub fn open(&mut self, origin: NodeId, run: Run) -> Option<Delivery> {
         let order = FrameHeader::decode(run.frame(0)).ok()?.order;
@@ -79,7 +80,7 @@ impl Reassembler {
                 self.bad_frames += u64::from(assembler.take_discarded());
             }
         }
-        // `syncing` changes only between two messages, so it holds for all frames up to the next one.
+        // `syncing` changes only between two messages, so its value applies to all frames until a message is complete.
         open.sync = self.syncing;
         let assembler = self.assemblers[usize::from(open.sync)].entry(origin).or_default();
         while open.next < open.run.len() {
@@ -99,7 +100,7 @@ impl Reassembler {
         None
     }
 
-    /// Offers the complete client messages that remain in the open frame to `take`, until it declines one.
+    /// Passes the complete client messages that remain in the open frame to `take`, until it returns false.
     #[inline]
     pub fn take_whole(&mut self, mut take: impl FnMut(&Bytes, Range<usize>) -> bool) {
         let Some(open) = self.open.as_ref().filter(|open| !open.sync) else { return };
@@ -108,7 +109,7 @@ impl Reassembler {
         }
     }
 
-    /// The bytes of the last message.
+    /// The bytes of the message that was returned last.
     #[inline]
     pub fn found(&self, delivery: &Delivery) -> Option<Found<'_>> {
         let open = self.open.as_ref()?;

@@ -1,4 +1,8 @@
-//! Recovery: the new ring carries copies of old-ring frames until all members of an old ring have the same ones.
+//! Totem's recovery state: the new ring retransmits old-ring frames until all members of an old ring have the same
+//! ones.
+//!
+//! A *copy* is an old-ring frame that is encapsulated in a frame of the new ring. The *transitional* members are those
+//! that come from the same old ring as this node.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -14,7 +18,7 @@ use crate::wire::commit::CommitEntry;
 use crate::wire::frame::{FrameHeader, Mcast, MCAST_HEADER, RECOVERY};
 use crate::wire::token::Token;
 
-/// Visits without a new frame after which no member can have copies left to send.
+/// After this many token visits without a new frame, no member can have copies left to send.
 const QUIET: u32 = 10;
 
 /// The state of one recovery.
@@ -33,7 +37,7 @@ pub struct Recovery<M> {
     set_flag: bool,
     /// Consecutive visits with the flag clear.
     flag_clear: u32,
-    /// The last copy, and the consecutive visits at which all members had it.
+    /// The sequence number of the last copy, and the consecutive visits at which all members had it.
     install_seq: Seq,
     complete: u32,
 }
@@ -79,7 +83,7 @@ impl<M> Recovery<M> {
         }
     }
 
-    /// The next old-ring frame, encapsulated behind `header`.
+    /// The next copy to send: `header`, followed by an old-ring frame.
     pub fn next_copy(&mut self, header: Mcast) -> Option<Bytes> {
         self.skip_copied();
         let (_, old) = self.copies.pop_front()?;
@@ -89,7 +93,7 @@ impl<M> Recovery<M> {
         Some(copy.into())
     }
 
-    /// Moves the frames out of the copies that have arrived without a gap.
+    /// Stores the old-ring frames of all copies that have arrived in sequence in the `old` window.
     pub fn unwrap_copies(&mut self, old: &mut Window<M>, env: &Env) {
         while let Some(Entry { content: Content::Copy(copy), .. }) = self.window.deliver_copy() {
             let Some((frame, mcast)) = decapsulate(&copy) else { continue };
@@ -99,7 +103,8 @@ impl<M> Recovery<M> {
         }
     }
 
-    /// Clears a damaged retransmit flag. A member with copies left sends some in every rotation.
+    /// Clears a corrupt retransmit flag after `quiet` visits without a new frame. A member with copies left would have
+    /// sent some in every rotation.
     pub fn correct_flag(&self, token: &mut Token, quiet: u32) {
         if quiet > QUIET && token.rtr.is_empty() && self.copies.is_empty() {
             token.retrans = 0;

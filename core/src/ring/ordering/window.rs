@@ -1,10 +1,10 @@
-//! The frames of one ring: numbers, all-received-up-to, delivery in order, what is kept so that
-//! others can ask for it again.
+//! The frames of one ring, in sequence order: corosync's sort queue. It tracks the aru (all received up to), delivers
+//! in order, and retains frames for retransmission.
 //!
-//! An entry is a frame, or a run of numbers that stands for the frames of a message which no
-//! peer needs and which were therefore never built. Delivery goes by number and stops at the
-//! first gap; a safe entry also waits until every member is known to have it, and holds back
-//! what comes after it. What was delivered stays until every member is known to have it.
+//! An entry holds consecutive frames of one sender. On a ring of one, it may instead hold a local message for which no
+//! frames were built; it then takes the sequence numbers that those would have had. Delivery follows the sequence
+//! numbers and stops at the first gap. A safe entry, and everything after it, also waits until it is *stable*: known to
+//! have reached every member. Delivered entries are retained until they are stable.
 
 use std::collections::VecDeque;
 
@@ -17,7 +17,7 @@ use crate::run::Run;
 use crate::seq::Seq;
 use crate::wire::frame::{direct, Mcast, SAFE};
 
-/// Most numbers that may be under way.
+/// The most frames that may be in flight.
 pub const WINDOW: u32 = 16384;
 
 /// What an entry carries.
@@ -25,7 +25,7 @@ pub const WINDOW: u32 = 16384;
 pub enum Content<M> {
     /// Consecutive frames of one sender, with their headers.
     Frames(Run),
-    /// A frame that encapsulates one of an old ring.
+    /// A recovery frame, which encapsulates a frame of an old ring.
     Copy(Bytes),
     /// A message that stays on this node.
     Local(M),
@@ -42,18 +42,18 @@ impl<M> Content<M> {
     }
 }
 
-/// One frame, or the run of frames of one message that were not built.
+/// Consecutive frames, or one local message.
 #[derive(Debug)]
 pub struct Entry<M> {
-    /// Its first number.
+    /// The first sequence number.
     pub first: Seq,
-    /// How many numbers it takes.
+    /// How many sequence numbers the entry takes.
     pub frames: u32,
-    /// Who sent it.
+    /// The sender.
     pub origin: NodeId,
-    /// Whether it waits for every member to have it.
+    /// Whether delivery waits until every member has the entry.
     pub safe: bool,
-    /// What it carries.
+    /// The frames or the message.
     pub content: Content<M>,
 }
 
@@ -64,7 +64,7 @@ impl<M> Entry<M> {
         Entry { first: mcast.seq, frames: 1, origin: mcast.from, safe, content }
     }
 
-    /// One of its frames, to be sent to all members.
+    /// The frame `seq` of this entry, ready for retransmission to all members.
     pub fn frame(&self, seq: Seq) -> Option<Bytes> {
         match &self.content {
             Content::Frames(run) => {
@@ -81,58 +81,57 @@ impl<M> Entry<M> {
     }
 }
 
-/// What is under way on a ring.
+/// The frames of a ring that are undelivered or not yet stable.
 #[derive(Debug)]
 pub struct Window<M> {
-    /// Sorted by number, without overlaps; gaps are frames that are missing.
+    /// Sorted by sequence number, without overlaps. Gaps are missing frames.
     entries: VecDeque<Entry<M>>,
-    /// How many entries at the front were delivered and are kept for others.
+    /// How many entries at the front were delivered and are retained for retransmission.
     kept: usize,
-    /// All numbers up to here were received.
+    /// All frames up to here were received.
     my_aru: Seq,
-    /// Highest number received.
+    /// The highest sequence number received.
     high: Seq,
-    /// All numbers up to here were delivered.
+    /// All frames up to here were delivered.
     delivered: Seq,
-    /// All numbers up to here are known to be with every member.
+    /// Every member is known to have all frames up to here.
     stable: Seq,
 }
 
 impl<M> Window<M> {
-    /// An empty one, whose first frame has the number behind `start`.
+    /// An empty window, whose first frame has the sequence number after `start`.
     pub fn behind(start: Seq) -> Window<M> {
         Window { entries: VecDeque::new(), kept: 0, my_aru: start, high: start, delivered: start, stable: start }
     }
 
-    /// All numbers up to here were received.
+    /// All frames up to here were received.
     #[inline]
     pub fn my_aru(&self) -> Seq {
         self.my_aru
     }
 
-    /// Highest number received.
+    /// The highest sequence number received.
     pub fn high(&self) -> Seq {
         self.high
     }
 
-    /// All numbers up to here were delivered.
+    /// All frames up to here were delivered.
     pub fn delivered(&self) -> Seq {
         self.delivered
     }
 
-    /// All numbers up to here belong into the configuration of this ring: they were delivered, or are known to be with
-    /// every member and will be.
+    /// All frames up to here belong to this ring's regular configuration: they were delivered, or are stable and will
+    /// be.
     pub fn due(&self) -> Seq {
         self.delivered.later(self.stable)
     }
 
-    /// All numbers up to here are with every member, and nobody will ask for them again.
+    /// Every member has all frames up to here, so none of them will be requested again.
     pub fn stable(&self) -> Seq {
         self.stable
     }
 
-    /// All numbers up to here are known to be with every member; never goes back. What was
-    /// delivered of them is let go.
+    /// Advances the stable sequence number, which never decreases, and frees the delivered entries up to it.
     #[inline]
     pub fn set_stable(&mut self, seq: Seq) {
         if self.stable.is_before(seq) {
@@ -150,8 +149,8 @@ impl<M> Window<M> {
         }
     }
 
-    /// Takes an entry in; one that is there already, or was, is dropped. An entry of this node
-    /// may be longer than the window: its frames exist in numbers only.
+    /// Stores an entry. Returns false for a duplicate, or for an entry that is too far ahead. An entry that directly
+    /// follows the last one may be longer than `WINDOW`, as a local message without frames can be.
     #[inline(always)]
     pub fn insert(&mut self, entry: Entry<M>) -> bool {
         debug_assert!(entry.frames > 0);
@@ -164,7 +163,7 @@ impl<M> Window<M> {
             self.entries.push_back(entry);
             return true;
         }
-        self.insert_apart(entry)
+        self.insert_out_of_order(entry)
     }
 
     /// Counts the next `frames` as received, stable and delivered; false if earlier ones are still here.
@@ -178,8 +177,8 @@ impl<M> Window<M> {
         empty
     }
 
-    /// An entry behind a gap, or one that closes it.
-    fn insert_apart(&mut self, entry: Entry<M>) -> bool {
+    /// Stores an entry that follows a gap or fills one.
+    fn insert_out_of_order(&mut self, entry: Entry<M>) -> bool {
         if entry.last().distance_from(self.my_aru) > WINDOW {
             return false;
         }
@@ -201,7 +200,7 @@ impl<M> Window<M> {
         true
     }
 
-    /// Whether something is held back until every member has it.
+    /// Whether an undelivered safe entry is waiting.
     pub fn awaits_others(&self) -> bool {
         self.entries.iter().skip(self.kept).any(|entry| entry.safe)
     }
@@ -212,8 +211,7 @@ impl<M> Window<M> {
         self.entries.get(at).filter(|entry| entry.first.is_up_to(seq))?.frame(seq)
     }
 
-    /// Calls `missing` for every number from all-received-up-to to `last` that is not here,
-    /// `most` of them at most.
+    /// Calls `missing` for each missing sequence number between the aru and `last`, at most `most` times.
     pub fn each_missing(&self, last: Seq, most: usize, mut missing: impl FnMut(Seq)) {
         let mut at = self.entries.partition_point(|entry| entry.first.is_up_to(self.my_aru));
         let mut seq = self.my_aru.next();
@@ -238,7 +236,7 @@ impl<M> Window<M> {
         self.entries.iter()
     }
 
-    /// Restates what must always hold.
+    /// Asserts the invariants.
     pub fn check(&self) {
         assert!(self.delivered.is_up_to(self.my_aru) && self.my_aru.is_up_to(self.high));
         assert!(self.kept <= self.entries.len());
@@ -257,7 +255,7 @@ impl<M> Window<M> {
         self.deliver()
     }
 
-    /// The next entry whose turn to be delivered has come.
+    /// The next entry in sequence, if it can be delivered.
     #[inline]
     pub fn deliver(&mut self) -> Option<Entry<M>> {
         let next = self.entries.get(self.kept)?;
@@ -279,8 +277,8 @@ impl<M> Window<M> {
         Some(entry)
     }
 
-    /// The ring is over: what is left is taken out. First what is contiguous, in any case;
-    /// behind the first gap only what `wanted` says of its sender.
+    /// Removes and returns the undelivered entries when the ring ends: all of them up to the first gap, and after it
+    /// only those whose sender is `wanted`.
     pub fn drain(&mut self, wanted: impl Fn(NodeId) -> bool) -> Vec<Entry<M>> {
         let rest = self.entries.split_off(self.kept);
         self.entries.clear();
@@ -320,8 +318,8 @@ mod tests {
         assert!(window.insert(entry(3, 1, false)));
         assert!(window.insert(entry(1, 1, false)));
         assert_eq!((window.my_aru(), delivered(&mut window)), (Seq(1), vec![1]));
-        assert!(!window.insert(entry(3, 1, false)), "it is there");
-        assert!(!window.insert(entry(1, 1, false)), "it was delivered");
+        assert!(!window.insert(entry(3, 1, false)), "a duplicate of a stored frame");
+        assert!(!window.insert(entry(1, 1, false)), "a duplicate of a delivered frame");
         assert!(window.insert(entry(4, 1, false)));
         assert!(window.insert(entry(2, 1, false)));
         assert_eq!((window.my_aru(), delivered(&mut window)), (Seq(4), vec![2, 3, 4]));
@@ -342,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_and_the_wrap() {
+    fn entries_span_the_sequence_number_wrap() {
         let mut window = Window::behind(Seq(u32::MAX - 1));
         assert!(window.insert(entry(u32::MAX, 800, false)));
         assert_eq!(window.my_aru(), Seq(798));
@@ -351,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing() {
+    fn missing_frames_are_listed() {
         let mut window = Window::behind(Seq(0));
         for seq in [1, 4, 6] {
             window.insert(entry(seq, 1, false));
@@ -368,14 +366,14 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_ring() {
+    fn draining_filters_by_sender_after_the_first_gap() {
         let mut window = Window::behind(Seq(0));
         for (seq, origin) in [(1, 1), (2, 9), (4, 9), (5, 1)] {
             window.insert(Entry { origin: NodeId(origin), ..entry(seq, 1, seq == 2) });
         }
         assert_eq!(delivered(&mut window), [1]);
         let rest: Vec<u32> = window.drain(|origin| origin == NodeId(1)).iter().map(|entry| entry.first.0).collect();
-        assert_eq!(rest, [2, 5], "2 is contiguous, 4 is behind a gap and its sender is gone");
+        assert_eq!(rest, [2, 5], "2 is contiguous, 4 follows a gap and its sender is gone");
         window.check();
     }
 }

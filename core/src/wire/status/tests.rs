@@ -1,4 +1,4 @@
-//! Status frames, marks and lease offers: round trips, truncation and damage.
+//! Tests the codecs of fast membership (`StatusFrame`, `Mark`, `LeaseOffer`): round trips, truncation and corruption.
 
 use proptest::collection::btree_set;
 use proptest::prelude::*;
@@ -45,7 +45,7 @@ proptest! {
             prop_assert!((0..bytes.len()).all(|len| StatusFrame::decode(&bytes[..len]).is_err()));
             bytes.extend([0; 9]);
             prop_assert_eq!(StatusFrame::decode(&bytes), Ok(frame.clone()));
-            // What older daemons see.
+            // Daemons without fast membership see a hold cancel for ring 0.
             prop_assert_eq!(decode_hold_cancel(&bytes, order), Ok(RingId::default()));
         }
     }

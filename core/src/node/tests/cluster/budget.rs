@@ -1,10 +1,10 @@
-//! The delivery budget.
+//! Tests the delivery budget, which spreads a large number of deliveries over several ticks.
 
 use super::*;
 
 const READERS: usize = 100;
 
-/// A ring of two with many readers on node 1, and a thousand messages.
+/// A ring of two with many receiving clients on node 1, and a thousand messages to send.
 fn with_readers() -> (Cluster, Vec<String>) {
     let mut cluster = Cluster::new(&[1, 2]);
     cluster.run(500);
@@ -20,17 +20,17 @@ fn with_readers() -> (Cluster, Vec<String>) {
 }
 
 #[test]
-fn what_a_retransmission_releases_is_delivered_over_several_ticks() {
+fn messages_released_by_a_retransmission_are_delivered_over_several_ticks() {
     let (mut cluster, messages) = with_readers();
     messages.iter().for_each(|message| cluster.mcast(2, message.as_bytes(), Guarantee::Agreed));
 
     // The frame with the first message is lost until the last one has arrived.
-    let (mut open, mut portions) = (false, Vec::new());
+    let (mut open, mut batches) = (false, Vec::new());
     for _ in 0..1000 {
         let due = cluster.nodes.iter().filter_map(|(id, node)| Some((node.next_deadline()?, *id))).min();
         let (due, id) = due.expect("a ring has timers");
         if cluster.wire.front().is_some_and(|(at, ..)| *at <= due) {
-            let (at, to, bytes) = cluster.wire.pop_front().expect("it is there");
+            let (at, to, bytes) = cluster.wire.pop_front().expect("a frame is in flight");
             let has = |text: &str| bytes.windows(text.len()).any(|part| part == text.as_bytes());
             let lost = has("<0>") && !open;
             (cluster.now, open) = (cluster.now.max(at), open || has("<999>"));
@@ -41,11 +41,11 @@ fn what_a_retransmission_releases_is_delivered_over_several_ticks() {
             cluster.now = cluster.now.max(due);
             cluster.feed(id, Input::Tick);
         }
-        portions.extend(Some(cluster.take(1)).filter(|seen| !seen.is_empty()));
+        batches.extend(Some(cluster.take(1)).filter(|seen| !seen.is_empty()));
     }
-    assert_eq!(portions.iter().map(Vec::len).collect::<Vec<_>>(), [32_800, 32_800, 32_800, 1600]);
+    assert_eq!(batches.iter().map(Vec::len).collect::<Vec<_>>(), [32_800, 32_800, 32_800, 1600]);
     let expected = messages.iter().flat_map(|message| std::iter::repeat_n(format!("2:{message}"), READERS));
-    assert!(portions.into_iter().flatten().eq(expected));
+    assert!(batches.into_iter().flatten().eq(expected));
 }
 
 #[test]
@@ -58,18 +58,18 @@ fn a_node_that_is_left_alone_delivers_its_queue_over_several_ticks() {
     cluster.run(1000);
     messages.iter().for_each(|message| cluster.mcast(1, message.as_bytes(), Guarantee::Agreed));
 
-    let mut portions = Vec::new();
-    while portions.len() < 2 || cluster.nodes[&1].builds_frames() {
+    let mut batches = Vec::new();
+    while batches.len() < 2 || cluster.nodes[&1].builds_frames() {
         cluster.now = cluster.now.max(cluster.nodes[&1].next_deadline().expect("a ring has timers"));
         cluster.feed(1, Input::Tick);
-        portions.extend(Some(cluster.take(1)).filter(|seen| !seen.is_empty()));
-        if portions.len() == 1 {
+        batches.extend(Some(cluster.take(1)).filter(|seen| !seen.is_empty()));
+        if batches.len() == 1 {
             cluster.mcast(1, b"later", Guarantee::Agreed);
             assert_eq!(cluster.take(1), Vec::<String>::new(), "it waits for the earlier messages");
         }
     }
-    assert!(portions.len() == 4 && portions.iter().all(|seen| seen.len() < 33_000), "{}", portions.len());
+    assert!(batches.len() == 4 && batches.iter().all(|seen| seen.len() < 33_000), "{}", batches.len());
     let sent = messages.iter().map(String::as_str).chain(["later"]);
     let expected = sent.flat_map(|message| std::iter::repeat_n(format!("1:{message}"), READERS + 1));
-    assert!(portions.into_iter().flatten().filter(|seen| seen.starts_with("1:")).eq(expected));
+    assert!(batches.into_iter().flatten().filter(|seen| seen.starts_with("1:")).eq(expected));
 }

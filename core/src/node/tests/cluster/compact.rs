@@ -1,4 +1,4 @@
-//! Compact cpg messages never reach a member that cannot read them.
+//! Tests that cpg messages with evensong's compact header never reach a member that cannot read them.
 
 use evensong_proto::cursor::Order;
 
@@ -8,8 +8,8 @@ use crate::service::capability;
 use crate::service::cpg::compact;
 use crate::wire::frame::{Mcast, MCAST_HEADER, ORDINARY};
 
-/// Runs for 2 s while node 3 announces no flags, like release 0.1.0. Returns, for each ring, how many compact messages
-/// node 1 completed in it.
+/// Runs for 2 s while node 3 announces no capability flags, like release 0.1.0. Returns the number of compact messages
+/// that node 1 has sent on each ring.
 fn run_with_old_member(cluster: &mut Cluster) -> Vec<usize> {
     let id = (capability::SERVICE << 16 | capability::ANNOUNCE).to_ne_bytes();
     let mut rings: BTreeMap<u64, (Assembler, usize)> = BTreeMap::new();

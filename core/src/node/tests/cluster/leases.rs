@@ -1,4 +1,7 @@
-//! Status and sentinel frames that are forged or replayed. The simulator covers the protocol itself.
+//! Tests that forged or replayed frames of fast membership have no effect. The simulator covers the protocol itself.
+//!
+//! Status frames prove contact by echoing a timestamp, and renew the promises (leases) that keep a node in the ring.
+//! Sentinel frames report that one run (incarnation) of a daemon has exited or hangs. See `ring::membership`.
 
 use evensong_proto::cursor::Order;
 
@@ -64,7 +67,7 @@ fn a_status_without_a_valid_echo_removes_nobody() {
     let (mut cluster, frames) = formed();
     let (to, real) = frames[0].clone();
     let everyone = ALL.map(NodeId).to_vec();
-    let lies = Status {
+    let forged = Status {
         flags: flag::SETTLED,
         stamp: u64::MAX,
         rejected: everyone.clone(),
@@ -73,7 +76,7 @@ fn a_status_without_a_valid_echo_removes_nobody() {
     };
     for echo in [0, 1, u64::MAX] {
         for incarnation in [real.incarnation, Incarnation(!real.incarnation.0)] {
-            let body = Body::Status(Status { echo, replies: u8::MAX, ..lies.clone() });
+            let body = Body::Status(Status { echo, replies: u8::MAX, ..forged.clone() });
             inject(&mut cluster, to, &StatusFrame { incarnation, body, ..real.clone() });
         }
     }
@@ -88,7 +91,7 @@ fn replayed_frames_extend_neither_a_promise_nor_a_lease() {
     let (mut cluster, frames) = formed();
     cluster.cut = vec![(1, 3), (2, 3)];
     let stalled = StatusFrame { to: NodeId(0), ring: RingId::default(), body: Body::Stalled, ..frames[0].1.clone() };
-    // A silent host is out within half a second more, depending on where the token was held.
+    // A silent node is removed within the failure timeout plus 0.5 s, depending on where the token was held.
     for _ in 0..(TIMEOUT_MS + 500) / 100 {
         frames.iter().for_each(|(to, frame)| inject(&mut cluster, *to, frame));
         inject(&mut cluster, 1, &stalled);

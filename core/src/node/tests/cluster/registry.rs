@@ -1,4 +1,4 @@
-//! A service that the node knows only through its registry entry.
+//! Tests the service registry with the counter service, which the node knows only through its registry entry.
 
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::{counter, Value};

@@ -1,4 +1,4 @@
-//! The resting token across nodes.
+//! Tests the resting token: the only sender of a ring keeps the token for its next messages (`ring/hold/rest.rs`).
 
 use super::*;
 

@@ -1,10 +1,10 @@
-//! The congestion window across nodes.
+//! Tests the congestion window on a ring of several nodes.
 
 use super::*;
 use crate::wire::frame::FrameHeader;
 use crate::wire::token::{Limit, Token};
 
-/// Floods from node 1 and returns its largest allowance per visit.
+/// Floods the ring from node 1, and returns the most frames that it was allowed per token visit.
 fn flood(cluster: &mut Cluster) -> u32 {
     cluster.run(500);
     cluster.join(1);
@@ -42,7 +42,7 @@ fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
         let mut cluster = Cluster::new(&[1, 2]);
         flood(&mut cluster);
         cluster.mcast(1, &vec![7; 100_000], Guarantee::Agreed);
-        // A resting token leaves with a timer.
+        // The sender keeps the token briefly for further messages; let that timer expire.
         cluster.run_for(Span(110_000));
         let decode = |bytes: &Bytes| {
             let header = FrameHeader::decode(bytes).ok().filter(|header| header.kind == FrameType::Token)?;

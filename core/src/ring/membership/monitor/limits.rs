@@ -1,4 +1,7 @@
-//! The [`Monitor`]'s two limits on stalls: the budget of each member, and the length of a single stall.
+//! The [`Monitor`]'s two limits on stalls, which are periods in which the ring cannot deliver.
+//!
+//! The *stall budget* (see `budget`) limits the total of the stalls charged to one member. The *stall limit* bounds a
+//! single stall that the leases do not end, because the token still passes or all members answer status requests.
 
 use evensong_proto::ids::NodeId;
 
@@ -17,21 +20,23 @@ use crate::ring::terms::Terms;
 use crate::time::Span;
 use crate::wire::status::flag;
 
-/// The stall limit is counted from the last progress, which precedes a member's last frame.
+/// Added to the stall limit. The limit counts from the ring's last progress, which precedes a member's last frame.
 const LIMIT_MARGIN: Span = Span::from_millis(1000);
 
 impl Monitor {
-    /// Charges a stall that has ended, and removes a member that has used up its budget with it.
+    /// Charges a stall that has ended to the members that caused it, and rejects those that have used up their budget.
     pub(super) fn settle(&mut self, stall: Stall, scene: &mut Scene<'_>) {
         let (now, duration) = (scene.env.now, stall.duration());
-        // On a slow ring every rotation is a stall, and a member must not pay for the requests of an earlier one.
+        // On a slow ring every rotation is a stall. Do not charge a member for requests that it missed in an earlier
+        // one.
         let is_innocent = |it: &&mut Member| !it.responses.has_missed_within(now.since(stall.end()) + duration, now);
         self.leases.all_mut().map(|(_, it)| it).filter(is_innocent).for_each(|it| it.responses.excuse(now));
         let charged = if stall.is_chargeable() { self.leases.culprits(2, now) } else { Vec::new() };
         scene.outputs.push_back(Observation::Stall { duration, charged: charged.clone() }.into());
         let mut exhausted = Vec::new();
         for (node, member) in self.leases.active().filter(|(node, _)| charged.contains(node)) {
-            // The other members must have seen enough to take this node's side.
+            // Reject a member only if it has missed enough requests that the other members will have seen the fault
+            // too.
             if scene.peers.entry(node).budget.charge(duration - UNCHARGED, scene.env.stall_budget(), stall.end())
                 && member.responses.is_evidently_faulty()
             {
@@ -42,11 +47,12 @@ impl Monitor {
         if self.leases.worst_wait(now) > Span::ZERO {
             log(scene.outputs, LogLevel::Warning, notices::stalled(duration, culprit));
         }
-        // Under loss on all links, single stalls are charged at random.
+        // With loss on all links, single stalls are charged at random, so a member's total must also stand out.
         let levels = self.leases.active().map(|(node, _)| (scene.peers[node].budget.charges(now).1, node));
         let outliers = verdict::outliers(levels.collect(), 4);
         exhausted.retain(|node| outliers.contains(node));
-        // Nodes that were cut off together leave together, or they would see each other leave.
+        // Nodes that were cut off together are removed together or not at all. Otherwise they would see each other
+        // leave.
         let can_spare = self.can_spare(&exhausted, scene) && scene.env.rules.on(Mutation::StallBudget);
         for node in exhausted.into_iter().filter(|_| can_spare) {
             let (count, total) = scene.peers[node].budget.charges(stall.end());
@@ -54,13 +60,13 @@ impl Monitor {
         }
     }
 
-    /// Whether the rest is a majority without these members.
+    /// Whether the active members, with this node and without `nodes`, are a majority.
     pub(super) fn can_spare(&self, nodes: &[NodeId], scene: &Scene<'_>) -> bool {
         let rest = self.leases.active().map(|(node, _)| node).filter(|node| !nodes.contains(node));
         scene.rule.is_majority(rest.chain([scene.env.me]))
     }
 
-    /// Ends a stall that has reached the limit although the token passes or all members answer.
+    /// Ends a stall that has reached the stall limit, by rejecting the member that causes it or by forming a new ring.
     pub(super) fn enforce_limit(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
         let (now, waited) = (scene.env.now, self.stalls.waited(scene.env.now));
         if waited < terms.stall_limit + LIMIT_MARGIN {
@@ -93,7 +99,7 @@ impl Monitor {
                 return None
             }
             State::Gather if self.anyone_says(flag::WAITING, scene) || self.reports().next().is_some() => return None,
-            // The other members' verdicts come first.
+            // Give the other members time to reject a node first.
             State::Gather if waited < terms.stall_limit + LIMIT_MARGIN * 2 => return None,
             State::Gather => Demand::Refuse,
             _ => Demand::Gather,
@@ -101,7 +107,7 @@ impl Monitor {
         self.stalls.restart_wait(now);
         let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.as_millis());
         log(scene.outputs, LogLevel::Warning, text);
-        // Another attempt with the same guests could stall just as long.
+        // Drop the guests of a merge: another attempt with the same nodes could stall just as long.
         let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
         guests.iter().for_each(|guest| self.reject(*guest, Cause::Omitted, now, scene.outputs));
         guests.is_empty().then_some(demand)

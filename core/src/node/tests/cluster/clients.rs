@@ -1,9 +1,9 @@
-//! Programs that come, go and ask while messages are under way or the membership changes.
+//! Tests clients that join, disconnect or make requests while messages are in flight or the membership is changing.
 
 use super::*;
 use crate::service::cpg;
 
-/// Asks for the members of a group on a node: node and process of each.
+/// Asks a node for the members of a group, and returns the node id and pid of each.
 fn group_of(cluster: &mut Cluster, id: u32, group: &str) -> Vec<(u32, u32)> {
     let node = cluster.nodes.get_mut(&id).expect("it runs");
     node.handle(Input::Connect { client: ClientId(99), service: Service::Cpg, pid: 99 }, cluster.now);
@@ -19,9 +19,9 @@ fn group_of(cluster: &mut Cluster, id: u32, group: &str) -> Vec<(u32, u32)> {
     members
 }
 
-/// The ring orders a join and the leave behind it only after the client has gone.
+/// The ring delivers a client's join, and the leave after it, only when that client has already disconnected.
 #[test]
-fn a_client_that_goes_before_its_join_came_around_leaves_nothing_behind() {
+fn a_client_that_disconnects_before_its_join_is_delivered_leaves_no_member() {
     for finalizes in [false, true] {
         let mut cluster = Cluster::new(&[1, 2]);
         cluster.run(500);
@@ -45,9 +45,10 @@ fn a_client_that_goes_before_its_join_came_around_leaves_nothing_behind() {
     }
 }
 
-/// A program closes its connection and opens another one at once: it is not told that it left.
+/// A process closes its connection and joins through another one at once. The new connection must not be told of the
+/// old one's leave.
 #[test]
-fn a_process_joins_again_when_its_first_life_in_the_group_is_over() {
+fn a_process_can_rejoin_only_after_its_leave_is_delivered() {
     let mut cluster = Cluster::new(&[1, 2]);
     cluster.run(500);
     for client in 1..=2 {
@@ -61,15 +62,16 @@ fn a_process_joins_again_when_its_first_life_in_the_group_is_over() {
     cluster.feed(2, Input::Disconnect { client: ClientId(1) });
     join(&mut cluster, 2);
     cluster.run(100);
-    assert_eq!(cluster.take(2), [""; 0], "it is to try again");
+    assert_eq!(cluster.take(2), [""; 0], "the early join is refused and causes no event");
     join(&mut cluster, 2);
     cluster.run(100);
     assert_eq!(cluster.take(2), ["[2/0] - +2/1"]);
 }
 
-/// The change to a ring never ends, because another node dies amid it. What was said for a program meanwhile counts.
+/// A service synchronization never completes, because another node dies during it. A client's request that was sent as
+/// part of it must still take effect.
 #[test]
-fn a_request_outlives_the_change_that_it_came_in() {
+fn a_request_survives_an_aborted_synchronization() {
     let ids = [1, 2];
     let nodes = ids.map(|id| NodeVotes { node: NodeId(id), votes: 1 }).to_vec();
     let device = Some(DeviceOptions { votes: Some(1), timeout_ms: None, sync_timeout_ms: None });
@@ -86,17 +88,17 @@ fn a_request_outlives_the_change_that_it_came_in() {
         let request = votequorum::Request::Register { name: b"QDEV".to_vec() };
         let request = Request::Control(Box::new(request.into()));
         cluster.feed(1, Call::Request { client: ClientId(1), request });
-        assert_eq!(cluster.answered, [], "when all know of it");
+        assert_eq!(cluster.answered, [], "the reply waits until the request is delivered");
         cluster.run(12_000);
         assert_eq!(cluster.members(1), [1]);
         assert_eq!(cluster.answered, [(1, ClientId(1))], "after {wait} ms");
     }
 }
 
-/// Nodes of the original say while a change is worked off that a process has died, also behind the list that
-/// still has it.
+/// corosync nodes report the death of a process during service synchronization, even after a join list that still
+/// includes it.
 #[test]
-fn a_process_that_dies_amid_a_change_stays_dead() {
+fn a_process_that_dies_during_synchronization_stays_dead() {
     let ids = [1, 2, 3];
     for (dying, stays) in [(1, 2), (2, 1)] {
         let mut cluster = Cluster::new(&ids);
@@ -109,7 +111,7 @@ fn a_process_that_dies_amid_a_change_stays_dead() {
             cluster.run_for(DELAY);
         }
         while cluster.nodes[&dying].sync.current() != Some(cpg::wire::SERVICE) {
-            let (at, to, bytes) = cluster.wire.pop_front().expect("the token goes around");
+            let (at, to, bytes) = cluster.wire.pop_front().expect("the token circulates");
             cluster.now = at;
             cluster.feed(to, Input::Packet { bytes });
         }

@@ -1,4 +1,5 @@
-//! Frames that are whole and say what is not so: each costs itself, or the ring, and never more.
+//! Tests well-formed frames with invalid field values. Such a frame may be dropped or cause a new ring, but the cluster
+//! must recover and keep its message order.
 
 use evensong_proto::cursor::Order;
 
@@ -8,8 +9,8 @@ use crate::wire::commit::CommitToken;
 use crate::wire::frame::{FrameHeader, Mcast};
 use crate::wire::token::{Token, RTR_MAX};
 
-/// The next frame of a kind that is under way, for somebody.
-fn under_way(cluster: &mut Cluster, kind: FrameType) -> usize {
+/// Runs until a frame of this kind is in flight, and returns its index in `Cluster::wire`.
+fn in_flight(cluster: &mut Cluster, kind: FrameType) -> usize {
     loop {
         match cluster.wire.iter().position(|(.., frame)| frame[3] == kind as u8) {
             Some(at) => return at,
@@ -18,19 +19,19 @@ fn under_way(cluster: &mut Cluster, kind: FrameType) -> usize {
     }
 }
 
-/// The next token says something else.
-fn falsify(cluster: &mut Cluster, lie: impl Fn(&mut Token)) {
-    let at = under_way(cluster, FrameType::Token);
+/// Modifies the next token.
+fn corrupt_token(cluster: &mut Cluster, corrupt: impl Fn(&mut Token)) {
+    let at = in_flight(cluster, FrameType::Token);
     let frame = &mut cluster.wire[at].2;
-    let header = FrameHeader::decode(frame).expect("it is whole");
-    let mut token = Token::decode(frame, Order::NATIVE).expect("it is whole");
-    lie(&mut token);
+    let header = FrameHeader::decode(frame).expect("a well-formed frame");
+    let mut token = Token::decode(frame, Order::NATIVE).expect("a well-formed frame");
+    corrupt(&mut token);
     let mut out = Vec::new();
     token.encode(header.node, header.target, Order::NATIVE, &mut out);
     *frame = out.into();
 }
 
-/// All send something, and all get all of it.
+/// Checks that all nodes can send, and receive all messages in the same order.
 fn check_that_it_works(cluster: &mut Cluster, what: &str) {
     let (ids, rounds) = ([1, 2, 3], 40);
     for round in 0..rounds {
@@ -59,7 +60,7 @@ fn cluster() -> Cluster {
     cluster
 }
 
-/// A program on each node joins.
+/// A client on each node joins the group.
 fn join(cluster: &mut Cluster) {
     (1..=3).for_each(|id| cluster.join(id));
     cluster.run(100);
@@ -67,61 +68,61 @@ fn join(cluster: &mut Cluster) {
 }
 
 #[test]
-fn a_token_that_lies_does_not_stop_the_ring() {
-    type Lie = (&'static str, fn(&mut Token));
-    let lies: [Lie; 9] = [
-        ("many frames were sent", |token| token.fcc = 1 << 20),
-        ("fewer frames were sent than none", |token| token.fcc = token.fcc.wrapping_sub(9)),
-        ("much waits", |token| token.backlog = 1 << 12),
-        ("a stranger lacks frames", |token| token.aru_addr = NodeId(77)),
-        ("all have what nobody sent", |token| token.aru = token.seq.plus(9)),
-        ("a number comes again", |token| token.seq = token.seq.previous()),
-        ("numbers are left out", |token| token.seq = token.seq.plus(100_000)),
-        ("the token was here more often", |token| token.token_seq = token.token_seq.plus(1000)),
-        ("copies are left", |token| token.retrans = 1),
+fn an_invalid_token_does_not_stop_the_ring() {
+    type Case = (&'static str, fn(&mut Token));
+    let cases: [Case; 9] = [
+        ("fcc is too high", |token| token.fcc = 1 << 20),
+        ("fcc has wrapped below zero", |token| token.fcc = token.fcc.wrapping_sub(9)),
+        ("backlog is too high", |token| token.backlog = 1 << 12),
+        ("aru_addr is not a member", |token| token.aru_addr = NodeId(77)),
+        ("aru is above seq", |token| token.aru = token.seq.plus(9)),
+        ("seq goes back", |token| token.seq = token.seq.previous()),
+        ("seq skips numbers", |token| token.seq = token.seq.plus(100_000)),
+        ("token_seq skips hops", |token| token.token_seq = token.token_seq.plus(1000)),
+        ("the retransmit flag is set outside recovery", |token| token.retrans = 1),
     ];
-    for (what, lie) in lies {
+    for (what, corrupt) in cases {
         let mut cluster = cluster();
-        falsify(&mut cluster, lie);
+        corrupt_token(&mut cluster, corrupt);
         check_that_it_works(&mut cluster, what);
     }
 }
 
 #[test]
-fn a_token_that_lies_does_not_keep_a_ring_from_forming() {
+fn an_invalid_token_does_not_keep_a_ring_from_forming() {
     let mut cluster = Cluster::new(&[1, 2, 3]);
-    falsify(&mut cluster, |token| token.retrans = 1);
+    corrupt_token(&mut cluster, |token| token.retrans = 1);
     cluster.run(3000);
     assert!((1..=3).all(|id| cluster.members(id) == [1, 2, 3]));
 }
 
-/// Requests that nobody can answer must not take all places: who misses a frame has to ask for it.
+/// Retransmit requests that no node can answer must not fill the token's list, or real requests would find no space.
 #[test]
-fn requests_for_frames_that_there_are_not_leave_the_token() {
+fn requests_for_nonexistent_frames_are_removed_from_the_token() {
     let mut cluster = cluster();
     let rings = cluster.nodes[&3].shared.ring.counters().rings;
-    falsify(&mut cluster, |token| {
-        let strange = RingId { rep: NodeId(9), seq: 4 };
-        let of = |nth: usize| if nth.is_multiple_of(2) { token.ring } else { strange };
+    corrupt_token(&mut cluster, |token| {
+        let foreign = RingId { rep: NodeId(9), seq: 4 };
+        let of = |nth: usize| if nth.is_multiple_of(2) { token.ring } else { foreign };
         token.rtr = (0..RTR_MAX).map(|nth| (of(nth), Seq(1_000_000 + nth as u32))).collect();
     });
     cluster.run(100);
     cluster.mcast(1, b"lost", Guarantee::Agreed);
-    let lost = under_way(&mut cluster, FrameType::Mcast);
+    let lost = in_flight(&mut cluster, FrameType::Mcast);
     cluster.wire.remove(lost);
     cluster.run(20_000);
     assert!((1..=3).all(|id| cluster.take(id) == ["1:lost"]));
     assert_eq!(cluster.nodes[&3].shared.ring.counters().rings, rings, "the ring was lost for a single frame");
 }
 
-/// Frames with numbers that nobody has given out yet: what gets these numbers must not be lost.
+/// A forged frame has a sequence number that is not assigned yet. The real frame with that number must not be lost.
 #[test]
-fn a_frame_that_nobody_sent_costs_no_other() {
+fn a_forged_frame_does_not_displace_the_real_one() {
     let mut cluster = cluster();
     cluster.mcast(2, b"first", Guarantee::Agreed);
-    let at = under_way(&mut cluster, FrameType::Mcast);
+    let at = in_flight(&mut cluster, FrameType::Mcast);
     let frame = cluster.wire[at].2.clone();
-    let mcast = Mcast::decode(&frame, Order::NATIVE).expect("it is whole");
+    let mcast = Mcast::decode(&frame, Order::NATIVE).expect("a well-formed frame");
     let mut forged = Vec::new();
     Mcast { seq: mcast.seq.next(), ..mcast }.encode(Order::NATIVE, &mut forged);
     forged.extend_from_slice(&frame[forged.len()..]);
@@ -136,14 +137,14 @@ fn a_frame_that_nobody_sent_costs_no_other() {
     assert!(seen[0].contains(&"2:second".to_owned()), "{seen:?}");
 }
 
-/// The number of the ring is the greatest that there is: no ring could come after it.
+/// The commit token has the highest ring sequence number, so that no further ring could form if it were adopted.
 #[test]
-fn a_commit_token_does_not_bring_ring_numbers_to_their_end() {
+fn a_commit_token_cannot_exhaust_the_ring_sequence_numbers() {
     let mut cluster = Cluster::new(&[1, 2, 3]);
-    let at = under_way(&mut cluster, FrameType::CommitToken);
+    let at = in_flight(&mut cluster, FrameType::CommitToken);
     let frame = &mut cluster.wire[at].2;
-    let header = FrameHeader::decode(frame).expect("it is whole");
-    let mut token = CommitToken::decode(frame, Order::NATIVE).expect("it is whole");
+    let header = FrameHeader::decode(frame).expect("a well-formed frame");
+    let mut token = CommitToken::decode(frame, Order::NATIVE).expect("a well-formed frame");
     token.ring.seq = 1 << 56;
     let mut out = Vec::new();
     token.encode(header.node, header.target, Order::NATIVE, &mut out);
@@ -152,14 +153,14 @@ fn a_commit_token_does_not_bring_ring_numbers_to_their_end() {
     assert!((1..=3).all(|id| cluster.members(id) == [1, 2, 3]));
 }
 
-/// A message of the synchronization that says something else at one node: the change would never end there.
+/// One node receives a corrupt synchronization message, so its synchronization would never end without a new ring.
 #[test]
-fn a_change_that_stands_still_is_begun_anew() {
+fn a_stalled_synchronization_is_restarted() {
     for nth in 0..6 {
         let mut cluster = Cluster::new(&[1, 2, 3]);
         let mut seen = 0;
         while seen <= nth {
-            let at = under_way(&mut cluster, FrameType::Mcast);
+            let at = in_flight(&mut cluster, FrameType::Mcast);
             let frame = &mut cluster.wire[at].2;
             let group = [&1_u16.to_ne_bytes()[..], &4_u16.to_ne_bytes(), b"sync"].concat();
             let name = frame.windows(8).position(|bytes| bytes == group).expect("a synchronization message");
@@ -169,7 +170,7 @@ fn a_change_that_stands_still_is_begun_anew() {
                 *frame = bytes.into();
             } else {
                 cluster.run_for(Span(1));
-                let (_, to, bytes) = cluster.wire.remove(at).expect("it is there");
+                let (_, to, bytes) = cluster.wire.remove(at).expect("a frame is in flight");
                 cluster.feed(to, Input::Packet { bytes });
             }
             seen += 1;
@@ -180,52 +181,53 @@ fn a_change_that_stands_still_is_begun_anew() {
     }
 }
 
-/// Some of the frames that are under way have a wrong number in them, one in so many; not those with messages, which
-/// would be lost.
-fn spoil(cluster: &mut Cluster, chance: &mut impl FnMut(u32) -> u32, one_in: u32) {
+/// Corrupts one 32-bit field in one of every `one_in` frames in flight. Multicast frames are spared, because their
+/// messages would be lost.
+fn corrupt_frames(cluster: &mut Cluster, random: &mut impl FnMut(u32) -> u32, one_in: u32) {
     for (.., frame) in &mut cluster.wire {
         let end = frame.len().min(200);
-        if frame[3] == FrameType::Mcast as u8 || chance(one_in) != 0 {
+        if frame[3] == FrameType::Mcast as u8 || random(one_in) != 0 {
             continue;
         }
         let mut bytes = frame.to_vec();
-        let at = 13 + 4 * chance((end as u32 - 13) / 4) as usize;
+        let at = 13 + 4 * random((end as u32 - 13) / 4) as usize;
         let number = u32::from_ne_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]]);
-        let lies = [0, 1, 2, 3, 9, 1 << 16, 1 << 24, u32::MAX, number ^ 1 << chance(32)];
+        let values = [0, 1, 2, 3, 9, 1 << 16, 1 << 24, u32::MAX, number ^ 1 << random(32)];
         let near = [1, 2, 50, 1000, 20_000].map(|by| [number.wrapping_add(by), number.wrapping_sub(by)]);
-        let lie = match chance(2) {
-            0 => lies[chance(lies.len() as u32) as usize],
-            _ => near[chance(near.len() as u32) as usize][chance(2) as usize],
+        let value = match random(2) {
+            0 => values[random(values.len() as u32) as usize],
+            _ => near[random(near.len() as u32) as usize][random(2) as usize],
         };
-        bytes[at..at + 4].copy_from_slice(&lie.to_ne_bytes());
+        bytes[at..at + 4].copy_from_slice(&value.to_ne_bytes());
         *frame = bytes.into();
     }
 }
 
+/// The cluster recovers after random fields of its tokens and membership frames were corrupted.
 #[test]
 fn a_ring_outlives_any_lie() {
     for seed in 1..=20 {
         let mut state = 0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(seed) | 1;
-        let mut chance = |bound: u32| {
+        let mut random = |bound: u32| {
             state ^= state << 13;
             state ^= state >> 7;
             state ^= state << 17;
             ((state >> 20) % u64::from(bound.max(1))) as u32
         };
         let mut cluster = cluster();
-        let one_in = [20, 200, 2000][chance(3) as usize];
+        let one_in = [20, 200, 2000][random(3) as usize];
         for step in 0..3000 {
             cluster.run_for(DELAY);
-            spoil(&mut cluster, &mut chance, one_in);
+            corrupt_frames(&mut cluster, &mut random, one_in);
             if step % 10 == 0 {
-                let id = 1 + chance(3);
-                cluster.mcast(id, &vec![b'x'; 1 + chance(3000) as usize], Guarantee::Agreed);
+                let id = 1 + random(3);
+                cluster.mcast(id, &vec![b'x'; 1 + random(3000) as usize], Guarantee::Agreed);
             }
         }
         cluster.run(30_000);
         for id in 1..=3 {
             assert_eq!(cluster.members(id), [1, 2, 3], "seed {seed}, node {id}");
-            assert!(cluster.nodes[&id].has_room(), "seed {seed}, node {id}: the change is not worked off");
+            assert!(cluster.nodes[&id].has_room(), "seed {seed}, node {id}: synchronization is incomplete");
             cluster.take(id);
         }
         check_that_it_works(&mut cluster, &format!("seed {seed}"));
