@@ -98,7 +98,7 @@ pub struct StatusFrame {
     pub to: NodeId,
     /// The run of the sender's daemon.
     pub incarnation: Incarnation,
-    /// The ring that the sender is on or has committed to.
+    /// The last ring that the sender has installed, or whose regular token has reached it.
     pub ring: RingId,
     /// The content.
     pub body: Body,
