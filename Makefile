@@ -55,7 +55,7 @@ UNIT_TESTS      := --workspace --exclude evensong-sim $(SYSTEM_PACKAGES:%=--excl
 SIM_TESTS       := -p evensong-sim
 
 # The one unit test that is too long for make check.
-LONG_UNIT_TEST := a_ring_outlives_any_lie
+LONG_UNIT_TEST := a_ring_recovers_from_random_corruption
 # A test with this in its name measures time, and runs alone.
 TIMED := timed_
 # Most system tests wait for protocol timeouts, so more of them run at once than there are CPUs.

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use c_tests::compile::{self, compile, Against};
-use c_tests::{original, stage, Daemon, Program};
+use c_tests::{corosync, stage, Daemon, Program};
 use object::read::elf::{Dyn, ElfFile64, FileHeader, SectionHeader, Sym, VersionTable};
 use object::{elf, Endianness};
 
@@ -26,7 +26,9 @@ fn libraries() -> Vec<Library> {
     let rows = text.lines().filter(|line| !line.starts_with('#') && !line.is_empty());
     let libraries = rows.map(|row| {
         let columns: Vec<&str> = row.split('\t').collect();
-        let [_, _, full_name, soname, link, archive, source_directory, ..] = columns[..] else { panic!("seven columns: {row}") };
+        let [_, _, full_name, soname, link, archive, source_directory, ..] = columns[..] else {
+            panic!("seven columns: {row}")
+        };
         let [link, archive] = [link, archive].map(|name| (name != "-").then(|| name.to_owned()));
         let (full_name, soname) = (full_name.to_owned(), soname.to_owned());
         Library { source_directory: stage::root().join(source_directory), full_name, soname, link, archive }
@@ -168,7 +170,7 @@ fn no_library_needs_more_than_the_c_library() {
 /// version that it needs.
 #[test]
 fn each_library_exports_the_symbols_of_every_upstream_release() {
-    let text = fs::read_to_string(stage::root().join("ffi/abi/originals.tsv")).expect("the table of upstream symbols");
+    let text = fs::read_to_string(stage::root().join("ffi/abi/upstream.tsv")).expect("the table of upstream symbols");
     let mut upstream: BTreeMap<&str, Vec<(&str, &str)>> = BTreeMap::new();
     for row in text.lines().filter(|line| !line.starts_with('#')) {
         let columns: Vec<&str> = row.split('\t').collect();
@@ -176,7 +178,9 @@ fn each_library_exports_the_symbols_of_every_upstream_release() {
     }
     for library in libraries() {
         let exported = read(&stage::lib().join(&library.full_name)).exported;
-        let wanted = upstream.get(library.soname.as_str()).unwrap_or_else(|| panic!("{} is not an upstream soname", library.soname));
+        let wanted = upstream
+            .get(library.soname.as_str())
+            .unwrap_or_else(|| panic!("{} is not an upstream soname", library.soname));
         for (function, node) in wanted {
             let own = exported.get(*function);
             // A default version also satisfies a program that was linked without symbol versions.
@@ -209,7 +213,8 @@ fn each_library_exports_the_symbols_of_the_installed_corosync_library() {
             .find(|path| path.exists());
         let Some(corosync_path) = corosync_path else { continue };
         let (installed, staged) = (read(&corosync_path), read(&stage::lib().join(&library.full_name)));
-        for (function, version) in installed.exported.iter().flat_map(|(name, all)| all.iter().map(move |one| (name, one)))
+        for (function, version) in
+            installed.exported.iter().flat_map(|(name, all)| all.iter().map(move |one| (name, one)))
         {
             // Version nodes appear as symbols of their own, and the symbols that libqb's macros create are no part of
             // the API.
@@ -224,7 +229,7 @@ fn each_library_exports_the_symbols_of_the_installed_corosync_library() {
         }
     }
     if !uncompared.is_empty() {
-        original::not_here(&format!("corosync's {} not installed", uncompared.join(", ")));
+        corosync::skip_without_corosync(&format!("corosync's {} not installed", uncompared.join(", ")));
     }
 }
 

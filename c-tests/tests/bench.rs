@@ -121,7 +121,8 @@ fn results_are_complete_and_no_message_is_lost() {
         let done = run(&daemon, "cpglat", &format!("-m {mode} -t 0.05 -s 100 -J"));
         let (classic, line) = done.expect_success().stdout.split_once('\n').expect("two lines");
         let words: Vec<&str> = classic.split_whitespace().collect();
-        let percentile = |name| words.iter().skip_while(|word| **word != name).nth(1).and_then(|word| word.parse().ok());
+        let percentile =
+            |name| words.iter().skip_while(|word| **word != name).nth(1).and_then(|word| word.parse().ok());
         let percentiles: Vec<f64> = ["p50", "p90", "p99", "p99.9", "max"].into_iter().filter_map(percentile).collect();
         assert!(percentiles.len() == 5 && percentiles[0] > 0.0 && percentiles.is_sorted(), "{classic}");
         let (_, counted) = line.split_once("\"round_trips_ns\": ").expect("a histogram of round trips");
@@ -184,7 +185,7 @@ fn cpgbeside_prints_text_and_json_for_a_group_beside_a_blocked_one() {
 #[test]
 fn plainloop_built_against_corosync_verifies_every_byte() {
     if !std::path::Path::new("/usr/include/corosync/cpg.h").exists() {
-        return c_tests::original::not_here("corosync's headers are not installed");
+        return c_tests::corosync::skip_without_corosync("corosync's headers are not installed");
     }
     let daemon = Daemon::start();
     let loop_program = compile(&source("../../tools/bench/c/plainloop.c"), Against::System);
@@ -204,7 +205,7 @@ fn failures_are_reported_with_an_exit_status() {
     for mut running in [long, many] {
         let status = running.wait_within(Duration::from_secs(60)).expect("the benchmark exits when the daemon is gone");
         assert_eq!(status.code(), Some(1));
-        assert!(running.complaints().contains("CS_ERR_LIBRARY"), "{}", running.complaints());
+        assert!(running.stderr_text().contains("CS_ERR_LIBRARY"), "{}", running.stderr_text());
     }
     let done = run(&daemon, "cpgbench", "-t 0.1");
     assert_eq!(done.code(), Some(1));

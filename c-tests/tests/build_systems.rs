@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use c_tests::compile::source;
-use c_tests::{original, stage, Program};
+use c_tests::{corosync, stage, Program};
 
 const PLAIN: &str = "#include <corosync/cpg.h>\nint main(void) { return cpg_finalize(0) != CS_ERR_BAD_HANDLE; }\n";
 
@@ -70,10 +70,10 @@ fn check(tool: &str, files: &[(&str, &str)], script: &str) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let directory = directory.path();
     if !Path::new("/usr/include/qb/qbutil.h").exists() {
-        return original::not_here("libqb's headers are not installed");
+        return corosync::skip_without_corosync("libqb's headers are not installed");
     }
     if shell(directory, &format!("command -v {tool} || true")).is_empty() {
-        return original::not_here(&format!("{tool} is not installed"));
+        return corosync::skip_without_corosync(&format!("{tool} is not installed"));
     }
     let qb = fs::read_to_string(source("harness/qb.c")).expect("a source file");
     for (name, text) in [("plain.c", PLAIN), ("qb.c", &qb)].iter().chain(files) {

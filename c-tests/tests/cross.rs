@@ -10,7 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use c_tests::compile::{compile, source, Against};
-use c_tests::{skip, Daemon, Original, Program};
+use c_tests::{skip, CorosyncDaemon, Daemon, Program};
 
 /// Programs that need only libcpg, with arguments for a short run.
 const BENCHES: [(&str, &[&str]); 4] = [
@@ -49,7 +49,7 @@ fn library(program: Program) -> String {
 #[test]
 fn programs_built_against_corosync_run_on_evensong() {
     if !Path::new("/usr/include/corosync/cpg.h").exists() {
-        assert!(std::env::var_os(c_tests::original::REQUIRE).is_none_or(|value| value != "1"), "no libcpg-dev");
+        assert!(std::env::var_os(c_tests::corosync::REQUIRE).is_none_or(|value| value != "1"), "no libcpg-dev");
         skip!("libcpg-dev is not installed (`make deps COROSYNC=1` installs it)");
     }
     let daemon = Daemon::start();
@@ -60,7 +60,7 @@ fn programs_built_against_corosync_run_on_evensong() {
 
 #[test]
 fn programs_built_against_evensong_run_on_corosync() {
-    let Some(corosync) = Original::start() else { return };
+    let Some(corosync) = CorosyncDaemon::start() else { return };
     let member = compile(&source("life/member.c"), Against::Staged);
     assert!(!library(corosync.client(&member)).contains("stage/usr/lib"), "the wrong library");
     work(|path| corosync.client(path), Against::Staged);

@@ -65,7 +65,11 @@ fn case_b09_timed_a_deaf_member_is_disconnected_and_the_others_get_every_message
         let log_lines = daemon.log().lines().filter(|line| line.contains("[IPC")).count();
         assert!(log_lines <= 5, "too many log lines about clients:\n{}", daemon.log());
         let done = healthy.finish();
-        assert_eq!(number(&totals(done.expect_success()), "others"), COUNT, "messages from {sender_pid} at the healthy reader");
+        assert_eq!(
+            number(&totals(done.expect_success()), "others"),
+            COUNT,
+            "messages from {sender_pid} at the healthy reader"
+        );
         assert!(finish(elsewhere) > 100);
         assert!(deaf.ended().is_none(), "the disconnected process must keep running");
         drop(deaf);
@@ -180,7 +184,7 @@ fn messages_that_a_blocked_sender_left_behind_are_delivered() {
     let _deaf = member(&daemon, &["held", "deaf=1"]);
     let mut sender = member(&daemon, &["held", "send=10000", "count=1200", "deaf=1", "quiet=1"]);
     let pid = sender.pid();
-    sender.hush();
+    sender.close_stdin();
     assert_eq!(number(&sender.expect_line("sent"), "sent"), COUNT);
     drop(sender);
     assert_eq!(healthy.expect_line("left"), format!("left {pid} 5"));

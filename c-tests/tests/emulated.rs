@@ -13,7 +13,7 @@ fn variable(name: &str) -> PathBuf {
 /// The emulated node is the representative; it exchanges short and fragmented messages with two native nodes.
 fn shares_a_ring(config: Config, peers: Engine) {
     let usr = variable("EVENSONG_EMULATED_STAGE");
-    let Some(lab) = Lab::new(3).filter(|_| peers.is_here()) else { return };
+    let Some(lab) = Lab::new(3).filter(|_| peers.is_available()) else { return };
     let directory = tempfile::tempdir().expect("a temporary directory");
     let (source, member) = (compile::source("lab/member.c"), directory.path().join("member"));
     let mut compiler = c_tests::Program::new(variable("EVENSONG_EMULATED_CC")).command();

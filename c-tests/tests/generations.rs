@@ -2,7 +2,7 @@
 //! order and the same members: on one node, on three nodes, and across a partition.
 
 use c_tests::compile::{compile, source, Against};
-use c_tests::generation::{Generation, AbiSource, CPG, EVS};
+use c_tests::generation::{AbiSource, Generation, CPG, EVS};
 use c_tests::lab::{Engine, Lab};
 use c_tests::{text, Daemon, Program, Running};
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use c_tests::compile::{compile, source, Against};
-use c_tests::{Daemon, Original, Program};
+use c_tests::{CorosyncDaemon, Daemon, Program};
 
 #[test]
 fn a_program_is_compiled_and_served() {
@@ -60,8 +60,8 @@ fn a_program_that_does_not_end_is_killed_with_its_children() {
 }
 
 #[test]
-fn the_original_serves_a_program_of_the_system() {
-    let Some(corosync) = Original::start() else { return };
+fn corosync_serves_a_program_built_against_it() {
+    let Some(corosync) = CorosyncDaemon::start() else { return };
     let program = compile(&source("harness/hello.c"), Against::System);
     assert_eq!(corosync.client(&program).run().expect_success().stdout, "hello: world\n");
 }

@@ -97,7 +97,8 @@ fn old_headers() -> Vec<(PathBuf, String)> {
         found.retain(|path| path.is_file());
         found.extend(directories.iter().flat_map(|directory| entries(directory)));
         for header in found {
-            let name = header.strip_prefix(&generation).expect("a path in this directory").to_string_lossy().into_owned();
+            let name =
+                header.strip_prefix(&generation).expect("a path in this directory").to_string_lossy().into_owned();
             headers.push((generation.clone(), name));
         }
     }

@@ -76,7 +76,7 @@ fn a_client_on_a_node_gets_the_commands_of_that_node_s_daemon() {
         PathBuf::from(lab.node(1).shell("command -v corosync-cmapctl").trim_end())
     };
     assert_eq!(command(Engine::Evensong), stage::usr().join("sbin/corosync-cmapctl"));
-    if Engine::Corosync.is_here() {
+    if Engine::Corosync.is_available() {
         assert_eq!(command(Engine::Corosync), Engine::Corosync.path().with_file_name("corosync-cmapctl"));
     }
 }

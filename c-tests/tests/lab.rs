@@ -22,7 +22,7 @@ fn nodes_form_a_ring_split_and_merge() {
 #[test]
 fn settle_also_waits_for_a_member_that_was_paused() {
     let Some(lab) = Lab::new(3) else { return };
-    lab.configure(Config::default().hasty());
+    lab.configure(Config::default().short_timeouts());
     lab.form(&[Engine::Evensong; 3]);
     let mut group = Group::join(&lab, "talk", &[1, 2, 3]);
     lab.node(3).pause();
@@ -89,7 +89,7 @@ fn wait_until_gone(pid: u32) {
 
 #[test]
 fn corosync_runs_in_a_lab() {
-    let Some(lab) = Lab::new(2).filter(|_| Engine::Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(2).filter(|_| Engine::Corosync.is_available()) else { return };
     lab.start(&[1, 2], Engine::Corosync);
     lab.wait_for_ring(&[1, 2]);
     lab.node(1).kill();

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::mem::{align_of, offset_of, size_of};
 use std::path::Path;
 
-use c_tests::{original, stage};
+use c_tests::{corosync, stage};
 
 #[allow(dead_code, non_camel_case_types, non_snake_case)]
 #[path = "../../ffi/saf/shared/src/ckpt/types.rs"]
@@ -306,7 +306,7 @@ fn the_sa_forum_headers_match_the_rust_types() {
 #[test]
 fn the_headers_of_corosync_match_the_rust_types() {
     if !Path::new("/usr/include/corosync/cpg.h").exists() {
-        return original::not_here("corosync's headers are not installed");
+        return corosync::skip_without_corosync("corosync's headers are not installed");
     }
     let names = ["corotypes.h", "corodefs.h", "cpg.h", "cmap.h", "quorum.h", "votequorum.h"];
     let (corosync, rust) = (read_back(None, "corosync", &names), rust_layout());

@@ -7,7 +7,7 @@
 use std::path::Path;
 
 use c_tests::expected::{self, Kind};
-use c_tests::generation::{Generation, AbiSource, CFG, CONFDB, COROIPCC, CPG, EVS, PLOAD, QUORUM, SAM, VOTEQUORUM};
+use c_tests::generation::{AbiSource, Generation, CFG, CONFDB, COROIPCC, CPG, EVS, PLOAD, QUORUM, SAM, VOTEQUORUM};
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::{text, Daemon, Finished};
 
@@ -27,7 +27,10 @@ fn run_both_builds(program: &str, generation: &Generation, run: impl Fn(&Path) -
     let by_header = run(&generation.compile(&source, AbiSource::Header));
     let by_facts = run(&generation.compile(&source, AbiSource::Facts));
     if let Some(report) = text::difference(&by_header.stdout, &by_facts.stdout) {
-        panic!("{program} of {}: the builds with the header and with the ABI facts differ:\n{report}", generation.number);
+        panic!(
+            "{program} of {}: the builds with the header and with the ABI facts differ:\n{report}",
+            generation.number
+        );
     }
     by_facts.expect_success();
     by_header
@@ -129,7 +132,10 @@ fn members_links_and_votes_on_three_nodes() {
         let nodes = [1, 2, 3].map(|node| format!("{node}:{member}"));
         // The order of the node list is unspecified.
         let is_reported = |line: &str| line.contains("quorate 1, ") && nodes.iter().all(|node| line.contains(node));
-        assert!(seen.lines().any(is_reported) && seen.contains("node 3: OK, id 3"), "{generation:?}: {nodes:?}\n{seen}");
+        assert!(
+            seen.lines().any(is_reported) && seen.contains("node 3: OK, id 3"),
+            "{generation:?}: {nodes:?}\n{seen}"
+        );
     }
     let program = PLOAD.compile("legacy/pload.c", AbiSource::Facts);
     lab.node(2).client(&program).arg("5000").run().expect_success();

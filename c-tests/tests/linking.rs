@@ -8,7 +8,7 @@ use std::time::Duration;
 use c_tests::compile::{self, compile_as, source};
 use c_tests::expected::{self, Kind};
 use c_tests::generation::{Generation, CFG, CONFDB, CPG, EVS, QUORUM, VOTEQUORUM};
-use c_tests::{original, stage, Daemon, Program};
+use c_tests::{corosync, stage, Daemon, Program};
 
 const FAMILIES: [(&str, &[Generation]); 6] = [
     ("evs", &EVS),
@@ -122,7 +122,7 @@ fn case_d8_a_mismatch_names_its_cause() {
 #[test]
 fn case_d7_libqb_is_linked_if_the_program_calls_it() {
     if !Path::new("/usr/include/qb/qbutil.h").exists() {
-        return original::not_here("libqb's headers are not installed");
+        return corosync::skip_without_corosync("libqb's headers are not installed");
     }
     for (name, libdir) in [("qb-3", stage::lib()), ("qb-2", directory(&stage::lib(), &CFG[2]))] {
         let program = compile_as(&source("harness/qb.c"), name, |cc| {

@@ -9,8 +9,8 @@ use Engine::{Corosync, Evensong};
 
 /// A ring of these daemons, with a member on each node.
 fn ring(transport: &str, engines: &[Engine]) -> Option<(Lab, Group)> {
-    let lab = Lab::new(engines.len()).filter(|_| Corosync.is_here())?;
-    lab.configure(Config::default().transport(transport).hasty());
+    let lab = Lab::new(engines.len()).filter(|_| Corosync.is_available())?;
+    lab.configure(Config::default().transport(transport).short_timeouts());
     lab.form(engines);
     let numbers: Vec<usize> = (1..=engines.len()).collect();
     let group = Group::join(&lab, "talk", &numbers);
@@ -82,7 +82,10 @@ fn replace(from: Engine, to: Engine) {
         let stayed: Vec<_> = present.iter().map(|member| group.stream(*member).own).collect();
         for member in &present {
             let gone = group.stream(*member).departures();
-            assert!(stayed.iter().all(|other| !gone.contains(other)), "a member that stayed was reported as gone: {gone:?}");
+            assert!(
+                stayed.iter().all(|other| !gone.contains(other)),
+                "a member that stayed was reported as gone: {gone:?}"
+            );
         }
         present.push(group.add(node));
         group.wait_for_members(&present);
@@ -144,7 +147,7 @@ fn members_come_and_go_for_the_same_reasons() {
 fn crash(engines: &[Engine]) {
     let Some((lab, mut group)) = ring("udpu", engines) else { return };
     let mut present = vec![0, 1, 2];
-    lab.single();
+    lab.disable_gso();
     (1..=3).for_each(|number| lab.loss(number, 2));
     for (number, silent) in [(1, false), (3, false), (1, true)] {
         group.talk(&present, 30, 200_000);
@@ -193,7 +196,7 @@ fn configurations_during_a_cut(engines: &[Engine]) -> Option<usize> {
         lab.heal();
         group.wait_for_members(&[0, 1, 2]);
         group.settle(&[0, 1, 2]);
-        group.check_ours();
+        group.check_evensong_members();
     }
     Some(configurations)
 }
@@ -230,7 +233,7 @@ fn one_way(transport: &str, engines: &[Engine]) {
         group.wait_for_members(&[0, 1, 2]);
     }
     group.settle(&[0, 1, 2]);
-    group.check_ours();
+    group.check_evensong_members();
 }
 
 #[test]
@@ -260,7 +263,7 @@ fn formation_time(lab: &Lab, engines: [Engine; 3]) -> Duration {
 fn forms_in_time(transport: &str) {
     const TOKEN_MS: u32 = 3000;
     const ROUNDS: usize = 5;
-    let Some(lab) = Lab::new(3).filter(|_| Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(3).filter(|_| Corosync.is_available()) else { return };
     lab.configure(Config::default().transport(transport).token(TOKEN_MS).totem("token_coefficient: 0"));
     let kinds = [
         [Corosync, Corosync, Corosync],

@@ -33,7 +33,7 @@ const STOP: [Phrase; 2] = [
 ];
 
 fn form(engine: Engine, config: Config) -> Option<Lab> {
-    let lab = Lab::new(2).filter(|_| engine.is_here())?;
+    let lab = Lab::new(2).filter(|_| engine.is_available())?;
     lab.configure(config.section("quorum {\n  provider: corosync_votequorum\n}"));
     lab.form(&[engine; 2]);
     Some(lab)
@@ -69,8 +69,12 @@ fn case_ops_2_the_runtime_configuration_is_that_of_corosync() {
     let keys =
         ENGINES.map(|engine| Some(form(engine, config.clone())?.node(1).tool("corosync-cmapctl runtime.config.")));
     let [Some(evensong), corosync] = keys else { return };
-    assert!(evensong.contains("totem.max_messages (u32) = 20\n") && evensong.contains("window_size (u32) = 70\n"), "{evensong}");
-    let missing = corosync.iter().flat_map(|keys| keys.lines()).filter(|line| !evensong.lines().any(|own| own == *line));
+    assert!(
+        evensong.contains("totem.max_messages (u32) = 20\n") && evensong.contains("window_size (u32) = 70\n"),
+        "{evensong}"
+    );
+    let missing =
+        corosync.iter().flat_map(|keys| keys.lines()).filter(|line| !evensong.lines().any(|own| own == *line));
     assert_eq!(Vec::from_iter(missing), [""; 0], "{evensong}");
 }
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use c_tests::compile::{self, compile, Against};
 use c_tests::expected::{self, Kind};
-use c_tests::{Daemon, Finished, Original};
+use c_tests::{CorosyncDaemon, Daemon, Finished};
 
 fn program(name: &str, against: Against) -> PathBuf {
     compile(&compile::source(&format!("{}/{name}.c", Kind::Both.directory())), against)
@@ -19,7 +19,7 @@ fn run_on_evensong(name: &str) -> Finished {
     daemon.client(&program).run()
 }
 
-fn check_on_corosync(name: &str, corosync: &mut Original) {
+fn check_on_corosync(name: &str, corosync: &mut CorosyncDaemon) {
     for against in [Against::System, Against::Staged] {
         let program = program(name, against);
         // Some programs kill the daemon.
@@ -30,7 +30,7 @@ fn check_on_corosync(name: &str, corosync: &mut Original) {
 
 #[test]
 fn every_program_sees_the_same_on_both() {
-    let Some(mut corosync) = Original::start() else { return };
+    let Some(mut corosync) = CorosyncDaemon::start() else { return };
     let mut observe = |name: &str| {
         // Compile it first, so that the two threads do not both do so.
         program(name, Against::System);

@@ -61,7 +61,7 @@ fn schedules(suite: &str) -> Vec<Case> {
 /// Fails for each violation that the list of known faults lacks. Real timing varies, so a listed violation need not
 /// occur.
 fn assert_only_known(cases: Vec<Case>, check: fn(&Case) -> Vec<Violation>) {
-    if Lab::new(1).is_none() || !lab::Engine::Corosync.is_here() {
+    if Lab::new(1).is_none() || !lab::Engine::Corosync.is_available() {
         return;
     }
     assert!(!cases.is_empty());

@@ -77,7 +77,9 @@ fn assert_crash_is_detected_at_once(lab: &Lab) {
 #[test]
 fn timed_a_crash_is_detected_at_once_on_every_transport() {
     c_tests::timed(STALL, || {
-        for config in [encrypted(long_timeout()), long_timeout().knet().ipv6(), long_timeout(), long_timeout().transport("udp")] {
+        for config in
+            [encrypted(long_timeout()), long_timeout().knet().ipv6(), long_timeout(), long_timeout().transport("udp")]
+        {
             let Some(lab) = ring(config) else { return };
             assert_crash_is_detected_at_once(&lab);
         }
@@ -177,14 +179,14 @@ fn an_old_sentinel_does_not_disturb_the_next_daemon() {
     node.signal(Signal::SIGKILL);
     node.ends();
     let next = node.program(Engine::Evensong.path()).arg("-f").spawn();
-    lab.wait_until("the next daemon is ready", || next.complaints().contains("Ready for clients"));
+    lab.wait_until("the next daemon is ready", || next.stderr_text().contains("Ready for clients"));
     let ring = lab.wait_for_ring(&ALL);
     let mut group = Group::join(&lab, "restart", &ALL);
     kill(old, Signal::SIGCONT).expect("the stopped sentinel exists");
     wait_for_end(&lab, old);
     group.settle(&[0, 1, 2]);
     assert_eq!(lab.wait_for_ring(&ALL), ring);
-    assert!(!next.complaints().contains("Cannot bind"), "{}", next.complaints());
+    assert!(!next.stderr_text().contains("Cannot bind"), "{}", next.stderr_text());
 }
 
 #[test]

@@ -330,12 +330,12 @@ fn replicas_of_the_crate_are_upgraded_and_downgraded_one_by_one() {
     let programs = [Release, Current].map(counter);
     let run = |node: usize, client: Build| {
         let mut counter = lab.node(node).client(&programs[client as usize]).timeout(Duration::from_secs(600)).spawn();
-        assert!(counter.line().is_some(), "{}", counter.complaints());
+        assert!(counter.line().is_some(), "{}", counter.stderr_text());
         counter
     };
     let ask = |counter: &mut Running, line: &str| {
         counter.say(line);
-        counter.line().unwrap_or_else(|| panic!("no answer: {}", counter.complaints()))
+        counter.line().unwrap_or_else(|| panic!("no answer: {}", counter.stderr_text()))
     };
     let (mut counters, mut sum) = (Vec::from([1, 2, 3].map(|node| run(node, Release))), 0);
     let steps = [Current, Release].into_iter().flat_map(|client| [0, 1, 2].map(|index| (index, client)));

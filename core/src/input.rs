@@ -91,7 +91,7 @@ pub enum Input {
         done: bool,
     },
     /// The node is about to stop, and services may send their last messages while the ring still exists. `Stop` follows
-    /// when `Node::has_taken_leave` is true, or after a timeout.
+    /// when `Node::is_leave_delivered` is true, or after a timeout.
     Leave,
     /// The answer to `Output::Dump`.
     Dumped {
@@ -148,14 +148,14 @@ coded! {
             key: String,
         },
         /// Sets a key of the statistics map.
-        3 => SetFigure {
+        3 => SetStat {
             /// The key.
             key: String,
             /// Its value.
             value: Value,
         },
         /// Deletes a key of the statistics map.
-        4 => DeleteFigure {
+        4 => DeleteStat {
             /// The key.
             key: String,
         },

@@ -35,7 +35,7 @@ pub enum Refused {
     /// The value is too long.
     Value,
     /// There is no such key.
-    NotThere,
+    NotFound,
     /// The value is not an integer.
     NotANumber,
     /// The map is full.
@@ -115,7 +115,7 @@ impl Map {
 
     /// Deletes a key.
     pub fn delete(&mut self, key: &str) -> Result<(), Refused> {
-        let old = self.entries.remove(key).ok_or(Refused::NotThere)?;
+        let old = self.entries.remove(key).ok_or(Refused::NotFound)?;
         self.bytes -= key.len() + old.bytes().len() + ENTRY_COST;
         self.changes.push(Change { key: key.to_owned(), old: Some(old), new: None });
         Ok(())
@@ -132,7 +132,7 @@ impl Map {
 
     /// Adds `step` to an integer, which wraps at its width. Returns the new value.
     pub fn adjust(&mut self, key: &str, step: i32) -> Result<Value, Refused> {
-        let sum = self.get(key).ok_or(Refused::NotThere)?.plus(step).ok_or(Refused::NotANumber)?;
+        let sum = self.get(key).ok_or(Refused::NotFound)?.plus(step).ok_or(Refused::NotANumber)?;
         self.set(key, sum.clone())?;
         Ok(sum)
     }
@@ -190,7 +190,7 @@ mod tests {
         map.adjust("one", -2).expect("a number");
         map.delete("one").expect("the key exists");
         assert_eq!(map.take_changes(), [change(None, Some(1)), change(Some(1), Some(255)), change(Some(255), None)]);
-        assert_eq!(map.delete("one"), Err(Refused::NotThere));
+        assert_eq!(map.delete("one"), Err(Refused::NotFound));
         assert_eq!((map.has_changes(), map.bytes), (false, 0));
     }
 

@@ -305,7 +305,7 @@ impl Node {
             if let Some(prefix) = statistics::keys_read_by(request) {
                 self.update_health_keys(prefix);
             }
-            let stats_map = self.control.registry.cmap().reads_figures(client);
+            let stats_map = self.control.registry.cmap().reads_stats(client);
             self.statistics.before_request(request, stats_map, &mut self.control.maps, &mut self.shared);
         }
         self.control.execute(client, request, &mut self.shared);
@@ -326,7 +326,7 @@ impl Node {
             self.statistics.update(&key, &mut self.control.maps, &self.shared);
             self.update_health_keys(&key);
             if !stats::is_ring_key(&key) {
-                self.shared.outputs.push_back(Output::ReadFigure { key });
+                self.shared.outputs.push_back(Output::ReadStat { key });
             }
         }
         // Notifies the clients that track those keys.
@@ -351,7 +351,7 @@ impl Node {
             config: &self.shared.config,
             ring: &self.shared.ring,
             sync: &self.sync,
-            awaits_device: self.sync.current().is_some_and(|service| !self.control.registry.is_through(service)),
+            awaits_device: self.sync.current().is_some_and(|service| !self.control.registry.is_sync_complete(service)),
             flow: &self.flow,
             cpg: &self.multicast.cpg,
             outputs: &mut self.shared.outputs,
@@ -566,8 +566,8 @@ impl Node {
     }
 
     /// Whether the messages that services sent on [`Input::Leave`] have been delivered.
-    pub fn has_taken_leave(&self) -> bool {
-        self.control.registry.iter().all(ControlService::has_taken_leave)
+    pub fn is_leave_delivered(&self) -> bool {
+        self.control.registry.iter().all(ControlService::is_leave_delivered)
     }
 
     /// This node's id.
@@ -606,8 +606,8 @@ impl Node {
     pub fn reads_statistics<'a>(&self, client: ClientId, request: &'a Request) -> Option<&'a str> {
         let Request::Control(request) = request else { return None };
         match &**request {
-            ControlRequest::Cmap(cmap::Request::TrackFigures { prefix, .. }) => Some(prefix),
-            ControlRequest::Cmap(request) if self.control.registry.cmap().reads_figures(client) => {
+            ControlRequest::Cmap(cmap::Request::TrackStats { prefix, .. }) => Some(prefix),
+            ControlRequest::Cmap(request) if self.control.registry.cmap().reads_stats(client) => {
                 statistics::keys_read_by(request)
             }
             _ => None,
@@ -622,8 +622,8 @@ impl Node {
     }
 
     /// Whether a client tracks the creation of statistics keys, which the caller must then report at once.
-    pub fn tracks_figures(&self) -> bool {
-        self.control.registry.cmap().tracks_figures()
+    pub fn tracks_stats(&self) -> bool {
+        self.control.registry.cmap().tracks_stats()
     }
 
     /// The ring's statistics as of the latest call.

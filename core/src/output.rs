@@ -132,12 +132,12 @@ pub enum Output {
     /// cmap keys have changed that configure this part of the caller, which must read them again.
     Follow(Follower),
     /// Update statistics through `Input::Map`, because a client tracks them.
-    ReadFigure {
+    ReadStat {
         /// A key or key prefix of the statistics map.
         key: String,
     },
     /// A client has cleared these statistics.
-    ClearFigures(Cleared),
+    ClearStats(Cleared),
     /// Store the ring sequence number. It must be durable before any later output is carried out.
     StoreRingSeq {
         /// Ring sequence number.
@@ -154,7 +154,7 @@ pub enum Output {
         ticket: u64,
     },
     /// Log the daemon's current state.
-    TellState,
+    LogState,
     /// Measure a system resource, and set its keys `current` and `last_updated`, in this order, through `Input::Map`.
     Measure(Reading),
     /// A monitored resource has failed: take this recovery action.

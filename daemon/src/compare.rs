@@ -7,7 +7,7 @@ use evensong_core::input::MapEdit;
 use evensong_core::map::{Map, SECRET_KEY};
 
 use crate::config::{self, Severity, Source};
-pub use crate::stats::CONFIG_FILE as FILE_FIGURE;
+pub use crate::stats::CONFIG_FILE as CONFIG_FILE_KEY;
 
 /// The predicted result of a reload.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub struct Comparison {
 pub fn compare(named: Option<&Path>, map: &Map) -> Option<Comparison> {
     let source = Source::locate(named);
     let Source::File(file) = source.clone() else { return None };
-    let outcome = config::reload(source, &config::in_force(map));
+    let outcome = config::reload(source, &config::active_keys(map));
     let reported = outcome.problems.iter().filter(|problem| problem.severity >= Severity::Warning);
     let problems = reported.map(ToString::to_string).collect();
     let changes = outcome.config.map(|mut config| {

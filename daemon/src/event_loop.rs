@@ -16,7 +16,6 @@ mod calls;
 mod clock;
 mod delays;
 mod duty_cycle;
-mod tasks;
 mod iteration;
 mod leaving;
 mod neighbour;
@@ -25,6 +24,7 @@ mod outputs;
 mod run_dir;
 mod sentinel;
 mod state;
+mod tasks;
 mod throttle;
 
 use std::io;
@@ -47,14 +47,13 @@ use self::calls::Calls;
 use self::clock::Clock;
 use self::delays::Delays;
 use self::duty_cycle::DutyCycle;
-use self::tasks::ReloadState;
 use self::leaving::Leaving;
 use self::neighbour::Neighbour;
 use self::outputs::Outputs;
+use self::tasks::ReloadState;
 use self::throttle::Throttle;
 use crate::config::Source;
 use crate::effects::Effects;
-use crate::errands::{Task, Tasks};
 use crate::health::Health;
 use crate::history::{event, Record};
 use crate::ipc::{Acceptor, Listener, Liveness, Load, Now, Requests, Server, Submitted};
@@ -63,6 +62,7 @@ use crate::process::RunDir;
 use crate::sentinel::Sentinel;
 use crate::sys::scheduling::{cpu_time, is_real_time};
 use crate::sys::wait::epoll_wait;
+use crate::tasks::{Task, Tasks};
 use crate::watchdog::Watchdog;
 use network::Network;
 
@@ -252,7 +252,7 @@ impl<S: Environment> EventLoop<S> {
         self.env.log(LogLevel::Notice, "SERV", "Unloading all Corosync service engines.");
         self.input(Input::Leave);
         let until = Instant::now() + LEAVE_MAX;
-        while !self.node.has_taken_leave() && Instant::now() < until {
+        while !self.node.is_leave_delivered() && Instant::now() < until {
             self.step(&mut turns)?;
         }
         // This input also sends the frames that announce that this node leaves the ring.

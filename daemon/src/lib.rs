@@ -9,7 +9,6 @@ mod args;
 pub mod compare;
 mod config;
 mod effects;
-mod errands;
 mod error;
 mod event_loop;
 pub mod health;
@@ -23,6 +22,7 @@ mod sentinel;
 mod start;
 mod stats;
 mod sys;
+mod tasks;
 mod version;
 mod watchdog;
 
@@ -40,8 +40,8 @@ pub fn main(version: &str) -> ExitCode {
         args::Command::Run(args) => match start::run(&args, version) {
             Ok(status) => ExitCode::from(status),
             Err(error) => {
-                log::last_words(&start::ident(), &error.to_string());
-                log::tell_in_time(format!("{error}\n"));
+                log::syslog_startup_error(&start::ident(), &error.to_string());
+                log::write_stderr_with_timeout(format!("{error}\n"));
                 ExitCode::from(error.exit_code())
             }
         },
@@ -51,7 +51,7 @@ pub fn main(version: &str) -> ExitCode {
             ExitCode::SUCCESS
         }
         args::Command::Refuse(text, status) => {
-            log::tell(&text);
+            log::write_stderr(&text);
             ExitCode::from(status)
         }
     }

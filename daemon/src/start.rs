@@ -19,11 +19,11 @@ use nix::sys::stat::{umask, Mode};
 use crate::args::Args;
 use crate::config::{self, DaemonConfig, Severity, Source};
 use crate::error::{exit, Error};
-use crate::event_loop::{EventLoop, Environment};
+use crate::event_loop::{Environment, EventLoop};
 use crate::health::{Health, Setup};
 use crate::history::{event, History, Record};
 use crate::ipc::{native, Limits, Server};
-use crate::log::{self, flight, tell, Level, Subsystem};
+use crate::log::{self, flight, write_stderr, Level, Subsystem};
 use crate::net;
 use crate::process::{self, Background, PidFile, PromiseRecord, RunDir, State, Writer};
 use crate::sentinel::Sentinel;
@@ -45,7 +45,7 @@ pub fn test(args: &Args) -> ExitCode {
     };
     let (problems, passes) = config::verify(source, &ident()).for_test(args.strict);
     for problem in &problems {
-        tell(&format!("{problem}\n"));
+        write_stderr(&format!("{problem}\n"));
     }
     if passes {
         return ExitCode::SUCCESS;
@@ -88,7 +88,7 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     if let Some(error) = pid_file_error {
         log::warning!(Subsystem::Main, "Init scripts will not find this daemon: {error}; select another file with -l");
     }
-    flight::keep_at_the_end(&config.system.state_dir);
+    flight::set_crash_dump_dir(&config.system.state_dir);
     log::report_fatal_signals();
     let state_in = |dir: &Path| State::new(dir, config.node.node, !config.node.has_peers());
     let state = state_in(&config.system.state_dir);
@@ -138,8 +138,9 @@ fn serve(
     let promises = PromiseRecord::new(dir);
     let (source, run_dir) = (config.source.clone(), Arc::clone(run_dir));
     let env = Process { source, background, run_dir, work_dir, writer, promises, lock_memory };
-    let kept_max = crate::sys::memory::usable().map_or(config.limits.kept_max, |bytes| bytes / BACKLOG_MEMORY_DIVISOR);
-    let ipc = Server::new(Limits { kept_max, ..config.limits });
+    let backlog_max =
+        crate::sys::memory::usable().map_or(config.limits.backlog_max, |bytes| bytes / BACKLOG_MEMORY_DIVISOR);
+    let ipc = Server::new(Limits { backlog_max, ..config.limits });
     let alone = config::standalone_links(&config);
     let open = |net| net::open(config.node.node, net, std::time::Instant::now());
     let net = config.net.map(open).transpose().map_err(system("initialize the transport"))?;
@@ -157,7 +158,7 @@ fn serve(
 fn unusual_file(source: &Source) -> Option<MapEdit> {
     let Source::File(path) = source else { return None };
     let value = Value::text(path.to_string_lossy().into_owned());
-    (path != Path::new(config::DEFAULT_FILE)).then(|| MapEdit::SetFigure { key: CONFIG_FILE.to_owned(), value })
+    (path != Path::new(config::DEFAULT_FILE)).then(|| MapEdit::SetStat { key: CONFIG_FILE.to_owned(), value })
 }
 
 fn system(what: &'static str) -> impl FnOnce(std::io::Error) -> Error {

@@ -75,7 +75,7 @@ impl<'a> Client<'a> {
         let line = self.process.line_within(TIMEOUT).unwrap_or_default();
         let numbers: Vec<u64> = line.split(' ').filter_map(|word| word.parse().ok()).collect();
         let [pid, sent, received, refused, damaged, members, result, failure, flow_control] = numbers[..] else {
-            panic!("no answer to {command:?}: {}\n{}", self.process.complaints(), crate::logs(self.lab));
+            panic!("no answer to {command:?}: {}\n{}", self.process.stderr_text(), crate::logs(self.lab));
         };
         assert_eq!(damaged, 0, "messages are missing or damaged\n{}", crate::logs(self.lab));
         State { pid, sent, received, refused, members, result, failure, flow_control: flow_control != 0 }

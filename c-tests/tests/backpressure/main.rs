@@ -49,7 +49,7 @@ const NEVER: u64 = 600_000;
 
 /// A running ring; `None`, reported as a skip, if this machine cannot run it.
 fn ring(engines: &[Engine], config: Config) -> Option<Lab> {
-    let lab = engines.iter().all(|engine| engine.is_here()).then(|| Lab::new(engines.len()))??;
+    let lab = engines.iter().all(|engine| engine.is_available()).then(|| Lab::new(engines.len()))??;
     lab.configure(config);
     lab.form(engines);
     Some(lab)

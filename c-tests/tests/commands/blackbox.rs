@@ -49,21 +49,23 @@ fn case_a15_a_file_of_corosync_reads_as_with_libqb() {
     if !Path::new("/usr/sbin/qb-blackbox").exists() {
         skip!("qb-blackbox is not installed (package libqb-tools)");
     }
-    let Some(lab) = Lab::new(2).filter(|_| Engine::Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(2).filter(|_| Engine::Corosync.is_available()) else { return };
     lab.configure(Config::default().section("quorum {\n  provider: corosync_votequorum\n}"));
     lab.form(&[Engine::Corosync; 2]);
     let node = lab.node(1);
     node.shell("corosync-cmapctl -s runtime.blackbox.dump_flight_data str yes");
     node.stop();
     let show = |program: &Path| node.program(program).arg("/var/lib/corosync/fdata").run();
-    let (evensong, libqb) = (show(&stage::usr().join("bin/corosync-blackbox")), show(Path::new("/usr/sbin/qb-blackbox")));
+    let (evensong, libqb) =
+        (show(&stage::usr().join("bin/corosync-blackbox")), show(Path::new("/usr/sbin/qb-blackbox")));
     assert!(evensong.stdout.contains("A new membership (1."), "{evensong:?}");
     // qb-blackbox describes the ring buffer first.
     let records: Vec<&str> = libqb.stdout.lines().skip_while(|line| !line.contains("):")).collect();
     // It also prints stale text after a percent sign.
     let percent = " ms (75% of Token Timeout)";
     assert!(evensong.stdout.contains(percent), "{evensong:?}");
-    evensong.stdout
+    evensong
+        .stdout
         .lines()
         .zip(&records)
         .filter(|(evensong, _)| !evensong.ends_with(percent))

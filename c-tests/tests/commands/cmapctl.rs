@@ -20,7 +20,10 @@ pub fn normalize(shown: &str) -> String {
         let connection = line.starts_with("stats.ipcs.service");
         // corosync lacks these keys.
         let evensong_only = ["api.", "token.", "window.", "health.", "loop.", "membership.", "sentinel."];
-        if line.strip_prefix("stats.").is_some_and(|rest| evensong_only.iter().any(|evensong_only| rest.starts_with(evensong_only))) {
+        if line
+            .strip_prefix("stats.")
+            .is_some_and(|rest| evensong_only.iter().any(|evensong_only| rest.starts_with(evensong_only)))
+        {
             continue;
         }
         let kept: Vec<&str> =
@@ -98,7 +101,7 @@ fn tracked_changes_are_printed_as_text_and_as_json() {
             break;
         }
     }
-    let first = first.unwrap_or_else(|| panic!("the tracker printed nothing: {}", json.complaints()));
+    let first = first.unwrap_or_else(|| panic!("the tracker printed nothing: {}", json.stderr_text()));
     assert!(first.contains(r#""key":"tests.a""#), "{first}");
     Schema::of(&lab).check("change", &first);
     cmapctl(&lab, "-s tests.a str text").run().expect_success();
@@ -108,7 +111,8 @@ fn tracked_changes_are_printed_as_text_and_as_json() {
     let tracked = lines.finish();
     assert_eq!(tracked.code(), Some(0));
     assert!(
-        tracked.stdout.contains("create> tests.a (u8) = 0\n") && tracked.stdout.contains("modify> tests.a (str) = text\n")
+        tracked.stdout.contains("create> tests.a (u8) = 0\n")
+            && tracked.stdout.contains("modify> tests.a (str) = text\n")
     );
     let shown = cmapctl(&lab, "--json -g totem.version").run();
     let shown: serde_json::Value = serde_json::from_str(&shown.stdout).expect("JSON");

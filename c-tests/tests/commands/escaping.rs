@@ -52,9 +52,9 @@ fn case_a16_text_of_users_is_escaped() {
     }
     lab.wait_until("notifyd reports the client", || {
         node.program(&link).run().expect_success();
-        notifyd.complaints().contains(".a")
+        notifyd.stderr_text().contains(".a")
     });
-    assert_escaped("notifyd", &notifyd.complaints(), ESCAPED);
+    assert_escaped("notifyd", &notifyd.stderr_text(), ESCAPED);
     assert_escaped("the log", &node.log(), WORD_ESCAPED);
 
     // Scripts still get the exact value.

@@ -222,8 +222,8 @@ fn status_explains_why_a_second_instance_is_isolated() {
     assert!(!none.stderr.contains("systemctl"), "{none:?}");
     let daemon = second(lab.node(1).program(stage::daemon())).args(["-f", "-c", "/run/second.conf"]).spawn();
     let deadline = Instant::now() + Duration::from_secs(60);
-    while !daemon.complaints().contains("Ready for clients") {
-        assert!(Instant::now() < deadline, "{}", daemon.complaints());
+    while !daemon.stderr_text().contains("Ready for clients") {
+        assert!(Instant::now() < deadline, "{}", daemon.stderr_text());
         std::thread::sleep(Duration::from_millis(10));
     }
     let shown = second(evensong(&lab, "status")).run();
@@ -236,7 +236,7 @@ fn status_explains_why_a_second_instance_is_isolated() {
     // The daemon retries the bind once a second.
     let deadline = Instant::now() + Duration::from_secs(60);
     while second(evensong(&lab, "status")).run().stdout.contains("is isolated") {
-        assert!(Instant::now() < deadline, "still isolated although the port is free: {}", daemon.complaints());
+        assert!(Instant::now() < deadline, "still isolated although the port is free: {}", daemon.stderr_text());
     }
 }
 
@@ -272,7 +272,7 @@ fn case_f19_a_path_mtu_below_the_packet_size_is_reported() {
 
 #[test]
 fn case_f13_a_node_with_another_transport_is_distinguished_from_an_offline_one() {
-    if !Engine::Corosync.is_here() {
+    if !Engine::Corosync.is_available() {
         return;
     }
     let Some(lab) = Lab::new(2) else { return };
@@ -288,7 +288,7 @@ fn case_f13_a_node_with_another_transport_is_distinguished_from_an_offline_one()
 
 #[test]
 fn commands_report_that_corosync_is_running_instead() {
-    if !Engine::Corosync.is_here() {
+    if !Engine::Corosync.is_available() {
         return;
     }
     let Some(lab) = Lab::new(1) else { return };

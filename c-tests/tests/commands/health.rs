@@ -71,7 +71,7 @@ fn a_member_that_gets_only_the_token_is_named() {
     let Some(lab) = Lab::new(3) else { return };
     // The high limit keeps node 3 in the ring, so that only the stalled delivery reveals the fault.
     lab.configure(config("udpu").totem("fail_recv_const: 10000000"));
-    lab.single();
+    lab.disable_gso();
     lab.form(&[Evensong; 3]);
     let mut group = Group::join(&lab, "talk", &[1, 2]);
     group.talk(&[0], 50, 3000);
@@ -164,7 +164,7 @@ fn a_blocked_group_shows_on_an_uninvolved_node() {
 /// The access list relies on corosync sending multicasts from its listed address, which need not be the primary one.
 #[test]
 fn corosync_on_a_host_with_several_addresses_is_no_stray() {
-    if !Corosync.is_here() {
+    if !Corosync.is_available() {
         return;
     }
     for config in

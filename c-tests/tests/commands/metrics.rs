@@ -25,7 +25,7 @@ fn promtool(arguments: &[&str], input: Option<&str>) {
     }
     let mut tool = Program::new(PROMTOOL).args(arguments).timeout(TIMEOUT).spawn();
     input.into_iter().for_each(|text| tool.say(text));
-    tool.hush();
+    tool.close_stdin();
     tool.finish().expect_success();
 }
 

@@ -54,7 +54,7 @@ fn events_are_reported_as_on_corosync() {
     let is_up = |output: &Running| {
         wait_for(
             "notifyd did not start",
-            || output.complaints(),
+            || output.stderr_text(),
             |output| output.contains("quorate") && output.contains("disconn"),
         );
     };
@@ -66,7 +66,8 @@ fn events_are_reported_as_on_corosync() {
     });
     second.iter().for_each(is_up);
     let mut listeners = [first, second];
-    let outputs = |[reference, actual]: &[Running; 2]| [reference, actual].map(|listener| normalize(&listener.complaints()));
+    let outputs =
+        |[reference, actual]: &[Running; 2]| [reference, actual].map(|listener| normalize(&listener.stderr_text()));
     let agree = |listeners: &[[Running; 2]; 2], words: &str| {
         for (pair, label) in listeners.iter().zip(["Debian's program", "evensong's program"]) {
             let compared = || {
@@ -106,7 +107,7 @@ fn signals(shown: &str) -> BTreeMap<String, BTreeSet<String>> {
 
 #[test]
 fn d_bus_signals_match_those_of_corosync_notifyd() {
-    if !Engine::Corosync.is_here() {
+    if !Engine::Corosync.is_available() {
         return;
     }
     let Some(lab) = Lab::new(2) else { return };

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use c_tests::lab::{Config, Engine, Lab};
-use c_tests::{original, stage, text, Finished, Program};
+use c_tests::{corosync, stage, text, Finished, Program};
 
 /// How long the two clusters may take to reach the same state.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -29,7 +29,7 @@ fn command(lab: &Lab, number: usize, line: &str, tool: Tool) -> Program {
     let (name, arguments) = line.split_once(' ').unwrap_or((line, ""));
     let arguments = arguments.split(' ').filter(|word| !word.is_empty());
     match tool {
-        Tool::Debian => lab.node(number).client(original::command(name)).args(arguments),
+        Tool::Debian => lab.node(number).client(corosync::command(name)).args(arguments),
         Tool::Evensong => lab.node(number).program(stage::usr().join("sbin").join(name)).args(arguments),
     }
 }
@@ -43,7 +43,7 @@ impl Twins {
     /// Starts two labs with the same number of nodes and the same configuration. Returns `None` if corosync is not
     /// installed or this machine cannot run a lab.
     pub fn new(nodes: usize, config: &Config) -> Option<Twins> {
-        if !Engine::Corosync.is_here() {
+        if !Engine::Corosync.is_available() {
             return None;
         }
         let lab = |engine| {

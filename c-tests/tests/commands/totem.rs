@@ -74,7 +74,7 @@ fn with(nodes: usize, lines: &[&str]) -> Config {
 
 #[test]
 fn every_option_yields_the_same_runtime_values() {
-    let Some(lab) = Lab::new(1).filter(|_| Engine::Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(1).filter(|_| Engine::Corosync.is_available()) else { return };
     for (nodes, lines) in GOOD {
         lab.configure(with(nodes, lines));
         let [wanted, got] = [Engine::Corosync, Engine::Evensong].map(|engine| {
@@ -90,7 +90,7 @@ fn every_option_yields_the_same_runtime_values() {
 
 #[test]
 fn the_same_values_are_refused() {
-    let Some(lab) = Lab::new(1).filter(|_| Engine::Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(1).filter(|_| Engine::Corosync.is_available()) else { return };
     for (line, good) in BOUNDS {
         lab.configure(with(2, &[line]));
         let node = lab.node(1);

@@ -98,8 +98,12 @@ const OUTDATED: Fault = Fault {
     third: GONE,
     ..RESTART
 };
-const WRONG_KEY: Fault =
-    Fault { shown: ("wrong_key", &[3]), words: "from node1 to node3", third: third_shows(("wrong_key", &[3])), ..RESTART };
+const WRONG_KEY: Fault = Fault {
+    shown: ("wrong_key", &[3]),
+    words: "from node1 to node3",
+    third: third_shows(("wrong_key", &[3])),
+    ..RESTART
+};
 const PAIR: Fault = Fault {
     inject: |scene| scene.lab.cut(1, 3),
     shown: ("partial_connectivity", &[1, 3]),

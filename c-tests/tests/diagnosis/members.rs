@@ -40,7 +40,7 @@ fn case_u08_status_shows_each_build_and_what_is_unknown() {
     let version = version.trim().strip_prefix("evensong ").expect("a version");
     assert!(!version.starts_with("0.1.") && version.contains('+') == stage::root().join(".git").exists(), "{version}");
     assert!(Program::new(stage::daemon()).arg("-v").run().stdout.contains(&format!("evensong {version},")));
-    let Some(lab) = Lab::new(3).filter(|_| Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(3).filter(|_| Corosync.is_available()) else { return };
     lab.configure(udpu());
     lab.form(&[Evensong, Evensong, Corosync]);
     let scene = Scene { running: Vec::new(), group: None, socket: None, advice: String::new(), config: udpu(), lab };

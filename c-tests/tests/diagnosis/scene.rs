@@ -41,7 +41,7 @@ impl Scene {
     pub fn form(config: Config) -> Option<Scene> {
         let lab = Lab::new(3)?;
         lab.configure(config.clone());
-        lab.single();
+        lab.disable_gso();
         lab.form(&[Evensong; 3]);
         Some(Scene { running: Vec::new(), group: None, socket: None, advice: String::new(), config, lab })
     }

@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Nodes 1 (the receiver under test) and 2 under load. Node 3 is not in the nodelist.
 fn pair(config: Config) -> Option<Cluster> {
     let mut cluster = Cluster::start(lab(3, config.members(&[1, 2]))?, &[Evensong, Corosync]);
-    cluster.lab.single();
+    cluster.lab.disable_gso();
     cluster.load();
     cluster.progress(10);
     Some(cluster)

@@ -21,7 +21,7 @@ pub fn link_stat(node: &Node, peer: usize, link: u8, name: &str) -> u64 {
 
 /// A lab without daemons; `None`, reported as a skip, if this machine cannot run one with corosync.
 pub fn lab(nodes: usize, config: Config) -> Option<Lab> {
-    let lab = Lab::new(nodes).filter(|_| Engine::Corosync.is_here())?;
+    let lab = Lab::new(nodes).filter(|_| Engine::Corosync.is_available())?;
     lab.configure(config);
     Some(lab)
 }

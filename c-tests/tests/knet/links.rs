@@ -195,7 +195,7 @@ fn case_b71_flapping_links_recover() {
     }
     cluster.group.wait_for_members(&cluster.members);
     cluster.group.settle(&cluster.members);
-    cluster.group.check_ours();
+    cluster.group.check_evensong_members();
 }
 
 #[test]
@@ -241,7 +241,7 @@ fn case_f04_data_leaves_a_congested_link() {
 #[test]
 fn a_black_hole_lowers_the_path_mtu() {
     let Some(lab) = lab(2, config(&[0])) else { return };
-    lab.single();
+    lab.disable_gso();
     lab.drop_above(2, 1200);
     let mut cluster = Cluster::start(lab, &[Evensong, Corosync]);
     cluster.load();
@@ -257,7 +257,7 @@ fn a_black_hole_lowers_the_path_mtu() {
 fn a_black_hole_appears_under_load() {
     let Some(mut cluster) = Cluster::form(&[Evensong; 2], config(&[0])) else { return };
     cluster.wait_for_stat(1, 2, 0, "mtu", 1397);
-    cluster.lab.single();
+    cluster.lab.disable_gso();
     cluster.group.talk(&[0, 1], 10, 10_000);
     (1..=2).for_each(|node| cluster.lab.drop_above(node, 1200));
     cluster.progress(20);

@@ -119,7 +119,7 @@ fn notifyd_reports_links_including_those_of_a_reload() {
     let Some(cluster) = Cluster::form(&[Evensong; 2], config(&[0, 1])) else { return };
     let programs = [stage::usr().join("sbin/corosync-notifyd"), "corosync-notifyd".into()];
     let listeners = programs.map(|program| cluster.node(1).client(program).args(["-f", "-o"]).spawn());
-    let all_report = |event: &str| listeners.iter().all(|listener| listener.complaints().contains(event));
+    let all_report = |event: &str| listeners.iter().all(|listener| listener.stderr_text().contains(event));
     cluster.lab.wait_until("notifyd listens", || {
         cluster.node(1).tool("corosync-cfgtool -s");
         all_report("connected to corosync")

@@ -18,7 +18,8 @@ const NOBODY: [&str; 4] = ["setpriv", "--reuid=65534", "--regid=65534", "--clear
 fn public(daemon: &Daemon) -> PathBuf {
     let copy = daemon.dir().join("idle");
     install(&compile(&source("life/idle.c"), Against::Archives), &copy, "0755");
-    std::fs::set_permissions(daemon.dir(), PermissionsExt::from_mode(0o755)).expect("write access to the test's own files");
+    std::fs::set_permissions(daemon.dir(), PermissionsExt::from_mode(0o755))
+        .expect("write access to the test's own files");
     copy
 }
 
@@ -96,7 +97,8 @@ fn uidgid_admits_a_user_or_a_group_at_start_and_after_a_reload() {
     let other = ["setpriv", "--reuid=65533", "--regid=65533", "--clear-groups"];
     assert_eq!(connect(&daemon, &other).stdout, "initialize 11\nopen 0\n");
     let text = std::fs::read_to_string(daemon.config_path()).expect("the test wrote the file");
-    std::fs::write(daemon.config_path(), text.replace("gid: 65534", "uid: 65533")).expect("write access to the test's own files");
+    std::fs::write(daemon.config_path(), text.replace("gid: 65534", "uid: 65533"))
+        .expect("write access to the test's own files");
     daemon.signal(Signal::SIGHUP);
     until("the other user is admitted", || connect(&daemon, &other).stdout == "open 1\n");
     assert_eq!(connect(&daemon, &NOBODY).stdout, "initialize 11\nopen 0\n");

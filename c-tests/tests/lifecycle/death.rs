@@ -42,7 +42,12 @@ fn case_b11_timed_every_kind_of_wait_notices_a_killed_daemon_and_clients_reconne
         daemon.restart();
         for (program, mode) in programs.into_iter().zip(modes) {
             let done = program.finish();
-            assert!(done.code() == Some(0) && done.stdout.contains("again\n"), "{mode}: {}{}", done.stdout, done.stderr);
+            assert!(
+                done.code() == Some(0) && done.stdout.contains("again\n"),
+                "{mode}: {}{}",
+                done.stdout,
+                done.stderr
+            );
         }
     });
 }

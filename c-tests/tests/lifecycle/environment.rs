@@ -67,7 +67,7 @@ fn case_a17_readiness_reaches_an_abstract_socket() {
     let _running = [daemon.program_line(), notifyd].map(|program| {
         let running = program.env("NOTIFY_SOCKET", format!("@{name}")).spawn();
         let mut message = [0; 64];
-        let len = socket.recv(&mut message).unwrap_or_else(|error| panic!("{error}: {}", running.complaints()));
+        let len = socket.recv(&mut message).unwrap_or_else(|error| panic!("{error}: {}", running.stderr_text()));
         assert_eq!(&message[..len], b"READY=1\n");
         running
     });

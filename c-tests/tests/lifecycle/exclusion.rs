@@ -15,7 +15,7 @@ fn assert_refused(daemon: Program, status: i32, message: &str) {
 
 #[test]
 fn case_s3_a_second_daemon_exits_and_names_the_first() {
-    let Some(lab) = Lab::new(1).filter(|_| Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(1).filter(|_| Corosync.is_available()) else { return };
     let node = lab.node(1);
     let config = || Config::default().members(&[1, 2]);
     let by_name = config().text(1).replace("10.88.0.1", "node1");
@@ -41,7 +41,7 @@ fn case_s3_a_second_daemon_exits_and_names_the_first() {
 
 #[test]
 fn case_s4_the_default_instance_writes_and_locks_the_pid_file_of_corosync() {
-    let Some(lab) = Lab::new(1).filter(|_| Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(1).filter(|_| Corosync.is_available()) else { return };
     let node = lab.node(1);
     node.write(PID_FILE, "123456789\n");
     node.start(Evensong);

@@ -156,7 +156,7 @@ fn case_b87_as_an_ordinary_user_with_directories_of_its_own() {
         .spawn();
     let socket = daemon.run_dir().join("ipc.sock");
     until("its socket is there", || socket.exists() || running.ended().is_some());
-    assert!(running.ended().is_none(), "{}", running.complaints());
+    assert!(running.ended().is_none(), "{}", running.stderr_text());
     // Both root and the daemon's own user can connect.
     daemon.client(&program("harness/hello.c")).run().expect_success();
     let own = c_tests::compile(&c_tests::compile::source("harness/hello.c"), c_tests::Against::Archives);

@@ -103,8 +103,9 @@ fn the_configuration_check_reports_each_mistake() {
         let errors = done.stderr.lines().filter(|line| line.contains(": error: ")).count();
         let expected = messages.iter().filter(|words| words.contains("error")).count();
         let fits = done.code() == Some(*status) && missed.is_empty() && errors == expected;
-        let fits =
-            fits && (strict.code() == Some(0)) == messages.is_empty() && (!messages.is_empty() || done.stderr.is_empty());
+        let fits = fits
+            && (strict.code() == Some(0)) == messages.is_empty()
+            && (!messages.is_empty() || done.stderr.is_empty());
         if !fits {
             wrong += &format!(
                 "{name}: status {:?}, strict {:?}, not reported: {missed:?}\n{}\n",

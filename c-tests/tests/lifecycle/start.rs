@@ -207,7 +207,8 @@ fn case_b05_a_run_directory_that_others_can_write_is_refused() {
     use std::os::unix::fs::PermissionsExt;
     let daemon = Setup::default().prepare();
     std::fs::create_dir_all(daemon.run_dir()).expect("a writable directory");
-    std::fs::set_permissions(daemon.run_dir(), std::fs::Permissions::from_mode(0o777)).expect("write access to the test's own files");
+    std::fs::set_permissions(daemon.run_dir(), std::fs::Permissions::from_mode(0o777))
+        .expect("write access to the test's own files");
     let refused = daemon.program_line().run();
     assert_eq!(refused.code(), Some(16), "{}", refused.stderr);
     assert!(refused.stderr.contains("run"), "{}", refused.stderr);

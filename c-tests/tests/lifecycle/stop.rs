@@ -98,14 +98,14 @@ fn case_b85_a_start_while_the_old_one_stops_is_refused_or_serves() {
             if let Some(status) = early.ended() {
                 break Some(status);
             }
-            if early.complaints().contains("Ready for clients") {
+            if early.stderr_text().contains("Ready for clients") {
                 break None;
             }
-            assert!(began.elapsed() < crate::life::TIMEOUT, "neither refused nor ready: {}", early.complaints());
+            assert!(began.elapsed() < crate::life::TIMEOUT, "neither refused nor ready: {}", early.stderr_text());
             std::thread::sleep(Duration::from_millis(2));
         };
         match refused {
-            Some(status) => assert_eq!(status.code(), Some(18), "{}", early.complaints()),
+            Some(status) => assert_eq!(status.code(), Some(18), "{}", early.stderr_text()),
             None => {
                 assert!(early.signal(Signal::SIGTERM));
                 assert!(early.wait_within(Duration::from_secs(60)).is_some_and(|status| status.success()));

@@ -26,7 +26,7 @@ struct Cluster {
 
 impl Cluster {
     fn form(engines: &[Engine], config: Config) -> Option<Cluster> {
-        if !engines.iter().all(|engine| engine.is_here()) {
+        if !engines.iter().all(|engine| engine.is_available()) {
             return None;
         }
         let lab = Lab::new(engines.len())?;

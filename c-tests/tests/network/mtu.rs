@@ -17,7 +17,7 @@ fn config(transport: &str) -> Config {
 /// Node 1 sends large messages while the `victims` lose packets above `mtu`. Waits for the first ring to fail and then
 /// for [`WATCH`]. Returns the highest number of failed rings that any node has logged.
 fn drop_large_packets(cluster: &mut Cluster, victims: &[usize], mtu: u32) -> usize {
-    cluster.lab.single();
+    cluster.lab.disable_gso();
     victims.iter().for_each(|node| cluster.lab.drop_above(*node, mtu));
     cluster.group.talk(&[0], 20, 10_000);
     cluster.wait_until("a node to leave", |cluster| cluster.logs().contains("FAILED TO "));
@@ -58,7 +58,7 @@ fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) 
     let received = cluster.group.stream(1).count();
     cluster.group.wait_for_messages(&[1], received + 3);
     cluster.group.settle(&members);
-    cluster.group.check_ours();
+    cluster.group.check_evensong_members();
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn case_p6_towards_corosync() {
 fn the_token_does_not_spin_and_the_same_ring_recovers() {
     let config = Config::default().token(3000).totem("fail_recv_const: 1000000000");
     let Some(mut cluster) = Cluster::form(&[Evensong; 2], config) else { return };
-    cluster.lab.single();
+    cluster.lab.disable_gso();
     cluster.lab.drop_above(2, 1400);
     cluster.group.talk(&[0], 200, 10_000);
     cluster.lab.node(1).wait_for_log("totem.netmtu");
@@ -108,7 +108,7 @@ fn a_lower_netmtu_is_the_remedy() {
     let Some(mut cluster) = Cluster::form(&[Evensong; 2], Config::default().token(3000).totem("netmtu: 1400")) else {
         return;
     };
-    cluster.lab.single();
+    cluster.lab.disable_gso();
     (1..=2).for_each(|node| cluster.lab.drop_above(node, 1400));
     cluster.burst(&[1, 2], 50, 10_000);
     cluster.assert_undisturbed();
@@ -117,7 +117,7 @@ fn a_lower_netmtu_is_the_remedy() {
 #[test]
 fn random_loss_is_not_blamed_on_the_mtu() {
     let Some(mut cluster) = Cluster::form(&[Evensong; 3], Config::default().token(10_000)) else { return };
-    cluster.lab.single();
+    cluster.lab.disable_gso();
     (1..=3).for_each(|node| cluster.lab.loss(node, 15));
     cluster.burst(&[1, 2], 100, 10_000);
     assert!(cluster.logs().contains("Retransmit List"), "{}", cluster.logs());

@@ -34,7 +34,7 @@ fn assert_fallback(cluster: &mut Cluster, faulty: &[usize]) {
 }
 
 fn from_the_start(engines: [Engine; 3], config: Config) {
-    if !engines.iter().all(|engine| engine.is_here()) {
+    if !engines.iter().all(|engine| engine.is_available()) {
         return;
     }
     let Some(lab) = Lab::new(3) else { return };

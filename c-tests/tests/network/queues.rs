@@ -18,7 +18,7 @@ fn send_through_switch(
     count: u64,
     size: usize,
 ) -> Vec<LinkStats> {
-    cluster.lab.single();
+    cluster.lab.disable_gso();
     let ports: Vec<_> = cluster.nodes().iter().map(|node| cluster.lab.switch_port(*node)).collect();
     ports.iter().for_each(|port| port.shape(mbit, queue_kb));
     cluster.burst(senders, count, size);
@@ -91,7 +91,7 @@ fn udp_counter(node: &Node, name: &str) -> u64 {
 fn case_a06c_capped_socket_buffers() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default().token(3000));
-    lab.single();
+    lab.disable_gso();
     let shim = compile_as(&source("lab/small_buffers.c"), "preload", |cc| _ = cc.args(["-shared", "-fPIC", "-ldl"]));
     lab.node(1).start(Evensong);
     for node in &lab.nodes()[1..] {

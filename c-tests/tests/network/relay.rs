@@ -42,7 +42,7 @@ fn nothing_is_relayed_beside_corosync_or_when_it_is_switched_off() {
     let udpu = Config::default().transport("udpu");
     for (first, config) in [(Corosync, udpu.clone()), (Evensong, udpu.section("evensong {\nrelay: no\n}"))] {
         let Some(mut cluster) = shaped(&[first, Evensong, Evensong], config) else { return };
-        cluster.lab.single();
+        cluster.lab.disable_gso();
         cluster.group.talk(&[1], -1, SIZE);
         cluster.group.wait_for_messages(&[0, 1, 2], 60);
         assert!(!relays(&cluster));

@@ -22,7 +22,7 @@ fn foreign_ipc_can_be_turned_off() {
 fn only_the_default_instance_takes_the_name() {
     let Some(lab) = Lab::new(1) else { return };
     let daemon = lab.node(1).program(stage::daemon()).arg("-f").env("EVENSONG_RUN_DIR", "/run/second").spawn();
-    eventually("the daemon is ready", || daemon.complaints().contains("Ready for clients"));
+    eventually("the daemon is ready", || daemon.stderr_text().contains("Ready for clients"));
     assert!(!listens(lab.node(1)));
 }
 

@@ -77,7 +77,7 @@ fn cpg_without_flow_control_fields() {
 
 #[test]
 fn cpg_clients_of_all_ipc_protocols_record_identical_streams() {
-    let Some(lab) = cluster(3, "").filter(|_| Engine::Corosync.is_here()) else { return };
+    let Some(lab) = cluster(3, "").filter(|_| Engine::Corosync.is_available()) else { return };
     let mut group = Group::join(&lab, "mixed", &[1, 2, 3]);
     let clients = [(1410, 32), (805, 64), (806, 32), (1000, 64), (1210, 64), (1270, 64), (920, 32)];
     for (node, (release, bits)) in lab.nodes().iter().cycle().zip(clients) {

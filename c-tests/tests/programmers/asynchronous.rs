@@ -71,7 +71,8 @@ fn an_update_can_be_awaited() {
 fn every_call_has_an_async_form() {
     let (_running, daemon) = single();
     block_on(async {
-        let (async_daemon, map) = (AsyncDaemon::from(daemon.clone()), AsyncMap::configuration(&daemon).await.expect("a map"));
+        let (async_daemon, map) =
+            (AsyncDaemon::from(daemon.clone()), AsyncMap::configuration(&daemon).await.expect("a map"));
         assert_eq!((async_daemon.node_id().await, async_daemon.ring().await), (Ok(1), daemon.ring()));
         assert_eq!(async_daemon.watch_quorum().await.expect("a watch").recv().await, async_daemon.quorum().await);
         let mut changes = map.watch("test.").await.expect("a watch");
@@ -128,7 +129,8 @@ fn case_api_10_a_replica_whose_state_hangs_never_blocks_the_runtime() {
         assert!(timeout(short, replica.read_local(|_| ())).await.is_err());
         while timeout(short, replica.submit(b"")).await.is_ok() {}
         drop(replica);
-        let again = AsyncReplica::join(&daemon, "j", Journal::default(), options()).await.expect("the first replica has left");
+        let again =
+            AsyncReplica::join(&daemon, "j", Journal::default(), options()).await.expect("the first replica has left");
         assert_eq!(again.update(b"a").await, Ok(1));
     });
 }

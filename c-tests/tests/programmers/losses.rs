@@ -179,7 +179,10 @@ fn case_api_4_the_newest_saved_copy_wins() {
     let (first, _second) = (start(1, oldest), start(2, middle));
     first.awaits(&lab, &Wait::AbsentNodes(vec![3]));
     let _third = start(3, newest);
-    assert_eq!((first.contents(), first.reported_losses()), (b"first+++".to_vec(), vec![Loss::Restarts { from, absent: 0 }]));
+    assert_eq!(
+        (first.contents(), first.reported_losses()),
+        (b"first+++".to_vec(), vec![Loss::Restarts { from, absent: 0 }])
+    );
 }
 
 #[test]
@@ -254,7 +257,8 @@ impl History {
             read = self.replica(nodes[0]).expect("a replica").read(|journal| journal.bytes.clone());
             read.is_ok()
         });
-        let values = Vec::from_iter(read.expect("the read succeeded").as_chunks().0.iter().copied().map(u32::from_le_bytes));
+        let values =
+            Vec::from_iter(read.expect("the read succeeded").as_chunks().0.iter().copied().map(u32::from_le_bytes));
         lost.retain(|(value, _)| !values.contains(value));
         assert!(lost.iter().all(|(_, losses)| self.losses.load(Ordering::SeqCst) > *losses), "silently lost: {lost:?}");
         self.acknowledged.lock().expect("no panic").retain(|update| !lost.contains(update));

@@ -12,7 +12,7 @@ use crate::cluster;
 fn ask(counter: &mut Running, line: &str) -> String {
     counter.say(line);
     loop {
-        let answer = counter.line().unwrap_or_else(|| panic!("no answer: {}", counter.complaints()));
+        let answer = counter.line().unwrap_or_else(|| panic!("no answer: {}", counter.stderr_text()));
         if !answer.starts_with("synchronized") {
             return answer;
         }
@@ -29,7 +29,7 @@ fn survives(program: &Path, refusal: &str, exits_at_next_line: bool) {
     let Some(lab) = cluster() else { return };
     let start = |node: usize| {
         let mut counter = lab.node(node).client(program).timeout(4 * crate::TIMEOUT).spawn();
-        assert!(counter.line().is_some(), "{}", counter.complaints());
+        assert!(counter.line().is_some(), "{}", counter.stderr_text());
         counter
     };
     let mut first = start(1);

@@ -54,7 +54,9 @@ fn case_api_5_a_stopped_replica_is_disconnected_instead_of_blocking_the_senders(
         replicas[2].read_local(|_| (0..60).for_each(|_| _ = replicas[0].update(&update).expect("a majority")));
         assert!(start.elapsed() >= limit, "{:?}", start.elapsed());
         lab.node(3).wait_for_log("(evensong.replica_timeout_ms)");
-        lab.wait_until("the replica is disconnected", || replicas[2].wait_until_ready(Duration::ZERO) == Err(Error::Disconnected));
+        lab.wait_until("the replica is disconnected", || {
+            replicas[2].wait_until_ready(Duration::ZERO) == Err(Error::Disconnected)
+        });
     }
 }
 

@@ -33,7 +33,7 @@ fn members_with_either_library_agree_through_a_node_failure() {
     assert_eq!(outcome(client(lab.node(2), "echo").spawn()), "CS_OK");
     for line in ["corosync-cfgtool -s", "corosync-cfgtool -a 2", "corosync-cmapctl nodelist"] {
         let (name, arguments) = line.split_once(' ').expect("arguments");
-        let tool = debian(lab.node(1), c_tests::original::command(name)).args(arguments.split(' '));
+        let tool = debian(lab.node(1), c_tests::corosync::command(name)).args(arguments.split(' '));
         lab.wait_until(line, || tool.run().stdout == lab.node(1).tool(line));
     }
     let mut group = Group::join(&lab, "both", &[1]);

@@ -13,7 +13,7 @@ use c_tests::lab::{Config, Engine, Group, Lab, Node};
 use c_tests::{compile, Against, Program, Running};
 
 fn lab(nodes: usize) -> Option<Lab> {
-    Engine::Corosync.is_here().then(|| Lab::new(nodes))?
+    Engine::Corosync.is_available().then(|| Lab::new(nodes))?
 }
 
 /// A running node with these lines in its `evensong` section.
@@ -44,7 +44,7 @@ fn paused(node: &Node, line: &str) -> Running {
 
 /// Runs a scenario to its end and returns its status.
 fn outcome(mut running: Running) -> String {
-    running.hush();
+    running.close_stdin();
     running.expect_line("CS_")
 }
 

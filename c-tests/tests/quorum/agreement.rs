@@ -12,7 +12,7 @@ use crate::{config, TIMEOUT};
 const LIST: &str = "auto_tie_breaker: 1\nauto_tie_breaker_node: 1 3";
 
 fn cluster(engines: &[Engine], options: &str) -> Option<Lab> {
-    if !engines.iter().all(|engine| engine.is_here()) {
+    if !engines.iter().all(|engine| engine.is_available()) {
         return None;
     }
     let lab = Lab::new(engines.len())?;
@@ -75,7 +75,7 @@ fn case_a03_with_corosync() {
 
 #[test]
 fn case_a04_corosync_inherits_no_stale_expected_votes() {
-    if !Corosync.is_here() {
+    if !Corosync.is_available() {
         return;
     }
     let Some(lab) = Lab::new(5) else { return };

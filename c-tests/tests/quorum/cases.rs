@@ -39,7 +39,7 @@ fn case_b47_two_nodes_that_were_three_wait_for_each_other() {
 #[test]
 fn case_b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     let Some(lab) = Lab::new(2) else { return };
-    lab.configure(config("  two_node: 1").hasty());
+    lab.configure(config("  two_node: 1").short_timeouts());
     lab.form(&[Engine::Evensong; 2]);
     for delay in [0, 5, 10, 20, 50, 100, 500, 2000] {
         lab.node(2).kill();
@@ -64,7 +64,7 @@ fn case_b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
 #[test]
 fn case_b30_a_majority_keeps_quorum_when_one_pair_has_no_connectivity() {
     let Some(lab) = Lab::new(3) else { return };
-    lab.configure(config("").hasty());
+    lab.configure(config("").short_timeouts());
     lab.form(&[Engine::Evensong; 3]);
     let changes = || lab.node(2).log().matches("A new membership").count();
     let before = changes();
@@ -91,7 +91,7 @@ fn case_b30_a_majority_keeps_quorum_when_one_pair_has_no_connectivity() {
 #[test]
 fn case_b38_a_removed_node_that_is_not_blocked_causes_at_most_three_changes_and_no_quorum_loss() {
     let Some(lab) = Lab::new(4) else { return };
-    let open = || config("").hasty().totem("block_unlisted_ips: no");
+    let open = || config("").short_timeouts().totem("block_unlisted_ips: no");
     let old = open().text(4);
     lab.configure(open().members(&[1, 2, 3]));
     lab.node(4).write("/etc/corosync/corosync.conf", old);

@@ -26,7 +26,7 @@ fn expect_event(client: &mut Running, event: &str) {
 
 #[test]
 fn extra_information_reaches_members_and_joining_nodes_and_ends_with_its_device() {
-    let Some(lab) = Lab::new(3).filter(|_| Engine::Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(3).filter(|_| Engine::Corosync.is_available()) else { return };
     lab.configure(config("device {\n  model: net\n  votes: 1\n}"));
     lab.start(&[1], Engine::Evensong);
     lab.start(&[3], Engine::Corosync);

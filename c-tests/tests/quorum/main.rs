@@ -33,7 +33,7 @@ fn alone(engine: Engine, program: &str) -> Option<String> {
 fn votes_change_as_on_corosync() {
     let Some(evensong) = alone(Engine::Evensong, "votes") else { return };
     assert!(evensong.contains("== votes of a device"), "{evensong}");
-    if Engine::Corosync.is_here() {
+    if Engine::Corosync.is_available() {
         assert_eq!(Some(evensong), alone(Engine::Corosync, "votes"));
     }
 }
@@ -124,12 +124,16 @@ fn nodes_agree_in_every_step() {
     assert_eq!(evensong[1], "quorate 1, expected 3, total 2, quorum 2, flags 0x2, nodes - 2:1/3 3:1/3");
     assert_eq!(evensong[7], "quorate 0, expected 3, total 1, quorum 2, flags 0, nodes 1:1/3 - -");
     assert_eq!(evensong[9], ALL_PRESENT);
-    if Engine::Corosync.is_here() {
+    if Engine::Corosync.is_available() {
         use Engine::{Corosync, Evensong};
         assert_eq!(evensong[10], "quorate 1, expected 5, total 3, quorum 3, flags 0x2, nodes 1:1/5 2:1/5 3:1/5");
         assert_eq!(evensong[11], ALL_PRESENT);
         assert_eq!(steps([Corosync; 3], Corosync).as_ref(), Some(&evensong), "corosync alone");
         assert_eq!(steps([Corosync; 3], Evensong).as_ref(), Some(&evensong), "corosync, replaced by evensong");
-        assert_eq!(steps([Evensong, Corosync, Evensong], Corosync).as_ref(), Some(&evensong), "a mixed ring, replaced by corosync");
+        assert_eq!(
+            steps([Evensong, Corosync, Evensong], Corosync).as_ref(),
+            Some(&evensong),
+            "a mixed ring, replaced by corosync"
+        );
     }
 }

@@ -91,7 +91,7 @@ fn notifications(engine: Engine, fast: bool) -> Option<String> {
         first.await_group_change(" +2:1");
         match how {
             "leave" => second.running.say("leave"),
-            "end" => second.running.hush(),
+            "end" => second.running.close_stdin(),
             _ => second.running.kill(),
         }
         first.await_group_change(&format!(" -2:{reason}"));
@@ -129,13 +129,15 @@ fn notifications(engine: Engine, fast: bool) -> Option<String> {
 
 #[test]
 fn case_b22_and_b53_all_services_send_the_same_notifications_as_on_corosync() {
-    if !Engine::Corosync.is_here() {
+    if !Engine::Corosync.is_available() {
         return println!("{}", notifications(Engine::Evensong, true).unwrap_or_default());
     }
     std::thread::scope(|scope| {
         for fast in [true, false] {
             scope.spawn(move || {
-                let Some((corosync, evensong)) = notifications(Engine::Corosync, fast).zip(notifications(Engine::Evensong, fast)) else {
+                let Some((corosync, evensong)) =
+                    notifications(Engine::Corosync, fast).zip(notifications(Engine::Evensong, fast))
+                else {
                     return;
                 };
                 let report = c_tests::text::difference(&corosync, &evensong);

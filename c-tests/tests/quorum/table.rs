@@ -201,7 +201,7 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
 
 fn compare(rows: &[Row]) {
     use Engine::{Corosync, Evensong};
-    if !Corosync.is_here() {
+    if !Corosync.is_available() {
         rows.iter().for_each(|row| _ = verdicts([Evensong; 2], row));
         return;
     }

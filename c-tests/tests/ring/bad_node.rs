@@ -7,10 +7,10 @@ use c_tests::lab::{Config, Group, Lab};
 /// Injects a fault on node 2 while all members send. Nodes 1 and 3 must stay together, and node 2 must rejoin after the
 /// repair.
 fn without_node_2(config: Config, engines: [Engine; 3], fault: impl Fn(&Lab)) {
-    let Some(lab) = Lab::new(3).filter(|_| Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(3).filter(|_| Corosync.is_available()) else { return };
     lab.configure(config.totem("token_coefficient: 0"));
     lab.form(&engines);
-    lab.single();
+    lab.disable_gso();
     lab.pin_neighbours();
     let mut group = Group::join(&lab, "talk", &[1, 2, 3]);
     group.talk(&[0, 1, 2], 20, 5000);

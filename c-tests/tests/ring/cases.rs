@@ -37,7 +37,7 @@ fn case_b38_a_removed_node_does_not_disturb_the_ring() {
 #[test]
 fn case_b40_a_broken_state_file_neither_prevents_a_start_nor_repeats_a_ring_id() {
     let Some(lab) = Lab::new(2) else { return };
-    lab.configure(Config::default().hasty());
+    lab.configure(Config::default().short_timeouts());
     lab.start(&[1, 2], Engine::Evensong);
     let mut last = lab.wait_for_ring(&[1, 2]);
     let (node, file) = (lab.node(1), "/var/lib/corosync/ringid_1");
@@ -190,7 +190,7 @@ fn case_b89_a_stalled_state_directory_does_not_break_the_ring() {
 #[test]
 fn case_b91_evs_reports_every_configuration_in_order_with_the_messages() {
     let Some(lab) = Lab::new(3) else { return };
-    lab.configure(Config::default().hasty());
+    lab.configure(Config::default().short_timeouts());
     lab.form(&[Engine::Evensong; 3]);
     let mut group = Group::join_evs(&lab, &[1, 2, 3]);
     for member in 0..3 {

@@ -7,7 +7,7 @@ use super::loaded_ring;
 fn lossy(percent: u32, single: bool) {
     let Some((lab, mut group)) = loaded_ring(3) else { return };
     if single {
-        lab.single();
+        lab.disable_gso();
     }
     (1..=3).for_each(|number| lab.loss(number, percent));
     group.talk(&[0, 1, 2], 500, 0);

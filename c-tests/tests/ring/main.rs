@@ -19,7 +19,7 @@ use c_tests::lab::{Config, Engine, Group, Lab};
 /// sizes.
 fn loaded_ring(nodes: usize) -> Option<(Lab, Group)> {
     let lab = Lab::new(nodes)?;
-    lab.configure(Config::default().hasty());
+    lab.configure(Config::default().short_timeouts());
     lab.form(&vec![Engine::Evensong; nodes]);
     let numbers: Vec<usize> = (1..=nodes).collect();
     let mut group = Group::join(&lab, "talk", &numbers);

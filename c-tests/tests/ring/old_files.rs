@@ -81,7 +81,7 @@ fn members_learn_each_others_ids_and_refuse_a_duplicate() {
 
 #[test]
 fn a_refused_file_forms_an_encrypted_ring_with_corosync_after_the_upgrade() {
-    let Some(lab) = Lab::new(3).filter(|_| Engine::Corosync.is_here()) else { return };
+    let Some(lab) = Lab::new(3).filter(|_| Engine::Corosync.is_available()) else { return };
     for node in lab.nodes() {
         node.write("/etc/corosync/authkey", [7; 128]);
         node.shell("chmod 400 /etc/corosync/authkey");

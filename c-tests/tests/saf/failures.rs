@@ -65,7 +65,7 @@ fn the_quorate_side_wins_a_merge() {
 
 #[test]
 fn a_corosync_node_is_not_disturbed() {
-    if !Engine::Corosync.is_here() {
+    if !Engine::Corosync.is_available() {
         return;
     }
     let engines = [Engine::Corosync, Engine::Evensong, Engine::Evensong];

@@ -5,7 +5,7 @@ use c_tests::compile::{compile_as, source};
 use c_tests::lab::Engine;
 
 use crate::pacemaker::pacemaker;
-use crate::{cluster, installed, program, quorum, await_output, serve};
+use crate::{await_output, cluster, installed, program, quorum, serve};
 
 /// Two sites and an arbitrator. The second site does not run, but the other two are a majority.
 const CONFIG: &str = "transport = UDP

@@ -5,7 +5,7 @@ use c_tests::lab::{Config, Engine, Lab};
 use c_tests::observer::{Observer, View};
 use c_tests::Running;
 
-use crate::{cluster, default_timers, installed, assert_evensong_libraries, quorum, await_output, serve};
+use crate::{assert_evensong_libraries, await_output, cluster, default_timers, installed, quorum, serve};
 
 /// A quorum section with a device whose arbiter runs on the node after the last member.
 fn with_device(members: usize, algorithm: &str, votes: usize) -> Config {
@@ -127,7 +127,12 @@ fn the_last_of_three_nodes_stays_quorate_by_the_arbiters_votes() {
         return;
     }
     let Some((lab, _arbiter, _devices)) = arbitrated(Engine::Evensong, 3, with_device(3, "lms", 2)) else { return };
-    await_output(&lab, 1, STATUS, &["Nodes: 3", "Expected votes: 5", "Total votes: 5", "Quorum: 3", "Flags: Quorate Qdevice"]);
+    await_output(
+        &lab,
+        1,
+        STATUS,
+        &["Nodes: 3", "Expected votes: 5", "Total votes: 5", "Quorum: 3", "Flags: Quorate Qdevice"],
+    );
     lab.node(1).kill();
     await_output(&lab, 3, STATUS, &["Nodes: 2", "Quorate: Yes", "Total votes: 4"]);
     lab.node(2).kill();

@@ -12,7 +12,7 @@ use c_tests::lab::{Engine, Lab, Node};
 use c_tests::observer::{now, Observer};
 
 use crate::pacemaker::{resource_node, start_with};
-use crate::{cluster, default_timers, installed, quorum, await_output, serve, TIMEOUT};
+use crate::{await_output, cluster, default_timers, installed, quorum, serve, TIMEOUT};
 
 const RUNS: usize = 5;
 /// The tolerance of the comparison, in seconds. sbd counts in whole seconds, and in some runs pacemaker waits a second
@@ -196,7 +196,7 @@ fn median(runs: &[Times], of: fn(&Times) -> f64) -> f64 {
 
 /// Runs all cases in parallel, `RUNS` times. Returns `None` if a program is missing.
 fn play(cases: &[Case]) -> Option<Vec<Vec<Times>>> {
-    if !installed(&["pacemakerd", "crm_mon", "sbd"]) || !Engine::Corosync.is_here() {
+    if !installed(&["pacemakerd", "crm_mon", "sbd"]) || !Engine::Corosync.is_available() {
         return None;
     }
     let mut results = vec![Vec::new(); cases.len()];

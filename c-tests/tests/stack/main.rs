@@ -107,7 +107,8 @@ fn assert_evensong_libraries(lab: &Lab, number: usize) {
         let Some(at) = line.find('/') else { return false };
         let path = Path::new(&line[at..]);
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let names = ["libcpg.", "libcmap.", "libcfg.", "libquorum.", "libvotequorum.", "libsam.", "libcorosync_common."];
+        let names =
+            ["libcpg.", "libcmap.", "libcfg.", "libquorum.", "libvotequorum.", "libsam.", "libcorosync_common."];
         names.iter().any(|start| name.starts_with(start)) && !path.starts_with(LIBRARIES)
     };
     let maps = program(lab, number, "cat /proc/[0-9]*/maps 2>/dev/null; true").run().stdout;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use c_tests::lab::Engine;
 use c_tests::{Program, Running};
 
-use crate::{cluster, installed, assert_evensong_libraries, program, quorum, await_output, serve, shown, TIMEOUT};
+use crate::{assert_evensong_libraries, await_output, cluster, installed, program, quorum, serve, shown, TIMEOUT};
 
 /// A script that imitates the DLM kernel module with plain files: a directory for its settings, and devices that can be
 /// opened but never produce an event. With it, dlm_controld can do everything except create a lockspace.
@@ -102,7 +102,12 @@ fn sbd_watches_the_cluster_and_obeys_a_poison_pill() {
     let start = |number| serve(&lab, number, &format!("sbd -d {disk} -W -W -P -D -p /run/sbd.pid watch"));
     let _running: Vec<Running> = (1..=3).map(start).collect();
     await_output(&lab, 1, &format!("sbd -d {disk} list"), &["node1 clear", "node2 clear", "node3 clear"]);
-    await_output(&lab, 1, "/usr/sbin/corosync-cpgtool -e", &["sbd:cluster", "1 (10.88.0.1)", "2 (10.88.0.2)", "3 (10.88.0.3)"]);
+    await_output(
+        &lab,
+        1,
+        "/usr/sbin/corosync-cpgtool -e",
+        &["sbd:cluster", "1 (10.88.0.1)", "2 (10.88.0.2)", "3 (10.88.0.3)"],
+    );
     assert_evensong_libraries(&lab, 1);
     // sbd clears its slot once more when it begins to watch, so the reset message is repeated until it takes effect.
     // Node 2 then reboots, which in the lab ends all its processes.
@@ -119,8 +124,8 @@ fn notifyd_reports_quorum_nodes_and_clients() {
     let notifyd = serve(&lab, 1, "/usr/sbin/corosync-notifyd -f -o -l");
     let await_event = |what: &str| {
         let deadline = Instant::now() + TIMEOUT;
-        while !notifyd.complaints().contains(what) {
-            assert!(Instant::now() < deadline, "no {what:?}:\n{}", notifyd.complaints());
+        while !notifyd.stderr_text().contains(what) {
+            assert!(Instant::now() < deadline, "no {what:?}:\n{}", notifyd.stderr_text());
             std::thread::sleep(Duration::from_millis(20));
         }
     };

@@ -3,7 +3,7 @@
 use c_tests::lab::{Engine, Lab};
 use c_tests::Running;
 
-use crate::{cluster, installed, assert_evensong_libraries, quorum, await_output, serve, shown};
+use crate::{assert_evensong_libraries, await_output, cluster, installed, quorum, serve, shown};
 
 /// The initial pacemaker configuration. It lowers `dc-deadtime`, since pacemaker would otherwise wait 20 s for an
 /// existing coordinator (DC).
@@ -64,7 +64,12 @@ fn a_resource_runs_moves_and_stops_without_quorum() {
     let first = resource_node(&lab, 1).expect("the resource runs");
     let (other, third) = (first % 3 + 1, (first + 1) % 3 + 1);
     lab.node(first).kill();
-    await_output(&lab, other, "crm_mon -1", &[&format!("OFFLINE: [ node{first} ]"), "d1 (ocf:pacemaker:Dummy): Started node"]);
+    await_output(
+        &lab,
+        other,
+        "crm_mon -1",
+        &[&format!("OFFLINE: [ node{first} ]"), "d1 (ocf:pacemaker:Dummy): Started node"],
+    );
     assert_ne!(resource_node(&lab, other), Some(first));
     assert_eq!(shown(&lab, other, "crm_node -q"), "1");
     lab.node(first).restart();
@@ -73,7 +78,12 @@ fn a_resource_runs_moves_and_stops_without_quorum() {
 
     lab.split(&[&[1], &[2], &[3]]);
     for number in [first, other, third] {
-        await_output(&lab, number, "crm_mon -1 --inactive", &["partition WITHOUT quorum", "d1 (ocf:pacemaker:Dummy): Stopped"]);
+        await_output(
+            &lab,
+            number,
+            "crm_mon -1 --inactive",
+            &["partition WITHOUT quorum", "d1 (ocf:pacemaker:Dummy): Stopped"],
+        );
         assert_eq!(shown(&lab, number, "crm_node -q"), "0");
     }
     lab.heal();

@@ -47,7 +47,8 @@ fn published() -> String {
     let metadata = cargo("metadata").args(["--offline", "--format-version", "1"]).run();
     let metadata: serde_json::Value = serde_json::from_str(&metadata.expect_success().stdout).expect("JSON");
     let packages = metadata["packages"].as_array().expect("a list");
-    let example = packages.iter().find(|package| package["name"] == "rust-corosync-example").expect("the example package");
+    let example =
+        packages.iter().find(|package| package["name"] == "rust-corosync-example").expect("the example package");
     let wanted = example["dependencies"][0]["req"].as_str().expect("a version").trim_start_matches(['^', '=']);
     let one = packages.iter().find(|package| package["name"] == "rust-corosync" && package["version"] == wanted);
     let manifest = one.and_then(|package| package["manifest_path"].as_str()).expect("the crate was fetched");
@@ -67,7 +68,7 @@ fn printed(program: &Path) -> Option<String> {
         Some(lines.filter(|line| !line.starts_with("lab.ring on ")).collect::<String>())
     };
     let output = run(Engine::Evensong)?;
-    if Engine::Corosync.is_here() {
+    if Engine::Corosync.is_available() {
         assert_eq!(Some(&output), run(Engine::Corosync).as_ref());
     }
     Some(output)
@@ -79,7 +80,9 @@ fn the_example_that_the_public_crate_publishes_runs() {
         return;
     }
     let example = scratch().join("example.rs");
-    std::fs::create_dir_all(scratch()).and_then(|()| std::fs::write(&example, published())).expect("write access to the test's own files");
+    std::fs::create_dir_all(scratch())
+        .and_then(|()| std::fs::write(&example, published()))
+        .expect("write access to the test's own files");
     let Some(text) = printed(&build("rust-corosync-example", &example)) else { return };
     assert!(text.starts_with("cmap initialized.\nGOT value 456 (Int32)\nITER: totem."), "{text}");
     assert!(!text.contains("Error"), "{text}");

@@ -93,7 +93,8 @@ impl State {
     pub fn show_links(&self, only: Option<&str>, brief: bool, json: bool) -> Result<(), Failure> {
         // The local node has only a loopback link, so another node is needed to list the links.
         let other = self.nodes.iter().rfind(|node| node.id != self.own).or(self.nodes.first());
-        let wanted = |link: &&LinkStatus| link.enabled && only.is_none_or(|only| self.link_matches(link.number.0, only));
+        let wanted =
+            |link: &&LinkStatus| link.enabled && only.is_none_or(|only| self.link_matches(link.number.0, only));
         let links = other.into_iter().flat_map(|node| &node.links).filter(wanted);
         if json {
             let links = links.map(|link| self.shown_link(link)).collect();
@@ -102,7 +103,8 @@ impl State {
         let mut text = self.head();
         for link in links {
             let number = link.number.0;
-            let _infallible = write!(text, "LINK ID {number} {}\n\taddr\t= {}\n", self.link_transport(number), link.source);
+            let _infallible =
+                write!(text, "LINK ID {number} {}\n\taddr\t= {}\n", self.link_transport(number), link.source);
             text += if brief { "\tstatus\t= " } else { "\tstatus:\n" };
             for end in self.shown_link(link).nodes {
                 text += &if brief { digit(&end).to_string() } else { line(&end) };
@@ -152,8 +154,11 @@ impl State {
             for link in node.links.iter().filter(|link| link.enabled) {
                 let (number, arrow) = (link.number.0, if self.is_knet() { "->" } else { "" });
                 let link_transport = self.link_transport(number);
-                let _infallible =
-                    write!(text, "   LINK: {number} {link_transport} ({}{arrow}{}) enabled", link.source, link.destination);
+                let _infallible = write!(
+                    text,
+                    "   LINK: {number} {link_transport} ({}{arrow}{}) enabled",
+                    link.source, link.destination
+                );
                 text += if link.connected { " connected" } else { "" };
                 text += if link.dynamic { " dynconnected" } else { "" };
                 let _infallible = writeln!(text, " mtu: {}", link.mtu);

@@ -3,7 +3,7 @@
 //! Such a daemon keeps running after a package upgrade, but has no diagnosis of its own. The command therefore builds a
 //! health summary from the daemon's statistics, and runs the current diagnosis on that.
 
-use evensong_command::output::status::{Node, Snapshot, Problem};
+use evensong_command::output::status::{Node, Problem, Snapshot};
 use evensong_command::quorum::Cluster as Votes;
 use evensong_core::stats::health as keys;
 use evensong_daemon::health::diagnosis::{self, diagnose, Cluster, Layout, Listed, Member, Severity};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use evensong_command::output::record::Daemon;
 use evensong_command::output::status::{
-    Client, Counters, Group, Link, Node, Snapshot, Problem, Process, Quorum, Rates, Ring, Severity,
+    Client, Counters, Group, Link, Node, Problem, Process, Quorum, Rates, Ring, Severity, Snapshot,
 };
 
 fn problem(kind: &str, nodes: &[u32], what: &str, advice: &str) -> Problem {

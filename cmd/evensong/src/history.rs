@@ -130,7 +130,8 @@ pub fn text(records: &[Record], width: Option<usize>) -> String {
         let text = printable(text);
         let head = format!("{}  {:>4}  {:<10} ", time.format("%H:%M:%S%.3f"), record.node, printable(&record.event));
         let text_width = width.map(|width| width.saturating_sub(head.chars().count()));
-        let lines: Vec<String> = text_width.map_or_else(|| vec![text.clone()], |text_width| folded(&text, text_width).collect());
+        let lines: Vec<String> =
+            text_width.map_or_else(|| vec![text.clone()], |text_width| folded(&text, text_width).collect());
         out += &format!("{head}{}\n", lines.join(&format!("\n{:INDENT$}", "")));
     }
     out
@@ -142,7 +143,7 @@ mod tests {
 
     #[test]
     fn since_takes_ages_and_times() {
-        let now = Local.with_ymd_and_hms(2026, 12, 24, 18, 0, 0).single().expect("a time");
+        let now = Local.with_ymd_and_hms(2026, 12, 24, 18, 0, 0).disable_gso().expect("a time");
         let before = |text| parse_time(text, now).map(|time| (now - time).num_seconds()).ok();
         let texts = [
             "90s",

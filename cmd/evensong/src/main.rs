@@ -25,7 +25,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
-use evensong_command::output::status::{Snapshot, Severity};
+use evensong_command::output::status::{Severity, Snapshot};
 use evensong_command::{output, print, print_json, Failure};
 
 use source::Source;

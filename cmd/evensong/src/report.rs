@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::io::IsTerminal;
 
-use evensong_command::output::status::{Snapshot, Problem, Severity};
+use evensong_command::output::status::{Problem, Severity, Snapshot};
 use evensong_command::printable;
 use ratatui::crossterm::style::{Color, ContentStyle, Stylize};
 

@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 use evensong_command::groups::{self, escaped};
 use evensong_command::output::record::{self, NodeRecord};
 use evensong_command::output::status::{
-    Client, Counters, Device, Group, Impairment, Link, Node, Snapshot, Process, Quorum, Ring,
+    Client, Counters, Device, Group, Impairment, Link, Node, Process, Quorum, Ring, Snapshot,
 };
 use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
 use evensong_command::{code_name, corosync_is_running, instance, progress, Failure, Maps, Service, Session};
 use evensong_core::stats::{health, membership};
 use evensong_daemon::health::IPV6_EXTRA;
-use evensong_daemon::net::way::longest_packet;
+use evensong_daemon::net::path_mtu::largest_packet;
 use evensong_daemon::HEALTH_PROBLEMS;
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
@@ -172,7 +172,10 @@ impl Source {
                 since_progress_ms: number(&statistics, health::SINCE_PROGRESS),
                 cipher,
                 hash,
-                session_cipher: statistics.get("stats.network.session_cipher").and_then(Value::as_text).map(str::to_owned),
+                session_cipher: statistics
+                    .get("stats.network.session_cipher")
+                    .and_then(Value::as_text)
+                    .map(str::to_owned),
             },
             quorum: self.quorum(own, partition.quorate),
             nodes,
@@ -287,7 +290,7 @@ impl Source {
                 self.measure_links(node, statistics);
                 let address = node.addresses.first().and_then(|address| address.parse::<IpAddr>().ok());
                 // If the configured address is a host name, use the address that the daemon resolved.
-                node.path_bytes = address.or(used.first().copied()).and_then(longest_packet);
+                node.path_bytes = address.or(used.first().copied()).and_then(path_mtu);
             }
         }
         nodes.into_values().collect()

@@ -10,7 +10,7 @@ use evensong_command::output::status::Snapshot;
 use evensong_command::{print, print_json, printable, value, Failure};
 use evensong_core::input::MapEdit;
 use evensong_core::map::{Map, SECRET_KEY as SECRET};
-use evensong_daemon::compare::{compare, Comparison, FILE_FIGURE};
+use evensong_daemon::compare::{compare, Comparison, CONFIG_FILE_KEY};
 use evensong_daemon::history::{directory, Record, Timeline};
 use evensong_proto::Value;
 
@@ -30,7 +30,7 @@ pub fn run(file: Option<&Path>, as_json: bool) -> Result<u8, Failure> {
         // This cannot fail, because the keys come from the daemon's own map.
         let _infallible = map.set(key, value.clone());
     }
-    let active_file = statistics.iter().find(|(key, _)| key == FILE_FIGURE).and_then(|(_, value)| value.as_text());
+    let active_file = statistics.iter().find(|(key, _)| key == CONFIG_FILE_KEY).and_then(|(_, value)| value.as_text());
     let mut compared = compare(file.or(active_file.map(Path::new)), &map);
     hide_secret(&mut config, &mut map, compared.as_mut().map_or(&mut [], |compared| &mut compared.changes));
     let events = Timeline::read(&[directory(active_file.map(Path::new))]).map(|timeline| timeline.records);
@@ -68,7 +68,7 @@ fn difference<'a>(change: &'a MapEdit, map: &'a Map) -> Option<(&'a str, Option<
     match change {
         MapEdit::Set { key, value } => Some((key, map.get(key), Some(value))),
         MapEdit::Delete { key } => Some((key, map.get(key), None)),
-        MapEdit::SetFigure { .. } | MapEdit::DeleteFigure { .. } => None,
+        MapEdit::SetStat { .. } | MapEdit::DeleteStat { .. } => None,
     }
 }
 
@@ -84,7 +84,7 @@ fn as_object<'a>(compared: &'a Comparison, map: &'a Map) -> File<'a> {
     let differences = compared.changes.iter().filter_map(|change| difference(change, map));
     let differences = differences.map(|(key, active, in_file)| Difference {
         key,
-        in_force: active.map(shown),
+        active_keys: active.map(shown),
         in_file: in_file.map(shown),
     });
     File { path: &compared.file, good: compared.good, problems: &compared.problems, differences: differences.collect() }
@@ -129,9 +129,11 @@ fn file(compared: &Comparison, key_differs: bool, map: &Map, text: &mut String) 
         (true, 0) => format!("{path} matches the active configuration\n"),
         (true, count) => format!("{path} differs in {count} keys: reload it with corosync-cfgtool -R\n"),
     };
-    for (key, in_force, in_file) in differences {
-        let [in_force, in_file] = [in_force, in_file].map(|value| value.map_or_else(|| "unset".to_owned(), shown));
-        let _infallible = writeln!(text, "{key}: {} active, {} in the file", printable(in_force), printable(in_file));
+    for (key, active_keys, in_file) in differences {
+        let [active_keys, in_file] =
+            [active_keys, in_file].map(|value| value.map_or_else(|| "unset".to_owned(), shown));
+        let _infallible =
+            writeln!(text, "{key}: {} active, {} in the file", printable(active_keys), printable(in_file));
     }
     for problem in &compared.problems {
         let _infallible = writeln!(text, "{problem}");

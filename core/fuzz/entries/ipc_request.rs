@@ -92,8 +92,13 @@ struct Run {
 pub fn run(data: &[u8]) -> Seen {
     let mut script = Script(data);
     let config = NodeConfig { always_frame: script.u8() & 1 != 0, ..NodeConfig::default() };
-    let mut run =
-        Run { node: Node::new(config), now: 0, clients: BTreeMap::new(), last_members: BTreeMap::new(), seen: Seen::default() };
+    let mut run = Run {
+        node: Node::new(config),
+        now: 0,
+        clients: BTreeMap::new(),
+        last_members: BTreeMap::new(),
+        seen: Seen::default(),
+    };
     run.feed(Input::Start);
     while !script.0.is_empty() {
         run.step(&mut script);
@@ -215,8 +220,8 @@ impl Run {
                 Output::StoreRingSeq { .. }
                 | Output::StoreExpectedVotes { .. }
                 | Output::Follow(_)
-                | Output::ReadFigure { .. }
-                | Output::ClearFigures(_)
+                | Output::ReadStat { .. }
+                | Output::ClearStats(_)
                 | Output::Measure(_)
                 | Output::Recover(_)
                 | Output::Sentinel(_)
@@ -228,7 +233,7 @@ impl Run {
                 | Output::ReopenLogs { .. }
                 | Output::Dump { .. }
                 | Output::Crypto(_)
-                | Output::TellState => {
+                | Output::LogState => {
                     panic!("only a cfg request can cause this output")
                 }
             };

@@ -130,7 +130,10 @@ mod tests {
         let join = TotemOptions { token: Some(1000), join: Some(5000), ..TotemOptions::default() };
         assert_eq!(messages(join), ["join: is 5000 ms, must not exceed the consensus timeout of 1200 ms"]);
         let losses = TotemOptions { token_retransmits_before_loss_const: Some(1000), ..TotemOptions::default() };
-        assert_eq!(messages(losses), ["token_retransmit: is derived from other settings as 2 ms, must be at least 30 ms"]);
+        assert_eq!(
+            messages(losses),
+            ["token_retransmit: is derived from other settings as 2 ms, must be at least 30 ms"]
+        );
         let percent = TotemOptions { token_warning: Some(101), ..TotemOptions::default() };
         assert_eq!(messages(percent), ["token_warning: must be a percentage between 0 (off) and 100, not 101"]);
     }

@@ -180,7 +180,10 @@ impl Engine {
             }
             // libknet detects the next restart of this node only if it has seen a ping with a nonzero sequence number.
             if paths.len() > known && host.on_data_sent() {
-                host.links.iter_mut().filter(|link| link.heartbeat.is_up()).for_each(|link| link.heartbeat.ping_early());
+                host.links
+                    .iter_mut()
+                    .filter(|link| link.heartbeat.is_up())
+                    .for_each(|link| link.heartbeat.ping_early());
                 pings_early = true;
             }
         }

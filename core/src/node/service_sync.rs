@@ -101,7 +101,7 @@ impl ServiceSync {
             self.deadline = Some(shared.now.after(Span::from_millis(device.max(DEVICE_MS).into())).after(TIMEOUT));
         }
         let mut progress = Progress::None;
-        while self.current.is_none_or(|service| control.registry.is_through(service)) {
+        while self.current.is_none_or(|service| control.registry.is_sync_complete(service)) {
             let Some(step) = self.steps.pop_front() else { break };
             progress = Progress::Advanced;
             match step {

@@ -59,7 +59,7 @@ impl Statistics {
                 if cleared.schedmiss {
                     maps.stats.delete_all(SCHEDMISS);
                 }
-                shared.outputs.push_back(Output::ClearFigures(cleared));
+                shared.outputs.push_back(Output::ClearStats(cleared));
             }
             _ => {}
         }

@@ -35,8 +35,7 @@ fn pack(limit: usize, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
 }
 
 fn unpack(assembler: &mut Assembler, payloads: &[Vec<u8>]) -> Vec<Vec<u8>> {
-    let unpacked =
-        |payload: &Vec<u8>| take(assembler, payload, Order::NATIVE).expect("a packed payload is valid").0;
+    let unpacked = |payload: &Vec<u8>| take(assembler, payload, Order::NATIVE).expect("a packed payload is valid").0;
     payloads.iter().flat_map(unpacked).map(Vec::from).collect()
 }
 

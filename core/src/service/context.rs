@@ -64,8 +64,8 @@ impl Maps {
             let _refused = match edit {
                 MapEdit::Set { key, value } => self.config.set(key, value.clone()),
                 MapEdit::Delete { key } => self.config.delete(key),
-                MapEdit::SetFigure { key, value } => self.stats.set(key, value.clone()),
-                MapEdit::DeleteFigure { key } => self.stats.delete(key),
+                MapEdit::SetStat { key, value } => self.stats.set(key, value.clone()),
+                MapEdit::DeleteStat { key } => self.stats.delete(key),
             };
         }
     }
@@ -108,7 +108,7 @@ pub struct Context<'a> {
 
 impl Context<'_> {
     /// Sends an event to a client.
-    pub fn tell(&mut self, to: ClientId, event: impl Into<ControlEvent>) {
+    pub fn send_event(&mut self, to: ClientId, event: impl Into<ControlEvent>) {
         self.outputs.push_back(Output::ControlEvent { to, event: Box::new(event.into()) });
     }
 
@@ -190,7 +190,7 @@ pub trait ControlService: Any + Debug + Send {
     fn leave(&mut self, _context: &mut Context<'_>) {}
 
     /// Whether the messages that the service sent in [`ControlService::leave`] have been delivered.
-    fn has_taken_leave(&self) -> bool {
+    fn is_leave_delivered(&self) -> bool {
         true
     }
 
@@ -210,7 +210,7 @@ pub trait ControlService: Any + Debug + Send {
     fn process(&mut self, _context: &mut Context<'_>) {}
 
     /// Whether the service has sent all of its state. Synchronization waits until it has.
-    fn is_through(&self) -> bool {
+    fn is_sync_complete(&self) -> bool {
         true
     }
 

@@ -234,8 +234,8 @@ impl Registry {
     }
 
     /// Whether this node may send the barrier of step `id`.
-    pub fn is_through(&self, id: u32) -> bool {
-        self.iter().filter(|service| service.in_sync() == Some(id)).all(ControlService::is_through)
+    pub fn is_sync_complete(&self, id: u32) -> bool {
+        self.iter().filter(|service| service.in_sync() == Some(id)).all(ControlService::is_sync_complete)
     }
 
     /// Completes step `id`: all members have passed its barrier.
@@ -264,7 +264,7 @@ impl Registry {
             self.iter_mut().for_each(|service| service.on_verdict(&verdict, context));
         }
         for change in context.maps.stats.take_changes() {
-            self.cmap_mut().notify_figure(change, context);
+            self.cmap_mut().notify_stat(change, context);
         }
         self.propagate_changes(context);
         self.deadline = self.iter().filter_map(ControlService::deadline).min();

@@ -217,7 +217,8 @@ fn unknown_groups_services_and_functions_are_ignored() {
         let mut bytes = Vec::new();
         wire::begin(&mut bytes, service, 3, 1 << 30);
         bytes.extend(b"abc");
-        let incoming = wire::decode(&bytes, Order::NATIVE).expect("an unknown service is not validated").expect("group a");
+        let incoming =
+            wire::decode(&bytes, Order::NATIVE).expect("an unknown service is not validated").expect("group a");
         assert_eq!((incoming.service, incoming.function, incoming.bytes.len()), (service, 3, 19));
     }
 }

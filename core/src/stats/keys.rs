@@ -80,10 +80,10 @@ impl RingKeys {
             long("consensus_timeouts", now.disagreed - before.disagreed),
             long("rx_msg_dropped", now.bad_frames + now.foreign - before.bad_frames - before.foreign),
             long("time_since_token_last_received", stats.since_token.0 / 1_000_000),
-            own("continuous_gather", Value::U32(now.gathered_in_vain)),
+            own("continuous_gather", Value::U32(now.consecutive_gathers)),
             // The transport counts and logs failed sends itself.
             own("continuous_sendmsg_failures", Value::U32(0)),
-            own("firewall_enabled_or_nic_failure", Value::U8(u8::from(now.gathered_in_vain > FAILED_GATHERS_MAX))),
+            own("firewall_enabled_or_nic_failure", Value::U8(u8::from(now.consecutive_gathers > FAILED_GATHERS_MAX))),
             own("mtt_rx_token", ms(stats.token_rotation)),
             own("avg_token_workload", ms(stats.token_hold)),
             own("avg_backlog_calc", Value::U32(stats.backlog)),

@@ -75,7 +75,7 @@ pub fn refresh(wanted: &str, fetch: impl FnOnce() -> Option<KnetStats>) -> Vec<M
         if covers(prefix) {
             let keys = values().into_iter().map(|(name, value)| (format!("{prefix}{name}"), value));
             let keys = keys.filter(|(key, _)| key.starts_with(wanted));
-            edits.extend(keys.map(|(key, value)| MapEdit::SetFigure { key, value }));
+            edits.extend(keys.map(|(key, value)| MapEdit::SetStat { key, value }));
         }
     };
     add(HANDLE, &|| of_handle(&stats.handle));
@@ -233,7 +233,7 @@ mod tests {
         let links = [2, 20].map(|node| (NodeId(node), LinkId(0), counters));
         let fetch = || Some(KnetStats { links: links.to_vec(), ..KnetStats::default() });
         let key = "stats.knet.node2.link0.tx_total_bytes";
-        assert_eq!(refresh(key, fetch), [MapEdit::SetFigure { key: key.to_owned(), value: Value::U64(10) }]);
+        assert_eq!(refresh(key, fetch), [MapEdit::SetStat { key: key.to_owned(), value: Value::U64(10) }]);
         assert_eq!(["stats.knet.node2.", "stats.knet.node2", ""].map(|key| refresh(key, fetch).len()), [36, 72, 107]);
         assert_eq!(refresh("stats.srp.", || unreachable!("not a key of the transport")), []);
     }

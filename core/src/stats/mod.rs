@@ -87,7 +87,7 @@ pub struct RingCounters {
     /// Times that gather was entered.
     pub gathered: u64,
     /// Times that gather was entered since the last consensus.
-    pub gathered_in_vain: u32,
+    pub consecutive_gathers: u32,
     /// Consensus timeouts.
     pub disagreed: u64,
     /// Times that the commit state was entered.

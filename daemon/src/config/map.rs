@@ -57,7 +57,8 @@ pub fn keys(root: &Section, facts: &Facts<'_>, problems: &mut Problems) -> Keys 
 }
 
 /// A reload deletes the keys with these prefixes that the new file does not set.
-const DELETED_ON_RELOAD: [&str; 7] = ["logging.", "totem.", "nodelist.", "quorum.", "uidgid.config.", "nozzle.", "evensong."];
+const DELETED_ON_RELOAD: [&str; 7] =
+    ["logging.", "totem.", "nodelist.", "quorum.", "uidgid.config.", "nozzle.", "evensong."];
 
 /// The edits that bring `map` in line with the `keys` of a reloaded file, by corosync's rules.
 pub fn edits(map: &Map, keys: &Keys) -> Vec<MapEdit> {

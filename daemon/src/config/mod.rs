@@ -56,7 +56,7 @@ pub use nodes::Node;
 use parse::Section;
 use parse::Tree;
 pub use problem::{Concern, Place, Problem, Problems, Rejected, Severity};
-pub use reload::in_force;
+pub use reload::active_keys;
 pub use settings::{RootCgroup, SystemConfig};
 
 use crate::ipc::{Access, ForeignIpc, Limits};
@@ -181,7 +181,7 @@ pub fn verify(source: Source, ident: &str) -> Outcome {
     load_for(source, ident, &Host::this().verifying(), None)
 }
 
-/// Reads a source for a reload. `before` is the active configuration, from [`in_force`].
+/// Reads a source for a reload. `before` is the active configuration, from [`active_keys`].
 pub fn reload(source: Source, before: &Keys) -> Outcome {
     load_for(source, "", &Host::this(), Some(before))
 }

@@ -130,7 +130,12 @@ pub fn check(nodes: &[Node], chosen: Option<&Entry>, host: &Host, problems: &mut
         if let Some((id, at)) = &node.id {
             let duplicate = nodes[..n].iter().find(|other| other.id.as_ref().is_some_and(|(other, _)| other == id));
             if let Some(duplicate) = duplicate {
-                let text = format!("{} and {} (line {}) both have id {id}", node.label(), duplicate.label(), duplicate.at.line);
+                let text = format!(
+                    "{} and {} (line {}) both have id {id}",
+                    node.label(),
+                    duplicate.label(),
+                    duplicate.at.line
+                );
                 problems.error(at, "nodelist.node.nodeid", text);
             }
         }
@@ -198,8 +203,9 @@ fn links(nodes: &[Node], problems: &mut Problems) {
 /// addresses, and finally resolves the names in the nodelist.
 fn local(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usize> {
     let is_host_name = |name: Option<&String>| name.is_some_and(|name| name.eq_ignore_ascii_case(host.name()));
-    let exact_name =
-        |node: &Node| is_host_name(node.name.as_ref()) || is_host_name(node.addresses[0].as_ref().map(|(address, _)| address));
+    let exact_name = |node: &Node| {
+        is_host_name(node.name.as_ref()) || is_host_name(node.addresses[0].as_ref().map(|(address, _)| address))
+    };
     let same_name = |node: &Node| node.name.as_ref().is_some_and(|name| host.is_called(name));
     let texts = |node: &Node| node.addresses.iter().flatten().map(|(text, _)| text.clone()).collect::<Vec<_>>();
     let by_address =

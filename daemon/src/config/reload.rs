@@ -54,7 +54,7 @@ const FIXED: [(&str, &[&str]); 4] = [
 const FIXED_LINK: [&str; 4] = ["broadcast", "mcastaddr", "mcastport", "ttl"];
 
 /// The cmap keys of the active configuration and of the members, which a reload is checked against.
-pub fn in_force(map: &Map) -> Keys {
+pub fn active_keys(map: &Map) -> Keys {
     let sections = ["totem.", "nodelist.", "quorum.", "system.", "evensong.", "runtime.members."];
     let keys = sections.iter().flat_map(|prefix| map.iter(prefix));
     keys.map(|(key, value)| (key.to_owned(), value.clone())).collect()
@@ -243,7 +243,10 @@ mod tests {
     #[test]
     fn fixed_keys_keep_their_values_and_the_rest_is_applied() {
         let (outcome, messages) = change("udpu", "udp\ntoken: 5000");
-        assert_eq!(messages, ["t:4: warning: totem.transport: cannot be changed without a restart; it remains \"udpu\""]);
+        assert_eq!(
+            messages,
+            ["t:4: warning: totem.transport: cannot be changed without a restart; it remains \"udpu\""]
+        );
         let config = outcome.config.expect("the rest of the file is valid");
         assert_eq!((config.transport, config.keys["totem.token"].as_u64()), (TransportKind::Udpu, Some(5000)));
         let (outcome, messages) = change("mcastport: 5405", "mcastport: 6000");

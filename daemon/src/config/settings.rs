@@ -200,7 +200,7 @@ pub fn limits(root: &Section, problems: &mut Problems) -> Limits {
         ring_size: ring.unwrap_or(defaults.ring_size),
         clients_max: int("ipc_clients_max").map_or(defaults.clients_max, |n| n as usize),
         memory_max: size("ipc_memory_max").unwrap_or(defaults.memory_max),
-        kept_max: defaults.kept_max,
+        backlog_max: defaults.backlog_max,
         spin_max: int("spin_us").map_or(defaults.spin_max, Duration::from_micros),
     };
     let one = limits.connection_size();

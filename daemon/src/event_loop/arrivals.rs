@@ -8,7 +8,7 @@ use evensong_proto::Service;
 use nix::sys::epoll::{EpollEvent, EpollFlags};
 use nix::unistd::geteuid;
 
-use super::{EventLoop, Environment, TOKEN_CLIENT};
+use super::{Environment, EventLoop, TOKEN_CLIENT};
 use crate::ipc::{Accepted, Gate, Progress};
 
 /// Most handshake steps per poll, so that a flood of connections cannot monopolize the loop.
@@ -41,7 +41,7 @@ impl<S: Environment> EventLoop<S> {
         if service == Service::Cmap && (uid == 0 || uid == geteuid().as_raw()) {
             self.input(Input::Privileged { client: id });
         }
-        if self.node.tracks_figures() {
+        if self.node.tracks_stats() {
             let edits = self.outputs.ipc_keys.connected(id, &stats, &self.ipc);
             self.input(Input::Map(edits));
         }

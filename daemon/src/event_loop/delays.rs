@@ -11,7 +11,7 @@ use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
 use evensong_proto::Value;
 
-use super::{EventLoop, Environment};
+use super::{Environment, EventLoop};
 use crate::ipc::Now;
 use crate::stats::{self, Pause};
 

@@ -7,7 +7,7 @@ use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
 use evensong_proto::ids::ClientId;
 
-use super::{EventLoop, Environment};
+use super::{Environment, EventLoop};
 use crate::history::{event, Record};
 
 /// How long the requests of a disconnected client may stay blocked. This is longer than the default
@@ -97,7 +97,7 @@ impl<S: Environment> EventLoop<S> {
         self.leaving.retain(|leaving| leaving.client != id);
         let Some(stats) = self.ipc.clients.remove(id).map(|client| client.stats()) else { return };
         let mut edits = self.outputs.ipc_keys.disconnected(id, &stats);
-        if self.node.tracks_figures() {
+        if self.node.tracks_stats() {
             edits.extend(self.outputs.ipc_keys.totals(&self.ipc));
         }
         self.input(Input::Disconnect { client: id });

@@ -7,11 +7,11 @@ use evensong_core::flow::ends_with_token;
 use evensong_core::input::Input;
 use evensong_core::run::Run;
 
-use super::{send_outbox, EventLoop, Environment};
+use super::{send_outbox, Environment, EventLoop};
 use crate::effects::Effects;
 use crate::health::Sign;
 use crate::ipc::{Now, Submitted};
-use crate::log::flight::{Traffic, Way};
+use crate::log::flight::{Direction, Traffic};
 use crate::net::{Event, OffloadGuard, Outbox, Transport};
 use crate::stats;
 
@@ -57,7 +57,7 @@ impl Network {
             return;
         }
         for (to, run) in outbox.runs() {
-            run.frames().for_each(|frame| self.sent.note(Way::Out(*to), frame));
+            run.frames().for_each(|frame| self.sent.note(Direction::Out(*to), frame));
         }
         self.offload.send(outbox, Instant::now(), |part| {
             let batches = self.net.stats().runs;
@@ -101,7 +101,7 @@ impl<S: Environment> EventLoop<S> {
             let mut pending = runs.drain(..);
             for run in &mut pending {
                 if let Some(network) = &mut self.network {
-                    run.frames().for_each(|frame| network.arrived.note(Way::In, frame));
+                    run.frames().for_each(|frame| network.arrived.note(Direction::In, frame));
                 }
                 if let Some((node, sign)) = Sign::of(run.frame(0)) {
                     self.outputs.health.on_sign(node, sign, now.system);

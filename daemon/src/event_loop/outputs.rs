@@ -96,8 +96,8 @@ impl Outputs {
                     effects.session.push(*step);
                 }
                 Output::Follow(follower) => effects.followers.push(follower),
-                Output::ReadFigure { key } => effects.stats_keys.push(key),
-                Output::ClearFigures(cleared) => {
+                Output::ReadStat { key } => effects.stats_keys.push(key),
+                Output::ClearStats(cleared) => {
                     effects.forget_delays |= cleared.schedmiss;
                     if cleared.schedmiss {
                         self.iterations.clear();
@@ -110,7 +110,7 @@ impl Outputs {
                 }
                 Output::ReopenLogs { ticket } => effects.reopen.push(ticket),
                 Output::Dump { ticket } => effects.dump.push(ticket),
-                Output::TellState => effects.log_stats = true,
+                Output::LogState => effects.log_stats = true,
                 Output::Measure(reading) => effects.readings.push(reading),
                 Output::Recover(recovery) => effects.recoveries.push(recovery),
                 Output::Sentinel(orders) => effects.sentinel = Some(orders),

@@ -6,7 +6,7 @@ use std::os::unix::net::UnixListener;
 use evensong_core::output::LogLevel;
 use nix::sys::epoll::{EpollEvent, EpollFlags};
 
-use super::{EventLoop, Environment, TOKEN_RUN_DIR};
+use super::{Environment, EventLoop, TOKEN_RUN_DIR};
 
 impl<S: Environment> EventLoop<S> {
     /// Watches for the next deletion. The registration is one-shot, so that only one restore task runs at a time.

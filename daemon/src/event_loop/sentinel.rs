@@ -5,7 +5,7 @@ use evensong_core::input::Input;
 use evensong_core::output::LogLevel;
 use nix::sys::epoll::{EpollEvent, EpollFlags};
 
-use super::{EventLoop, Environment, TOKEN_SENTINEL};
+use super::{Environment, EventLoop, TOKEN_SENTINEL};
 use crate::stats;
 
 const CONSEQUENCE: &str = "Other nodes will notice a crash of this daemon only after the failure timeout";
@@ -23,11 +23,9 @@ impl<S: Environment> EventLoop<S> {
         });
         match started {
             Ok(sentinel) => self.sentinel = Some(sentinel),
-            Err(error) => self.env.log(
-                LogLevel::Warning,
-                "MAIN",
-                &format!("Cannot start the sentinel: {error}. {CONSEQUENCE}"),
-            ),
+            Err(error) => {
+                self.env.log(LogLevel::Warning, "MAIN", &format!("Cannot start the sentinel: {error}. {CONSEQUENCE}"))
+            }
         }
         self.outputs.health.lacks_sentinel = self.sentinel.is_none();
         self.node.handle(Input::Map(vec![stats::sentinel(self.sentinel.is_some())]), self.now().core);

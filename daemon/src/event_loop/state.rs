@@ -2,7 +2,7 @@
 
 use evensong_core::output::LogLevel;
 
-use super::{EventLoop, Environment};
+use super::{Environment, EventLoop};
 use crate::net::Transport;
 
 impl<S: Environment> EventLoop<S> {
@@ -30,7 +30,7 @@ impl<S: Environment> EventLoop<S> {
             ring.asked,
             ring.bad_frames,
             ring.foreign,
-            ring.gathered_in_vain
+            ring.consecutive_gathers
         );
         self.env.log(LogLevel::Notice, "TOTEM", &text);
         if let Some(network) = &self.network {

@@ -8,12 +8,12 @@ use evensong_core::output::{Follower, LogLevel, Salt};
 use nix::sys::epoll::{EpollEvent, EpollFlags};
 
 use super::network::Network;
-use super::{EventLoop, Environment, TOKEN_NET};
+use super::{Environment, EventLoop, TOKEN_NET};
 use crate::config::{self, DaemonConfig};
-use crate::errands::{Task, TaskResult};
 use crate::health::Setup;
 use crate::ipc::Router;
 use crate::net;
+use crate::tasks::{Task, TaskResult};
 use crate::{readings, watchdog};
 
 /// The state of a configuration reload.
@@ -99,7 +99,7 @@ impl<S: Environment> EventLoop<S> {
             ReloadState::None => {
                 self.set_reading(ReloadState::Once);
                 self.outputs.health.on_reading();
-                self.tasks.begin(Task::Read(self.env.source(), config::in_force(self.node.map())));
+                self.tasks.begin(Task::Read(self.env.source(), config::active_keys(self.node.map())));
             }
             ReloadState::Once | ReloadState::Again => self.reading = ReloadState::Again,
         }

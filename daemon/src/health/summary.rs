@@ -177,7 +177,8 @@ impl Summary {
     pub fn bounded(mut self) -> Summary {
         let mut remaining = NAMED_MAX;
         self.findings.truncate(FINDINGS_MAX);
-        self.findings.retain(|finding| remaining.checked_sub(finding.peers.len()).map(|rest| remaining = rest).is_some());
+        self.findings
+            .retain(|finding| remaining.checked_sub(finding.peers.len()).map(|rest| remaining = rest).is_some());
         self.settings =
             self.settings.into_iter().filter(|(name, _)| name.len() <= TEXT_MAX).take(SETTINGS_MAX).collect();
         let details = self.findings.iter_mut().map(|finding| &mut finding.detail);

@@ -57,7 +57,7 @@ pub struct Limits {
     /// Most bytes of shared memory and backlogs (events queued in the daemon) over all connections.
     pub memory_max: u64,
     /// Most bytes of backlogs alone, derived from the host's memory.
-    pub kept_max: u64,
+    pub backlog_max: u64,
     /// Longest time that the daemon spins for the next request before it sleeps.
     pub spin_max: Duration,
 }
@@ -75,7 +75,7 @@ impl Default for Limits {
             ring_size: evensong_proto::DEFAULT_RING,
             clients_max: 1024,
             memory_max: 32 << 30,
-            kept_max: u64::MAX,
+            backlog_max: u64::MAX,
             spin_max: Duration::from_micros(50),
         }
     }

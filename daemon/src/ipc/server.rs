@@ -357,7 +357,7 @@ impl Server {
 
     /// The limit on all backlogs and fragments together.
     fn pool_max(&self) -> u64 {
-        self.limits.kept_max.min(self.limits.memory_max.saturating_sub(self.clients.memory()))
+        self.limits.backlog_max.min(self.limits.memory_max.saturating_sub(self.clients.memory()))
     }
 
     /// The pool usage at which senders are blocked. The remainder is for events that flow control cannot stop.

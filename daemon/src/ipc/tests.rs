@@ -260,7 +260,7 @@ fn a_late_iteration_leaves_copies_to_the_next_ones() {
 
 #[test]
 fn late_iterations_cost_no_client_its_connection() {
-    let mut rig = Rig::new(Limits { kept_max: 2 << 20, ..Limits::default() }, &["a"; 200]);
+    let mut rig = Rig::new(Limits { backlog_max: 2 << 20, ..Limits::default() }, &["a"; 200]);
     rig.now.system = Instant::now() - 10 * SECOND;
     rig.send(0, 200, 2000);
     rig.run(Duration::from_millis(100), &[]);
@@ -335,7 +335,7 @@ fn an_invalid_request_costs_only_its_connection() {
 
 #[test]
 fn exhausted_memory_costs_only_the_stalled_reader() {
-    let mut rig = Rig::new(Limits { kept_max: 64 << 20, ..Limits::default() }, &["a", "a"]);
+    let mut rig = Rig::new(Limits { backlog_max: 64 << 20, ..Limits::default() }, &["a", "a"]);
     rig.receive_large(100);
     assert_eq!(rig.closed(), [(0, FaultKind::Slow)]);
     assert_eq!(rig.sides[1].borrow().events.len(), 200);
@@ -354,7 +354,7 @@ fn large_messages_count_against_a_stalled_reader() {
 
 #[test]
 fn a_new_large_message_leaves_memory_for_those_in_progress() {
-    let mut rig = Rig::new(Limits { kept_max: 64 << 20, ..Limits::default() }, &["a", "a"]);
+    let mut rig = Rig::new(Limits { backlog_max: 64 << 20, ..Limits::default() }, &["a", "a"]);
     let total = 30_000_000;
     let admit = |rig: &mut Rig, id, part, total| rig.server.admit_fragment(ClientId(id), fragment(part, total));
     assert_eq!(admit(&mut rig, 0, Part::First, total), Ok(()));

@@ -26,7 +26,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use format::{Format, Record};
 pub use level::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
-pub use stderr::{tell, tell_in_time};
+pub use stderr::{write_stderr, write_stderr_with_timeout};
 use syslog::Syslog;
 use targets::Targets;
 
@@ -187,7 +187,7 @@ fn start(config: &LogConfig) -> Result<Logger, StartError> {
     for message in errors {
         // The target that failed may be the only one, so write the error to standard error too.
         if !config.general.to_stderr {
-            tell_in_time(format!("{message}\n"));
+            write_stderr_with_timeout(format!("{message}\n"));
         }
         queue.put(record(Level::Error, Subsystem::Main, message, (module_path!(), file!(), line!())));
     }
@@ -274,7 +274,7 @@ pub fn log_from(level: Level, subsystem: Subsystem, text: String, source: (&'sta
 
 /// Writes a startup error to syslog, because the distributions' systemd units discard standard error. Does nothing if
 /// the logger has started, since the error has then been logged already.
-pub fn last_words(ident: &str, text: &str) {
+pub fn syslog_startup_error(ident: &str, text: &str) {
     if QUEUE.get().is_some() {
         return;
     }

@@ -10,10 +10,10 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Writes to standard error with a timeout. The parent process may not be reading it, and a daemon that cannot start
 /// must still exit so that the parent sees the failure.
-pub fn tell_in_time(text: String) {
+pub fn write_stderr_with_timeout(text: String) {
     let (done, wait) = std::sync::mpsc::channel();
     let write = move || {
-        tell(&text);
+        write_stderr(&text);
         // The receiver is gone if the write timed out.
         let _timed_out = done.send(());
     };
@@ -24,7 +24,7 @@ pub fn tell_in_time(text: String) {
 }
 
 /// Writes to standard error, with control characters escaped. Errors are ignored, because it may be closed.
-pub fn tell(text: &str) {
+pub fn write_stderr(text: &str) {
     let text = text.split('\n').map(printable).collect::<Vec<_>>().join("\n");
     let _ignored = std::io::stderr().write_all(text.as_bytes());
 }

@@ -151,7 +151,7 @@ fn a_pipe_without_a_reader_holds_up_neither_the_start_nor_other_targets() {
 fn a_panic_leaves_the_flight_record() {
     const DIR: &str = "EVENSONG_TEST_CRASHES_IN";
     if let Some(dir) = std::env::var_os(DIR) {
-        flight::keep_at_the_end(std::path::Path::new(&dir));
+        flight::set_crash_dump_dir(std::path::Path::new(&dir));
         abort_on_panic();
         panic!("deliberate panic");
     }

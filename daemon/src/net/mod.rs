@@ -15,6 +15,7 @@ pub mod links;
 mod names;
 mod offload;
 mod outbox;
+pub mod path_mtu;
 mod peers;
 mod plan;
 mod port;
@@ -25,7 +26,6 @@ mod stats;
 mod symptom;
 mod transport;
 mod udp;
-pub mod way;
 
 use std::io;
 use std::time::Instant;

@@ -169,7 +169,8 @@ impl AddressBook {
                     format!("{host} resolves only to the loopback address {own}, which other hosts cannot reach")
                 })
             }
-            None => (!lookup_error.is_empty()).then(|| format!("Cannot resolve the local node's name {host}: {lookup_error}")),
+            None => (!lookup_error.is_empty())
+                .then(|| format!("Cannot resolve the local node's name {host}: {lookup_error}")),
         }
     }
 

@@ -119,7 +119,8 @@ mod tests {
     #[test]
     fn a_world_writable_directory_is_refused() {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        std::fs::set_permissions(dir.path(), std::fs::Permissions::from_mode(0o777)).expect("the test owns the directory");
+        std::fs::set_permissions(dir.path(), std::fs::Permissions::from_mode(0o777))
+            .expect("the test owns the directory");
         let error = Instance::claim(dir.path()).expect_err("must be refused").to_string();
         assert!(error.contains("chmod o-w"), "{error}");
     }

@@ -137,8 +137,7 @@ impl Drop for Writer {
         self.shared.queue().closed = true;
         self.shared.changed.notify_all();
         if self.runs {
-            let waited =
-                self.shared.changed.wait_timeout_while(self.shared.queue(), WAIT_MAX, |queue| queue.is_busy());
+            let waited = self.shared.changed.wait_timeout_while(self.shared.queue(), WAIT_MAX, |queue| queue.is_busy());
             if waited.unwrap_or_else(PoisonError::into_inner).1.timed_out() {
                 self.log_error("is not responding at shutdown; after a restart ring ids may repeat");
             }
@@ -261,7 +260,9 @@ mod tests {
         release(dir.path());
         wait_for("the writer never recovers", || !writer.shared.queue().stalled);
         // The two values are in separate files, so they do not appear at the same moment.
-        wait_for("the latest values are never stored", || (state.ring_seq(), state.expected_votes()) == (1000 + AHEAD, 1000));
+        wait_for("the latest values are never stored", || {
+            (state.ring_seq(), state.expected_votes()) == (1000 + AHEAD, 1000)
+        });
         store(&mut writer, 5000);
         assert_eq!(state.ring_seq(), 5000 + AHEAD, "after the recovery, a store waits for the disk again");
     }
@@ -271,8 +272,12 @@ mod tests {
     #[test]
     fn a_ring_does_not_wait_for_more_than_its_number() {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let mut writer =
-            Writer { state: State::new(dir.path(), NodeId(7), false), shared: Arc::default(), runs: true, awaited: None };
+        let mut writer = Writer {
+            state: State::new(dir.path(), NodeId(7), false),
+            shared: Arc::default(),
+            runs: true,
+            awaited: None,
+        };
         writer.shared.queue().writing = true;
         let shared = Arc::clone(&writer.shared);
         let disk = std::thread::spawn(move || {

@@ -39,9 +39,9 @@ impl HealthKeys {
         for (key, json) in problems.chain(nodes) {
             gone.remove(&key);
             self.keys.insert(key.clone());
-            edits.push(MapEdit::SetFigure { key, value: Value::text(json.to_string()) });
+            edits.push(MapEdit::SetStat { key, value: Value::text(json.to_string()) });
         }
-        edits.extend(gone.into_iter().map(|key| MapEdit::DeleteFigure { key }));
+        edits.extend(gone.into_iter().map(|key| MapEdit::DeleteStat { key }));
         edits
     }
 }

@@ -47,10 +47,7 @@ impl IpcKeys {
     pub fn disconnected(&mut self, id: ClientId, stats: &ClientStats) -> Vec<MapEdit> {
         let Some(name) = self.process_names.remove(&id) else { return Vec::new() };
         let prefix = prefix(id, stats);
-        values(stats, &name)
-            .into_iter()
-            .map(|(key, _)| MapEdit::DeleteFigure { key: format!("{prefix}{key}") })
-            .collect()
+        values(stats, &name).into_iter().map(|(key, _)| MapEdit::DeleteStat { key: format!("{prefix}{key}") }).collect()
     }
 }
 
@@ -58,7 +55,7 @@ type Values = Vec<(&'static str, Value)>;
 
 fn set<'a>(prefix: &'a str, values: Values, wanted: &'a str) -> impl Iterator<Item = MapEdit> + 'a {
     let keys = values.into_iter().map(move |(key, value)| (format!("{prefix}{key}"), value));
-    keys.filter(move |(key, _)| key.starts_with(wanted)).map(|(key, value)| MapEdit::SetFigure { key, value })
+    keys.filter(move |(key, _)| key.starts_with(wanted)).map(|(key, value)| MapEdit::SetStat { key, value })
 }
 
 fn totals(stats: Stats) -> Values {

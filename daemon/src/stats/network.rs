@@ -6,7 +6,7 @@ use evensong_proto::Value;
 
 /// Records the incompatible protocol that `node` uses.
 pub fn foreign_protocol(node: NodeId, protocol: &str) -> MapEdit {
-    MapEdit::SetFigure { key: format!("stats.peers.{}.speaks", node.0), value: Value::text(protocol) }
+    MapEdit::SetStat { key: format!("stats.peers.{}.speaks", node.0), value: Value::text(protocol) }
 }
 
 /// Records why no peer can be reached. The key is absent while there is no fault.
@@ -22,7 +22,7 @@ pub fn session_cipher(name: Option<&str>) -> MapEdit {
 fn text_if_any(key: &str, text: Option<String>) -> MapEdit {
     let key = key.to_owned();
     match text {
-        Some(text) => MapEdit::SetFigure { key, value: Value::text(text) },
-        None => MapEdit::DeleteFigure { key },
+        Some(text) => MapEdit::SetStat { key, value: Value::text(text) },
+        None => MapEdit::DeleteStat { key },
     }
 }

@@ -12,13 +12,13 @@ pub const CONFIG_FILE: &str = "stats.config.file";
 pub fn longest_iteration(prefix: &str, length: Duration) -> Option<MapEdit> {
     const KEY: &str = "stats.loop.longest_iteration_us";
     let value = Value::U64(length.as_micros() as u64);
-    KEY.starts_with(prefix).then(|| MapEdit::SetFigure { key: KEY.to_owned(), value })
+    KEY.starts_with(prefix).then(|| MapEdit::SetStat { key: KEY.to_owned(), value })
 }
 
 /// Records whether the sentinel (the child process that reports a crash) runs. A node that never had a transport lacks
 /// the key.
 pub fn sentinel(running: bool) -> MapEdit {
-    MapEdit::SetFigure { key: "stats.sentinel.running".to_owned(), value: Value::U8(running.into()) }
+    MapEdit::SetStat { key: "stats.sentinel.running".to_owned(), value: Value::U8(running.into()) }
 }
 
 /// A period in which the event loop did not run.
@@ -35,7 +35,7 @@ pub fn pauses<'a>(pauses: impl IntoIterator<Item = &'a Pause>) -> Vec<MapEdit> {
     let keys = |(index, pause): (usize, &Pause)| {
         let delay = pause.length.as_secs_f32() * 1000.0;
         [("timestamp", Value::U64(pause.ended)), ("delay", Value::Float(delay.to_bits()))]
-            .map(|(name, value)| MapEdit::SetFigure { key: format!("stats.schedmiss.{index}.{name}"), value })
+            .map(|(name, value)| MapEdit::SetStat { key: format!("stats.schedmiss.{index}.{name}"), value })
     };
     pauses.into_iter().enumerate().flat_map(keys).collect()
 }
@@ -47,7 +47,7 @@ mod tests {
     #[test]
     fn pauses_have_the_keys_and_units_of_corosync() {
         let edits = pauses(&[Pause { ended: 11_000, length: Duration::from_millis(2) }; 2]);
-        let set = |key: &str, value| MapEdit::SetFigure { key: key.to_owned(), value };
+        let set = |key: &str, value| MapEdit::SetStat { key: key.to_owned(), value };
         assert_eq!(edits.len(), 4);
         assert_eq!(edits[0], set("stats.schedmiss.0.timestamp", Value::U64(11_000)));
         assert_eq!(edits[3], set("stats.schedmiss.1.delay", Value::Float(2.0f32.to_bits())));

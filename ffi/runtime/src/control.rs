@@ -13,7 +13,7 @@ use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
 use evensong_proto::{Service, Status};
 
 use crate::dispatch::{Dispatch, Finalized, Source};
-use crate::{Handles, DispatchSlots};
+use crate::{DispatchSlots, Handles};
 
 /// Converts a `cs_dispatch_flags_t` value. Unknown values act as `CS_DISPATCH_BLOCKING`.
 fn mode(flags: u32) -> Mode {

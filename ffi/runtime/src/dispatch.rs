@@ -11,7 +11,7 @@ use std::thread::LocalKey;
 use evensong_connection::{Connection, Decode, Mode, Next};
 use evensong_proto::Status;
 
-use crate::slots::{Active, SlotState, DispatchSlots};
+use crate::slots::{Active, DispatchSlots, SlotState};
 use crate::{guard_quick, Handles, Pinned};
 
 /// The object behind a handle, as a source of callbacks.

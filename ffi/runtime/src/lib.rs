@@ -11,8 +11,8 @@ mod guard;
 mod handles;
 mod iovecs;
 mod numbering;
-mod sys;
 mod slots;
+mod sys;
 
 pub use forward::Successor;
 pub use guard::{guard, guard_quick};

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use evensong_proto::event::{self, kind};
-use evensong_proto::{event_share, RecordHeader, Status};
+use evensong_proto::{event_quota, RecordHeader, Status};
 use evensong_shm::zero_copy::Block;
 use evensong_shm::{signal, Area, Consumer, Record};
 
@@ -156,7 +156,7 @@ impl EventQueue {
         let (control, size) = (channel.control(), self.consumer.area().size());
         control.event_head().store(head, Ordering::Release);
         // A daemon that waits for space is woken when half of the quota is free, not for each event.
-        let quota = event_share(control.request_quota().load(Ordering::Relaxed), size);
+        let quota = event_quota(control.request_quota().load(Ordering::Relaxed), size);
         let tail = control.event_tail().load(Ordering::Relaxed);
         let end = if head <= quota { quota } else { size };
         let unread = if tail >= head { tail - head } else { end - (head - tail) };

@@ -64,7 +64,7 @@ coded! {
             map: u32,
         },
         /// Tracks statistics by prefix for confdb clients of corosync 1, whichever map the connection has selected.
-        0x000b => TrackFigures {
+        0x000b => TrackStats {
             /// The key prefix.
             prefix: String,
             /// Whether the daemon should also poll the statistics periodically, to report changed values.

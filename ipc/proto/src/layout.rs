@@ -402,7 +402,7 @@ impl Service {
 /// The quota of an event ring buffer of `size` bytes, given the client's request quota `share` (0: unlimited). It is
 /// larger than the request quota, because a group member receives the messages of all senders.
 #[inline]
-pub fn event_share(share: u32, size: u32) -> u32 {
+pub fn event_quota(share: u32, size: u32) -> u32 {
     const FACTOR: u32 = 16;
     if share == 0 {
         return size;

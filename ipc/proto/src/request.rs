@@ -94,7 +94,7 @@ pub fn lent(header: &RecordHeader) -> Result<Option<(u32, u32)>, BadRequest> {
 }
 
 /// The error for a zero-copy request that points outside the zero-copy area.
-pub fn outside_the_loans() -> BadRequest {
+pub fn outside_zero_copy_area() -> BadRequest {
     header_fault("offset of the zero-copy buffer", Fault::Value)
 }
 

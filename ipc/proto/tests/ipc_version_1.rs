@@ -291,7 +291,7 @@ fn cmap_records() {
     samples.control(Request::TrackAdd { key: key(), events: 15, mark: HANDLE });
     samples.control(Request::TrackDelete { mark: HANDLE });
     samples.control(Request::UseMap { map: 1 });
-    samples.control(Request::TrackFigures { prefix: key(), values: true, mark: HANDLE });
+    samples.control(Request::TrackStats { prefix: key(), values: true, mark: HANDLE });
     samples.answer(Answer::Value { value: Value::U32(4) });
     samples.answer(Answer::Iteration { iteration: HANDLE });
     samples.answer(Answer::Item { key: key(), value: Value::text("text") });

@@ -18,7 +18,7 @@ pub fn rate(session: &Session, lab: &Lab, seconds: f64) -> Result<f64, String> {
     let program = |node| lab.node(node).program(session.program("udpflood")).arg(seconds.to_string());
     let line = |receiver: &mut Running| {
         let line = receiver.line_within(TIMEOUT + Duration::from_secs_f64(seconds));
-        line.ok_or_else(|| format!("udpflood: no result {}", receiver.complaints().trim()))
+        line.ok_or_else(|| format!("udpflood: no result {}", receiver.stderr_text().trim()))
     };
     let peers = 2..=lab.nodes().len();
     let mut receivers = Vec::from_iter(peers.clone().map(|node| program(node).spawn()));

@@ -71,13 +71,13 @@ impl Cluster {
         let leader = call(1).run();
         let used = self.processor_time() - before;
         let value = leader.stdout.lines().find_map(|line| serde_json::from_str::<Value>(line).ok());
-        let complaints: String = others.iter().map(|other| other.complaints()).collect();
+        let stderr_text: String = others.iter().map(|other| other.stderr_text()).collect();
         let figure = |field: &str| value.as_ref().and_then(|value| value[field].as_f64());
         match (leader.code(), figure("per_second"), figure("delivered")) {
-            (Some(0), Some(per_second), Some(count)) if complaints.is_empty() => {
+            (Some(0), Some(per_second), Some(count)) if stderr_text.is_empty() => {
                 Ok(Flood { per_second, cpu_us: used * 1e6 / count.max(1.0) })
             }
-            _ => Err(format!("{}{complaints}", leader.stderr).trim().to_owned()),
+            _ => Err(format!("{}{stderr_text}", leader.stderr).trim().to_owned()),
         }
     }
 

@@ -115,7 +115,7 @@ impl Test {
             }
             Test::Loss => {
                 // The filter would otherwise drop whole GSO batches.
-                lab.single();
+                lab.disable_gso();
                 let lossless = rate(1400)?;
                 (1..=NODES).for_each(|node| lab.loss(node, 1));
                 let lossy = rate(1400);

@@ -15,7 +15,7 @@ pub const SPEC: Spec = Spec {
     key: "libqb",
     title: "cpgbench with corosync's libcpg",
     programs: &[],
-    needs: &[Need::Namespaces, Need::File(evensong_lab::original::DAEMON)],
+    needs: &[Need::Namespaces, Need::File(evensong_lab::corosync::DAEMON)],
     paces: [Pace(1, 0.08, 3.0), Pace(1, 0.4, 9.0), Pace(5, 2.0, 50.0), Pace(5, 3.0, 130.0)],
     all_cases_by_default: false,
     axis: None,

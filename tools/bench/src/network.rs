@@ -140,7 +140,7 @@ impl Run<'_> {
         let (links, queue_kb): (Vec<Link>, _) = match queue {
             Queue::Deep => ((1..=NODES).map(|node| self.lab.uplink(node)).collect(), DEEP_QUEUE),
             Queue::Shallow => {
-                self.lab.single();
+                self.lab.disable_gso();
                 ((1..=NODES).map(|node| self.lab.switch_port(node)).collect(), SHALLOW_QUEUE)
             }
         };
@@ -164,8 +164,8 @@ impl Run<'_> {
             field(&self.line(&mut light)?, "p50_us")
         };
         let (other, own) = (p50(NODES)?, p50(SENDER)?);
-        match members.iter_mut().find_map(|member| member.ended().map(|_| member.complaints())) {
-            Some(complaints) => Err(format!("the flood ended early: {}", complaints.trim())),
+        match members.iter_mut().find_map(|member| member.ended().map(|_| member.stderr_text())) {
+            Some(stderr_text) => Err(format!("the flood ended early: {}", stderr_text.trim())),
             None => Ok(vec![other, own, own / other]),
         }
     }
@@ -189,7 +189,7 @@ impl Run<'_> {
 
     fn line(&self, program: &mut Running) -> Result<String, String> {
         program.line_within(TIMEOUT + Duration::from_secs_f64(self.seconds)).ok_or_else(|| {
-            format!("no result ({} token losses) {}", self.lab.token_losses(), program.complaints().trim())
+            format!("no result ({} token losses) {}", self.lab.token_losses(), program.stderr_text().trim())
         })
     }
 }

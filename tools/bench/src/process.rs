@@ -97,7 +97,9 @@ pub fn running(program: &str) -> Vec<u32> {
     for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
         let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
         let same_namespace = fs::read_link(entry.path().join("ns/mnt")).ok() == own;
-        if same_namespace && fs::read_link(entry.path().join("exe")).is_ok_and(|exe| exe == std::path::Path::new(program)) {
+        if same_namespace
+            && fs::read_link(entry.path().join("exe")).is_ok_and(|exe| exe == std::path::Path::new(program))
+        {
             found.push(pid);
         }
     }

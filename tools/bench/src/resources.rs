@@ -140,7 +140,7 @@ fn idle(session: &Session, daemon: &Daemon, options: &[&str]) -> Result<Running,
     let mut client = daemon.client(&session.program("cpgidle")).args(options).spawn();
     match client.line().unwrap_or_default().as_str() {
         "ready" => Ok(client),
-        other => Err(format!("unexpected output from cpgidle: {other}{}", client.complaints())),
+        other => Err(format!("unexpected output from cpgidle: {other}{}", client.stderr_text())),
     }
 }
 

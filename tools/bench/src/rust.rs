@@ -75,7 +75,7 @@ fn start_replicas(session: &Session, target: &Target, bytes: usize) -> Result<(V
     let spawn = |node| target.client(node, &format!("{CLIENT} hold {name} {bytes}")).timeout(TIMEOUT).spawn();
     let mut replicas = Vec::from([2, 3].map(spawn));
     for replica in &mut replicas {
-        replica.line_within(TIMEOUT).ok_or_else(|| format!("no replica: {}", replica.complaints().trim()))?;
+        replica.line_within(TIMEOUT).ok_or_else(|| format!("no replica: {}", replica.stderr_text().trim()))?;
     }
     Ok((replicas, name))
 }
@@ -145,7 +145,7 @@ fn etcd(lab: &Lab, name: &str) -> Result<(Vec<Running>, usize), String> {
         lab.node(node).program(ETCD).args(line.split(' ')).timeout(TIMEOUT).spawn()
     };
     let members = Vec::from([1, 2, 3].map(spawn));
-    let has_logged = |member: &Running, words: &str| member.complaints().contains(words);
+    let has_logged = |member: &Running, words: &str| member.stderr_text().contains(words);
     lab.wait_until("etcd serves", || members.iter().all(|member| has_logged(member, "ready to serve client requests")));
     let leader = members.iter().position(|member| has_logged(member, "became leader")).ok_or("etcd has no leader")?;
     Ok((members, leader + 1))

@@ -185,7 +185,7 @@ impl Run<'_> {
         let spawn = |node, mode| target.client(node, &format!("cpgflood -m {mode} {options}")).spawn();
         let line = |member: &mut evensong_lab::Running| {
             let line = member.line_within(deadline.saturating_duration_since(Instant::now()));
-            line.ok_or_else(|| format!("no result within {:?} {}", self.limit, member.complaints().trim()))
+            line.ok_or_else(|| format!("no result within {:?} {}", self.limit, member.stderr_text().trim()))
         };
         let mut members: Vec<_> = (2..=nodes).map(|node| spawn(node, "receive")).collect();
         for member in &mut members {

@@ -169,7 +169,8 @@ impl Setup {
     fn goal(&self, index: usize, release_here: Option<f64>) -> Goal {
         let scale = self.release.zip(release_here).map_or(1.0, |(there, here)| here / there[index]);
         let scaled = |ratios: [f64; 3]| (ratios[index] * scale * 10.0).round() / 10.0;
-        self.goals.map_or(Goal::None, |[minimums, aims]| Goal::RatioAtLeast { must: scaled(minimums), aim: scaled(aims) })
+        self.goals
+            .map_or(Goal::None, |[minimums, aims]| Goal::RatioAtLeast { must: scaled(minimums), aim: scaled(aims) })
     }
 
     fn form<'a>(
@@ -184,7 +185,7 @@ impl Setup {
             suite.inspect(|suite| suite.wait_for_mtu(lab));
             match self.network {
                 Network::Gro | Network::Gigabit => lab.merge_on_arrival(),
-                Network::NoOffload => lab.single(),
+                Network::NoOffload => lab.disable_gso(),
                 Network::None | Network::Offload => {}
             }
             if self.network == Network::Gigabit {

@@ -54,7 +54,7 @@ fn run(session: &Session, build: Build, nodes: usize, seconds: f64) -> Result<Ve
     ENCRYPTED.wait_for_mtu(lab);
     (1..=nodes).for_each(|node| lab.uplink(node).shape(MBIT, DEEP_QUEUE));
     let line = |program: &mut evensong_lab::Running| {
-        program.line_within(TIMEOUT).ok_or_else(|| format!("no result {}", program.complaints().trim()))
+        program.line_within(TIMEOUT).ok_or_else(|| format!("no result {}", program.stderr_text().trim()))
     };
     let mut light = target.client(nodes, &format!("cpglat -p 4000 -j {}", duration(seconds))).spawn();
     let round_trip = field(&line(&mut light)?, "p50_us")?;

@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use evensong_lab::corosync::DAEMON as COROSYNC;
 use evensong_lab::lab::{Engine, Node};
-use evensong_lab::original::DAEMON as COROSYNC;
-use evensong_lab::{Original, Program, Setup};
+use evensong_lab::{CorosyncDaemon, Program, Setup};
 
 use crate::process;
 
@@ -41,7 +41,7 @@ impl Side {
 
     /// Corosync, or the reason why it cannot run here. Without namespaces it runs as one node on the loopback address.
     pub fn corosync(realtime: bool) -> Result<Side, String> {
-        Original::possible()?;
+        CorosyncDaemon::possible()?;
         if let Some(pid) = process::running(COROSYNC).first() {
             return Err(format!(
                 "{COROSYNC} already runs as process {pid}, and a host can run only one: stop it first"
@@ -87,7 +87,7 @@ impl Side {
             let setup = self.environment.iter().fold(setup, |setup, (name, value)| setup.env(name, value));
             Process::Evensong(setup.prepare())
         } else {
-            Process::Corosync(Original::prepare(&self.config))
+            Process::Corosync(CorosyncDaemon::prepare(&self.config))
         };
         Daemon { side: self.clone(), process }
     }
@@ -133,7 +133,7 @@ pub struct Daemon {
 
 enum Process {
     Evensong(evensong_lab::Daemon),
-    Corosync(Original),
+    Corosync(CorosyncDaemon),
 }
 
 impl Daemon {

@@ -1,7 +1,7 @@
 //! Generates `docs/COMPAT.md`, which lists every function of every upstream library, whether evensong implements it,
 //! and the headers.
 //!
-//! `ffi/abi/originals.tsv` lists upstream's exports. `ffi/abi/libraries.tsv` and each library's `.versions` file list
+//! `ffi/abi/upstream.tsv` lists upstream's exports. `ffi/abi/libraries.tsv` and each library's `.versions` file list
 //! evensong's. In a `.versions` file, a stub has a comment after its name:
 //!
 //! ```text

@@ -8,7 +8,7 @@ use crate::table::{Families, Library, State};
 const HEAD: &str = "# Compatibility
 
 The libraries, functions and headers of openais and corosync that evensong provides. Differences in behaviour are in
-[QUIRKS.md](QUIRKS.md). `cargo run -p evensong-compat` generates this page from `ffi/abi/originals.tsv`, which lists the
+[QUIRKS.md](QUIRKS.md). `cargo run -p evensong-compat` generates this page from `ffi/abi/upstream.tsv`, which lists the
 exports of each upstream release, and from the libraries' symbol lists.
 
 ## Statically linked clients

@@ -31,13 +31,13 @@ pub struct Library {
 /// The libraries by family name, such as `libcpg`, and then by the number in the soname.
 pub type Families = BTreeMap<String, BTreeMap<u32, Library>>;
 
-/// Reads `originals.tsv`, `libraries.tsv` and the `.versions` file of each library.
+/// Reads `upstream.tsv`, `libraries.tsv` and the `.versions` file of each library.
 pub fn read(root: &Path) -> Result<Families, String> {
     let mut families = Families::new();
     let mut releases = BTreeMap::<String, Vec<String>>::new();
-    for columns in rows(&root.join("ffi/abi/originals.tsv"))? {
+    for columns in rows(&root.join("ffi/abi/upstream.tsv"))? {
         let [soname, function, _, first, last] = &columns[..] else {
-            return Err(format!("originals.tsv: five columns expected: {}", columns.join(" ")));
+            return Err(format!("upstream.tsv: five columns expected: {}", columns.join(" ")));
         };
         let library = entry(&mut families, soname)?;
         let releases = releases.entry(soname.clone()).or_default();

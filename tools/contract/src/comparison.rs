@@ -253,7 +253,8 @@ pub fn compare(
             let run = Run::new(first.scenario, &history);
             for suspect in &mut suspects {
                 let measure = suspect.subject.measure(&run);
-                suspect.evensong = if measure.excess() < suspect.evensong.excess() { measure } else { suspect.evensong };
+                suspect.evensong =
+                    if measure.excess() < suspect.evensong.excess() { measure } else { suspect.evensong };
             }
             suspects.retain(is_worse);
         }

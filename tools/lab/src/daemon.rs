@@ -146,9 +146,9 @@ impl Daemon {
                 }
             }
             if let Some(status) = running.ended() {
-                panic!("the daemon ended at its start ({status}):\n{}", running.complaints());
+                panic!("the daemon ended at its start ({status}):\n{}", running.stderr_text());
             }
-            assert!(Instant::now() < deadline, "the daemon is not ready:\n{}", running.complaints());
+            assert!(Instant::now() < deadline, "the daemon is not ready:\n{}", running.stderr_text());
         }
         self.running = Some(running);
     }
@@ -197,7 +197,7 @@ impl Daemon {
 
     /// What it has logged to standard error since it was last started; also after its end.
     pub fn log(&self) -> String {
-        self.running.as_ref().map_or_else(|| self.past_log.clone(), Running::complaints)
+        self.running.as_ref().map_or_else(|| self.past_log.clone(), Running::stderr_text)
     }
 
     /// Resident memory in KiB.
@@ -220,7 +220,7 @@ impl Daemon {
     /// Kills it without warning; its directory stays for a restart.
     pub fn kill(&mut self) {
         if let Some(running) = self.running.take() {
-            self.past_log = running.complaints();
+            self.past_log = running.stderr_text();
         }
     }
 
@@ -228,7 +228,7 @@ impl Daemon {
     pub fn wait(&mut self) -> ExitStatus {
         let running = self.running.as_mut().expect("the daemon was started");
         let status = running.wait_within(TIMEOUT);
-        status.unwrap_or_else(|| panic!("the daemon does not end:\n{}", running.complaints()))
+        status.unwrap_or_else(|| panic!("the daemon does not end:\n{}", running.stderr_text()))
     }
 
     /// Asks it to stop; returns how it ended and how long that took. Panics when it does not stop.

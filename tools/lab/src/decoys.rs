@@ -6,7 +6,7 @@
 //! fails whatever uses it, and the error shows its path. The search paths are environment variables, so this also
 //! covers build systems and the children of a shell.
 //!
-//! A test opts out by naming corosync as its peer: with `Against::System`, `Engine::Corosync`, `Original`,
+//! A test opts out by naming corosync as its peer: with `Against::System`, `Engine::Corosync`, `CorosyncDaemon`,
 //! [`Program::corosync_peer`](crate::Program::corosync_peer), or the absolute path of one of corosync's files.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,18 +5,18 @@
 //! in a panic. If the caller is killed, the kernel ends its processes (`setpriv --pdeathsig`).
 //!
 //! `stage` finds the built files, `compile` builds C clients, `process` runs one program, `daemon` evensong's daemon,
-//! `original` corosync, and `lab` clusters in network namespaces. `observer` times their membership changes, and `dice`
+//! `corosync` Debian's, and `lab` clusters in network namespaces. `observer` times their membership changes, and `dice`
 //! is a seeded random number generator. `decoys` hides an installed corosync from all of them, and `stall` detects
 //! stalls of the host. `scenario` plays the fault scenarios of `evensong-contract` in a lab.
 
 pub mod compile;
+pub mod corosync;
 pub mod daemon;
 pub mod decoys;
 pub mod dice;
 pub mod json;
 pub mod lab;
 pub mod observer;
-pub mod original;
 mod poll;
 pub mod process;
 pub mod scenario;
@@ -26,8 +26,8 @@ pub mod stall;
 use std::io::Write;
 
 pub use compile::{compile, Against};
+pub use corosync::CorosyncDaemon;
 pub use daemon::{Daemon, Setup};
-pub use original::Original;
 pub use process::{Finished, Program, Running};
 pub use stall::timed;
 

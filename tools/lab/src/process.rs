@@ -163,8 +163,8 @@ impl Program {
                 line.clear();
             }
         });
-        let complaints = Arc::new(Mutex::new(String::new()));
-        let into = complaints.clone();
+        let stderr_text = Arc::new(Mutex::new(String::new()));
+        let into = stderr_text.clone();
         let err = std::thread::spawn(move || {
             let (mut reader, mut part) = (stderr.expect("it is piped"), [0; 4096]);
             while let Ok(count @ 1..) = reader.read(&mut part) {
@@ -173,7 +173,7 @@ impl Program {
         });
         let deadline = Instant::now() + self.timeout;
         let readers = vec![out, err];
-        Running { child, name, deadline, lines, seen: String::new(), stdin, stderr: complaints, readers }
+        Running { child, name, deadline, lines, seen: String::new(), stdin, stderr: stderr_text, readers }
     }
 
     /// Starts it and waits for its end, with nothing on its standard input.
@@ -196,7 +196,7 @@ impl Running {
     }
 
     /// Closes its standard input.
-    pub fn hush(&mut self) {
+    pub fn close_stdin(&mut self) {
         self.stdin = None;
     }
 
@@ -220,7 +220,7 @@ impl Running {
                 return line;
             }
         }
-        panic!("{} did not print {start:?}:\n{}{}", self.name, self.seen, self.complaints());
+        panic!("{} did not print {start:?}:\n{}{}", self.name, self.seen, self.stderr_text());
     }
 
     /// Discards the lines read so far, which are otherwise kept for failure messages.
@@ -229,7 +229,7 @@ impl Running {
     }
 
     /// What it has printed on standard error so far.
-    pub fn complaints(&self) -> String {
+    pub fn stderr_text(&self) -> String {
         self.stderr.lock().expect("the mutex is not poisoned").clone()
     }
 
@@ -280,7 +280,7 @@ impl Running {
             self.seen_rest(Duration::from_secs(5));
         }
         self.readers_end(Duration::from_secs(5));
-        let (stdout, stderr) = (std::mem::take(&mut self.seen), self.complaints());
+        let (stdout, stderr) = (std::mem::take(&mut self.seen), self.stderr_text());
         Finished { status, stdout, stderr }
     }
 

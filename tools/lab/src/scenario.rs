@@ -31,7 +31,7 @@ pub fn play(scenario: &Scenario, engine: evensong_contract::Engine) -> History {
     let mut reasons = Vec::new();
     for _ in 0..ATTEMPTS {
         let lab = Lab::build(scenario.cluster.hosts(), 1500).unwrap_or_else(|why| panic!("{why}"));
-        lab.single();
+        lab.disable_gso();
         lab.pin_neighbours();
         let _cable = scenario.cluster.distant.map(|(node, delay)| lab.delay(node, delay));
         let reason = match Playback::settled(&lab, scenario, engine).map(Playback::play) {
@@ -89,8 +89,7 @@ impl<'a> Playback<'a> {
     fn settled(lab: &'a Lab, scenario: &'a Scenario, engine: Engine) -> Option<Playback<'a>> {
         let (cluster, all) = (&scenario.cluster, Vec::from_iter(scenario.cluster.all().iter()));
         let (state, observers) = (State::new(cluster), all.iter().map(|_| Vec::new()).collect());
-        let mut it =
-            Playback { lab, scenario, engine, state, observers, starting: cluster.all(), helpers: Vec::new() };
+        let mut it = Playback { lab, scenario, engine, state, observers, starting: cluster.all(), helpers: Vec::new() };
         lab.configure(config(cluster, cluster.all()));
         if let Some(arbiter) = cluster.arbiter() {
             it.serve(arbiter, "install -d -o coroqnetd /run/corosync-qnetd; exec corosync-qnetd -f -s off");

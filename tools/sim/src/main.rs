@@ -258,7 +258,9 @@ fn run_seed(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
                 println!("seed {seed}: ok, {events} events, {delivered} deliveries, trace hash {hash:016x}");
             }
         }
-        Outcome::Wrong(wrong) => print_failure(args, seed, "WRONG", &format!("{:?}: {}", wrong.property, wrong.text), &report),
+        Outcome::Wrong(wrong) => {
+            print_failure(args, seed, "WRONG", &format!("{:?}: {}", wrong.property, wrong.text), &report)
+        }
         Outcome::Stuck(text) => print_failure(args, seed, "STUCK", text, &report),
         Outcome::Crash(text) => print_failure(args, seed, "CRASH", text, &report),
     }

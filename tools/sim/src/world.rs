@@ -781,11 +781,11 @@ impl World {
             Output::ControlEvent { .. }
             | Output::Observed(_)
             | Output::Follow(_)
-            | Output::ReadFigure { .. }
-            | Output::ClearFigures(_)
+            | Output::ReadStat { .. }
+            | Output::ClearStats(_)
             | Output::ReopenLogs { .. }
             | Output::Dump { .. }
-            | Output::TellState
+            | Output::LogState
             | Output::Measure(_)
             | Output::Recover(_)
             | Output::Log(_) => Ok(()),

@@ -22,7 +22,7 @@ const DAEMON: &[&str] = &[
     "config",
     "error",
     "process history",
-    "args errands readings sentinel watchdog health",
+    "args tasks readings sentinel watchdog health",
     "stats",
     "effects",
     "event_loop compare",

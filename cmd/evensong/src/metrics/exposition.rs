@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use evensong_command::output::status::{Client, Node, Snapshot, Problem, Quorum, Severity};
+use evensong_command::output::status::{Client, Node, Problem, Quorum, Severity, Snapshot};
 use evensong_command::printable;
 use evensong_core::stats::{self, health};
 use evensong_proto::Value;

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
-use evensong_command::output::status::{Client, Group, Snapshot, Severity};
+use evensong_command::output::status::{Client, Group, Severity, Snapshot};
 use evensong_command::printable;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use ratatui::layout::{Constraint, Layout, Rect};
@@ -90,7 +90,18 @@ impl Screen {
     /// A screen that shows the first snapshot.
     pub fn new(snapshot: Snapshot, interval: Duration) -> Screen {
         let (error, updated, paused, help) = (None, Instant::now(), false, false);
-        Screen { snapshot, error, updated, interval, paused, help, list: List::Programs, order: 0, above: 0, visible: 1 }
+        Screen {
+            snapshot,
+            error,
+            updated,
+            interval,
+            paused,
+            help,
+            list: List::Programs,
+            order: 0,
+            above: 0,
+            visible: 1,
+        }
     }
 
     /// Records the result of a query.
@@ -126,7 +137,9 @@ impl Screen {
             KeyCode::Char('s') => (self.order, self.above) = (self.order + 1, 0),
             KeyCode::Char(' ') => self.paused = !self.paused,
             KeyCode::Char('+') => {
-                return Some(self.set_interval(INTERVALS.iter().rfind(|ms| Duration::from_millis(**ms) < self.interval)))
+                return Some(
+                    self.set_interval(INTERVALS.iter().rfind(|ms| Duration::from_millis(**ms) < self.interval)),
+                )
             }
             KeyCode::Char('-') => {
                 return Some(self.set_interval(INTERVALS.iter().find(|ms| Duration::from_millis(**ms) > self.interval)))
@@ -212,7 +225,8 @@ impl Screen {
             Some(Severity::Warning) => (verdict, Color::Yellow),
             None => (verdict, Color::Green),
         };
-        let refresh = if self.paused { "paused".to_owned() } else { format!("every {} s", self.interval.as_secs_f64()) };
+        let refresh =
+            if self.paused { "paused".to_owned() } else { format!("every {} s", self.interval.as_secs_f64()) };
         let (members, all) = (snapshot.members(), snapshot.nodes.len());
         let rest = format!("  {members} of {all} nodes  seen from {}  {refresh}", snapshot.title(snapshot.node));
         let word = Span::from(format!(" {word} ")).style(Style::new().fg(Color::Black).bg(colour).bold());

@@ -139,10 +139,10 @@ fn a_tracker_is_notified_of_a_derived_key() {
 fn a_corosync_1_statistics_tracker_gets_new_values_only_on_request() {
     let mut bench = Bench::new(&[]);
     let active =
-        |value| Input::Map(vec![MapEdit::SetFigure { key: "stats.ipcs.active".into(), value: Value::U64(value) }]);
+        |value| Input::Map(vec![MapEdit::SetStat { key: "stats.ipcs.active".into(), value: Value::U64(value) }]);
     bench.feed(active(1));
     for (prefix, values, mark) in [("stats.ipcs.", true, 1), ("stats.ipcs.", false, 2), ("stats.", true, 3)] {
-        assert_eq!(bench.ask(Request::TrackFigures { prefix: prefix.into(), values, mark }).0, 1);
+        assert_eq!(bench.ask(Request::TrackStats { prefix: prefix.into(), values, mark }).0, 1);
     }
     let events = bench.feed(active(2)).into_iter().filter_map(|output| match output {
         Output::ControlEvent { event, .. } => Some(*event),
@@ -157,7 +157,7 @@ fn a_corosync_1_statistics_tracker_gets_new_values_only_on_request() {
     bench.node.handle(Input::Tick, Instant(1).after(Span::from_millis(1500)));
     let outputs: Vec<Output> = std::iter::from_fn(|| bench.node.poll_output()).collect();
     let read = outputs.iter().filter_map(|output| match output {
-        Output::ReadFigure { key } => Some(key.as_str()),
+        Output::ReadStat { key } => Some(key.as_str()),
         _ => None,
     });
     assert_eq!(read.collect::<Vec<_>>(), ["stats.", "stats.ipcs."]);

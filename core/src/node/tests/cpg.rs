@@ -88,7 +88,11 @@ fn a_client_that_left_gets_no_events_and_can_join_again() {
             [reply(3, Status::Ok), confchg(2, "A", &[10, 20], &[], &[10]), confchg(3, "A", &[10, 20], &[], &[10])],
             "another handle of the process"
         );
-        assert_eq!(bench.join(1, 10, "A"), [reply(1, Status::Exist)], "the process is a member through its other handle");
+        assert_eq!(
+            bench.join(1, 10, "A"),
+            [reply(1, Status::Exist)],
+            "the process is a member through its other handle"
+        );
         assert_eq!(bench.join(1, 10, "B"), [reply(1, Status::Ok), confchg(1, "B", &[10], &[], &[10])]);
         assert_eq!(bench.leave(1, 10, "B"), [reply(1, Status::Ok), confchg(1, "B", &[], &[(10, 2)], &[])]);
         assert_eq!(items(bench, IterationKind::NameOnly, ""), [("A".into(), 0)]);
@@ -97,7 +101,11 @@ fn a_client_that_left_gets_no_events_and_can_join_again() {
             bench.join(1, 10, "A"),
             [reply(1, Status::Ok), confchg(2, "A", &[10, 20], &[], &[10]), confchg(1, "A", &[10, 20], &[], &[10])]
         );
-        assert_eq!(bench.mcast(1, b"z"), [deliver(2, 10, b"z"), deliver(1, 10, b"z")], "in the order in which the clients joined");
+        assert_eq!(
+            bench.mcast(1, b"z"),
+            [deliver(2, 10, b"z"), deliver(1, 10, b"z")],
+            "in the order in which the clients joined"
+        );
         assert_eq!(bench.feed(Input::Disconnect { client: ClientId(1) }), [confchg(2, "A", &[20], &[(10, 5)], &[])]);
     });
 }

@@ -29,10 +29,7 @@ pub enum Cause {
     /// Either the member or the given node has rejected the other, so only one of them can stay.
     Conflict(NodeId),
     /// The member has stalled the ring too often or for too long.
-    Stalls {
-        count: u32,
-        total: Span,
-    },
+    Stalls { count: u32, total: Span },
     /// This node leaves its ring.
     Resigned,
     /// The nodes agreed on a ring without the member, or abandoned the ring that it was to join.

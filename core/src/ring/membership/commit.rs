@@ -53,7 +53,7 @@ impl Membership {
         self.negotiation.owed = permit.owed();
         (self.ring, self.ring_seq_max) = (ring, self.ring_seq_max.max(ring.seq));
         self.round.stop();
-        self.counters.gathered_in_vain = 0;
+        self.counters.consecutive_gathers = 0;
         if call.env.rules.on(Mutation::RingSeqStore) {
             call.outputs.push_back(Output::StoreRingSeq { seq: ring.seq });
         }

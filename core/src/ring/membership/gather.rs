@@ -43,7 +43,7 @@ impl Membership {
     pub(super) fn shift_to_gather(&mut self, call: &Call<'_>) {
         let env @ &Env { me, now, .. } = call.env;
         self.counters.gathered += 1;
-        self.counters.gathered_in_vain += 1;
+        self.counters.consecutive_gathers += 1;
         if let Some(member) = call.stalled {
             self.peers.suspect_paths(&if member == me { self.view().members.to_vec() } else { vec![member] });
         }

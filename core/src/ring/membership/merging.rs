@@ -107,7 +107,11 @@ impl Membership {
             self.vouch_for(from, now);
         }
         if self.rank_flags() != 0 {
-            self.monitor.leases.on_candidate_promise(from, sent, Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE));
+            self.monitor.leases.on_candidate_promise(
+                from,
+                sent,
+                Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE),
+            );
         }
         self.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
         let raised = self.peers.meet(from, run).candidacy.on_status(status, answers, now);

@@ -197,7 +197,8 @@ impl Promises {
     /// Until when this node's promises as a candidate forbid a ring of these `members`. A candidate has missed the
     /// other nodes' rings, which may have moved the tie-breaker, so it assumes that any node could hold that.
     fn as_candidate_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
-        let candidate = self.as_candidate.iter().filter(|(node, _)| members.binary_search(node).is_err()).map(|(_, until)| *until);
+        let candidate =
+            self.as_candidate.iter().filter(|(node, _)| members.binary_search(node).is_err()).map(|(_, until)| *until);
         candidate.max().filter(|_| rule.with_any_tie_holder().could_be_quorate(members)).unwrap_or_default()
     }
 

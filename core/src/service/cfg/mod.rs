@@ -137,7 +137,7 @@ impl Cfg {
         let set = context.maps.config.get("cfg.shutdown_timeout").and_then(Value::as_u64);
         let timeout = set.map_or(vote::DEFAULT_TIMEOUT, |ms| Span::from_millis(ms.min(u32::MAX.into())));
         self.vote = Some(Vote::new(client, flags, context.now.after(timeout), voters()));
-        voters().for_each(|voter| context.tell(voter, Event::ShutdownAsked { flags }));
+        voters().for_each(|voter| context.send_event(voter, Event::ShutdownAsked { flags }));
         Outcome::Later
     }
 
@@ -146,7 +146,7 @@ impl Cfg {
         let is_new = !std::mem::replace(&mut state.tracks, true);
         if let Some(vote) = self.vote.as_mut().filter(|_| is_new) {
             vote.ask(client);
-            context.tell(client, Event::ShutdownAsked { flags: vote.flags });
+            context.send_event(client, Event::ShutdownAsked { flags: vote.flags });
         }
     }
 

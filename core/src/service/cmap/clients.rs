@@ -47,7 +47,7 @@ fn status(refused: Refused) -> Status {
     match refused {
         Refused::Name => Status::NameTooLong,
         Refused::Value | Refused::NotANumber => Status::InvalidParam,
-        Refused::NotThere => Status::NotExist,
+        Refused::NotFound => Status::NotExist,
         Refused::Full => Status::NoMemory,
     }
 }
@@ -119,7 +119,7 @@ impl Client {
                 let polls = self.map == STATS && events & (MODIFY | PREFIX) == MODIFY;
                 trackers.add(key, Tracker { client, mark, map: self.map, events, polls }).map(|()| None)
             }
-            Request::TrackFigures { prefix: key, values, mark } => {
+            Request::TrackStats { prefix: key, values, mark } => {
                 let events = ADD | MODIFY | DELETE | PREFIX;
                 trackers.add(key, Tracker { client, mark, map: STATS, events, polls: values }).map(|()| None)
             }

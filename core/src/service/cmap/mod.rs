@@ -122,7 +122,7 @@ impl Cmap {
             Request::Set { key, .. } if state.map == CONFIG => key.clone(),
             _ => String::new(),
         };
-        let tracks = matches!(request, Request::TrackAdd { .. } | Request::TrackFigures { .. });
+        let tracks = matches!(request, Request::TrackAdd { .. } | Request::TrackStats { .. });
         let values = (&mut *context.maps, context.config.inline_key.as_ref());
         let answer = state.request(client, request, &mut self.last_iteration, &mut self.trackers, values);
         if tracks && self.next_poll.is_none() && self.trackers.any_in(STATS) {
@@ -136,7 +136,7 @@ impl Cmap {
                 context.outputs.push_back(Output::Dump { ticket: self.last_dump });
                 return Outcome::Later;
             }
-            DUMP_STATE if answer.is_ok() => context.outputs.push_back(Output::TellState),
+            DUMP_STATE if answer.is_ok() => context.outputs.push_back(Output::LogState),
             _ => {}
         }
         answer.into()
@@ -161,12 +161,12 @@ impl Cmap {
     }
 
     /// Whether a client has selected the statistics map.
-    pub fn reads_figures(&self, client: ClientId) -> bool {
+    pub fn reads_stats(&self, client: ClientId) -> bool {
         self.clients.get(client).is_some_and(|state| state.map == STATS)
     }
 
     /// Whether any client tracks statistics.
-    pub fn tracks_figures(&self) -> bool {
+    pub fn tracks_stats(&self) -> bool {
         self.trackers.any_in(STATS)
     }
 
@@ -178,7 +178,7 @@ impl Cmap {
 
     /// Notifies trackers that a statistic was added, deleted or changed. As in corosync, the old and the new value in
     /// the notification are both its latest value.
-    pub fn notify_figure(&mut self, change: Change, context: &mut Context<'_>) {
+    pub fn notify_stat(&mut self, change: Change, context: &mut Context<'_>) {
         let event = event_of(&change);
         let value = change.new.or(change.old);
         let change = Change { key: change.key, old: value.clone(), new: value };
@@ -337,7 +337,9 @@ impl ControlService for Cmap {
         message: &Incoming<'_>,
         context: &mut Context<'_>,
     ) -> Result<(), DecodeError> {
-        let Some(announced) = ConfigVersion::decode(message.function, message.bytes, message.order)? else { return Ok(()) };
+        let Some(announced) = ConfigVersion::decode(message.function, message.bytes, message.order)? else {
+            return Ok(());
+        };
         members::version(origin, announced.version, context);
         self.highest_version = self.highest_version.max(announced.version.unwrap_or(0));
         Ok(())

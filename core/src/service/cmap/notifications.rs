@@ -51,7 +51,7 @@ impl Notifications {
             };
             let Change { key, old, new } = Arc::unwrap_or_clone(change);
             sent += OVERHEAD + old.iter().chain(&new).map(|value| value.bytes().len()).sum::<usize>();
-            context.tell(client, Event::Changed { mark, event, key, old, new });
+            context.send_event(client, Event::Changed { mark, event, key, old, new });
         }
     }
 

@@ -103,8 +103,13 @@ impl Groups {
         if let Some(index) = self.find(name.bytes()) {
             return index;
         }
-        let group =
-            Group { name: *name, members: Vec::new(), attached: Vec::new(), listeners: Vec::new(), warned_of_truncation: false };
+        let group = Group {
+            name: *name,
+            members: Vec::new(),
+            attached: Vec::new(),
+            listeners: Vec::new(),
+            warned_of_truncation: false,
+        };
         let index = if let Some(index) = self.unused.pop() {
             self.table[index.0 as usize] = group;
             index

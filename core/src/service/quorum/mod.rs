@@ -75,7 +75,7 @@ impl Quorum {
                 if track::wants_current(flags) {
                     let Members { ring, next, .. } = &self.members;
                     self.notify_members(client, model, (*ring, next, &[], &[]), context);
-                    context.tell(client, event_of(&self.verdict));
+                    context.send_event(client, event_of(&self.verdict));
                 }
                 if tracked {
                     return Outcome::Refused(Status::Exist);
@@ -102,7 +102,7 @@ impl Quorum {
         log_nodes("Members", &verdict.members, context);
         self.verdict = verdict;
         for (client, _) in self.clients.iter().filter(|(_, state)| state.tracks) {
-            context.tell(client, event_of(&self.verdict));
+            context.send_event(client, event_of(&self.verdict));
         }
     }
 
@@ -115,7 +115,7 @@ impl Quorum {
     ) {
         if model == MODEL_1 {
             let (members, joined, left) = (members.to_vec(), joined.to_vec(), left.to_vec());
-            context.tell(client, Event::Nodes { ring, members, joined, left });
+            context.send_event(client, Event::Nodes { ring, members, joined, left });
         }
     }
 }

@@ -106,7 +106,8 @@ fn a_node_without_a_provider_is_always_quorate() {
 fn b53_joined_and_left_lists() {
     let mut fixture = Fixture::new(true);
     let mut change = |steps: &[(&[u32], &[u32])], joined: &[u32], left: &[u32]| {
-        let ring = steps.iter().map(|(stayed, members)| fixture.change(stayed, members)).last().expect("one step at least");
+        let ring =
+            steps.iter().map(|(stayed, members)| fixture.change(stayed, members)).last().expect("one step at least");
         let members = nodes(steps.last().expect("one step at least").1);
         fixture.outputs.clear();
         fixture.with(|service, context| service.activate(context));

@@ -54,7 +54,7 @@ impl Membership {
         let left = before.nodes.into_iter().filter(|old| !change.members.contains(&old.node));
         view.nodes.extend(left.map(|old| Member { change: LEFT, ..old }));
         if view.nodes.iter().any(|node| node.change != NO_CHANGE) {
-            self.trackers.iter().for_each(|to| context.tell(*to, Event::View { tag: None, view: view.clone() }));
+            self.trackers.iter().for_each(|to| context.send_event(*to, Event::View { tag: None, view: view.clone() }));
         }
     }
 }

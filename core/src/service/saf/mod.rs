@@ -273,7 +273,9 @@ impl Saf {
     }
 
     fn start_expensive(&mut self, context: &mut Context<'_>) {
-        let Some((client, call)) = self.may_start_expensive().then(|| self.waiting.pop_front()).flatten() else { return };
+        let Some((client, call)) = self.may_start_expensive().then(|| self.waiting.pop_front()).flatten() else {
+            return;
+        };
         let Ok(connection) = self.sessions.connection(client) else { return };
         connection.waits = false;
         let outcome = match call {
@@ -334,7 +336,9 @@ impl Saf {
             Request::Session => answer = Some(Answer::Session { session }),
             Request::Attach { session } => self.sessions.attach(client, session)?,
             Request::Call { op: Op::Finalize } if !self.sessions.session(session)?.used => {}
-            Request::Call { op } if is_subscription(&op) && !(self.waiting.is_empty() && self.may_start_expensive()) => {
+            Request::Call { op }
+                if is_subscription(&op) && !(self.waiting.is_empty() && self.may_start_expensive()) =>
+            {
                 return self.wait(client, Expensive::Subscription(op));
             }
             Request::Call { op } => return self.call(client, op),
@@ -377,7 +381,7 @@ impl Saf {
 
     fn notify_session(&self, session: u64, event: Event, context: &mut Context<'_>) {
         if let Some(client) = self.sessions.client(session) {
-            context.tell(client, event);
+            context.send_event(client, event);
         }
     }
 

@@ -152,7 +152,9 @@ impl Sessions {
         }
         // The oldest request always continues. Otherwise many large ones could displace each other forever.
         let has_room = self.buffered + part.len() <= self.buffered_max() || self.uploading.front() == Some(&client);
-        let Transfer::Request(request) = &mut self.connection(client)?.transfer else { return Err(Status::InvalidParam) };
+        let Transfer::Request(request) = &mut self.connection(client)?.transfer else {
+            return Err(Status::InvalidParam);
+        };
         require(request.len() == offset as usize, Status::InvalidParam)?;
         require(request.len() + part.len() <= max, Status::NoResources)?;
         require(has_room, Status::TryAgain)?;

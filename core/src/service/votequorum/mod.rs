@@ -218,7 +218,7 @@ fn on_extra_info(state: &mut LocalState, node: NodeId, info: &[u8], context: &mu
     }
     state.extra.set(node, info);
     for (client, wants) in state.subscribers.active().filter(|(client, _)| state.extra.is_aware(*client)) {
-        context.tell(client, Event::ExtraInfo { context: wants.cookie, node, info: info.to_vec() });
+        context.send_event(client, Event::ExtraInfo { context: wants.cookie, node, info: info.to_vec() });
     }
 }
 
@@ -290,7 +290,7 @@ impl ControlService for Votequorum {
         }
     }
 
-    fn has_taken_leave(&self) -> bool {
+    fn is_leave_delivered(&self) -> bool {
         let me = self.state.nodes.me();
         me.flags & flag::LEAVING == 0 || me.presence == Presence::Leaving
     }
@@ -334,7 +334,7 @@ impl ControlService for Votequorum {
         state.subscribers.notify_nodelist(context, |cookie| state.nodelist_event(cookie));
     }
 
-    fn is_through(&self) -> bool {
+    fn is_sync_complete(&self) -> bool {
         !self.state.device.is_awaited()
     }
 

@@ -41,13 +41,10 @@ pub fn handle(
         Request::Info { node } => return Ok(Outcome::Done(Some(Answer::Info { info: describe(state, node)? }))),
         Request::TrackStart { context: cookie, flags, lists: nodelist } => {
             if track::wants_current(flags) {
-                if nodelist {
-                    context.tell(client, state.nodelist_event(cookie));
-                }
-                context.tell(client, state.quorum_event(cookie));
-                state.extra.events(client, cookie).for_each(|event| context.tell(client, event));
+                send_current(state, client, Subscription { cookie, nodelist }, context);
             }
-            state.subscribers.start(client, track::wants_changes(flags).then_some(Subscription { cookie, nodelist }))?;
+            let subscription = track::wants_changes(flags).then_some(Subscription { cookie, nodelist });
+            state.subscribers.start(client, subscription)?;
         }
         Request::TrackStop => state.subscribers.stop(client)?,
         Request::SetExpected { votes } => set_expected(state, votes, context)?,
@@ -106,6 +103,16 @@ pub fn handle(
         }
     }
     Ok(Outcome::Done(None))
+}
+
+/// Sends a new subscriber the events that describe the current state.
+fn send_current(state: &LocalState, client: ClientId, subscription: Subscription, context: &mut Context<'_>) {
+    let Subscription { cookie, nodelist } = subscription;
+    if nodelist {
+        context.send_event(client, state.nodelist_event(cookie));
+    }
+    context.send_event(client, state.quorum_event(cookie));
+    state.extra.events(client, cookie).for_each(|event| context.send_event(client, event));
 }
 
 /// The extra information of a node's quorum device. The local value is returned even before its message is delivered.

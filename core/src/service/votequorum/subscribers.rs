@@ -42,12 +42,12 @@ impl Subscribers {
     }
 
     pub fn notify(&self, context: &mut Context<'_>, event: impl Fn(u64) -> Event) {
-        self.active().for_each(|(client, wants)| context.tell(client, event(wants.cookie)));
+        self.active().for_each(|(client, wants)| context.send_event(client, event(wants.cookie)));
     }
 
     pub fn notify_nodelist(&self, context: &mut Context<'_>, event: impl Fn(u64) -> Event) {
         let subscribers = self.active().filter(|(_, wants)| wants.nodelist);
-        subscribers.for_each(|(client, wants)| context.tell(client, event(wants.cookie)));
+        subscribers.for_each(|(client, wants)| context.send_event(client, event(wants.cookie)));
     }
 
     pub fn active(&self) -> impl Iterator<Item = (ClientId, Subscription)> + '_ {

@@ -123,7 +123,7 @@ impl Cluster {
     fn finish(&mut self, members: &[u32]) {
         for node in members {
             let one = self.nodes.get_mut(node).expect("a started node");
-            assert!(one.service.is_through());
+            assert!(one.service.is_sync_complete());
             one.with(self.now, |service, context| service.activate(context));
         }
         self.settle();

@@ -1,5 +1,5 @@
-//! Checks that a file yields the same cmap keys as in corosync. `original.keys` lists the keys that corosync 3.1.7
-//! derives from `original.conf`.
+//! Checks that a file yields the same cmap keys as in corosync. `corosync.keys` lists the keys that corosync 3.1.7
+//! derives from `corosync.conf`.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::*;
 use crate::config::{load_text, DaemonConfig, Host};
 
-const FILE: &str = include_str!("original.conf");
+const FILE: &str = include_str!("corosync.conf");
 
 fn load(text: &str) -> DaemonConfig {
     let host = Host::fake("tests", &[IpAddr::from([127, 0, 0, 1])]);
@@ -30,7 +30,7 @@ fn line((key, value): (&String, &Value)) -> String {
 #[test]
 fn keys_match_those_of_corosync() {
     let actual: Vec<String> = load(FILE).keys.iter().map(line).collect();
-    let expected: Vec<&str> = include_str!("original.keys").lines().collect();
+    let expected: Vec<&str> = include_str!("corosync.keys").lines().collect();
     assert_eq!(actual, expected);
 }
 

@@ -37,7 +37,11 @@ impl<'a> Evidence<'a> {
 
     /// Chooses the cause of the absence. Also returns the members that are evidence of it, each with its finding if it
     /// has one.
-    fn choose_cause(&self, cluster: &Cluster<'_>, broken: &[(u32, Option<u8>)]) -> (Kind, Vec<(u32, Option<&'a Finding>)>) {
+    fn choose_cause(
+        &self,
+        cluster: &Cluster<'_>,
+        broken: &[(u32, Option<u8>)],
+    ) -> (Kind, Vec<(u32, Option<&'a Finding>)>) {
         let by =
             |kind: Kind, shown: Kind| (kind, self.of(shown).map(|(node, finding)| (node, Some(finding))).collect());
         let (heard, unreachable) = (self.reporters(Kind::Heard), self.reporters(Kind::Unreachable));

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use evensong_proto::event::{self, kind};
-use evensong_proto::{control, event_share, RecordHeader};
+use evensong_proto::{control, event_quota, RecordHeader};
 use evensong_shm::{record_size, Body, Control, Memory, Producer, Reach, Return};
 
 use crate::ipc::backlog::{Backlog, Queued};
@@ -43,7 +43,7 @@ impl EventQueue {
 
     /// Derives the quota from that of the request ring buffer.
     pub fn set_quota(&mut self, memory: &Memory, request_quota: u32, multi_node: bool) {
-        self.quota = event_share(request_quota, memory.events().size());
+        self.quota = event_quota(request_quota, memory.events().size());
         self.producer.set_quota(self.quota);
         self.multi_node = multi_node;
         self.producer.set_return(if multi_node { WARM_MULTI_NODE } else { Return::within(WARM) });

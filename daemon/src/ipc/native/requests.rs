@@ -82,7 +82,7 @@ impl RequestQueue {
             Some((at, len)) if at.saturating_add(len) <= memory.zero_copy().size() => {
                 (memory.zero_copy().offset() + at, len)
             }
-            Some(_) => return Err(request::outside_the_loans().into()),
+            Some(_) => return Err(request::outside_zero_copy_area().into()),
         };
         // A withdrawn offer should not be charged for its payload.
         let len = if self.is_offer() && Offer(control.offer_state()).is_withdrawn() { 0 } else { len };

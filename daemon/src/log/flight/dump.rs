@@ -81,7 +81,8 @@ mod tests {
     fn old_dumps_are_removed_and_the_link_points_to_the_newest() {
         let dir = tempfile::tempdir().expect("a directory");
         for second in 10..30 {
-            fs::write(dir.path().join(format!("{PREFIX}2001-01-01T00:00:{second}-7")), "").expect("the file is written");
+            fs::write(dir.path().join(format!("{PREFIX}2001-01-01T00:00:{second}-7")), "")
+                .expect("the file is written");
         }
         let path = dump(dir.path()).expect("the dump is written");
         assert_eq!(fs::canonicalize(dir.path().join(LINK)).ok(), fs::canonicalize(&path).ok());

@@ -6,7 +6,7 @@ use evensong_core::wire::join::Join;
 use evensong_core::wire::token;
 use evensong_proto::ids::{NodeId, RingId};
 
-use super::{Traffic, Way};
+use super::{Direction, Traffic};
 
 /// The fields of a token that the flight recorder keeps.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +35,7 @@ impl Token {
     }
 
     /// Describes the token, and the data messages since the previous one.
-    pub fn text(&self, way: Way, traffic: Traffic) -> String {
+    pub fn text(&self, way: Direction, traffic: Traffic) -> String {
         let Token { ring, hop, seq, aru, missing, .. } = self;
         let peer = peer(way, self.from);
         let Traffic { frames, bytes } = traffic;
@@ -47,11 +47,11 @@ impl Token {
     }
 }
 
-fn peer(way: Way, from: NodeId) -> String {
+fn peer(way: Direction, from: NodeId) -> String {
     match way {
-        Way::In => format!("from {}", from.0),
-        Way::Out(NodeId(0)) => "to all".to_owned(),
-        Way::Out(node) => format!("to {}", node.0),
+        Direction::In => format!("from {}", from.0),
+        Direction::Out(NodeId(0)) => "to all".to_owned(),
+        Direction::Out(node) => format!("to {}", node.0),
     }
 }
 
@@ -64,7 +64,7 @@ fn list(nodes: &[NodeId]) -> String {
 }
 
 /// Describes a frame that is neither a regular token nor a data message.
-pub fn describe(way: Way, frame: &[u8]) -> String {
+pub fn describe(way: Direction, frame: &[u8]) -> String {
     let damaged = || format!("invalid frame of {} bytes", frame.len());
     let Ok(header) = FrameHeader::decode(frame) else { return damaged() };
     let peer = peer(way, header.node);
@@ -72,7 +72,7 @@ pub fn describe(way: Way, frame: &[u8]) -> String {
         FrameType::Join => Join::decode(frame, header.order).map(|join| {
             let word = if join.leaves { "leave" } else { "join" };
             let (from, ring) = (join.from.0, join.ring_seq);
-            let way = if way == Way::In { format!("from {from}") } else { peer.clone() };
+            let way = if way == Direction::In { format!("from {from}") } else { peer.clone() };
             format!("{word} {way}: ring {ring}, processors [{}], failed [{}]", list(&join.proc), list(&join.failed))
         }),
         FrameType::CommitToken => CommitToken::decode(frame, header.order).map(|commit| {

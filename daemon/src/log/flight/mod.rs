@@ -37,7 +37,7 @@ static DIR: OnceLock<PathBuf> = OnceLock::new();
 
 /// The direction of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum Direction {
     /// Received from another node.
     In,
     /// Sent to the given node, or to all nodes if the id is 0.
@@ -57,7 +57,7 @@ struct Flight {
     records: VecDeque<(SystemTime, Level, Subsystem, String)>,
     texts: usize,
     changes: VecDeque<(SystemTime, String)>,
-    tokens: VecDeque<(SystemTime, Way, Token, Traffic)>,
+    tokens: VecDeque<(SystemTime, Direction, Token, Traffic)>,
 }
 
 impl Flight {
@@ -85,7 +85,7 @@ pub fn is_on() -> bool {
 }
 
 /// Sets the directory for the dump after a crash.
-pub fn keep_at_the_end(dir: &Path) {
+pub fn set_crash_dump_dir(dir: &Path) {
     // Later calls are ignored, since a daemon has only one state directory.
     let _already_set = DIR.set(dir.to_owned());
 }
@@ -123,7 +123,7 @@ pub fn note(level: Level, subsystem: Subsystem, text: &str) {
 
 impl Traffic {
     /// Records a frame. Data messages are only counted.
-    pub fn note(&mut self, way: Way, frame: &[u8]) {
+    pub fn note(&mut self, way: Direction, frame: &[u8]) {
         const TOKEN: u8 = FrameType::Token as u8;
         match bundle::counted_type(frame) {
             Some(TOKEN) => {
@@ -200,7 +200,7 @@ mod tests {
         switch(true);
         let ring = RingId { rep: NodeId(1), seq: 8 };
         let mut traffic = Traffic::default();
-        traffic.note(Way::In, &merge_detect(NodeId(2), ring));
+        traffic.note(Direction::In, &merge_detect(NodeId(2), ring));
         let (seq, token_seq) = (Seq(9), Seq(77));
         let (backlog, fcc, retrans, rtr) = (0, 0, 0, Vec::new());
         let token = Frame {
@@ -223,8 +223,8 @@ mod tests {
         let mut message = frame.clone();
         message[3] = FrameType::Mcast as u8;
         for _ in 0..TOKENS_MAX + 9 {
-            (0..3).for_each(|_| traffic.note(Way::In, &message));
-            traffic.note(Way::Out(NodeId(2)), &frame);
+            (0..3).for_each(|_| traffic.note(Direction::In, &message));
+            traffic.note(Direction::Out(NodeId(2)), &frame);
         }
         (0..RECORDS_MAX + 9).for_each(|n| note(Level::Debug, Subsystem::Totem, &n.to_string()));
         let all = entries();

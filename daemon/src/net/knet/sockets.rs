@@ -19,7 +19,7 @@ use crate::net::peers::{AddressBook, Listed};
 use crate::net::plan::{LinkConfig, NetConfig, TransportKind};
 use crate::net::port::{capped_buffers, socket_address, Port};
 use crate::net::reports::Reports;
-use crate::net::{links, way, Route};
+use crate::net::{links, path_mtu, Route};
 use crate::sys::socket::set_option;
 
 /// The epoll token of all sockets.
@@ -240,7 +240,7 @@ impl Sockets {
     pub fn route(&self, path: Path) -> Option<(u32, usize)> {
         let link = self.link(path.link)?;
         let (own, peer) = (link.peers.own()?, link.address_of(path.node)?);
-        let mtu = way::route_mtu(socket_address(own, 0, link.index), socket_address(peer, link.port, link.index));
+        let mtu = path_mtu::route_mtu(socket_address(own, 0, link.index), socket_address(peer, link.port, link.index));
         // Without an answer, a larger probe might arrive as IP fragments and pass for a success.
         Some((mtu.unwrap_or(1500), if peer.is_ipv6() { 48 } else { 28 }))
     }

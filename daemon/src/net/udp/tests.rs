@@ -247,7 +247,8 @@ fn packets_from_unlisted_addresses_are_dropped_and_counted() {
     let unlisted_sender = UdpSocket::bind("127.0.0.77:0").expect("a socket on loopback");
     let listed = UdpSocket::bind("127.0.0.1:0").expect("a socket on loopback");
     let myself = UdpSocket::bind("127.0.0.2:0").expect("a socket on loopback");
-    for (socket, bytes) in [(&unlisted_sender, &b"stranger"[..]), (&myself, b"mirror"), (&listed, b""), (&listed, b"garbage")]
+    for (socket, bytes) in
+        [(&unlisted_sender, &b"stranger"[..]), (&myself, b"mirror"), (&listed, b""), (&listed, b"garbage")]
     {
         socket.send_to(bytes, ("127.0.0.2", port)).expect("a send on loopback");
     }

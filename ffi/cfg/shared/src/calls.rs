@@ -10,8 +10,8 @@ use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::ids::NodeId;
 use evensong_proto::Status;
 use evensong_runtime::arguments::{output, required, status};
-use evensong_runtime::control::{Instance, Library, DispatchState};
-use evensong_runtime::{guard, Handles, DispatchSlots};
+use evensong_runtime::control::{DispatchState, Instance, Library};
+use evensong_runtime::{guard, DispatchSlots, Handles};
 
 use crate::address::socket_address;
 use crate::types::*;

@@ -20,6 +20,7 @@ mod text;
 pub mod types;
 
 pub use calls::{
-    ask, fd_get, finalize, initialize, kill, local_get, node_addresses, reply_to_shutdown, execute, ShutdownCall, Cfg, Quirks,
+    ask, execute, fd_get, finalize, initialize, kill, local_get, node_addresses, reply_to_shutdown, Cfg, Quirks,
+    ShutdownCall,
 };
 pub use links::{ring_status, StatusFormat};

@@ -24,8 +24,12 @@ use evensong_types::saais::*;
 use objects::*;
 use types::*;
 
-const QUIRKS: Quirks =
-    Quirks { links: StatusFormat::Rings, no_daemon: Status::TryAgain, kill_non_member: Status::Ok, unknown_node: Status::Ok };
+const QUIRKS: Quirks = Quirks {
+    links: StatusFormat::Rings,
+    no_daemon: Status::TryAgain,
+    kill_non_member: Status::Ok,
+    unknown_node: Status::Ok,
+};
 
 /// Connects to the daemon and stores the new handle. `cfgCallbacks` may be NULL.
 ///

@@ -21,8 +21,12 @@ use types::*;
 
 type NodeNumber = c_int;
 
-const QUIRKS: Quirks =
-    Quirks { links: StatusFormat::Rings, no_daemon: Status::TryAgain, kill_non_member: Status::Ok, unknown_node: Status::Ok };
+const QUIRKS: Quirks = Quirks {
+    links: StatusFormat::Rings,
+    no_daemon: Status::TryAgain,
+    kill_non_member: Status::Ok,
+    unknown_node: Status::Ok,
+};
 
 include!("../../shared/src/entries.rs");
 

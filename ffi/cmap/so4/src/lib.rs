@@ -21,7 +21,7 @@ use std::sync::atomic::Ordering;
 
 use evensong_proto::cmap::Request;
 use evensong_proto::{Status, Value};
-use evensong_runtime::arguments::{output, to_result, required, store};
+use evensong_runtime::arguments::{output, required, store, to_result};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 

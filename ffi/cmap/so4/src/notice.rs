@@ -15,8 +15,8 @@ use evensong_proto::cmap::{Event, Request};
 use evensong_proto::control::ControlEvent;
 use evensong_proto::{Status, Value};
 use evensong_runtime::arguments::aligned;
-use evensong_runtime::control::{Instance, Library, DispatchState};
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::control::{DispatchState, Instance, Library};
+use evensong_runtime::{DispatchSlots, Handles};
 use parking_lot::Mutex;
 
 use crate::types::{cmap_handle_t, cmap_notify_fn_t, cmap_notify_value, cmap_value_types_t};

@@ -106,7 +106,8 @@ impl Tracked {
     fn on_change(&mut self, event: u32, key: &str, new: Option<&Value>) -> Vec<ObjectEvent> {
         let (object, name) = key.rsplit_once('.').unwrap_or(("", key));
         let (object_of, name_of) = (object.to_owned(), name.to_owned());
-        let reported = ObjectEvent::Key { object: object_of, key: name_of, change: change_of(event), value: new.cloned() };
+        let reported =
+            ObjectEvent::Key { object: object_of, key: name_of, change: change_of(event), value: new.cloned() };
         let mut events = Vec::new();
         if event == ADD {
             let new = self.ancestors(object).into_iter().rev().filter(|path| !self.has(path));
@@ -127,14 +128,24 @@ impl Tracked {
         if event == DELETE {
             let gone = self.ancestors(object).into_iter().filter(|path| !self.has(path));
             let gone: Vec<ObjectEvent> = gone.map(|path| ObjectEvent::Destroyed(path.to_owned())).collect();
-            events.extend(gone.into_iter().filter(|object_event| name != MARKER || *object_event != ObjectEvent::Destroyed(object.to_owned())));
+            events.extend(
+                gone.into_iter().filter(|object_event| {
+                    name != MARKER || *object_event != ObjectEvent::Destroyed(object.to_owned())
+                }),
+            );
         }
         events
     }
 
     /// Translates a change of an IPC connection's statistics. The connection's object is created when its `procname`
     /// key is added, and destroyed when that key is deleted. Other keys are reported only in between.
-    fn on_connection_change(&mut self, event: u32, start: &str, counter: &str, new: Option<&Value>) -> Vec<ObjectEvent> {
+    fn on_connection_change(
+        &mut self,
+        event: u32,
+        start: &str,
+        counter: &str,
+        new: Option<&Value>,
+    ) -> Vec<ObjectEvent> {
         let key = |object: &str, key: &str, value| {
             let (object, key) = (object.to_owned(), key.to_owned());
             ObjectEvent::Key { object, key, change: change_of(event), value: Some(value) }
@@ -192,7 +203,7 @@ pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), Status> {
         let tracker = Tracker::Object(Tracked { path: path.to_string(), recursive, map, ..Tracked::default() });
         let mark = begin(&instance, tracker, |mark| match map {
             // Changes to the counters of individual connections are requested only for recursive tracking.
-            STATS => Request::TrackFigures {
+            STATS => Request::TrackStats {
                 prefix: prefix.clone(),
                 values: recursive || prefix != connections::STATS_PREFIX,
                 mark,
@@ -252,12 +263,20 @@ mod tests {
     fn an_object_exists_from_its_first_key_to_its_last() {
         let mut all = tracked("one", true, &["one.key"]);
         let inner = |object_event: fn(String) -> ObjectEvent| object_event("one.two.three".into());
-        let created = vec![ObjectEvent::Created("one.two".into()), inner(ObjectEvent::Created), key("one.two.three", "key", 0)];
+        let created =
+            vec![ObjectEvent::Created("one.two".into()), inner(ObjectEvent::Created), key("one.two.three", "key", 0)];
         assert_eq!(all.on_change(ADD, "one.two.three.key", None), created);
         assert_eq!(all.on_change(MODIFY, "one.two.three.key", None), [key("one.two.three", "key", 1)]);
-        let gone = vec![key("one.two.three", "key", 2), inner(ObjectEvent::Destroyed), ObjectEvent::Destroyed("one.two".into())];
+        let gone = vec![
+            key("one.two.three", "key", 2),
+            inner(ObjectEvent::Destroyed),
+            ObjectEvent::Destroyed("one.two".into()),
+        ];
         assert_eq!(all.on_change(DELETE, "one.two.three.key", None), gone);
-        assert_eq!(all.on_change(DELETE, "one.key", None), [key("one", "key", 2), ObjectEvent::Destroyed("one".into())]);
+        assert_eq!(
+            all.on_change(DELETE, "one.key", None),
+            [key("one", "key", 2), ObjectEvent::Destroyed("one".into())]
+        );
     }
 
     #[test]

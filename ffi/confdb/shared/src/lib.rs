@@ -24,8 +24,8 @@ mod view;
 mod walks;
 
 pub use calls::{
-    adjust, bytes, create, destroy, key_create, key_delete, key_get, key_replace, name_of, parent_of, reload, ClientValue,
-    OLD_MAX,
+    adjust, bytes, create, destroy, key_create, key_delete, key_get, key_replace, name_of, parent_of, reload,
+    ClientValue, OLD_MAX,
 };
 pub use changes::{track, untrack};
 pub use notice::{handle_of, number_of, Confdb, Notices, State};

@@ -10,13 +10,13 @@ use evensong_proto::cmap::Event;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::Status;
 use evensong_runtime::arguments::aligned;
-use evensong_runtime::control::{Instance, Library, DispatchState};
-use evensong_runtime::{guard, Handles, DispatchSlots};
+use evensong_runtime::control::{DispatchState, Instance, Library};
+use evensong_runtime::{guard, DispatchSlots, Handles};
 use once_cell::sync::OnceCell;
 use parking_lot::Mutex;
 
 use crate::calls::ClientValue;
-use crate::changes::{Tracker, ObjectEvent};
+use crate::changes::{ObjectEvent, Tracker};
 use crate::connections::Connection;
 use crate::types::{confdb_callbacks_t, confdb_handle_t};
 use crate::walks::Walks;
@@ -97,7 +97,9 @@ impl Library for Confdb {
             let path = if let Tracker::Object(tracked) = &*tracker { tracked.path.clone() } else { String::new() };
             (tracker.on_change(event, &key, new.as_ref()), path)
         };
-        let held = Box::new(events.into_iter().filter_map(|object_event| notice(instance, object_event, &tracked)).collect::<Vec<_>>());
+        let held = Box::new(
+            events.into_iter().filter_map(|object_event| notice(instance, object_event, &tracked)).collect::<Vec<_>>(),
+        );
         if held.is_empty() {
             return None;
         }

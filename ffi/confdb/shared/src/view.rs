@@ -47,8 +47,7 @@ pub fn key_prefix(path: &str) -> String {
 
 /// Converts a confdb key name or prefix to its map and its name in that map.
 pub fn in_map(name: &str) -> (u32, String) {
-    let moved =
-        MOVED.iter().find_map(|(old, map, new)| Some((*map, format!("{new}{}", name.strip_prefix(old)?))));
+    let moved = MOVED.iter().find_map(|(old, map, new)| Some((*map, format!("{new}{}", name.strip_prefix(old)?))));
     moved.unwrap_or((CONFIG, name.to_owned()))
 }
 
@@ -93,8 +92,7 @@ pub fn is_fixed(path: &str) -> bool {
 /// Classifies a key relative to the object at `path`. Returns `Ok` with the path of the child that contains the key,
 /// `Err` with the key's short name if it is the object's own key, and `None` if it is neither.
 pub fn child_of<'a>(path: &str, key: &'a str) -> Option<Result<&'a str, &'a str>> {
-    let start =
-        if path.is_empty() { 0 } else { key.strip_prefix(path)?.starts_with('.').then_some(path.len() + 1)? };
+    let start = if path.is_empty() { 0 } else { key.strip_prefix(path)?.starts_with('.').then_some(path.len() + 1)? };
     let rest = &key[start..];
     let Some((name, inside)) = rest.split_once('.') else { return Some(Err(rest)) };
     let child = &key[..start + name.len()];
@@ -147,7 +145,9 @@ pub fn candidates(path: &str, name: &str) -> impl Iterator<Item = String> {
 
 /// Whether a string is a valid name for an object or key. Dots are not allowed, because they separate path components.
 pub fn is_name(name: &str) -> bool {
-    !name.is_empty() && name != MARKER && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-/:".contains(&byte))
+    !name.is_empty()
+        && name != MARKER
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-/:".contains(&byte))
 }
 
 fn is_from_file(path: &str) -> bool {

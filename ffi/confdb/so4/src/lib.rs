@@ -14,13 +14,13 @@ use std::mem::MaybeUninit;
 use std::sync::atomic::Ordering;
 
 use evensong_confdb::types::*;
-use evensong_confdb::{bytes, handle_of, number_of, Confdb, ClientValue, State, Type, Which};
+use evensong_confdb::{bytes, handle_of, number_of, ClientValue, Confdb, State, Type, Which};
 use evensong_proto::Status;
 use evensong_runtime::arguments::{output, required};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED_1};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
-use arguments::{put, put_or_allocate, put_name, put_type, text};
+use arguments::{put, put_name, put_or_allocate, put_type, text};
 
 /// Runs the body of an entry point with panics caught and thread cancellation disabled.
 fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {

@@ -7,10 +7,7 @@
 //! Connecting never yields a handle, so the other functions never dereference their pointer arguments.
 
 #![allow(non_camel_case_types, non_snake_case)]
-#![allow(
-    clippy::missing_safety_doc,
-    reason = "only the socket name is read; it is NULL or a NUL-terminated string"
-)]
+#![allow(clippy::missing_safety_doc, reason = "only the socket name is read; it is NULL or a NUL-terminated string")]
 
 use std::ffi::{c_char, c_int, c_uint, c_void, CStr};
 

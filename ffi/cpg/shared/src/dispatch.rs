@@ -9,7 +9,7 @@ use evensong_connection::{Connection, Mode, RingChange};
 use evensong_proto::ids::RingId;
 use evensong_proto::{CpgMember, Status};
 use evensong_runtime::dispatch::{Dispatch, Finalized, Source};
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::{DispatchSlots, Handles};
 
 use crate::instance::{Generation, Instance};
 use crate::types::{cpg_address, cpg_name};

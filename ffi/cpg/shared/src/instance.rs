@@ -7,9 +7,9 @@ use std::thread::LocalKey;
 
 use evensong_connection::Connection;
 use evensong_proto::Status;
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::{DispatchSlots, Handles};
 
-use crate::dispatch::{Change, Message, TotemChange, DispatchState};
+use crate::dispatch::{Change, DispatchState, Message, TotemChange};
 use crate::names::Names;
 
 /// One ABI version of libcpg, implemented on its callback structure. Generic code cannot have a `static` per type, so

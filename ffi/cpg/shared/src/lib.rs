@@ -21,10 +21,10 @@ pub mod types;
 
 pub use buffers::{zcb_alloc, zcb_free, zcb_mcast_joined, Buffers, ZeroCopy};
 pub use calls::{
-    output, context_get, context_set, fd_get, finalize, flow_control, get, group_of, initialize, join, leave,
-    local_get, membership,
+    context_get, context_set, fd_get, finalize, flow_control, get, group_of, initialize, join, leave, local_get,
+    membership, output,
 };
-pub use dispatch::{dispatch, Change, List, Message, TotemChange, DispatchState};
+pub use dispatch::{dispatch, Change, DispatchState, List, Message, TotemChange};
 pub use evensong_connection::Mode;
 pub use instance::{with, Generation, Instance};
 pub use names::c_name;

@@ -4,11 +4,11 @@ use std::ffi::{c_int, c_void};
 use std::thread::LocalKey;
 
 use evensong_proto::Status;
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::{DispatchSlots, Handles};
 use evensong_types::{openais, CEnum};
 
 use crate::types::{cpg_address, cpg_handle_t, cpg_name};
-use crate::{Change, Generation, Instance, List, Message, Mode, DispatchState};
+use crate::{Change, DispatchState, Generation, Instance, List, Message, Mode};
 
 /// Dispatch mode: how many events `cpg_dispatch` delivers, and whether it blocks.
 #[repr(C)]

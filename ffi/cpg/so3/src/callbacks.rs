@@ -7,9 +7,9 @@ use std::ffi::{c_int, c_void};
 use std::thread::LocalKey;
 
 use evensong_cpg::types::{cpg_address, cpg_handle_t, cpg_name};
-use evensong_cpg::{Buffers, Change, Generation, Instance, Message, DispatchState, ZeroCopy};
+use evensong_cpg::{Buffers, Change, DispatchState, Generation, Instance, Message, ZeroCopy};
 use evensong_proto::Status;
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::{DispatchSlots, Handles};
 
 /// Called for each delivered message. `msg` is valid until the callback returns.
 pub type cpg_deliver_fn_t = Option<

@@ -3,8 +3,8 @@
 
 use std::thread::LocalKey;
 
-use evensong_cpg::{Buffers, Change, Generation, Instance, Message, TotemChange, DispatchState, ZeroCopy};
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_cpg::{Buffers, Change, DispatchState, Generation, Instance, Message, TotemChange, ZeroCopy};
+use evensong_runtime::{DispatchSlots, Handles};
 use parking_lot::Mutex;
 
 use crate::iteration;

@@ -11,7 +11,7 @@ pub mod types;
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
-use evensong_cpg::{output, group_of, Mode};
+use evensong_cpg::{group_of, output, Mode};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{IterationKind, Status};
 use evensong_runtime::guard;

@@ -9,7 +9,7 @@ use evensong_connection::{Connection, Mode, RingChange};
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::Status;
 use evensong_runtime::dispatch::{Dispatch, Finalized, Source};
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::{DispatchSlots, Handles};
 
 use crate::instance::{Generation, Instance};
 

@@ -4,9 +4,9 @@ use std::ffi::{c_uint, c_void};
 use std::thread::LocalKey;
 
 use evensong_proto::Status;
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::{DispatchSlots, Handles};
 
-use crate::{Configuration, Generation, Instance, Message, DispatchState};
+use crate::{Configuration, DispatchState, Generation, Instance, Message};
 
 /// Called for each delivered message. `msg` is valid until the callback returns.
 pub type evs_deliver_fn_t = Option<unsafe extern "C-unwind" fn(nodeid: c_uint, msg: *const c_void, msg_len: usize)>;

@@ -7,9 +7,9 @@ use std::thread::LocalKey;
 
 use evensong_connection::{CheckedMutex, Connection};
 use evensong_proto::Status;
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::{DispatchSlots, Handles};
 
-use crate::dispatch::{Configuration, Message, DispatchState};
+use crate::dispatch::{Configuration, DispatchState, Message};
 use crate::joined::Joined;
 
 /// One ABI version of libevs, implemented on its callback structure. Generic code cannot have a `static` per type, so

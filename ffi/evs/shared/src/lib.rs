@@ -20,7 +20,7 @@ mod send;
 pub mod types;
 
 pub use calls::{callbacks, context_get, context_set, fd_get, finalize, initialize, join, leave, membership};
-pub use dispatch::{dispatch, Configuration, List, Message, DispatchState};
+pub use dispatch::{dispatch, Configuration, DispatchState, List, Message};
 pub use evensong_connection::Mode;
 pub use instance::{Generation, Instance};
 pub use send::{mcast_groups, mcast_joined};

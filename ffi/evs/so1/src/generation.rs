@@ -4,9 +4,9 @@
 use std::thread::LocalKey;
 
 use evensong_evs::openais;
-use evensong_evs::{Configuration, Generation, Instance, Message, DispatchState};
+use evensong_evs::{Configuration, DispatchState, Generation, Instance, Message};
 use evensong_proto::Status;
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::{DispatchSlots, Handles};
 
 use crate::nodes::{self, address_of, in_addr_of, Nodes};
 use crate::{address, ipv4};

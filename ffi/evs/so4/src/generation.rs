@@ -4,9 +4,9 @@
 use std::thread::LocalKey;
 
 use evensong_connection::secure_env;
-use evensong_evs::{early, Configuration, Generation, Instance, Message, DispatchState};
+use evensong_evs::{early, Configuration, DispatchState, Generation, Instance, Message};
 use evensong_proto::Status;
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::{DispatchSlots, Handles};
 
 use crate::hint::FirstCall;
 use crate::types::{evs_callbacks_t, evs_ring_id};

@@ -14,9 +14,9 @@ use evensong_connection::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::pload::Request;
 use evensong_proto::Status;
-use evensong_runtime::arguments::{output, to_result, status};
-use evensong_runtime::control::{Instance, Library, DispatchState};
-use evensong_runtime::{guard, Handles, DispatchSlots};
+use evensong_runtime::arguments::{output, status, to_result};
+use evensong_runtime::control::{DispatchState, Instance, Library};
+use evensong_runtime::{guard, DispatchSlots, Handles};
 use evensong_types::openais;
 
 /// Connection handle from `pload_initialize`. 0 is never valid.

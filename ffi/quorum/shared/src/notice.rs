@@ -7,8 +7,8 @@ use evensong_connection::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::quorum::Event;
-use evensong_runtime::control::{Instance, Library, DispatchState};
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::control::{DispatchState, Instance, Library};
+use evensong_runtime::{DispatchSlots, Handles};
 
 use crate::model::*;
 use crate::types::*;

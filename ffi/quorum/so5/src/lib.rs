@@ -13,7 +13,7 @@ use evensong_proto::Status;
 use evensong_quorum::model::*;
 use evensong_quorum::types::*;
 use evensong_quorum::{ask, connect, Callbacks, Quorum};
-use evensong_runtime::arguments::{self, output, to_result, required, store};
+use evensong_runtime::arguments::{self, output, required, store, to_result};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 

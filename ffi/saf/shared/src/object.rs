@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use evensong_proto::saf::Op;
 use evensong_proto::Status;
-use evensong_runtime::arguments::{to_result, status};
+use evensong_runtime::arguments::{status, to_result};
 use evensong_types::saais::*;
 
 use crate::arguments::ensure;

@@ -96,7 +96,15 @@ pub enum Received {
 /// Receives the next packet without blocking.
 pub fn try_receive(channel: &OwnedFd) -> Received {
     let mut packet = vec![0; 1 + CHUNK];
-    let kinds = [Message::Start, Message::Stop, Message::Heartbeat, Message::Store, Message::Data, Message::Warn, Message::Failed];
+    let kinds = [
+        Message::Start,
+        Message::Stop,
+        Message::Heartbeat,
+        Message::Store,
+        Message::Data,
+        Message::Warn,
+        Message::Failed,
+    ];
     match receive(channel.as_raw_fd(), &mut packet, MsgFlags::MSG_DONTWAIT) {
         Ok(0) => Received::End,
         Ok(len) => match kinds.into_iter().find(|kind| *kind as u8 == packet[0]) {
@@ -125,7 +133,8 @@ mod tests {
     fn messages_arrive_complete_and_in_order() {
         let (parent, child) = pair().expect("a pair");
         let data = vec![7; CHUNK + 5];
-        send_message(child.as_raw_fd(), Message::Store, &(data.len() as u64).to_ne_bytes()).expect("the socket has space");
+        send_message(child.as_raw_fd(), Message::Store, &(data.len() as u64).to_ne_bytes())
+            .expect("the socket has space");
         send_data(child.as_raw_fd(), &data).expect("the socket has space");
         send_bare(child.as_raw_fd(), Message::Heartbeat).expect("the socket has space");
         assert!(matches!(try_receive(&parent), Received::Message(Message::Store, length) if length.len() == 8));

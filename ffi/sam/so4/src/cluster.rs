@@ -12,8 +12,8 @@ use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
 use evensong_proto::{quorum, Status, Value};
 use evensong_runtime::arguments::to_result;
-use evensong_runtime::control::{dispatch, Instance, Library, DispatchState, FINALIZED};
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::control::{dispatch, DispatchState, Instance, Library, FINALIZED};
+use evensong_runtime::{DispatchSlots, Handles};
 
 /// `CS_TRACK_CHANGES`: report the current state, then every change.
 const TRACK_CHANGES: u32 = 2;

@@ -16,12 +16,12 @@
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are at the top of this file")]
 
+mod channel;
 mod cluster;
 mod health;
-mod channel;
 mod state;
-pub mod types;
 mod supervisor;
+pub mod types;
 
 use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;

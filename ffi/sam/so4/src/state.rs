@@ -11,9 +11,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use evensong_proto::Status;
 
+use crate::channel::{self, Message};
 use crate::cluster::Cluster;
 use crate::health;
-use crate::channel::{self, Message};
 
 /// The bits of `sam_recovery_policy_t`.
 pub mod policy {

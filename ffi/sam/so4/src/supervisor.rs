@@ -13,8 +13,8 @@ use nix::poll::{poll, PollFd, PollFlags, PollTimeout};
 use nix::sys::wait::{waitpid, WaitStatus};
 use nix::unistd::{fork, ForkResult, Pid};
 
+use crate::channel::{self, Message, Received};
 use crate::cluster::child;
-use crate::channel::{self, Received, Message};
 use crate::state::{self, policy, Phase};
 
 /// Implements `sam_register`. It returns in each child, with the child's instance number. In the parent, it returns
@@ -116,7 +116,14 @@ impl Supervisor {
         let fd = unsafe { libc::syscall(libc::SYS_pidfd_open, child.as_raw(), 0) };
         // SAFETY: the descriptor was just created, and has no other owner.
         let process = (fd >= 0).then(|| unsafe { OwnedFd::from_raw_fd(fd as i32) });
-        Supervisor { child, process, channel: Some(channel), started: false, last_heartbeat: Instant::now(), warned: false }
+        Supervisor {
+            child,
+            process,
+            channel: Some(channel),
+            started: false,
+            last_heartbeat: Instant::now(),
+            warned: false,
+        }
     }
 
     /// Returns when the child has ended or was killed.

@@ -7,8 +7,8 @@ use std::thread::LocalKey;
 use evensong_connection::Service;
 use evensong_proto::control::ControlEvent;
 use evensong_proto::votequorum::{Event, NodeState};
-use evensong_runtime::control::{Instance, Library, DispatchState};
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::control::{DispatchState, Instance, Library};
+use evensong_runtime::{DispatchSlots, Handles};
 
 use crate::callbacks::*;
 use crate::ring::votequorum_ring_id_t;

@@ -24,8 +24,8 @@ pub unsafe extern "C" fn votequorum_qdevice_poll(
     ring_id: votequorum_ring_id_t,
 ) -> cs_error_t {
     let ring = RingId { rep: NodeId(ring_id.nodeid), seq: ring_id.seq };
-    // SAFETY: the caller guarantees that the pointers are valid.
     status(|| {
+        // SAFETY: the caller guarantees that `name` is null or a C string.
         execute(handle, Request::Poll { name: unsafe { device(name) }?, votes: cast_vote != 0, ring: Some(ring) })
     })
 }

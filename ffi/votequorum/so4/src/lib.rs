@@ -18,7 +18,7 @@ use evensong_runtime::control::{dispatch, Instance, FINALIZED_1 as FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::early::votequorum_callbacks_t;
 use evensong_votequorum::types::*;
-use evensong_votequorum::{device, info_of, execute, Callbacks, Votequorum};
+use evensong_votequorum::{device, execute, info_of, Callbacks, Votequorum};
 use types::*;
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_BLOCKING;

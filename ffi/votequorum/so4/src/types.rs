@@ -74,7 +74,13 @@ mod current {
 
 impl From<Info> for votequorum_info {
     fn from(info: Info) -> votequorum_info {
-        let flag = |current_flag: u32, legacy_flag: c_int| if info.flags & current_flag != 0 { legacy_flag as c_uint } else { 0 };
+        let flag = |current_flag: u32, legacy_flag: c_int| {
+            if info.flags & current_flag != 0 {
+                legacy_flag as c_uint
+            } else {
+                0
+            }
+        };
         votequorum_info {
             node_id: info.node.0,
             node_votes: info.votes,

@@ -18,7 +18,7 @@ use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::early::votequorum_callbacks_t;
 use evensong_votequorum::types::*;
-use evensong_votequorum::{info_of, execute, Votequorum};
+use evensong_votequorum::{execute, info_of, Votequorum};
 use types::votequorum_info;
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;

@@ -17,7 +17,7 @@ use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 use evensong_votequorum::early::votequorum_callbacks_t;
 use evensong_votequorum::info::votequorum_info;
 use evensong_votequorum::types::*;
-use evensong_votequorum::{device, info_of, execute, Votequorum};
+use evensong_votequorum::{device, execute, info_of, Votequorum};
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 

@@ -21,7 +21,7 @@ use evensong_votequorum::callbacks::votequorum_callbacks_t;
 use evensong_votequorum::info::votequorum_info;
 use evensong_votequorum::ring::votequorum_ring_id_t;
 use evensong_votequorum::types::*;
-use evensong_votequorum::{device, info_of, execute, Callbacks, Votequorum};
+use evensong_votequorum::{device, execute, info_of, Callbacks, Votequorum};
 pub use model::*;
 
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;

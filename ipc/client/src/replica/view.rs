@@ -161,7 +161,8 @@ impl View {
         // In a guaranteed view, the base has all committed entries of its history. Updates that came through release
         // 0.3.0 may belong to any history.
         let is_same_history = own.history() == self.base_version.history() || !own.has_known_history();
-        let covered = if is_same_history { self.base.position.index } else { self.base_version.last_update_of_unknown_history() };
+        let covered =
+            if is_same_history { self.base.position.index } else { self.base_version.last_update_of_unknown_history() };
         let is_included = self.base_version.includes(own) || self.is_guaranteed && own.last_update() <= covered;
         (!is_included).then(|| Loss::Discards { own: own.clone(), adopted: self.base_version.clone() })
     }

@@ -110,7 +110,7 @@ fn launch(session: &Session, ring: Ring, case: Case) -> Result<Lab, String> {
     let lab = Lab::build(ring.nodes, 1500)?;
     lab.pin_neighbours();
     if case == Case::Lossy {
-        lab.single();
+        lab.disable_gso();
     }
     lab.configure(if session.realtime { ring.config().realtime() } else { ring.config() });
     let side = session.side(ring.build())?;

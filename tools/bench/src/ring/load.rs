@@ -100,7 +100,7 @@ impl Bench<'_> {
     /// Compares the rates without loss and with 1 % loss. Offload is disabled first, because the filter would otherwise
     /// drop whole GSO batches.
     fn loss(&mut self) -> Result<(), String> {
-        self.sides.iter().for_each(|side| side.lab.single());
+        self.sides.iter().for_each(|side| side.lab.disable_gso());
         let none = self.floods(1, 1400, self.extent.runs)?;
         for side in &self.sides {
             (1..=NODES).for_each(|number| side.lab.loss(number, 1));

@@ -28,9 +28,7 @@ pub fn check(run: &Run<'_>) -> Option<String> {
             // Count only stalls that have ended. One that continues may be a silent node, which has its own timeout.
             let ended = stalls.iter().filter(|stall| period.start <= stall.start && stall.end <= period.end);
             let stalled: Duration = ended.clone().map(length).sum();
-            if ended.count() > FREE_STALLS
-                && 2 * stalled >= limit
-                && is_kept_and_to_blame(run, witness, node, &period)
+            if ended.count() > FREE_STALLS && 2 * stalled >= limit && is_kept_and_to_blame(run, witness, node, &period)
             {
                 return Some(format!(
                     "node {node} stalls the ring for {} of the {} after {}, and stays",

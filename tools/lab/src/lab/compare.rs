@@ -21,7 +21,7 @@ pub fn check(streams: &[&Stream]) -> Result<(), String> {
             same_order(&positions[n], other).map_err(differ)?;
         }
     }
-    let on_corosync = streams.iter().filter(|stream| stream.original).map(|stream| stream.own).collect();
+    let on_corosync = streams.iter().filter(|stream| stream.on_corosync).map(|stream| stream.own).collect();
     let mut stays: BTreeMap<(RingId, RingId), Vec<Stay>> = BTreeMap::new();
     for stream in streams {
         for (rings, got) in stream.stays() {
@@ -45,7 +45,7 @@ fn came_with_corosync(streams: &[&Stream], ring: RingId) -> BTreeSet<Address> {
         });
         rings.find(|id| *id == ring).and_then(|_| rings.next())
     };
-    let mixed: Vec<RingId> = streams.iter().filter(|it| it.original).filter_map(|it| previous(it)).collect();
+    let mixed: Vec<RingId> = streams.iter().filter(|it| it.on_corosync).filter_map(|it| previous(it)).collect();
     streams.iter().filter(|it| previous(it).is_some_and(|id| mixed.contains(&id))).map(|it| it.own).collect()
 }
 
@@ -129,7 +129,12 @@ fn same_stay(
     on_corosync: &BTreeSet<Address>,
     with_corosync: &BTreeSet<Address>,
 ) -> Result<(), String> {
-    let from = comparable_from(on_corosync, with_corosync, (one.own, &number_ranges(&got)), (other.own, &number_ranges(&expected)));
+    let from = comparable_from(
+        on_corosync,
+        with_corosync,
+        (one.own, &number_ranges(&got)),
+        (other.own, &number_ranges(&expected)),
+    );
     if !from.is_empty() {
         (got, expected) = (from_number(got, &from), from_number(expected, &from));
     }
@@ -284,8 +289,8 @@ mod tests {
     fn with_corosync_a_newcomer_may_miss_an_interrupted_message() {
         let verdict = |row: &str, on_corosync: [bool; 2]| {
             let lines = |row| ["r 1 4 1 2", "v 1:1 2:1 +1:1:4 +2:1:4", "r 1 8 1 2", row, "m 2 1 0 1", "r 1 12 1 2"];
-            let one = Stream { original: on_corosync[0], ..stream((1, 1), &lines("m 1 1 5 3")) };
-            let other = Stream { original: on_corosync[1], ..stream((2, 1), &lines(row)) };
+            let one = Stream { on_corosync: on_corosync[0], ..stream((1, 1), &lines("m 1 1 5 3")) };
+            let other = Stream { on_corosync: on_corosync[1], ..stream((2, 1), &lines(row)) };
             check(&[&one, &other]).is_ok()
         };
         for (row, expected) in
@@ -300,11 +305,11 @@ mod tests {
 
     #[test]
     fn a_sender_that_comes_with_corosync_cannot_restart_a_message() {
-        let verdict = |row: &str, original: bool| {
+        let verdict = |row: &str, on_corosync: bool| {
             let lines =
                 |before, row| [before, "v 1:1 2:1 3:1 +1:1:4 +2:1:4 +3:1:4", "r 1 8 1 2 3", row, "r 1 12 1 2 3"];
             let [sender, peer] = [1, 2].map(|node| stream((node, 1), &lines("r 1 4 1 2", "m 1 1 5 3")));
-            check(&[&sender, &Stream { original, ..peer }, &stream((3, 1), &lines("r 3 4 3", row))]).is_ok()
+            check(&[&sender, &Stream { on_corosync, ..peer }, &stream((3, 1), &lines("r 3 4 3", row))]).is_ok()
         };
         assert_eq!(
             [verdict("m 1 1 6 2", true), verdict("m 1 1 6 2", false), verdict("m 1 1 7 1", true)],

@@ -137,7 +137,7 @@ impl Config {
 
     /// Short timeouts: a failed node is detected within half a second. On a busy machine, they occasionally cause a
     /// needless membership change.
-    pub fn hasty(self) -> Config {
+    pub fn short_timeouts(self) -> Config {
         self.token(250).totem("token_coefficient: 0")
     }
 

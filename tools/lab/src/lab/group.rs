@@ -65,7 +65,7 @@ impl Group {
 
     /// As `add`, with a member program whose environment the caller has prepared.
     pub fn add_program(&mut self, node: &Node, program: crate::Program) -> usize {
-        let stream = Stream { original: node.engine() == Some(Engine::Corosync), ..Stream::default() };
+        let stream = Stream { on_corosync: node.engine() == Some(Engine::Corosync), ..Stream::default() };
         let running = program.arg(&self.name).timeout(Duration::from_secs(3600)).spawn();
         self.members.push(Member { node: node.number(), running, stream });
         self.daemons.insert(node.number(), node.daemon());
@@ -104,7 +104,7 @@ impl Group {
 
     /// Makes a member exit cleanly, and returns all its events.
     pub fn end(&mut self, member: usize) -> &Stream {
-        self.members[member].running.hush();
+        self.members[member].running.close_stdin();
         self.members[member].running.wait_within(TIMEOUT);
         // Its last output may still be in the pipe. Read until the pipe closes, or for at most 5 s per line.
         self.members[member].read(Duration::from_secs(5));
@@ -189,8 +189,8 @@ impl Group {
     }
 
     /// The same without members on corosync nodes.
-    pub fn check_ours(&mut self) {
-        self.check_those(|stream| !stream.original);
+    pub fn check_evensong_members(&mut self) {
+        self.check_those(|stream| !stream.on_corosync);
     }
 
     fn check_those(&mut self, counts: impl Fn(&Stream) -> bool) {
@@ -210,7 +210,7 @@ impl Group {
             match running.ended() {
                 None => stream.forget(),
                 Some(_) => {
-                    running.hush();
+                    running.close_stdin();
                     stream.events.clear();
                 }
             }
@@ -247,8 +247,8 @@ impl Group {
                 if let Some(status) = running.ended() {
                     let (gone, bad) = (stream.gone.as_deref().unwrap_or("no call"), &stream.bad);
                     let what = format!("the member on node {node} ended ({status}) by {gone}: {bad:?}");
-                    let complaints = running.complaints();
-                    panic!("{what}\n{complaints}{}", self.log_tails());
+                    let stderr_text = running.stderr_text();
+                    panic!("{what}\n{stderr_text}{}", self.log_tails());
                 }
             }
             if began.elapsed() > TIMEOUT {

@@ -47,7 +47,7 @@ impl Link {
         self.run("qdisc delete", "root");
     }
 
-    /// Counters since shaping began. Without [`super::Lab::single`], a dropped GSO batch counts as one packet.
+    /// Counters since shaping began. Without [`super::Lab::disable_gso`], a dropped GSO batch counts as one packet.
     pub fn stats(&self) -> LinkStats {
         let text = self.run("-s -j qdisc show", "root");
         let shown: Value = serde_json::from_str(&text).unwrap_or_else(|e| panic!("tc: {e}: {text}"));

@@ -230,7 +230,7 @@ impl Lab {
     }
 
     /// Disables GSO batches, so that each datagram travels as a separate packet.
-    pub fn single(&self) {
+    pub fn disable_gso(&self) {
         for node in &self.nodes {
             node.shell("ip link set eth0 gso_max_segs 1");
         }
@@ -239,12 +239,12 @@ impl Lab {
     /// Makes the CPU cost of link 0 resemble that of real hosts, whose cards merge the packets of a flow on arrival
     /// (GRO).
     ///
-    /// In a lab, a sender's system call also runs the switch and the receivers' network stacks. After [`Lab::single`]
+    /// In a lab, a sender's system call also runs the switch and the receivers' network stacks. After [`Lab::disable_gso`]
     /// it does so for each packet, which takes three times as long as its own work. Here the sender still segments
     /// every batch, but its switch port merges the packets again, and the bridge skips the IP firewall. A loss then
     /// hits a whole batch. This needs ethtool.
     pub fn merge_on_arrival(&self) {
-        self.single();
+        self.disable_gso();
         let on_switch = |program: Program| _ = program.at(&self.network.place).run().expect_success();
         // The setting exists only if the kernel has br_netfilter.
         on_switch(Program::new("sysctl").args(["-q", "--ignore", "net.bridge.bridge-nf-call-iptables=0"]));

@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use super::config;
 use super::place::{self, Place};
 use crate::process::{Program, Running};
-use crate::{original, stage};
+use crate::{corosync, stage};
 
 /// The timeout for a daemon's start and for its clean shutdown.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -30,16 +30,16 @@ const INIT_SCRIPT: &str = "set -e; mount -t proc proc /proc; \
 pub enum Engine {
     /// evensong, from the staged tree.
     Evensong,
-    /// corosync, as Debian installs it. See [`Engine::is_here`].
+    /// corosync, as Debian installs it. See [`Engine::is_available`].
     Corosync,
 }
 
 impl Engine {
     /// Whether it is installed. If corosync is missing, this reports a skip, or panics if corosync is required.
-    pub fn is_here(self) -> bool {
+    pub fn is_available(self) -> bool {
         let here = self.is_installed();
         if !here {
-            original::not_here("corosync is not installed (`make deps COROSYNC=1` installs it)");
+            corosync::skip_without_corosync("corosync is not installed (`make deps COROSYNC=1` installs it)");
         }
         here
     }
@@ -53,7 +53,7 @@ impl Engine {
     pub fn path(self) -> PathBuf {
         match self {
             Engine::Evensong => stage::daemon(),
-            Engine::Corosync => PathBuf::from(original::DAEMON),
+            Engine::Corosync => PathBuf::from(corosync::DAEMON),
         }
     }
 
@@ -92,7 +92,7 @@ struct State {
 
 impl State {
     fn log(&self) -> String {
-        self.running.as_ref().map_or_else(|| self.past.clone(), Running::complaints)
+        self.running.as_ref().map_or_else(|| self.past.clone(), Running::stderr_text)
     }
 }
 
@@ -129,7 +129,7 @@ impl Node {
         let mut first = Program::new("sh").args(["-c", INIT_SCRIPT]).at(&place).timeout(LAB_LIFETIME).spawn();
         match first.line_within(TIMEOUT) {
             Some(_ready) => Ok(Node { number, first: Some(first), place, daemon: Daemon::default() }),
-            None => Err(format!("{name}: {}", first.complaints())),
+            None => Err(format!("{name}: {}", first.stderr_text())),
         }
     }
 
@@ -259,7 +259,7 @@ impl Node {
         let mut state = self.state();
         if let Some(mut running) = state.running.take() {
             running.kill();
-            state.past = running.complaints();
+            state.past = running.stderr_text();
         }
     }
 

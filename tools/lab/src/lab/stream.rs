@@ -50,7 +50,7 @@ pub struct Stream {
     /// Output lines that report an error, such as a corrupt message.
     pub bad: Vec<String>,
     /// Whether its daemon is corosync.
-    pub original: bool,
+    pub on_corosync: bool,
     /// How many messages it sent; known when it has ended.
     pub sent: Option<u64>,
     /// The longest time that the daemon refused one message; known when it has ended.

@@ -229,7 +229,8 @@ impl Checker {
     fn on_group_event(&mut self, host: usize, client: u32, key: u64) -> Checked {
         let config = self.views[host].config.expect("groups need a configuration");
         let channel = self.senders[client as usize].channel;
-        let stream = self.streams[client as usize].as_deref_mut().expect("the caller has checked that the stream exists");
+        let stream =
+            self.streams[client as usize].as_deref_mut().expect("the caller has checked that the stream exists");
         let Some(mut position) = stream.position else {
             stream.pending.push(key);
             return Ok(());

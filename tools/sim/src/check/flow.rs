@@ -177,7 +177,8 @@ fn check_backlog(world: &World, reader: &Program) -> Checked {
     let capable = |program: &Program| world.hosts[program.spec.host].is_capable();
     let ReaderLimits { soft, hard, slack, .. } = world.options.readers;
     // After a merge, senders learn of a hold only with the new ring's first messages.
-    let obeys_holds = world.options.steady && group_of(world, reader).all(|other| other.spec.rate == 0 || capable(other));
+    let obeys_holds =
+        world.options.steady && group_of(world, reader).all(|other| other.spec.rate == 0 || capable(other));
     // A sender whose own backlog is over the soft limit may send despite a hold, until it reaches the hard limit.
     let exempt = |other: &Program| other.spec.rate > 0 && other.stats.peak_backlog > soft;
     let light: u64 = group_of(world, reader).map(|sender| allowed_bytes(world, sender)).sum();

@@ -52,7 +52,9 @@ impl Checker {
                 let sender = &self.senders[*client as usize];
                 let channel = &config.channels[sender.channel];
                 let position = self.stream(*client).and_then(|stream| stream.position());
-                if position.is_some_and(|position| position.entries as usize != channel.segments[position.segment as usize].len()) {
+                if position.is_some_and(|position| {
+                    position.entries as usize != channel.segments[position.segment as usize].len()
+                }) {
                     return Some(format!("process {} on node {node} is behind others of its group", sender.pid));
                 }
             }

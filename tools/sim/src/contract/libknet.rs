@@ -53,7 +53,15 @@ impl Libknet {
         world.queue.push(world.now + BEAT, Event::Heartbeat { host, life: world.hosts[host].life });
         let timeout = world.totem.token.0 / PONG_COUNT;
         let (backoff, effective_timeout) = (BACKOFF, BACKOFF * timeout);
-        let link = Link { is_up: false, pongs: 0, last_ping: None, last_pong: None, round_trip: 0, backoff, effective_timeout };
+        let link = Link {
+            is_up: false,
+            pongs: 0,
+            last_ping: None,
+            last_pong: None,
+            round_trip: 0,
+            backoff,
+            effective_timeout,
+        };
         Libknet { timeout, beats: 0, links: vec![link; world.hosts.len()] }
     }
 

@@ -149,7 +149,9 @@ fn assert_like_corosync(hosts: usize, seeds: u32, fault: impl Fn(Case, &mut Scen
         for (mixture, mixed) in MIXTURES.map(|mixture| (mixture, cost_of(mixture))) {
             let text = format!("knet: {knet}, corosync {mixture:?}: {mixed:?}, and on corosync alone {baseline:?}");
             let separates_more = mixed.separations > baseline.separations + mixed.runs / 5;
-            worse.extend((separates_more || mixed.stalled_ms > baseline.stalled_ms + mixed.total_ms / 10).then_some(text));
+            worse.extend(
+                (separates_more || mixed.stalled_ms > baseline.stalled_ms + mixed.total_ms / 10).then_some(text),
+            );
         }
     }
     assert!(worse.is_empty(), "{worse:#?}");

@@ -41,10 +41,7 @@ impl Case {
         let mut scenario = Scenario::with(self.options());
         scenario.wait_for_one_ring(3000);
         scenario.run(2000);
-        assert_eq!(
-            Timeouts::of(&scenario.totem()).expect("fast membership is on").failure,
-            self.failure_ms() * MILLI
-        );
+        assert_eq!(Timeouts::of(&scenario.totem()).expect("fast membership is on").failure, self.failure_ms() * MILLI);
         scenario
     }
 
@@ -52,8 +49,7 @@ impl Case {
     /// reached all healthy nodes within 0.5 s, the sum of the stalls in milliseconds, and whether a node was removed.
     fn measure_fault(self, fault: NodeFault, ms: u64) -> (u64, u64, bool) {
         let mut world = World::new(self.options(), 0);
-        let mut trial =
-            Trial::prepare(&mut world, Plan::new(self.bad, fault, ms * MILLI)).expect("the ring forms");
+        let mut trial = Trial::prepare(&mut world, Plan::new(self.bad, fault, ms * MILLI)).expect("the ring forms");
         trial.inject();
         assert_eq!(trial.world.wrong, None, "{self:?}");
         let service = trial.world.membership.service.as_ref().expect("the trial measures latencies");

@@ -51,7 +51,11 @@ fn case_b12_a_node_that_joins_briefly_leaves_no_stale_group_members() {
             assert_no_stale_members(&scenario, 0);
             assert_no_stale_members(&scenario, 1);
         }
-        assert_eq!(lives, [scenario.world.hosts[0].life, scenario.world.hosts[1].life], "the other daemons keep running");
+        assert_eq!(
+            lives,
+            [scenario.world.hosts[0].life, scenario.world.hosts[1].life],
+            "the other daemons keep running"
+        );
         scenario.world.hosts[2].config_version = 2;
         scenario.start(2);
         scenario.end();

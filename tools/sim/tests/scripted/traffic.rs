@@ -103,7 +103,11 @@ fn case_b41_full_frames_are_recovered() {
         scenario.kill(1);
         scenario.wait_for_members(0, &[1, 3], scenario.settle_ms());
         scenario.wait_for_members(2, &[1, 3], scenario.settle_ms());
-        assert_eq!([scenario.rings(0), scenario.rings(2)], before.map(|rings| rings + 1), "recovery takes one membership change");
+        assert_eq!(
+            [scenario.rings(0), scenario.rings(2)],
+            before.map(|rings| rings + 1),
+            "recovery takes one membership change"
+        );
         scenario.world.network.for_all(|link| link.loss = 0);
         scenario.end();
     }

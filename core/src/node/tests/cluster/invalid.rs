@@ -205,7 +205,7 @@ fn corrupt_frames(cluster: &mut Cluster, random: &mut impl FnMut(u32) -> u32, on
 
 /// The cluster recovers after random fields of its tokens and membership frames were corrupted.
 #[test]
-fn a_ring_outlives_any_lie() {
+fn a_ring_recovers_from_random_corruption() {
     for seed in 1..=20 {
         let mut state = 0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(seed) | 1;
         let mut random = |bound: u32| {

@@ -153,7 +153,10 @@ fn random_history(count: u32) -> impl Strategy<Value = Vec<Step>> {
     let restarted = prop::collection::vec(prop::bool::weighted(0.3), count);
     let parts = prop::collection::vec(0..2_usize, count);
     let step = (restarted, prop::bool::weighted(0.3), parts);
-    prop::collection::vec(step.prop_map(|(restarted, interrupted_merge, parts)| Step { restarted, interrupted_merge, parts }), 1..8)
+    prop::collection::vec(
+        step.prop_map(|(restarted, interrupted_merge, parts)| Step { restarted, interrupted_merge, parts }),
+        1..8,
+    )
 }
 
 proptest! {

@@ -247,7 +247,11 @@ fn tracking_clients_receive_events() {
     cluster.ask(1, Request::TrackStart { context: 9, flags: 2, lists: false }).expect("the client is not tracking");
     cluster.ring(&[1, 2]);
     let events_received = cluster.events(1);
-    assert!(events_received.len() == 2 && events_received.iter().all(|event| matches!(event, Event::Quorum { context: 9, .. })), "{events_received:?}");
+    assert!(
+        events_received.len() == 2
+            && events_received.iter().all(|event| matches!(event, Event::Quorum { context: 9, .. })),
+        "{events_received:?}"
+    );
 }
 
 fn with_device() -> QuorumOptions {
@@ -277,7 +281,7 @@ fn the_device_decides_between_halves() {
     assert_eq!(flags(&mut cluster, 1), 2 | 64 | 128 | 256);
     for node in [1, 2] {
         cluster.begin(&[node]);
-        assert!(!cluster.nodes[&node].service.is_through(), "synchronization must wait for the device");
+        assert!(!cluster.nodes[&node].service.is_sync_complete(), "synchronization must wait for the device");
         assert_eq!(poll(&mut cluster, node, node == 2), Ok(None));
         cluster.finish(&[node]);
     }
@@ -297,7 +301,7 @@ fn a_device_that_stops_polling_loses_its_vote() {
     assert_eq!(votes(&mut cluster, 1).1, 3);
     cluster.begin(&[1]);
     cluster.pass(29_999);
-    assert!(!cluster.nodes[&1].service.is_through());
+    assert!(!cluster.nodes[&1].service.is_sync_complete());
     cluster.pass(1);
     cluster.finish(&[1]);
     assert!(!cluster.quorate(1));

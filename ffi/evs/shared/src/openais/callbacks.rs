@@ -4,9 +4,9 @@ use std::ffi::{c_int, c_uint, c_void};
 use std::thread::LocalKey;
 
 use evensong_proto::Status;
-use evensong_runtime::{Handles, DispatchSlots};
+use evensong_runtime::{DispatchSlots, Handles};
 
-use crate::{Configuration, Generation, Instance, List, Message, DispatchState};
+use crate::{Configuration, DispatchState, Generation, Instance, List, Message};
 
 /// Called for each delivered message. `msg` is writable, and valid until the callback returns.
 pub type evs_deliver_fn_t = Option<unsafe extern "C-unwind" fn(nodeid: c_uint, msg: *mut c_void, msg_len: c_int)>;

@@ -148,7 +148,10 @@ mod tests {
     fn a_restart_excuses_a_split_only_if_it_erased_the_latest_primary() {
         let options = QuorumOptions { auto_tie_breaker: true, wait_for_all: Some(true), ..QuorumOptions::default() };
         assert!(is_excused(&options, "12345 123 12 r3 345"));
-        assert!(!is_excused(&options, "12345 12 r3 345"), "nodes 4 and 5 remember the primary that node 3 has forgotten");
+        assert!(
+            !is_excused(&options, "12345 12 r3 345"),
+            "nodes 4 and 5 remember the primary that node 3 has forgotten"
+        );
         assert!(!is_excused(&options, "12345 123 12 r3 345 12345 12 345"), "the complete ring ends the excuse");
     }
 

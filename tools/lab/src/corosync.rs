@@ -30,7 +30,7 @@ const SHARED: &str = "/dev/shm";
 
 /// One corosync daemon. Dropping it ends the daemon, removes its files and its directory, and frees the lock, in this
 /// order.
-pub struct Original {
+pub struct CorosyncDaemon {
     running: Option<Running>,
     /// The process id of each start.
     pids: Vec<u32>,
@@ -40,17 +40,17 @@ pub struct Original {
     _lock: Flock<File>,
 }
 
-impl Original {
+impl CorosyncDaemon {
     /// Starts corosync, waiting while another test or tool runs one. If it cannot run here, reports a skip and returns
     /// `None`, or panics if corosync is required.
-    pub fn start() -> Option<Original> {
-        if let Err(why) = Original::possible().and_then(|()| require(Path::new("/usr/include/corosync/cpg.h"))) {
-            not_here(&why);
+    pub fn start() -> Option<CorosyncDaemon> {
+        if let Err(why) = CorosyncDaemon::possible().and_then(|()| require(Path::new("/usr/include/corosync/cpg.h"))) {
+            skip_without_corosync(&why);
             return None;
         }
-        let mut original = Original::prepare(crate::daemon::CONFIG);
-        original.revive();
-        Some(original)
+        let mut corosync = CorosyncDaemon::prepare(crate::daemon::CONFIG);
+        corosync.revive();
+        Some(corosync)
     }
 
     /// Fails with the reason if the daemon cannot run here.
@@ -63,12 +63,12 @@ impl Original {
     }
 
     /// Takes the lock and writes the configuration, in which `@DIR@` stands for the daemon's directory.
-    pub fn prepare(config: &str) -> Original {
+    pub fn prepare(config: &str) -> CorosyncDaemon {
         let lock = lock();
         let dir = tempfile::Builder::new().prefix("corosync-").tempdir().expect("a temporary directory");
         let text = config.replace("@DIR@", &dir.path().display().to_string());
         fs::write(dir.path().join(CONFIG), text).expect("the directory is writable");
-        Original { running: None, pids: Vec::new(), before: shared_files(), dir, _lock: lock }
+        CorosyncDaemon { running: None, pids: Vec::new(), before: shared_files(), dir, _lock: lock }
     }
 
     /// Starts the daemon unless it runs, and waits until clients can connect.
@@ -80,11 +80,11 @@ impl Original {
         let running = self.running.insert(program.timeout(Duration::from_secs(600)).spawn());
         self.pids.push(running.pid());
         let deadline = Instant::now() + TIMEOUT;
-        while !running.complaints().contains(READY) {
+        while !running.stderr_text().contains(READY) {
             if let Some(status) = running.ended() {
-                panic!("corosync exited at startup ({status}):\n{}", running.complaints());
+                panic!("corosync exited at startup ({status}):\n{}", running.stderr_text());
             }
-            assert!(Instant::now() < deadline, "corosync is not ready:\n{}", running.complaints());
+            assert!(Instant::now() < deadline, "corosync is not ready:\n{}", running.stderr_text());
             std::thread::sleep(Duration::from_millis(10));
         }
     }
@@ -106,7 +106,7 @@ impl Original {
 
     /// What it has logged since its last start.
     pub fn log(&self) -> String {
-        self.running.as_ref().map(Running::complaints).unwrap_or_default()
+        self.running.as_ref().map(Running::stderr_text).unwrap_or_default()
     }
 
     /// Kills it without warning.
@@ -129,7 +129,7 @@ fn require(file: &Path) -> Result<(), String> {
     }
 }
 
-impl Drop for Original {
+impl Drop for CorosyncDaemon {
     fn drop(&mut self) {
         self.end(Signal::SIGTERM, Duration::from_secs(5));
         // A clean shutdown removes these files, but some tests kill corosync or its clients.
@@ -157,7 +157,7 @@ pub fn command(name: &str) -> PathBuf {
 }
 
 /// Reports a skip because corosync is unavailable, or panics if corosync is required.
-pub fn not_here(why: &str) {
+pub fn skip_without_corosync(why: &str) {
     assert!(std::env::var_os(REQUIRE).is_none_or(|value| value != "1"), "{REQUIRE}=1, but {why}");
     crate::skipped(why);
 }

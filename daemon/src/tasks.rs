@@ -1,4 +1,4 @@
-//! Background tasks ("errands"): blocking work that the event loop must not wait for, such as reading the configuration
+//! Background tasks: blocking work that the event loop must not wait for, such as reading the configuration
 //! or writing the blackbox. Each task runs on a thread of its own, and wakes the loop through an eventfd when it has
 //! finished.
 
@@ -74,7 +74,7 @@ impl Tasks {
             let _signalled = wakeup_fd.arm();
         };
         let (work, report_later) = (task.clone(), report.clone());
-        let thread = std::thread::Builder::new().name("errand".to_owned());
+        let thread = std::thread::Builder::new().name("task".to_owned());
         if let Err(error) = thread.spawn(move || report_later(run(work))) {
             log::error!(Subsystem::Main, "Cannot start a thread for a background task: {error}");
             report(match task {
