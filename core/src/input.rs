@@ -18,6 +18,8 @@ pub enum Input {
     Start,
     /// `now` has reached the node's next deadline. An early or repeated tick is harmless.
     Tick,
+    /// Check the node's health now. The node answers with `Output::Health`.
+    CheckHealth,
     /// A datagram arrived from the network.
     Packet {
         /// Its bytes.

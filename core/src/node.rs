@@ -38,7 +38,7 @@ use self::statistics::Statistics;
 use crate::config::{Inherited, NodeConfig};
 use crate::flow::wire::FlowMessage;
 use crate::flow::{self, Flow, ReaderState};
-use crate::health::{Report, Standing};
+use crate::health::Standing;
 use crate::input::Input;
 use crate::map::Map;
 use crate::observation::Observation;
@@ -138,12 +138,16 @@ impl Node {
         let is_reload = matches!(input, Input::Reconfigure(_) | Input::Reloaded(_));
         let Node { shared, flow, multicast, control, .. } = self;
         match input {
-            // These two inputs deliver nothing. They return early, so that they do not start the services' bulk
+            // These three inputs deliver nothing. They return early, so that they do not start the services' bulk
             // traffic, which is waiting for a tick.
             Input::ReaderLevel { client, level } => {
                 return flow.on_level(client, level, &mut multicast.environment(shared));
             }
             Input::EndOfPass { active } => return flow.end_pass(active, &multicast.environment(shared)),
+            Input::CheckHealth => {
+                let report = Box::new(self.monitor().report());
+                return self.shared.outputs.push_back(Output::Health(report));
+            }
             Input::Start => {
                 self.statistics.start(&mut control.maps, shared);
                 control.call_each(shared, |service, context| service.start(context));
@@ -650,12 +654,6 @@ impl Node {
     /// call.
     pub fn standings(&self) -> Vec<Standing> {
         self.shared.ring.membership().standings(self.shared.now)
-    }
-
-    /// Whether the ring delivers and, if not, why. The caller drains the outputs afterwards.
-    pub fn health(&mut self, now: Instant) -> Report {
-        self.begin_call(now);
-        self.monitor().report()
     }
 
     /// The votes and the quorum device of a member; `None` without votequorum.

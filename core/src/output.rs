@@ -8,6 +8,7 @@ use evensong_proto::control::ControlEvent;
 use evensong_proto::ids::{ClientId, NodeId, RingId};
 use evensong_proto::{CpgConfchg, Part, Payload, Reply, TotemConfchg};
 
+use crate::health::Report;
 use crate::observation::Observation;
 use crate::run::Run;
 use crate::time::Span;
@@ -153,6 +154,8 @@ pub enum Output {
         /// Identifies the request in the answer.
         ticket: u64,
     },
+    /// Whether the ring delivers, and why not. This answers `Input::CheckHealth`.
+    Health(Box<Report>),
     /// Log the daemon's current state.
     LogState,
     /// Measure a system resource, and set its keys `current` and `last_updated`, in this order, through `Input::Map`.

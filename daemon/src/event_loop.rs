@@ -372,8 +372,7 @@ impl<S: Environment> EventLoop<S> {
         self.close_marked();
         if self.outputs.health.is_due(now.system) {
             let now = self.now();
-            self.outputs.router(&mut self.network).review(&mut self.node, &self.ipc, (now.system, now.core));
-            self.route();
+            self.outputs.router(&mut self.network).review(&mut self.node, &mut self.ipc, (now.system, now.core));
             self.apply_effects();
         }
         // The clients before `first` have not been served since the network was.

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use evensong_core::health::Report;
 use evensong_core::input::Input;
 use evensong_core::node::Node;
 use evensong_core::output::{Output, SessionStep};
@@ -29,13 +30,15 @@ pub struct Outputs {
     /// The health diagnosis, which receives the node's observations.
     pub health: Health,
     health_keys: HealthKeys,
+    /// The node's health report, on its way to [`Health::review`].
+    report: Option<Box<Report>>,
 }
 
 impl Outputs {
     /// Starts with no pending work.
     pub fn new(health: Health) -> Outputs {
         let (effects, ipc_keys, iterations, health_keys) = Default::default();
-        Outputs { effects, ipc_keys, iterations, health, health_keys }
+        Outputs { effects, ipc_keys, iterations, health, health_keys, report: None }
     }
 
     /// Drains the node. `send` is called for pending frames before a message is copied to a client, because other
@@ -85,6 +88,7 @@ impl Outputs {
                 Output::Reply { client, reply } => server.reply(client, &reply),
                 Output::Disconnect { client, reason } => server.clients.close(client, Fault::slow(reason)),
                 Output::Observed(observation) => self.health.observe(*observation, Instant::now()),
+                Output::Health(report) => self.report = Some(report),
                 Output::Log(event) => effects.log.push(*event),
                 Output::StoreRingSeq { seq } => effects.ring_seq = Some(seq),
                 Output::StoreExpectedVotes { votes } => effects.expected_votes = Some(votes),
@@ -138,9 +142,12 @@ pub struct RequestRouter<'a> {
 
 impl RequestRouter<'_> {
     /// Updates the diagnosis.
-    pub fn review(&mut self, node: &mut Node, server: &Server, now: (Instant, CoreInstant)) {
+    pub fn review(&mut self, node: &mut Node, server: &mut Server, now: (Instant, CoreInstant)) {
+        node.handle(Input::CheckHealth, now.1);
+        self.outputs.route(node, server, Submitted::default());
+        let report = self.outputs.report.take().expect("the node answers every health check");
         let net = self.network.as_mut().map(|network| &mut *network.net as _);
-        self.outputs.health.review(node, net, server, now);
+        self.outputs.health.review(node, *report, net, server, now.0);
     }
 
     /// Resets knet's counters if a client has asked for that.

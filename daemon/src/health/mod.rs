@@ -33,7 +33,7 @@ use evensong_core::health::{Delivery, Diagnosis, Fault, Report};
 use evensong_core::links::Link;
 use evensong_core::node::Node;
 use evensong_core::observation::{Departure, Observation};
-use evensong_core::time::{Instant as CoreInstant, Span};
+use evensong_core::time::Span;
 use evensong_proto::ids::NodeId;
 use evensong_proto::Value;
 use serde_json::json;
@@ -291,16 +291,16 @@ impl Health {
         is_stale
     }
 
-    /// Updates the evidence and the diagnosis. The caller drains the node's outputs afterwards.
+    /// Updates the evidence and the diagnosis. `report` is the node's answer to `Input::CheckHealth`.
     #[cold]
     pub fn review(
         &mut self,
-        node: &mut Node,
+        node: &Node,
+        report: Report,
         net: Option<&mut dyn Transport>,
         server: &Server,
-        now: (Instant, CoreInstant),
+        now: Instant,
     ) {
-        let (report, now) = (node.health(now.1), now.0);
         (self.reviewed, self.due, self.urgent) = (Some(now), now + INTERVAL + self.slack(), false);
         let used = node.links().iter().filter_map(|link| Some(((link.node.0, link.number.0), link.address?)));
         let mut findings = self.inspector.compare_with(&self.setup, used.collect());

@@ -780,6 +780,7 @@ impl World {
             }
             Output::ControlEvent { .. }
             | Output::Observed(_)
+            | Output::Health(_)
             | Output::Follow(_)
             | Output::ReadStat { .. }
             | Output::ClearStats(_)

@@ -13,7 +13,10 @@ fn formed() -> Cluster {
 
 fn health(cluster: &mut Cluster) -> Report {
     cluster.feed(1, Input::Tick);
-    cluster.nodes.get_mut(&1).expect("a running node").monitor().report()
+    let node = cluster.nodes.get_mut(&1).expect("a running node");
+    node.handle(Input::CheckHealth, node.shared.now);
+    let Some(Output::Health(report)) = node.shared.outputs.pop_back() else { panic!("no report") };
+    *report
 }
 
 fn logged(cluster: &Cluster, phrase: &str) -> usize {
