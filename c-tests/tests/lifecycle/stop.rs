@@ -16,7 +16,7 @@ fn clients_of_all_kinds(daemon: &Daemon) -> Vec<Running> {
     let mut stopped = member(daemon, &["other", "send=1000", "quiet=1"]);
     assert!(stopped.signal(Signal::SIGSTOP));
     clients.extend([idle, stopped]);
-    clients_of_all_kinds
+    clients
 }
 
 fn stops_on(signal: Signal) {

@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn since_takes_ages_and_times() {
-        let now = Local.with_ymd_and_hms(2026, 12, 24, 18, 0, 0).disable_gso().expect("a time");
+        let now = Local.with_ymd_and_hms(2026, 12, 24, 18, 0, 0).single().expect("a time");
         let before = |text| parse_time(text, now).map(|time| (now - time).num_seconds()).ok();
         let texts = [
             "90s",

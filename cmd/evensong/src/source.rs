@@ -290,7 +290,7 @@ impl Source {
                 self.measure_links(node, statistics);
                 let address = node.addresses.first().and_then(|address| address.parse::<IpAddr>().ok());
                 // If the configured address is a host name, use the address that the daemon resolved.
-                node.path_bytes = address.or(used.first().copied()).and_then(path_mtu);
+                node.path_bytes = address.or(used.first().copied()).and_then(largest_packet);
             }
         }
         nodes.into_values().collect()
