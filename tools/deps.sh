@@ -43,8 +43,8 @@ have_multilib() {
 
 have_libclang() {
 	# the patterns must not match libclang-cpp, which is a different library
-	for folder in "${LIBCLANG_PATH:-/nonexistent}" /usr/lib/llvm-*/lib /usr/lib/* /usr/lib /usr/lib64; do
-		for found in "$folder"/libclang.so* "$folder"/libclang-[0-9]*.so*; do [ -e "$found" ] && return 0; done
+	for directory in "${LIBCLANG_PATH:-/nonexistent}" /usr/lib/llvm-*/lib /usr/lib/* /usr/lib /usr/lib64; do
+		for found in "$directory"/libclang.so* "$directory"/libclang-[0-9]*.so*; do [ -e "$found" ] && return 0; done
 	done
 	return 1
 }

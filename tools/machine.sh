@@ -1,8 +1,8 @@
 #!/bin/sh
-# machine.sh FOLDER - fetch Debian's kernel, busybox and QEMU for the tests in virtual machines.
+# machine.sh DIRECTORY - fetch Debian's kernel, busybox and QEMU for the tests in virtual machines.
 #
-# The packages are unpacked in the folder and not installed, because a second kernel would change how this
-# machine boots. An installed QEMU is used as it is. A complete folder is left alone.
+# The packages are unpacked in the directory and not installed, because a second kernel would change how this
+# machine boots. An installed QEMU is used as it is. A complete directory is left alone.
 set -eu
 [ $# = 1 ] || { sed -n '2,5s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 [ ! -e "$1/complete" ] || exit 0

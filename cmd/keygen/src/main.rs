@@ -120,7 +120,7 @@ mod tests {
             assert_eq!(fs::metadata(&path).expect("the file exists").permissions().mode() & 0o777, 0o400);
         }
         assert_eq!(fs::read_dir(&dir).expect("a directory").count(), 1, "no temporary file is left");
-        assert_eq!(put(&dir.join("no/such/folder"), b"").map_err(|failure| failure.status), Err(2));
+        assert_eq!(put(&dir.join("no/such/directory"), b"").map_err(|failure| failure.status), Err(2));
         fs::remove_dir_all(&dir).expect("the directory can be removed");
     }
 

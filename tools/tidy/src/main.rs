@@ -1,6 +1,6 @@
 //! Checks on the tree itself: every source file starts with a note on its purpose, and no file
 //! contains a path of one machine or an unfinished thought.
-//! `crates` and `modules` enforce the architecture's layers, and `wording` checks user-facing text.
+//! `crates` and `modules` enforce the architecture's layers, and `wording` the vocabulary.
 //!
 //! Runs as a test of its own package and as a command (`cargo run -p evensong-tidy`).
 
