@@ -1,6 +1,7 @@
 /*
- * Case B18: messages around every boundary at which they are cut, each followed by a large one;
- * once in one part and once in several, some of them empty. Each arrives once and whole.
+ * Sends cpg messages with sizes around each fragmentation boundary, each followed by a large message. The messages
+ * consist of 1 to 60 iovec parts, some of them empty. Every message must be delivered once and intact. This is case B18
+ * in docs/CASES.md.
  */
 #include "observe.h"
 
@@ -9,7 +10,8 @@ static size_t expected_len[4096];
 static uint32_t expected_sum[4096];
 static int sent, wrong;
 
-static void take(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg, size_t len)
+static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
+		       size_t len)
 {
 	(void)handle, (void)group, (void)node, (void)pid;
 	if (len != expected_len[messages] || checksum(msg, len) != expected_sum[messages]) {
@@ -36,7 +38,7 @@ static void mcast(cpg_handle_t handle, size_t len, unsigned int parts)
 	expected_len[sent] = len;
 	expected_sum[sent++] = checksum(data, len);
 	while ((error = cpg_mcast_joined(handle, CPG_TYPE_AGREED, list, parts)) == CS_ERR_TRY_AGAIN)
-		pump(handle, &messages, messages + 1);
+		dispatch_until(handle, &messages, messages + 1);
 	if (error != CS_OK)
 		printf("%zu in %u parts: %s\n", len, parts, code(error));
 }
@@ -45,7 +47,7 @@ int main(void)
 {
 	static const size_t bases[] = {1408, 2816, 65536, 1048576 - 1024};
 	static const unsigned int parts[] = {1, 2, 5, 60};
-	cpg_callbacks_t callbacks = {take, NULL};
+	cpg_callbacks_t callbacks = {on_message, NULL};
 	cpg_handle_t handle;
 
 	begin();
@@ -60,12 +62,12 @@ int main(void)
 			unsigned int turn = (unsigned int)(offset + 300) / (unsigned int)step % 4;
 
 			mcast(handle, bases[i] + offset, parts[turn]);
-			/* the large one follows at once, as it did in the field */
+			/* The large message follows immediately, as in the bug report. */
 			mcast(handle, i < 2 && turn ? 3000 : 300000, 1);
-			if (!pump(handle, &messages, sent - 1))
+			if (!dispatch_until(handle, &messages, sent - 1))
 				return 1;
 		}
-		pump(handle, &messages, sent);
+		dispatch_until(handle, &messages, sent);
 		printf("around %zu: %d messages, %d wrong\n", bases[i], sent - before, wrong);
 	}
 	show_readable(handle, 0);

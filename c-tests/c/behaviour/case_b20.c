@@ -1,10 +1,14 @@
-/* Case B20: the atomic limit, what is said about it, and messages at it and beyond; whole or not at all. */
+/*
+ * Prints the limit that cpg_max_atomic_msgsize_get reports, and sends messages at and above it. Each message must be
+ * delivered intact or not at all. This is case B20 in docs/CASES.md.
+ */
 #include "observe.h"
 
 static size_t got;
 static uint32_t sum;
 
-static void take(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg, size_t len)
+static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
+		       size_t len)
 {
 	(void)handle, (void)group, (void)node, (void)pid;
 	messages++;
@@ -18,13 +22,13 @@ static void mcast(cpg_handle_t handle, const char *title, void *data, size_t len
 	cs_error_t error = send_bytes(handle, data, len);
 
 	SAY(title, error);
-	if (error == CS_OK && pump(handle, &messages, before + 1))
+	if (error == CS_OK && dispatch_until(handle, &messages, before + 1))
 		printf("  %s, %s\n", got == len ? "whole" : "cut", sum == checksum(data, len) ? "as sent" : "DIFFERENT");
 }
 
 int main(void)
 {
-	cpg_callbacks_t callbacks = {take, NULL};
+	cpg_callbacks_t callbacks = {on_message, NULL};
 	cpg_handle_t handle;
 	uint32_t limit = 0;
 	void *data;

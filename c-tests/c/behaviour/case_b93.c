@@ -1,9 +1,13 @@
-/* Case B93: leaving, finalizing and the like from inside of each callback, and in the wrong order. */
+/*
+ * Calls cpg_leave, cpg_finalize and cpg_context_set from inside each kind of cpg callback, also twice or on a handle
+ * that is already finalized. This is case B93 in docs/CASES.md.
+ */
 #include "observe.h"
 
+/* Selects the calls that the next callback makes; 0 means none. */
 static int act;
 
-static void acts(cpg_handle_t handle, const struct cpg_name *group)
+static void run_action(cpg_handle_t handle, const struct cpg_name *group)
 {
 	struct cpg_name name = *group;
 
@@ -32,7 +36,7 @@ static void acting_deliver(cpg_handle_t handle, const struct cpg_name *group, ui
 			   size_t len)
 {
 	on_deliver(handle, group, node, pid, msg, len);
-	acts(handle, group);
+	run_action(handle, group);
 }
 
 static void acting_change(cpg_handle_t handle, const struct cpg_name *group, const struct cpg_address *members,
@@ -40,7 +44,7 @@ static void acting_change(cpg_handle_t handle, const struct cpg_name *group, con
 			  const struct cpg_address *joined_list, size_t joined_count)
 {
 	on_change(handle, group, members, members_count, left, left_count, joined_list, joined_count);
-	acts(handle, group);
+	run_action(handle, group);
 }
 
 static void acting_ring(cpg_handle_t handle, struct cpg_ring_id ring, uint32_t count, const uint32_t *members)
@@ -49,7 +53,7 @@ static void acting_ring(cpg_handle_t handle, struct cpg_ring_id ring, uint32_t c
 
 	(void)ring, (void)members;
 	printf("  ring, %u members\n", count);
-	acts(handle, &group);
+	run_action(handle, &group);
 }
 
 static void inside(const char *where, int what)

@@ -1,6 +1,6 @@
 /*
- * libcfg, one handle: what each call answers about a single node, and what it says to wrong
- * arguments. Addresses are those of the loopback network.
+ * Prints the result of each libcfg call on a single-node cluster, with valid and invalid arguments. The node has a
+ * loopback address.
  */
 #include "observe.h"
 
@@ -37,19 +37,19 @@ static void show_status(corosync_cfg_handle_t handle, unsigned int node)
 	}
 }
 
-static void show_addresses(corosync_cfg_handle_t handle, unsigned int node, size_t room)
+static void show_addresses(corosync_cfg_handle_t handle, unsigned int node, size_t capacity)
 {
 	corosync_cfg_node_address_t list[8];
 	int count = -7;
 	cs_error_t error;
 
 	memset(list, 0, sizeof(list));
-	error = corosync_cfg_get_node_addrs(handle, node, room, &count, list);
-	printf("addresses of node %u, room for %zu: %s\n", node, room, code(error));
+	error = corosync_cfg_get_node_addrs(handle, node, capacity, &count, list);
+	printf("addresses of node %u, room for %zu: %s\n", node, capacity, code(error));
 	if (error != CS_OK)
 		return;
 	printf("  %d\n", count);
-	for (int i = 0; i < count && i < (int)room; i++) {
+	for (int i = 0; i < count && i < (int)capacity; i++) {
 		const struct sockaddr_in *in = (const struct sockaddr_in *)list[i].address;
 
 		printf("  length %d family %d %s\n", list[i].address_length, in->sin_family, inet_ntoa(in->sin_addr));

@@ -1,6 +1,6 @@
 /*
- * Votes about a shutdown that is refused each time: who is asked, what the asking program learns, what
- * the others may do meanwhile. p0 asks; the others track.
+ * Tests the vote on corosync_cfg_try_shutdown: which clients are asked, what the requester gets back, and what the
+ * others may do during the vote. Process p0 requests the shutdown and p1 to p3 vote. Every request is vetoed.
  */
 #include "family.h"
 
@@ -17,13 +17,14 @@ static void on_shutdown(corosync_cfg_handle_t of, corosync_cfg_shutdown_flags_t 
 		SAY("  reply", corosync_cfg_replyto_shutdown(of, (corosync_cfg_shutdown_reply_flags_t)answer_to_give));
 }
 
-static void until(int count)
+/* Dispatches until the shutdown callback has been called `count` times in total. */
+static void await_callbacks(int count)
 {
 	struct pollfd entry = {-1, POLLIN, 0};
 
 	corosync_cfg_fd_get(handle, &entry.fd);
 	while (asked < count) {
-		if (poll(&entry, 1, MUST_COME) != 1) {
+		if (poll(&entry, 1, TIMEOUT_MS) != 1) {
 			printf("  NOTHING COMES\n");
 			return;
 		}
@@ -31,8 +32,17 @@ static void until(int count)
 	}
 }
 
-/* open | track | stop | ask FLAGS | say N | reply N | asked N | quiet */
-static void obey(const char *command)
+/*
+ * The commands of a child:
+ *
+ *   open, track, stop   initialize, start tracking, stop tracking
+ *   ask FLAGS           request a shutdown
+ *   say N               reply N from future callbacks: 1 is yes, 0 is no, -1 is no reply
+ *   reply N             reply N immediately
+ *   asked N             dispatch until the Nth shutdown callback
+ *   quiet               print whether an event is pending
+ */
+static void run_command(const char *command)
 {
 	corosync_cfg_callbacks_t callbacks = {on_shutdown};
 	struct pollfd entry = {-1, POLLIN, 0};
@@ -52,15 +62,15 @@ static void obey(const char *command)
 
 		SAY(command, corosync_cfg_replyto_shutdown(handle, (corosync_cfg_shutdown_reply_flags_t)yes));
 	} else if (!strncmp(command, "asked ", 6)) {
-		until(atoi(command + 6));
+		await_callbacks(atoi(command + 6));
 	} else if (!strcmp(command, "quiet")) {
 		corosync_cfg_fd_get(handle, &entry.fd);
-		printf("fd: %s\n", poll(&entry, 1, MUST_NOT_COME) == 1 ? "readable" : "quiet");
+		printf("fd: %s\n", poll(&entry, 1, QUIET_MS) == 1 ? "readable" : "quiet");
 	}
 }
 
-/* Gives a command whose end comes later. */
-static void begin_to(int index, const char *command)
+/* Sends a command without waiting for it to complete. */
+static void start_command(int index, const char *command)
 {
 	char line[64];
 	int len = snprintf(line, sizeof(line), "%s\n", command);
@@ -69,7 +79,7 @@ static void begin_to(int index, const char *command)
 		printf("p%d does not listen\n", index);
 }
 
-static void ended(int index)
+static void await_command(int index)
 {
 	char byte;
 
@@ -83,52 +93,52 @@ int main(void)
 
 	begin();
 	for (int i = 0; i < 4; i++) {
-		born(i);
-		lines[i] = lines_of(i);
-		tell(i, "open");
+		start_child(i);
+		lines[i] = open_output(i);
+		send_command(i, "open");
 	}
 	for (int i = 1; i < 4; i++)
-		tell(i, "track");
-	/* one of three says no */
-	begin_to(0, "ask 0");
+		send_command(i, "track");
+	/* One of the three voters says no. */
+	start_command(0, "ask 0");
 	for (int i = 1; i < 4; i++) {
-		tell(i, i == 2 ? "say 0" : "say 1");
-		tell(i, "asked 1");
+		send_command(i, i == 2 ? "say 0" : "say 1");
+		send_command(i, "asked 1");
 	}
-	ended(0);
-	/* a second one who asks meanwhile is refused; a new tracker is asked too */
-	tell(3, "stop");
-	tell(1, "say -1");
-	tell(2, "say -1");
-	begin_to(0, "ask 0");
-	tell(1, "asked 2");
-	tell(2, "asked 2");
-	tell(2, "ask 0");
-	tell(3, "say -1");
-	tell(3, "track");
-	tell(3, "asked 2");
-	tell(1, "reply 1");
-	tell(3, "reply 0");
-	tell(2, "reply 1");
-	ended(0);
-	/* who goes away agrees */
-	begin_to(0, "ask 0");
-	tell(1, "asked 3");
-	tell(2, "asked 3");
-	tell(3, "asked 3");
-	tell(3, "reply 0");
-	tell(2, "stop");
-	gone(1, SIGKILL);
-	ended(0);
-	tell(2, "quiet");
-	tell(3, "quiet");
-	tell(0, "quiet");
+	await_command(0);
+	/* A second request during a vote is rejected. A client that starts tracking during a vote is asked too. */
+	send_command(3, "stop");
+	send_command(1, "say -1");
+	send_command(2, "say -1");
+	start_command(0, "ask 0");
+	send_command(1, "asked 2");
+	send_command(2, "asked 2");
+	send_command(2, "ask 0");
+	send_command(3, "say -1");
+	send_command(3, "track");
+	send_command(3, "asked 2");
+	send_command(1, "reply 1");
+	send_command(3, "reply 0");
+	send_command(2, "reply 1");
+	await_command(0);
+	/* A client that stops tracking or dies counts as a yes. */
+	start_command(0, "ask 0");
+	send_command(1, "asked 3");
+	send_command(2, "asked 3");
+	send_command(3, "asked 3");
+	send_command(3, "reply 0");
+	send_command(2, "stop");
+	stop_child(1, SIGKILL);
+	await_command(0);
+	send_command(2, "quiet");
+	send_command(3, "quiet");
+	send_command(0, "quiet");
 	for (int i = 0; i < 4; i++)
 		transcript(i, lines[i]);
 	section("ends");
 	for (int i = 0; i < 4; i++) {
 		if (i != 1)
-			gone(i, 0);
+			stop_child(i, 0);
 	}
 	return 0;
 }

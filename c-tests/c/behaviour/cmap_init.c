@@ -1,4 +1,6 @@
-/* Handles: initialize for each map, finalize, context, descriptor, every function on bad handles. */
+/*
+ * Tests cmap handles: initializing each map, the context, the descriptor, finalizing, and calls with invalid handles.
+ */
 #include "maps.h"
 
 static void plain(void)
@@ -24,7 +26,7 @@ static void plain(void)
 	SHOW(cmap_context_set(handle, NULL));
 	SHOW(cmap_context_get(handle, &context));
 	printf("context: %s\n", context == NULL ? "null" : "not null");
-	printf("fd: %s\n", map_readable(handle, MUST_NOT_COME) ? "readable" : "quiet");
+	printf("fd: %s\n", map_readable(handle, QUIET_MS) ? "readable" : "quiet");
 	SHOW(cmap_dispatch(handle, CS_DISPATCH_ALL));
 	SHOW(cmap_dispatch(handle, CS_DISPATCH_ONE_NONBLOCKING));
 	SHOW(cmap_finalize(handle));

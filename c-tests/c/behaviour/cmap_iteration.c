@@ -1,9 +1,12 @@
-/* Iterations: order, beginnings of names, keys that come and go meanwhile, wrong arguments, ends. */
+/*
+ * Tests cmap iteration: key order, prefixes, keys that are added or deleted during an iteration, invalid arguments, and
+ * use of an iterator after its end.
+ */
 #include "maps.h"
 
 static cmap_handle_t map;
 
-static void through(const char *prefix)
+static void iterate(const char *prefix)
 {
 	char key[CMAP_KEYNAME_MAXLEN + 1];
 	cmap_iter_handle_t iteration = 0;
@@ -48,18 +51,18 @@ int main(void)
 	begin();
 	map = map_handle(CMAP_MAP_ICMAP);
 	section("nothing there");
-	through("tests.");
+	iterate("tests.");
 	section("order and beginnings");
 	for (i = 0; i < count; i++)
 		cmap_set_uint8(map, keys[i], 1);
 	cmap_set_string(map, "tests.a", "text");
-	through("tests.");
-	through("tests.a");
-	through("tests.a.");
-	through("tests.10");
-	through("tests.100");
-	through("test");
-	through("tests x");
+	iterate("tests.");
+	iterate("tests.a");
+	iterate("tests.a.");
+	iterate("tests.10");
+	iterate("tests.100");
+	iterate("test");
+	iterate("tests x");
 
 	section("all of them");
 	SHOW(cmap_iter_init(map, NULL, &iteration));

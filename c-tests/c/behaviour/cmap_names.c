@@ -1,4 +1,4 @@
-/* Which names a key can have, which keys may not be written, wrong arguments. */
+/* Tests which cmap key names are valid, which keys are read-only, and NULL arguments. */
 #include "maps.h"
 
 static cmap_handle_t map;
@@ -43,7 +43,7 @@ static void characters(void)
 	SHOW(cmap_delete(map, "..."));
 }
 
-static void guarded(void)
+static void read_only_keys(void)
 {
 	static const char *const keys[] = {
 		"internal_configuration.x", "runtime.services.x", "runtime.config.totem.token", "runtime.totem.x",
@@ -73,7 +73,7 @@ static void guarded(void)
 	SHOW(cmap_delete(map, "config.tests"));
 }
 
-static void nothing(void)
+static void null_arguments(void)
 {
 	char *text = NULL;
 	size_t len = 0;
@@ -97,8 +97,8 @@ int main(void)
 	map = map_handle(CMAP_MAP_ICMAP);
 	lengths();
 	characters();
-	guarded();
-	nothing();
+	read_only_keys();
+	null_arguments();
 	SHOW(cmap_finalize(map));
 	return 0;
 }

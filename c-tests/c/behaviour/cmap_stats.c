@@ -1,10 +1,12 @@
-/* The statistics map: what is there, what may be written, what a connection adds, clearing, trackers. */
+/*
+ * Tests the cmap statistics map: its keys, which keys are writable, the keys of a connection, clearing, and trackers.
+ */
 #include "maps.h"
 
 static cmap_handle_t map;
 
-/* What is left of a key when numbers of processes and addresses are taken out of it. */
-static const char *plain(const char *key)
+/* Removes the pid and the connection's address from a stats.ipcs.service key, because they differ between runs. */
+static const char *normalized(const char *key)
 {
 	static char out[256];
 	const char *from = strncmp(key, "stats.ipcs.service", 18) == 0 ? strchr(key, '.') : NULL;
@@ -32,16 +34,16 @@ static void list(const char *name, const char *prefix)
 	section(name);
 	SHOW(cmap_iter_init(map, prefix, &iteration));
 	while (cmap_iter_next(map, iteration, key, &len, &type) == CS_OK) {
-		/* The original does not know here how long a name is. */
+		/* corosync does not report the real length of a string during an iteration. */
 		if (type == CMAP_VALUETYPE_STRING)
 			len = 0;
-		printf("  %s %s(%zu)\n", plain(key), type_name((int)type), len);
+		printf("  %s %s(%zu)\n", normalized(key), type_name((int)type), len);
 	}
 	SHOW(cmap_iter_finalize(map, iteration));
 }
 
-/* The key of this program's own connection. */
-static const char *own(const char *figure)
+/* Returns the key of the named counter for this program's own connection. */
+static const char *own(const char *counter)
 {
 	static char own_key[CMAP_KEYNAME_MAXLEN + 1];
 	cmap_iter_handle_t iteration;
@@ -50,7 +52,7 @@ static const char *own(const char *figure)
 	snprintf(prefix, sizeof(prefix), "stats.ipcs.service0.%d.", (int)getpid());
 	cmap_iter_init(map, prefix, &iteration);
 	while (cmap_iter_next(map, iteration, own_key, NULL, NULL) == CS_OK) {
-		if (strcmp(strrchr(own_key, '.') + 1, figure) == 0)
+		if (strcmp(strrchr(own_key, '.') + 1, counter) == 0)
 			break;
 	}
 	cmap_iter_finalize(map, iteration);
@@ -62,7 +64,7 @@ static uint64_t number(const char *key)
 	uint64_t value = 0;
 
 	if (cmap_get_uint64(map, key, &value) != CS_OK)
-		printf("no number: %s\n", plain(key));
+		printf("no number: %s\n", normalized(key));
 	return value;
 }
 
@@ -103,17 +105,17 @@ static void clearing(void)
 	printf("tokens lost: %llu\n", (unsigned long long)number("stats.srp.operational_token_lost"));
 }
 
-static int come, gone, others;
+static int added, deleted, modified;
 
 static void on_key(cmap_handle_t handle, cmap_track_handle_t track, int32_t event, const char *key,
 		   struct cmap_notify_value new_value, struct cmap_notify_value old_value, void *name)
 {
 	(void)handle, (void)track, (void)name;
-	come += event == CMAP_TRACK_ADD;
-	gone += event == CMAP_TRACK_DELETE;
-	others += event == CMAP_TRACK_MODIFY;
+	added += event == CMAP_TRACK_ADD;
+	deleted += event == CMAP_TRACK_DELETE;
+	modified += event == CMAP_TRACK_MODIFY;
 	if (strcmp(strrchr(key, '.') + 1, "queueing") == 0)
-		printf("  event %d on %s %s(%zu) %s(%zu)\n", event, plain(key), type_name((int)old_value.type),
+		printf("  event %d on %s %s(%zu) %s(%zu)\n", event, normalized(key), type_name((int)old_value.type),
 		       old_value.len, type_name((int)new_value.type), new_value.len);
 }
 
@@ -129,20 +131,20 @@ static void tracking(void)
 	snprintf(prefix, sizeof(prefix), "stats.ipcs.service0.%d.", (int)getpid());
 	SHOW(cmap_track_add(map, prefix, CMAP_TRACK_PREFIX | 7, on_key, NULL, &one));
 	other = map_handle(CMAP_MAP_ICMAP);
-	while (come < 13 && map_readable(map, MUST_COME))
+	while (added < 13 && map_readable(map, TIMEOUT_MS))
 		cmap_dispatch(map, CS_DISPATCH_ONE);
 	cmap_finalize(other);
-	while (gone < 13 && map_readable(map, MUST_COME))
+	while (deleted < 13 && map_readable(map, TIMEOUT_MS))
 		cmap_dispatch(map, CS_DISPATCH_ONE);
-	printf("%d came, %d went, %d others\n", come, gone, others);
+	printf("%d came, %d went, %d others\n", added, deleted, modified);
 	SHOW(cmap_track_delete(map, one));
 
-	/* Figures are looked at now and then. */
+	/* The daemon polls tracked statistics periodically, so this notification is delayed. */
 	SHOW(cmap_track_add(map, own("requests"), CMAP_TRACK_MODIFY, on_key, NULL, &two));
 	number("stats.srp.mcast_tx");
-	printf("told: %s\n", map_readable(map, MUST_COME) ? "yes" : "no");
+	printf("told: %s\n", map_readable(map, TIMEOUT_MS) ? "yes" : "no");
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ONE));
-	printf("%d others\n", others);
+	printf("%d others\n", modified);
 	SHOW(cmap_track_delete(map, two));
 }
 

@@ -1,4 +1,9 @@
-/* Trackers: which events they get, what the values are, in which order, until when; dispatching. */
+/*
+ * Tests cmap trackers: which events they receive, with which values and in which order, what happens to pending events
+ * when a tracker is deleted, and dispatching.
+ *
+ * The event masks are written as numbers: 7 is CMAP_TRACK_ADD, _MODIFY and _DELETE, and 15 adds CMAP_TRACK_PREFIX.
+ */
 #include "maps.h"
 
 static cmap_handle_t map, other;
@@ -13,8 +18,8 @@ static cmap_track_handle_t track(const char *key, int events, const char *name)
 	return handle;
 }
 
-/* Sets, sets the same, changes, changes the type, deletes. */
-static void life(const char *key)
+/* Creates a key, sets the same value again, changes its value and its type, deletes it, and dispatches the events. */
+static void key_life_cycle(const char *key)
 {
 	printf("%s\n", key);
 	cmap_set_uint8(other, key, 1);
@@ -38,8 +43,8 @@ static void kinds(void)
 		snprintf(name, sizeof(name), "events %d", kinds[i]);
 		section(name);
 		one = track("tests.a", kinds[i], "exact");
-		life("tests.a");
-		life("tests.ab");
+		key_life_cycle("tests.a");
+		key_life_cycle("tests.ab");
 		SHOW(cmap_track_delete(map, one));
 	}
 }
@@ -56,7 +61,7 @@ static void several(void)
 	all[3] = track("test", 15, "shorter prefix");
 	all[4] = track("tests.a", 7, "exact again");
 	all[5] = track("tests.", 15, "prefix again");
-	life("tests.a");
+	key_life_cycle("tests.a");
 	for (i = 0; i < 6; i++)
 		SAY("delete", cmap_track_delete(map, all[i]));
 
@@ -64,7 +69,7 @@ static void several(void)
 	all[0] = track(NULL, 7, "null");
 	all[1] = track(NULL, 15, "null as prefix");
 	all[2] = track("", 15, "empty as prefix");
-	life("tests.a");
+	key_life_cycle("tests.a");
 	for (i = 0; i < 3; i++)
 		SAY("delete", cmap_track_delete(map, all[i]));
 }
@@ -116,12 +121,12 @@ static void ends(void)
 	cmap_set_uint8(other, "tests.a", 1);
 	cmap_set_uint8(other, "tests.a", 2);
 	cmap_set_uint8(other, "tests.a", 3);
-	printf("fd: %s\n", map_readable(map, MUST_COME) ? "readable" : "quiet");
+	printf("fd: %s\n", map_readable(map, TIMEOUT_MS) ? "readable" : "quiet");
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ONE));
-	printf("fd: %s\n", map_readable(map, MUST_COME) ? "readable" : "quiet");
+	printf("fd: %s\n", map_readable(map, TIMEOUT_MS) ? "readable" : "quiet");
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ONE_NONBLOCKING));
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ONE));
-	printf("fd: %s\n", map_readable(map, MUST_NOT_COME) ? "readable" : "quiet");
+	printf("fd: %s\n", map_readable(map, QUIET_MS) ? "readable" : "quiet");
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ONE_NONBLOCKING));
 
 	section("own changes");

@@ -1,4 +1,7 @@
-/* Values of all types: set, read back in every way, lengths that do not fit, counting up and down, limits. */
+/*
+ * Tests cmap values of all types: setting and reading them, wrong types and lengths, increment and decrement, and the
+ * size limits.
+ */
 #include "maps.h"
 
 static cmap_handle_t map;

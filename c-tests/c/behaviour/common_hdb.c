@@ -1,4 +1,4 @@
-/* The handle database of corosync/hdb.h, which programs keep for objects of their own. */
+/* Tests the handle database of corosync/hdb.h, which applications use for their own objects. */
 #include "observe.h"
 #include <corosync/hdb.h>
 
@@ -13,10 +13,10 @@ static void gone(void *instance)
 
 DECLARE_HDB_DATABASE(objects, gone)
 
-/* A call, and what it answered: 0 or minus an errno. */
+/* Prints a call and its result: 0 or a negative errno. */
 #define STEP(call) printf("%s: %d\n", #call, (int)(call))
 
-static hdb_handle_t made(int number)
+static hdb_handle_t create_object(int number)
 {
 	hdb_handle_t handle = 0;
 	void *instance = NULL;
@@ -29,7 +29,7 @@ static hdb_handle_t made(int number)
 	return handle;
 }
 
-static void look(const char *what, hdb_handle_t handle)
+static void show_object(const char *what, hdb_handle_t handle)
 {
 	void *instance = NULL;
 
@@ -65,32 +65,32 @@ int main(void)
 	begin();
 	section("handles");
 	for (int i = 0; i < 3; i++)
-		handles[i] = made(i);
+		handles[i] = create_object(i);
 	old = handles[1];
-	look("the second", old);
-	look("without its check value", hdb_nocheck_convert(hdb_base_convert(old)));
-	look("with a wrong one", old ^ (hdb_handle_t)1 << 40);
-	look("a place that is not there", hdb_nocheck_convert(1000));
+	show_object("the second", old);
+	show_object("without its check value", hdb_nocheck_convert(hdb_base_convert(old)));
+	show_object("with a wrong one", old ^ (hdb_handle_t)1 << 40);
+	show_object("a place that is not there", hdb_nocheck_convert(1000));
 	list();
 
 	section("destroyed while in use");
 	STEP(hdb_handle_get(&objects, old, &instance));
 	STEP(hdb_handle_destroy(&objects, old));
-	look("then", old);
+	show_object("then", old);
 	STEP(hdb_handle_put(&objects, old));
-	look("after the last reference", old);
+	show_object("after the last reference", old);
 	STEP(hdb_handle_put(&objects, old));
 	STEP(hdb_handle_destroy(&objects, old));
 
 	section("a place is used again");
-	handle = made(7);
-	look("the old handle", old);
-	look("the new one", handle);
+	handle = create_object(7);
+	show_object("the old handle", old);
+	show_object("the new one", handle);
 	STEP(hdb_handle_destroy(&objects, handle));
 
 	section("many");
 	for (int i = 3; i < 12; i++)
-		handles[i] = made(i);
+		handles[i] = create_object(i);
 	for (int i = 4; i < 12; i += 2)
 		STEP(hdb_handle_destroy(&objects, handles[i]));
 	list();

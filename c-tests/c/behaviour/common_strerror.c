@@ -1,4 +1,4 @@
-/* The functions of the common library: texts of all codes, and the translations of other libraries' codes. */
+/* Tests libcorosync_common: the text of every error code, and the conversion of libqb and hdb errors to cs_error_t. */
 #include "observe.h"
 
 int main(void)

@@ -1,4 +1,4 @@
-/* A process that has no descriptor left, then a few. */
+/* Calls cpg_initialize in a process that has 0, 1 and 8 file descriptors left. */
 #include "observe.h"
 #include <fcntl.h>
 #include <sys/resource.h>

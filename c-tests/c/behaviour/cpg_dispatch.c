@@ -1,4 +1,7 @@
-/* Dispatching: each flag, with and without callbacks, finalize and others inside of callbacks, the descriptor. */
+/*
+ * Tests cpg_dispatch: each flag, NULL callbacks, cpg_finalize and other calls from inside a callback, and when the
+ * descriptor is readable.
+ */
 #include "observe.h"
 #include <pthread.h>
 
@@ -28,7 +31,7 @@ static void flags(void)
 	SHOW(send_text(handle, "4"));
 	SHOW(send_text(handle, "5"));
 	while (messages < 5) {
-		readable(handle, MUST_COME);
+		readable(handle, TIMEOUT_MS);
 		if (cpg_dispatch(handle, CS_DISPATCH_ALL) != CS_OK)
 			break;
 	}
@@ -49,7 +52,7 @@ static void one_waits(void)
 	pthread_t thread;
 
 	section("one waits");
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	pthread_create(&thread, NULL, send_later, &handle);
 	SHOW(cpg_dispatch(handle, CS_DISPATCH_ONE));
 	pthread_join(thread, NULL);
@@ -67,7 +70,7 @@ static void on_deliver_end(cpg_handle_t handle, const struct cpg_name *group, ui
 	}
 }
 
-/* Any flag but the four blocks; a finalize inside of a callback is the way out. */
+/* An unknown flag acts like CS_DISPATCH_BLOCKING, so the callback calls cpg_finalize to end the dispatch. */
 static void ends_inside(int flag)
 {
 	cpg_callbacks_t callbacks = {on_deliver_end, on_change};
@@ -173,10 +176,10 @@ static void others_inside(void)
 
 	section("other calls inside of a callback");
 	send_text(handle, "first");
-	pump(handle, &messages, start + 2);
-	pump(handle, &changes, before + 2);
+	dispatch_until(handle, &messages, start + 2);
+	dispatch_until(handle, &changes, before + 2);
 	show_readable(handle, 0);
-	pump(other, &changes, before + 3);
+	dispatch_until(other, &changes, before + 3);
 	SHOW(cpg_finalize(other));
 	SHOW(cpg_finalize(handle));
 }
@@ -186,7 +189,7 @@ static void nested_deliver(cpg_handle_t handle, const struct cpg_name *group, ui
 {
 	on_deliver(handle, group, node, pid, msg, len);
 	if (len == 5 && memcmp(msg, "outer", 5) == 0) {
-		readable(handle, MUST_COME);
+		readable(handle, TIMEOUT_MS);
 		SAY("inner dispatch", cpg_dispatch(handle, CS_DISPATCH_ONE_NONBLOCKING));
 		printf("outer message still: %.*s\n", (int)len, (char *)msg);
 	}
@@ -199,13 +202,13 @@ static void nested(void)
 	int start = messages;
 
 	section("a dispatch inside of a callback");
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	send_text(handle, "outer");
 	send_text(handle, "inner");
 	send_text(handle, "last");
 	usleep(20000);
 	SAY("outer dispatch", cpg_dispatch(handle, CS_DISPATCH_ONE));
-	pump(handle, &messages, start + 3);
+	dispatch_until(handle, &messages, start + 3);
 	show_readable(handle, 0);
 	SHOW(cpg_finalize(handle));
 }

@@ -1,4 +1,7 @@
-/* The library at the end of a thread and of the program: in destructors of thread-specific data and in atexit functions. */
+/*
+ * Calls libcpg while a thread or the process exits: from a destructor of thread-specific data, and from an atexit
+ * handler.
+ */
 #include "observe.h"
 #include <pthread.h>
 
@@ -16,7 +19,7 @@ static void last_calls(const char *title)
 
 	section(title);
 	SHOW(send_text(handle, "last words"));
-	pump(handle, &messages, messages + 1);
+	dispatch_until(handle, &messages, messages + 1);
 	SHOW(cpg_dispatch(handle, CS_DISPATCH_ALL));
 	SHOW(cpg_membership_get(handle, &group, list, &count));
 	SHOW(cpg_zcb_alloc(handle, 100, &buffer));
@@ -24,7 +27,7 @@ static void last_calls(const char *title)
 	SOON(cpg_initialize(&another, &both));
 	SHOW(cpg_finalize(another));
 	SOON(cpg_leave(handle, &group));
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	SHOW(cpg_finalize(handle));
 }
 
@@ -42,7 +45,7 @@ static void of_thread(void *value)
 static void *thread(void *argument)
 {
 	pthread_setspecific(key, argument);
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	return NULL;
 }
 
@@ -57,6 +60,6 @@ int main(void)
 	pthread_join(one, NULL);
 	atexit(at_exit);
 	handle = joined(&both, "endings");
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	return 0;
 }

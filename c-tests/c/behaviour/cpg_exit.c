@@ -1,12 +1,12 @@
 /*
- * Programs that end without finalize: what the others of the group are told, and that a later
- * process has the group for itself.
+ * Group members exit in various ways without calling cpg_finalize. Prints the membership changes that the remaining
+ * member receives, and checks that it is the only member in the end.
  */
 #include "family.h"
 
 static cpg_handle_t handle;
 
-static void obey(const char *command)
+static void run_command(const char *command)
 {
 	struct cpg_name group = named("exit");
 	struct cpg_address list[CPG_MEMBERS_MAX];
@@ -23,24 +23,26 @@ static void obey(const char *command)
 		abort();
 	}
 	if (!strcmp(command, "full")) {
-		/* with messages that nobody has taken */
+		/* Exit with undispatched messages. */
 		for (int i = 0; i < 100; i++)
 			send_text(handle, "untaken");
-		/* the original may drop what it has not read when the sender ends: this is behind it */
+		/*
+		 * corosync may drop unread requests when a client exits. This call returns once it has read them all.
+		 */
 		cpg_membership_get(handle, &group, list, &count);
 		_exit(6);
 	}
 	if (!strcmp(command, "exec")) {
-		/* the connection must not live on in another program */
-		answer();
+		/* The connection must not survive exec. */
+		acknowledge();
 		execlp("sleep", "sleep", "100", NULL);
 	}
 }
 
-static void count_deliver(cpg_handle_t ours, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
+static void count_deliver(cpg_handle_t unused, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
 			  size_t len)
 {
-	(void)ours, (void)group, (void)node, (void)pid, (void)msg, (void)len;
+	(void)unused, (void)group, (void)node, (void)pid, (void)msg, (void)len;
 	messages++;
 }
 
@@ -56,33 +58,33 @@ int main(void)
 	begin();
 	signal(SIGPIPE, SIG_IGN);
 	handle = joined(&callbacks, "exit");
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	for (int i = 0; i < 5; i++) {
-		born(i);
+		start_child(i);
 		printf("%s\n", ways[i]);
 		snprintf(line, sizeof(line), "%s\n", ways[i]);
 		if (write(children[i].commands, line, strlen(line)) < 0)
 			printf("p%d does not listen\n", i);
-		pump(handle, &changes, ++seen);
+		dispatch_until(handle, &changes, ++seen);
 		if (!strcmp(ways[i], "kill"))
 			kill(children[i].pid, SIGKILL);
-		pump(handle, &changes, ++seen);
+		dispatch_until(handle, &changes, ++seen);
 		if (!strcmp(ways[i], "full"))
 			printf("messages: %d\n", messages);
-		gone(i, 0);
+		stop_child(i, 0);
 	}
 	printf("exec\n");
-	born(5);
-	tell(5, "exec");
-	pump(handle, &changes, seen + 1);
+	start_child(5);
+	send_command(5, "exec");
+	dispatch_until(handle, &changes, seen + 1);
 	if (readable(handle, 1000))
-		pump(handle, &changes, seen + 2);
+		dispatch_until(handle, &changes, seen + 2);
 	else
 		printf("still a member\n");
-	gone(5, SIGKILL);
-	pump(handle, &changes, seen + 2);
+	stop_child(5, SIGKILL);
+	dispatch_until(handle, &changes, seen + 2);
 	SHOW(cpg_membership_get(handle, &group, list, &count));
 	printf("members: %d\n", count);
-	/* and this one ends without finalize, too */
+	/* The parent exits without cpg_finalize too. */
 	return 0;
 }

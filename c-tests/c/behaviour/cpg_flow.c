@@ -1,6 +1,6 @@
 /*
- * More messages than fit anywhere: the sender is told to try again and does, and every message
- * arrives once, in order, at a reader that is slow to begin.
+ * Tests cpg flow control. A thread sends more than the buffers hold and retries on CS_ERR_TRY_AGAIN, while the reader
+ * starts late. Every message must be delivered once and in order.
  */
 #include "observe.h"
 #include <pthread.h>
@@ -11,18 +11,19 @@
 static cpg_handle_t handle;
 static int delivered, wrong;
 
-static void take(cpg_handle_t ours, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg, size_t len)
+static void on_message(cpg_handle_t unused, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
+		       size_t len)
 {
 	int number = -1;
 
-	(void)ours, (void)group, (void)node, (void)pid;
+	(void)unused, (void)group, (void)node, (void)pid;
 	if (len >= sizeof(number))
 		memcpy(&number, msg, sizeof(number));
 	wrong += len != SIZE || number != delivered;
 	delivered++;
 }
 
-static cpg_callbacks_t callbacks = {take, NULL};
+static cpg_callbacks_t callbacks = {on_message, NULL};
 
 static void send_all(void)
 {
@@ -52,7 +53,7 @@ static void *own_sender(void *argument)
 
 static void receive(const char *title)
 {
-	for (long until = now_ms() + MUST_COME; delivered < COUNT && now_ms() < until;) {
+	for (long until = now_ms() + TIMEOUT_MS; delivered < COUNT && now_ms() < until;) {
 		if (readable(handle, 100))
 			cpg_dispatch(handle, CS_DISPATCH_ALL);
 	}

@@ -1,12 +1,12 @@
 /*
- * A process that forks: the child has a connection of its own beside the parent's, its end does
- * not touch the parent's, and it can send on the parent's handle while the parent does not.
+ * Tests libcpg across fork. A child can open its own connection, its exit does not affect the parent's connection, and
+ * it can send on the parent's handle while the parent is not using it.
  */
 #include "observe.h"
 
 static cpg_handle_t handle;
 
-/* Runs a function in a child and waits for its end. */
+/* Runs a function in a child process, and prints how the child exited. */
 static void in_child(const char *title, int (*body)(void))
 {
 	int status = 0;
@@ -24,13 +24,13 @@ static void in_child(const char *title, int (*body)(void))
 		printf("child: %d\n", WEXITSTATUS(status));
 }
 
-/* That the parent's handle is whole. */
+/* Checks that the parent's handle can still send and receive. */
 static void parent_works(void)
 {
 	int before = messages;
 
 	SHOW(send_text(handle, "from the parent"));
-	pump(handle, &messages, before + 1);
+	dispatch_until(handle, &messages, before + 1);
 }
 
 static int nothing(void)
@@ -43,12 +43,12 @@ static int own_connection(void)
 	struct cpg_name group = named("fork-child");
 	cpg_handle_t own;
 
-	people->pids[1] = getpid();
+	pid_table->pids[1] = getpid();
 	SOON(cpg_initialize(&own, &both));
 	SOON(cpg_join(own, &group));
-	pump(own, &changes, changes + 1);
+	dispatch_until(own, &changes, changes + 1);
 	SHOW(send_text(own, "from the child"));
-	pump(own, &messages, messages + 1);
+	dispatch_until(own, &messages, messages + 1);
 	SHOW(cpg_finalize(own));
 	return 4;
 }
@@ -64,28 +64,28 @@ static int same_group(void)
 	struct cpg_name group = named("fork");
 	cpg_handle_t own;
 
-	people->pids[2] = getpid();
+	pid_table->pids[2] = getpid();
 	SOON(cpg_initialize(&own, &both));
 	SOON(cpg_join(own, &group));
-	pump(own, &changes, changes + 1);
+	dispatch_until(own, &changes, changes + 1);
 	return 6;
 }
 
 int main(void)
 {
 	begin();
-	people->pids[0] = getpid();
+	pid_table->pids[0] = getpid();
 	handle = joined(&both, "fork");
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	in_child("a child that ends at once", nothing);
 	parent_works();
 	in_child("a child with a connection of its own", own_connection);
 	parent_works();
 	in_child("a child in the parent's group", same_group);
-	pump(handle, &changes, 3);
+	dispatch_until(handle, &changes, 3);
 	parent_works();
 	in_child("a child that sends on the parent's handle", sends);
-	pump(handle, &messages, messages + 1);
+	dispatch_until(handle, &messages, messages + 1);
 	parent_works();
 	SHOW(cpg_finalize(handle));
 	return 0;

@@ -1,4 +1,7 @@
-/* Every call when the daemon has been killed: on a handle in a group, on one outside, with threads that wait, with events unread. */
+/*
+ * Kills the daemon, and prints the result of each cpg call afterwards: on a handle that has joined a group, on one that
+ * has not, in threads that were inside a call, and with undispatched events.
+ */
 #include "observe.h"
 #include "kill.h"
 #include <pthread.h>
@@ -23,7 +26,7 @@ static void *caller(void *argument)
 	return (void *)(intptr_t)error;
 }
 
-static void every(const char *title, cpg_handle_t handle)
+static void all_calls(const char *title, cpg_handle_t handle)
 {
 	struct iovec part = {"x", 1};
 	struct cpg_address list[CPG_MEMBERS_MAX];
@@ -66,12 +69,12 @@ int main(void)
 	begin();
 	group = named("gone");
 	inside = joined(&both, "gone");
-	pump(inside, &changes, 1);
+	dispatch_until(inside, &changes, 1);
 	waiting = joined(&both, "gone-waiting");
-	pump(waiting, &changes, 2);
+	dispatch_until(waiting, &changes, 2);
 	unread = joined(&both, "gone-unread");
 	send_text(unread, "unread");
-	readable(unread, MUST_COME);
+	readable(unread, TIMEOUT_MS);
 	cpg_local_get(unread, &node);
 	cpg_initialize(&outside, &both);
 	cpg_initialize(&calling, &both);
@@ -87,15 +90,15 @@ int main(void)
 		SAY(i ? "a thread that calls" : "a thread that waits", (cs_error_t)(intptr_t)result);
 	}
 	polled = (struct pollfd){fd_of(inside), POLLIN, 0};
-	while (poll(&polled, 1, MUST_COME) == 1 && !(polled.revents & POLLHUP))
+	while (poll(&polled, 1, TIMEOUT_MS) == 1 && !(polled.revents & POLLHUP))
 		usleep(1000);
 	printf("hangs up: %s\n", polled.revents & POLLHUP ? "yes" : "no");
-	every("in a group", inside);
+	all_calls("in a group", inside);
 	SHOW(cpg_zcb_mcast_joined(inside, CPG_TYPE_AGREED, buffer, 10));
 	SHOW(cpg_zcb_free(inside, buffer));
 	SHOW(cpg_iteration_next(iteration, &step));
 	SHOW(cpg_iteration_finalize(iteration));
-	every("outside of a group", outside);
+	all_calls("outside of a group", outside);
 
 	section("with events unread");
 	for (int i = 0; i < 3; i++)

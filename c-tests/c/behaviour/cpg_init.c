@@ -1,4 +1,7 @@
-/* Handles: initialize in both forms, finalize, context, descriptor, node, limits; every function on bad handles. */
+/*
+ * Tests cpg handles: cpg_initialize and cpg_model_initialize, the context, the descriptor, the local node id, the size
+ * limit, cpg_finalize, and calls with invalid handles.
+ */
 #include "observe.h"
 
 static struct cpg_name group;

@@ -1,9 +1,12 @@
-/* Iterations over names, over the members of one group, over everything; wrong arguments; ends. */
+/*
+ * Tests cpg iteration over group names, over the members of one group and over all members, also with invalid arguments
+ * and after the iterator or its handle has been finalized.
+ */
 #include "observe.h"
 
 static cpg_handle_t handles[3];
 
-static void through(const char *title, cpg_iteration_type_t type, const struct cpg_name *group)
+static void iterate(const char *title, cpg_iteration_type_t type, const struct cpg_name *group)
 {
 	struct cpg_iteration_description_t step;
 	cpg_iteration_handle_t iteration = 0;
@@ -21,7 +24,7 @@ static void through(const char *title, cpg_iteration_type_t type, const struct c
 			break;
 		printf("  ");
 		print_name(&step.group);
-		printf(" %u:%s\n", step.nodeid, who(step.pid));
+		printf(" %u:%s\n", step.nodeid, pid_label(step.pid));
 	}
 	SAY("  end", error);
 	SAY("  after it", cpg_iteration_next(iteration, &step));
@@ -42,30 +45,30 @@ int main(void)
 	begin();
 	section("nothing there");
 	cpg_initialize(&handles[0], &both);
-	through("names", CPG_ITERATION_NAME_ONLY, NULL);
-	through("everything", CPG_ITERATION_ALL, NULL);
-	through("one group", CPG_ITERATION_ONE_GROUP, &none);
+	iterate("names", CPG_ITERATION_NAME_ONLY, NULL);
+	iterate("everything", CPG_ITERATION_ALL, NULL);
+	iterate("one group", CPG_ITERATION_ONE_GROUP, &none);
 
 	section("two groups");
 	cpg_initialize(&handles[1], &both);
 	cpg_initialize(&handles[2], &both);
 	SOON(cpg_join(handles[0], &first));
 	SOON(cpg_join(handles[1], &second));
-	pump(handles[0], &changes, 1);
-	pump(handles[1], &changes, 2);
-	through("names", CPG_ITERATION_NAME_ONLY, NULL);
-	through("names, with a group", CPG_ITERATION_NAME_ONLY, &first);
-	through("everything", CPG_ITERATION_ALL, NULL);
-	through("everything, with a group", CPG_ITERATION_ALL, &first);
-	through("one group", CPG_ITERATION_ONE_GROUP, &first);
-	through("the other", CPG_ITERATION_ONE_GROUP, &second);
-	through("a group that is not there", CPG_ITERATION_ONE_GROUP, &none);
-	through("one group, null", CPG_ITERATION_ONE_GROUP, NULL);
+	dispatch_until(handles[0], &changes, 1);
+	dispatch_until(handles[1], &changes, 2);
+	iterate("names", CPG_ITERATION_NAME_ONLY, NULL);
+	iterate("names, with a group", CPG_ITERATION_NAME_ONLY, &first);
+	iterate("everything", CPG_ITERATION_ALL, NULL);
+	iterate("everything, with a group", CPG_ITERATION_ALL, &first);
+	iterate("one group", CPG_ITERATION_ONE_GROUP, &first);
+	iterate("the other", CPG_ITERATION_ONE_GROUP, &second);
+	iterate("a group that is not there", CPG_ITERATION_ONE_GROUP, &none);
+	iterate("one group, null", CPG_ITERATION_ONE_GROUP, NULL);
 	too_long.length = 129;
-	through("one group, name too long", CPG_ITERATION_ONE_GROUP, &too_long);
+	iterate("one group, name too long", CPG_ITERATION_ONE_GROUP, &too_long);
 	for (i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
 		snprintf(title, sizeof(title), "type %d", wrong[i]);
-		through(title, (cpg_iteration_type_t)wrong[i], NULL);
+		iterate(title, (cpg_iteration_type_t)wrong[i], NULL);
 	}
 	SHOW(cpg_iteration_initialize(handles[0], CPG_ITERATION_ALL, NULL, NULL));
 
@@ -85,10 +88,10 @@ int main(void)
 	SHOW(cpg_iteration_finalize(another));
 
 	section("what is seen is as of the beginning");
-	let_go();
+	wait_for_disconnect();
 	SHOW(cpg_iteration_initialize(handles[2], CPG_ITERATION_NAME_ONLY, NULL, &iteration));
 	SHOW(cpg_finalize(handles[1]));
-	let_go();
+	wait_for_disconnect();
 	SHOW(cpg_iteration_next(iteration, &step));
 	SHOW(cpg_iteration_next(iteration, &step));
 	SHOW(cpg_iteration_finalize(iteration));

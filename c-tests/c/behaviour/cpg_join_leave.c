@@ -1,4 +1,7 @@
-/* Joining and leaving in every state, names of every length, the members of a group, the changes that are shown. */
+/*
+ * Tests cpg_join and cpg_leave in every state of a handle and with group names of various lengths, the resulting
+ * confchg callbacks, and cpg_membership_get.
+ */
 #include "observe.h"
 
 static void members_of(cpg_handle_t handle, struct cpg_name *name)
@@ -25,14 +28,14 @@ static void states(void)
 	members_of(handle, &a);
 	SOON(cpg_leave(handle, &a));
 	SOON(cpg_join(handle, &a));
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	members_of(handle, &a);
 	members_of(handle, &b);
 	SOON(cpg_join(handle, &a));
 	SOON(cpg_join(handle, &b));
 	show_readable(handle, 0);
 	SOON(cpg_leave(handle, &a));
-	pump(handle, &changes, 2);
+	dispatch_until(handle, &changes, 2);
 	members_of(handle, &a);
 	SOON(cpg_leave(handle, &a));
 	SOON(cpg_leave(handle, &b));
@@ -52,12 +55,12 @@ static void two_handles(void)
 	SOON(cpg_join(one, &a));
 	SOON(cpg_join(two, &a));
 	SOON(cpg_join(two, &b));
-	pump(one, &changes, start + 1);
-	pump(two, &changes, start + 2);
+	dispatch_until(one, &changes, start + 1);
+	dispatch_until(two, &changes, start + 2);
 	members_of(one, &b);
 	members_of(two, &a);
 	SHOW(cpg_finalize(one));
-	let_go();
+	wait_for_disconnect();
 	members_of(two, &a);
 	show_readable(two, 0);
 	SHOW(cpg_finalize(two));
@@ -75,9 +78,9 @@ static void after_finalize(void)
 
 		SOON(cpg_initialize(&handle, &both));
 		SOON(cpg_join(handle, &a));
-		pump(handle, &changes, start + 1);
+		dispatch_until(handle, &changes, start + 1);
 		SHOW(cpg_finalize(handle));
-		let_go();
+		wait_for_disconnect();
 	}
 }
 
@@ -93,10 +96,10 @@ static void with_name(const char *title, struct cpg_name *name)
 		usleep(1000);
 	SAY("join", error);
 	if (error == CS_OK) {
-		pump(handle, &changes, start + 1);
+		dispatch_until(handle, &changes, start + 1);
 		members_of(handle, name);
 		SAY("leave", cpg_leave(handle, name));
-		pump(handle, &changes, start + 2);
+		dispatch_until(handle, &changes, start + 2);
 	} else {
 		SAY("leave", cpg_leave(handle, name));
 		SAY("members", cpg_membership_get(handle, name, NULL, NULL));
@@ -144,12 +147,12 @@ static void bytes_beyond_the_length(void)
 	cpg_initialize(&two, &both);
 	SOON(cpg_join(one, &noisy));
 	SOON(cpg_join(two, &zero));
-	pump(one, &changes, start + 1);
-	pump(two, &changes, start + 2);
+	dispatch_until(one, &changes, start + 1);
+	dispatch_until(two, &changes, start + 2);
 	members_of(one, &plain);
 	members_of(one, &zero);
 	SOON(cpg_leave(one, &plain));
-	pump(one, &changes, start + 3);
+	dispatch_until(one, &changes, start + 3);
 	cpg_finalize(one);
 	cpg_finalize(two);
 }
@@ -162,7 +165,7 @@ static void membership_arguments(void)
 	int count;
 
 	section("arguments of membership_get");
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	SHOW(cpg_membership_get(handle, &name, NULL, &count));
 	SHOW(cpg_membership_get(handle, &name, list, NULL));
 	for (count = -1; count < 2; count++) {

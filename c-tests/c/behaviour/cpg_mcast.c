@@ -1,4 +1,7 @@
-/* Sending: any number of parts, sizes from none to many times the ring, every guarantee, states in which it fails. */
+/*
+ * Tests cpg_mcast_joined: up to 63 iovec parts, sizes from 0 to more than 5 MiB, every guarantee, and sending from a
+ * handle that is not in a group.
+ */
 #include "observe.h"
 
 #define MIB (1024u * 1024u)
@@ -16,7 +19,7 @@ static void count_deliver(cpg_handle_t handle, const struct cpg_name *group, uin
 	got_sum = checksum(msg, len);
 }
 
-/* Sends and waits for the message; prints only what came of it. */
+/* Sends a message, waits for its delivery, and prints whether it arrived intact. */
 static void round_trip(cpg_handle_t handle, const char *title, const struct iovec *parts, unsigned int count,
 		       size_t total, cpg_guarantee_t guarantee)
 {
@@ -32,7 +35,7 @@ static void round_trip(cpg_handle_t handle, const char *title, const struct iove
 	while ((error = cpg_mcast_joined(handle, guarantee, parts, count)) == CS_ERR_TRY_AGAIN)
 		usleep(500);
 	printf("%s: %s", title, code(error));
-	if (error == CS_OK && pump(handle, &messages, before + 1))
+	if (error == CS_OK && dispatch_until(handle, &messages, before + 1))
 		printf(", %zu of %zu bytes, %s", got, total, sum == got_sum ? "as sent" : "DIFFERENT");
 	putchar('\n');
 }
@@ -87,7 +90,7 @@ static void parts(cpg_handle_t handle)
 	for (i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
 		size_t total = 0;
 
-		/* lengths 0, 3, 6, 0, 3 ... beginning with none */
+		/* The lengths are 0, 3, 6, 0, 3 and so on, so the first part is empty. */
 		for (j = 0; j < counts[i]; j++) {
 			list[j].iov_base = data + 10 * j;
 			list[j].iov_len = j % 3 * 3;
@@ -141,13 +144,13 @@ static void outside(void)
 	show_readable(handle, 0);
 	printf("joined, left\n");
 	SOON(cpg_join(handle, &group));
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	SOON(cpg_leave(handle, &group));
 	part.iov_len = 100;
 	SHOW(cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1));
 	part.iov_len = 2 * MIB;
 	SHOW(cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1));
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	show_readable(handle, 0);
 	SHOW(cpg_finalize(handle));
 }
@@ -167,7 +170,7 @@ static void buffer_is_free(cpg_handle_t handle)
 	}
 	for (i = 0; i < 50; i++) {
 		memset(buffer, 'a' + i % 26, sizeof(buffer));
-		if (!pump(handle, &messages, before + i + 1))
+		if (!dispatch_until(handle, &messages, before + i + 1))
 			break;
 		wrong += got_sum != checksum(buffer, sizeof(buffer));
 	}
@@ -184,7 +187,7 @@ int main(void)
 	fill(data, 6 * MIB, 7);
 	outside();
 	handle = joined(&callbacks, "m");
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	sizes(handle);
 	parts(handle);
 	guarantees(handle);

@@ -1,13 +1,17 @@
 /*
- * Several processes in one group: who sees whom come and go, for which reason, in which order; and
- * the messages between the changes. Ways to go: leave, finalize, exit, kill.
+ * Six processes join one group, and then go away by cpg_leave, cpg_finalize, exit or SIGKILL. Prints the membership
+ * changes that each process receives, with their reasons, and their order relative to the messages.
  */
 #include "family.h"
 
 static cpg_handle_t handle;
 
-/* join | leave | finalize | send TEXT | changes N | messages N | exit | quiet */
-static void obey(const char *command)
+/*
+ * The commands of a child are join, leave, finalize, exit, "send TEXT", "changes N", "messages N" and quiet. "changes
+ * N" and "messages N" dispatch until there have been N callbacks of that kind in total. "quiet" prints whether an event
+ * is pending.
+ */
+static void run_command(const char *command)
 {
 	static struct cpg_name group;
 
@@ -23,9 +27,9 @@ static void obey(const char *command)
 		if (send_text(handle, command + 5) != CS_OK)
 			printf("not sent\n");
 	} else if (!strncmp(command, "changes ", 8)) {
-		pump(handle, &changes, atoi(command + 8));
+		dispatch_until(handle, &changes, atoi(command + 8));
 	} else if (!strncmp(command, "messages ", 9)) {
-		pump(handle, &messages, atoi(command + 9));
+		dispatch_until(handle, &messages, atoi(command + 9));
 	} else if (!strcmp(command, "quiet")) {
 		show_readable(handle, 0);
 	} else if (!strcmp(command, "exit")) {
@@ -36,7 +40,7 @@ static void obey(const char *command)
 static void all(int from, int to, const char *command)
 {
 	for (int i = from; i <= to; i++)
-		tell(i, command);
+		send_command(i, command);
 }
 
 int main(void)
@@ -45,54 +49,54 @@ int main(void)
 
 	begin();
 	for (int i = 0; i < 6; i++) {
-		born(i);
-		lines[i] = lines_of(i);
+		start_child(i);
+		lines[i] = open_output(i);
 	}
-	/* p0 sees all of it, the others come one by one */
-	tell(0, "join");
-	tell(0, "changes 1");
+	/* p0 joins first and sees every change. The others join one by one. */
+	send_command(0, "join");
+	send_command(0, "changes 1");
 	for (int i = 1; i < 6; i++) {
 		char command[32];
 
-		tell(i, "join");
-		tell(i, "changes 1");
+		send_command(i, "join");
+		send_command(i, "changes 1");
 		for (int j = 0; j < i; j++) {
 			snprintf(command, sizeof(command), "changes %d", i - j + 1);
-			tell(j, command);
+			send_command(j, command);
 		}
 	}
-	tell(1, "send a");
-	tell(0, "messages 1");
-	tell(5, "send b");
-	tell(0, "send c");
+	send_command(1, "send a");
+	send_command(0, "messages 1");
+	send_command(5, "send b");
+	send_command(0, "send c");
 	all(0, 5, "messages 3");
-	/* the ways to go, from the last to the first */
-	tell(5, "leave");
-	tell(5, "changes 2");
-	tell(5, "quiet");
-	tell(0, "changes 7");
-	tell(4, "finalize");
-	tell(0, "changes 8");
+	/* The members go away in reverse order, each in a different way. */
+	send_command(5, "leave");
+	send_command(5, "changes 2");
+	send_command(5, "quiet");
+	send_command(0, "changes 7");
+	send_command(4, "finalize");
+	send_command(0, "changes 8");
 	kill(children[3].pid, SIGKILL);
-	tell(0, "changes 9");
+	send_command(0, "changes 9");
 	if (write(children[2].commands, "exit\n", 5) != 5)
 		printf("p2 does not listen\n");
-	tell(0, "changes 10");
-	/* a message between two changes is seen between them by those who stay */
-	tell(1, "send before the leave");
-	tell(1, "leave");
-	tell(0, "changes 11");
-	tell(1, "changes 10");
-	tell(1, "messages 4");
-	tell(0, "messages 4");
+	send_command(0, "changes 10");
+	/* A message that is sent between two membership changes is delivered between them to the remaining members. */
+	send_command(1, "send before the leave");
+	send_command(1, "leave");
+	send_command(0, "changes 11");
+	send_command(1, "changes 10");
+	send_command(1, "messages 4");
+	send_command(0, "messages 4");
 	all(0, 1, "quiet");
-	tell(0, "send alone");
-	tell(0, "messages 5");
-	tell(0, "finalize");
+	send_command(0, "send alone");
+	send_command(0, "messages 5");
+	send_command(0, "finalize");
 	for (int i = 0; i < 6; i++)
 		transcript(i, lines[i]);
 	section("ends");
 	for (int i = 0; i < 6; i++)
-		gone(i, 0);
+		stop_child(i, 0);
 	return 0;
 }

@@ -1,4 +1,7 @@
-/* The library as plug-ins have it: loaded, used and unloaded again and again, by threads that go on or end after it. */
+/*
+ * Uses libcpg as a plug-in does: loads, uses and unloads it repeatedly, both in a thread that exits after the dlclose
+ * and in the main thread.
+ */
 #include "observe.h"
 #include <dlfcn.h>
 #include <pthread.h>
@@ -31,7 +34,7 @@ static void *use(void *argument)
 		;
 	SAY("finalize", CALL(cpg_finalize)(handle));
 	printf("closed: %s\n", dlclose(library) == 0 ? "yes" : "no");
-	let_go();
+	wait_for_disconnect();
 	return argument;
 }
 

@@ -1,6 +1,6 @@
 /*
- * Signals: they end neither a dispatch that waits nor a call, whatever SA_RESTART says; a handler may finalize
- * the handle that its thread waits on, and end the program.
+ * Tests libcpg with signals. A signal interrupts neither a blocked cpg_dispatch nor any other call, with or without
+ * SA_RESTART. A handler may finalize the handle that its thread is dispatching, and then exit.
  */
 #include "observe.h"
 #include <sys/prctl.h>
@@ -12,12 +12,12 @@ static volatile int hits;
 static void count(int number)
 {
 	(void)number;
-	/* the message that the thread waits for comes only after many signals */
+	/* The message that cpg_dispatch waits for is sent only after many signals. */
 	if (++hits == 20)
 		send_text(handle, "after 20 signals");
 }
 
-static void every(suseconds_t us)
+static void set_interval(suseconds_t us)
 {
 	struct itimerval timer = {{0, us}, {0, us}};
 
@@ -35,15 +35,15 @@ static void interrupted(const char *title, int flags)
 	action.sa_handler = count;
 	action.sa_flags = flags;
 	handle = joined(&both, "signals");
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	hits = 0;
 	sigaction(SIGALRM, &action, NULL);
-	every(2000);
+	set_interval(2000);
 	SHOW(cpg_dispatch(handle, CS_DISPATCH_ONE));
-	every(300);
+	set_interval(300);
 	while (hits < 200)
 		failed += cpg_local_get(handle, &node) != CS_OK;
-	every(0);
+	set_interval(0);
 	signal(SIGALRM, SIG_DFL);
 	alarm(25);
 	printf("calls that failed: %d\n", failed);
@@ -64,7 +64,7 @@ static void handler_ends_the_program(void)
 	pid_t child;
 
 	section("a handler ends the program");
-	pump(watcher, &changes, changes + 1);
+	dispatch_until(watcher, &changes, changes + 1);
 	fflush(stdout);
 	child = fork();
 	if (child == 0) {
@@ -74,14 +74,14 @@ static void handler_ends_the_program(void)
 		cpg_dispatch(handle, CS_DISPATCH_BLOCKING);
 		_exit(1);
 	}
-	people->pids[1] = child;
-	pump(watcher, &changes, changes + 1);
-	/* by now it waits, or is about to */
-	let_go();
+	pid_table->pids[1] = child;
+	dispatch_until(watcher, &changes, changes + 1);
+	/* Give the child time to block in cpg_dispatch. */
+	wait_for_disconnect();
 	kill(child, SIGTERM);
 	waitpid(child, &status, 0);
 	printf("ended with %d\n", WIFEXITED(status) ? WEXITSTATUS(status) : -WTERMSIG(status));
-	pump(watcher, &changes, changes + 1);
+	dispatch_until(watcher, &changes, changes + 1);
 	SHOW(cpg_finalize(watcher));
 }
 

@@ -1,6 +1,6 @@
 /*
- * Threads that share a handle: one sends and one dispatches, and nothing is lost or doubled; a
- * thread that is cancelled while it waits in cpg_dispatch, as fence_virtd does it.
+ * Tests threads that share a cpg handle. One thread sends while another dispatches, and no message may be lost or
+ * duplicated. Then a thread is cancelled while it blocks in cpg_dispatch, as fence_virtd does.
  */
 #define SENDERS 1
 #define EACH 2000
@@ -10,8 +10,8 @@ static void round_of(const char *title, int dispatchers)
 {
 	long errors = run_threads(title, dispatchers);
 
-	printf("delivered %d, twice %d, errors %ld", delivered, doubled, errors);
-	printf(", out of order %s\n", disordered ? "some" : "none");
+	printf("delivered %d, twice %d, errors %ld", delivered, duplicates, errors);
+	printf(", out of order %s\n", reordered ? "some" : "none");
 	SHOW(cpg_finalize(shared));
 }
 
@@ -33,14 +33,14 @@ static void cancelled(const char *title, int flag)
 
 	printf("%s\n", title);
 	shared = joined(&both, "cancel");
-	pump(shared, &changes, changes + 1);
+	dispatch_until(shared, &changes, changes + 1);
 	pthread_create(&thread, NULL, waiter, (void *)(intptr_t)flag);
 	usleep(50000);
 	pthread_cancel(thread);
 	pthread_join(thread, &result);
 	printf("thread: %s\n", result == PTHREAD_CANCELED ? "cancelled" : "ended");
 	SHOW(send_text(shared, "after the cancel"));
-	pump(shared, &messages, before + 1);
+	dispatch_until(shared, &messages, before + 1);
 	SOON(cpg_leave(shared, &group));
 	SHOW(cpg_finalize(shared));
 	SHOW(cpg_finalize(shared));

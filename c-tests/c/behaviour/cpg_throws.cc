@@ -1,4 +1,7 @@
-/* C++ exceptions thrown by callbacks pass through cpg_dispatch, and the next one goes on behind them. */
+/*
+ * A C++ exception that a callback throws propagates through cpg_dispatch. The next dispatch continues with the
+ * following event.
+ */
 #include <corosync/cpg.h>
 #include <cstdio>
 #include <cstring>

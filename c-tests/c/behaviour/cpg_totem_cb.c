@@ -1,4 +1,7 @@
-/* The callback for changes of the ring, with and without the flag for the first one; where it stands among the other callbacks. */
+/*
+ * Tests the totem confchg callback, with and without CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF, and its order relative to
+ * the group's confchg callback.
+ */
 #include "observe.h"
 
 static int rings;
@@ -31,9 +34,9 @@ static void with(const char *title, unsigned int flags, int callback, int expect
 	SOON(cpg_model_initialize(&handle, CPG_MODEL_V1, (cpg_model_data_t *)&data, NULL));
 	show_readable(handle, 0);
 	SOON(cpg_join(handle, &group));
-	pump(handle, &changes, start + 1);
+	dispatch_until(handle, &changes, start + 1);
 	if (expected)
-		pump(handle, &rings, before + 1);
+		dispatch_until(handle, &rings, before + 1);
 	if (!callback && flags) {
 		printf("the event that nobody wants\n");
 		show_readable(handle, 1);

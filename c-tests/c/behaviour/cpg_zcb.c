@@ -1,7 +1,10 @@
-/* Zero-copy buffers: allocating, sending the whole or a part, again from the same buffer, freeing, states and sizes in which it fails. */
+/*
+ * Tests cpg zero-copy buffers: allocating, sending all or part of a buffer, reusing and freeing it, and the states and
+ * sizes for which the calls fail.
+ */
 #include "observe.h"
 
-static void *data_of(cpg_handle_t handle, size_t size)
+static void *allocate(cpg_handle_t handle, size_t size)
 {
 	void *buffer = NULL;
 
@@ -10,7 +13,7 @@ static void *data_of(cpg_handle_t handle, size_t size)
 	return buffer;
 }
 
-static void sent(cpg_handle_t handle, void *buffer, size_t len, cpg_guarantee_t guarantee)
+static void send_buffer(cpg_handle_t handle, void *buffer, size_t len, cpg_guarantee_t guarantee)
 {
 	int before = messages;
 	cs_error_t error;
@@ -22,7 +25,7 @@ static void sent(cpg_handle_t handle, void *buffer, size_t len, cpg_guarantee_t 
 	snprintf(title, sizeof(title), "sent %zu, guarantee %d, sum %08x", len, (int)guarantee, checksum(buffer, len));
 	SAY(title, error);
 	if (error == CS_OK)
-		pump(handle, &messages, before + 1);
+		dispatch_until(handle, &messages, before + 1);
 }
 
 int main(void)
@@ -45,22 +48,22 @@ int main(void)
 
 	section("sizes");
 	SOON(cpg_join(handle, &group));
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	for (i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
 		printf("buffer of %zu\n", sizes[i]);
-		buffer = data_of(handle, sizes[i]);
-		sent(handle, buffer, sizes[i] < 1000000 ? sizes[i] : 1000000, CPG_TYPE_AGREED);
-		sent(handle, buffer, (sizes[i] < 1000000 ? sizes[i] : 1000000) / 2, CPG_TYPE_AGREED);
+		buffer = allocate(handle, sizes[i]);
+		send_buffer(handle, buffer, sizes[i] < 1000000 ? sizes[i] : 1000000, CPG_TYPE_AGREED);
+		send_buffer(handle, buffer, (sizes[i] < 1000000 ? sizes[i] : 1000000) / 2, CPG_TYPE_AGREED);
 		SHOW(cpg_zcb_free(handle, buffer));
 	}
 
 	section("guarantees");
-	buffer = data_of(handle, 1000);
+	buffer = allocate(handle, 1000);
 	for (i = 0; i < sizeof(guarantees) / sizeof(guarantees[0]); i++)
-		sent(handle, buffer, 1000, (cpg_guarantee_t)guarantees[i]);
+		send_buffer(handle, buffer, 1000, (cpg_guarantee_t)guarantees[i]);
 
 	section("more than may be sent");
-	second = data_of(handle, 2000000);
+	second = allocate(handle, 2000000);
 	memset(second, 0, 2000000);
 	SOON(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, second, 1048577));
 	SOON(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, second, 2000000));
@@ -69,12 +72,12 @@ int main(void)
 
 	section("several at a time");
 	for (i = 0; i < 8; i++) {
-		several[i] = data_of(handle, 5000);
+		several[i] = allocate(handle, 5000);
 		memset(several[i], 'a' + (int)i, 5000);
 	}
 	for (i = 0; i < 8; i++)
 		SOON(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, several[7 - i], 20 + i));
-	pump(handle, &messages, messages + 8);
+	dispatch_until(handle, &messages, messages + 8);
 	for (i = 0; i < 8; i += 2)
 		SHOW(cpg_zcb_free(handle, several[i]));
 
@@ -83,11 +86,11 @@ int main(void)
 	memcpy(several[1], "two", 3);
 	SOON(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, several[1], 3));
 	SHOW(send_text(handle, "three"));
-	pump(handle, &messages, messages + 3);
+	dispatch_until(handle, &messages, messages + 3);
 
 	section("after leaving");
 	SOON(cpg_leave(handle, &group));
-	pump(handle, &changes, 2);
+	dispatch_until(handle, &changes, 2);
 	SOON(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, several[1], 3));
 	show_readable(handle, 0);
 

@@ -1,6 +1,6 @@
 /*
- * Children that do what their parent says, one command at a time, and keep what they observe
- * until it is asked for: so the lines of several processes never mix.
+ * Child processes for tests with several clients. A child executes its parent's commands, one at a time. Its output is
+ * stored in memory until the parent prints it, so the lines of different processes never interleave.
  */
 #ifndef FAMILY_H
 #define FAMILY_H
@@ -17,18 +17,19 @@ struct child {
 
 static struct child children[CHILDREN];
 
-/* What a child does with a command; set by the program. */
-static void obey(const char *command);
+/* Executes one command in a child. Each test program defines this function. */
+static void run_command(const char *command);
 
-static void answer(void)
+/* Reports to the parent that a command is complete. A child's stderr is the pipe to its parent. */
+static void acknowledge(void)
 {
 	fflush(stdout);
 	if (write(STDERR_FILENO, ".", 1) != 1)
 		_exit(3);
 }
 
-/* Starts child `index`; what it prints goes to a file of its own. */
-UNUSED static void born(int index)
+/* Starts child `index`, with its stdout redirected to a memfd. */
+UNUSED static void start_child(int index)
 {
 	int down[2], up[2];
 	char line[128];
@@ -40,7 +41,7 @@ UNUSED static void born(int index)
 	fflush(stdout);
 	children[index].pid = fork();
 	if (children[index].pid == 0) {
-		people->pids[index] = getpid();
+		pid_table->pids[index] = getpid();
 		for (i = 0; i < CHILDREN; i++) {
 			if (children[i].commands > 0 && (int)i != index) {
 				close(children[i].commands);
@@ -52,15 +53,14 @@ UNUSED static void born(int index)
 		dup2(up[1], STDERR_FILENO);
 		close(up[1]);
 		input = fdopen(down[0], "r");
-		/* in memory until it is asked for */
 		if (dup2(memfd_create("transcript", 0), STDOUT_FILENO) < 0)
 			_exit(2);
 		setvbuf(stdout, NULL, _IOFBF, 1 << 16);
-		answer();
+		acknowledge();
 		while (fgets(line, sizeof(line), input)) {
 			line[strcspn(line, "\n")] = 0;
-			obey(line);
-			answer();
+			run_command(line);
+			acknowledge();
 		}
 		_exit(0);
 	}
@@ -68,13 +68,13 @@ UNUSED static void born(int index)
 	close(up[1]);
 	children[index].commands = down[1];
 	children[index].answers = up[0];
-	people->pids[index] = children[index].pid;
+	pid_table->pids[index] = children[index].pid;
 	if (read(up[0], line, 1) != 1)
 		printf("p%d: DOES NOT START\n", index);
 }
 
-/* Gives a command, and waits until it is done or the child has ended. */
-UNUSED static void tell(int index, const char *command)
+/* Sends a command, and waits until the child has executed it or has exited. */
+UNUSED static void send_command(int index, const char *command)
 {
 	char line[128];
 	int len = snprintf(line, sizeof(line), "%s\n", command);
@@ -83,7 +83,7 @@ UNUSED static void tell(int index, const char *command)
 		printf("p%d: NO ANSWER to %s\n", index, command);
 }
 
-/* Prints what a child has kept so far. It stays readable after the child's end. */
+/* Prints a child's output so far. This also works after the child has exited. */
 UNUSED static void transcript(int index, int stdout_of_child)
 {
 	char text[4096];
@@ -96,8 +96,8 @@ UNUSED static void transcript(int index, int stdout_of_child)
 		fwrite(text, 1, (size_t)count, stdout);
 }
 
-/* The file with a child's lines. To be opened while it lives. */
-UNUSED static int lines_of(int index)
+/* Opens the file that holds a child's output. The child must still be running. */
+UNUSED static int open_output(int index)
 {
 	char path[64];
 
@@ -105,8 +105,8 @@ UNUSED static int lines_of(int index)
 	return open(path, O_RDONLY | O_CLOEXEC);
 }
 
-/* Lets a child end by the end of its commands, or kills it; says how it ended. */
-UNUSED static void gone(int index, int signal_number)
+/* Closes a child's command pipe, after sending it `signal_number` unless that is 0. Prints how the child exited. */
+UNUSED static void stop_child(int index, int signal_number)
 {
 	int status = 0;
 

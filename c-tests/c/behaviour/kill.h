@@ -1,4 +1,4 @@
-/* Kills the daemon that a connection leads to, and nobody else. */
+/* Kills the daemon at the other end of a client's socket. SO_PEERCRED gives its pid, so no other daemon is affected. */
 #include <signal.h>
 #include <stdio.h>
 #include <sys/socket.h>

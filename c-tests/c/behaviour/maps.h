@@ -1,6 +1,4 @@
-/*
- * What the programs about the configuration map share: values as text, trackers that print.
- */
+/* Helpers for the cmap test programs: they print values and tracker notifications, and open handles. */
 #ifndef MAPS_H
 #define MAPS_H
 
@@ -19,7 +17,7 @@ UNUSED static const char *type_name(int type)
 	return other;
 }
 
-/* A number out of memory that may be at an odd place. */
+/* Reads a number from memory that may be unaligned. */
 #define READ(type, data) ({ type value_; memcpy(&value_, data, sizeof(value_)); value_; })
 
 UNUSED static void print_value(int type, size_t len, const void *data)
@@ -57,7 +55,7 @@ UNUSED static void print_value(int type, size_t len, const void *data)
 	}
 }
 
-/* What a key holds now. */
+/* Prints the current value of a key. */
 UNUSED static void show_key(cmap_handle_t handle, const char *key)
 {
 	static char buffer[32 * 1024];
@@ -73,7 +71,7 @@ UNUSED static void show_key(cmap_handle_t handle, const char *key)
 	putchar('\n');
 }
 
-/* Handles for a map; waits while the daemon starts. */
+/* Opens a handle for a map, retrying while the daemon starts. */
 UNUSED static cmap_handle_t map_handle(cmap_map_t map)
 {
 	cmap_handle_t handle = 0;
@@ -88,7 +86,7 @@ UNUSED static cmap_handle_t map_handle(cmap_map_t map)
 
 static int notices;
 
-/* A tracker's function; the pointer is the tracker's name. */
+/* A tracker callback that prints the notification. Its user data is the name to print for the tracker. */
 UNUSED static void on_notice(cmap_handle_t handle, cmap_track_handle_t track, int32_t event, const char *key,
 			     struct cmap_notify_value new_value, struct cmap_notify_value old_value, void *name)
 {
@@ -102,7 +100,7 @@ UNUSED static void on_notice(cmap_handle_t handle, cmap_track_handle_t track, in
 	putchar('\n');
 }
 
-/* Whether the descriptor of a map is readable, or becomes so in that time. */
+/* Whether the handle's descriptor becomes readable within `ms` milliseconds. */
 UNUSED static int map_readable(cmap_handle_t handle, int ms)
 {
 	struct pollfd entry = {-1, POLLIN, 0};

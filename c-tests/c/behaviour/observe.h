@@ -1,7 +1,9 @@
 /*
- * What the programs of this folder share. Each prints what it observes, line by line, so that the
- * lines of two runs can be compared, one on the original and one on ours: codes by their names,
- * processes by labels, nothing that differs from run to run.
+ * Helpers for the programs that compare evensong with corosync. Each program prints what it observes, line by line, and
+ * the tests compare that output with a recording in c-tests/expected. The output must be the same in every run, so
+ * error codes are printed by name and processes by label.
+ *
+ * The programs in this directory run on both daemons. Those in ../ours run only on evensong.
  */
 #ifndef OBSERVE_H
 #define OBSERVE_H
@@ -31,13 +33,13 @@
 
 #define UNUSED __attribute__((unused))
 
-/* Longest wait for something that must come, and for something that must not come, in ms. */
-#define MUST_COME 5000
-#define MUST_NOT_COME 60
+/* In ms: the timeout for an expected event, and the time to wait before concluding that there is no event. */
+#define TIMEOUT_MS 5000
+#define QUIET_MS 60
 
-/* Prints a call as it stands in the source, and the name of what it returned. */
+/* Prints the source text of a call and the name of its result. The argument names are thus part of the recording. */
 #define SHOW(call) printf("%s: %s\n", #call, code(call))
-/* The same for calls that the original may refuse for a moment, while its queues are full. */
+/* Like SHOW, but retries on CS_ERR_TRY_AGAIN, which corosync may return while its queues are full. */
 #define SOON(call) \
 	do { \
 		cs_error_t soon_; \
@@ -45,7 +47,7 @@
 			usleep(1000); \
 		SAY(#call, soon_); \
 	} while (0)
-/* The same for calls that stand in a loop: the text before it is given. */
+/* Like SHOW, but prints `text` instead of the source text. */
 #define SAY(text, call) printf("%s: %s\n", text, code(call))
 
 UNUSED static const char *code(cs_error_t error)
@@ -67,22 +69,23 @@ UNUSED static const char *code(cs_error_t error)
 	return other;
 }
 
-/* Processes that a program started, for labels; shared between them. */
-struct people {
+/* The pids of the test's processes, in memory that they all share. Entry N is printed as "pN". */
+struct pid_table {
 	pid_t pids[16];
 };
-static struct people *people;
-/* The process that called begin(), and started all others. */
+static struct pid_table *pid_table;
+/* The process that called begin(). It starts all the others. */
 static pid_t first_pid;
 
-UNUSED static const char *who(uint32_t pid)
+/* The label to print instead of a pid. */
+UNUSED static const char *pid_label(uint32_t pid)
 {
 	static char label[4][16];
 	static int turn;
 	int i;
 
-	for (i = 0; people && i < 16; i++) {
-		if (people->pids[i] != 0 && (uint32_t)people->pids[i] == pid) {
+	for (i = 0; pid_table && i < 16; i++) {
+		if (pid_table->pids[i] != 0 && (uint32_t)pid_table->pids[i] == pid) {
 			turn = (turn + 1) % 4;
 			snprintf(label[turn], sizeof(label[turn]), "p%d", i);
 			return label[turn];
@@ -91,12 +94,12 @@ UNUSED static const char *who(uint32_t pid)
 	return pid == (uint32_t)getpid() ? "me" : pid == 0 ? "0" : "somebody";
 }
 
-/* Begins a program: lines go out one by one, and a program that hangs ends with a signal. */
+/* Sets up a test program: line-buffered output, the shared pid table, and an alarm that kills it if it hangs. */
 UNUSED static void begin(void)
 {
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	first_pid = getpid();
-	people = mmap(NULL, sizeof(*people), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	pid_table = mmap(NULL, sizeof(*pid_table), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	alarm(25);
 }
 
@@ -115,7 +118,7 @@ UNUSED static struct cpg_name named(const char *text)
 	return name;
 }
 
-/* The name as text; bytes that are no characters as numbers. */
+/* Prints a group name. Unprintable bytes are printed as numbers, and long names are abbreviated. */
 UNUSED static void print_name(const struct cpg_name *name)
 {
 	uint32_t i;
@@ -133,8 +136,8 @@ UNUSED static void print_name(const struct cpg_name *name)
 }
 
 /*
- * The daemon sorts a node's members by pid. That is the order in which they started, unless the kernel's pids have wrapped
- * in between. This returns the number of leading entries that started after such a wrap, if the list is sorted.
+ * The daemon sorts a node's members by pid. That is the order in which they started, unless the kernel's pids have
+ * wrapped in between. This returns the number of leading entries that started after such a wrap, if the list is sorted.
  */
 UNUSED static size_t after_pid_wrap(const struct cpg_address *list, size_t count)
 {
@@ -157,18 +160,18 @@ UNUSED static void print_list(const char *title, const struct cpg_address *list,
 	for (i = 0; i < count; i++) {
 		const struct cpg_address *member = &list[(first + i) % count];
 
-		printf("%s%u:%s/%u", i ? " " : "", member->nodeid, who(member->pid), member->reason);
+		printf("%s%u:%s/%u", i ? " " : "", member->nodeid, pid_label(member->pid), member->reason);
 	}
 	printf("]");
 }
 
-/* The original takes note of an end only when it comes to it; nothing tells when. */
-UNUSED static void let_go(void)
+/* Gives the daemon time to process a closed connection. corosync does so asynchronously, and does not report when. */
+UNUSED static void wait_for_disconnect(void)
 {
 	usleep(50000);
 }
 
-/* How many callbacks there were. */
+/* The number of deliver callbacks and of confchg callbacks so far. */
 static int messages, changes;
 
 UNUSED static uint32_t checksum(const void *data, size_t len)
@@ -182,7 +185,7 @@ UNUSED static uint32_t checksum(const void *data, size_t len)
 	return sum;
 }
 
-/* Bytes that differ from message to message. */
+/* Fills a buffer with pseudo-random bytes that depend on `seed`. */
 UNUSED static void fill(void *data, size_t len, uint32_t seed)
 {
 	unsigned char *bytes = data;
@@ -210,7 +213,7 @@ UNUSED static void on_deliver(cpg_handle_t handle, const struct cpg_name *group,
 	messages++;
 	printf("  deliver ");
 	print_name(group);
-	printf(" from %u:%s, %zu bytes", node, who(pid), len);
+	printf(" from %u:%s, %zu bytes", node, pid_label(pid), len);
 	if (len > 0 && len <= 40 && is_text(msg, len))
 		printf(": %.*s", (int)len, (const char *)msg);
 	else if (len > 0)
@@ -232,6 +235,7 @@ UNUSED static void on_change(cpg_handle_t handle, const struct cpg_name *group, 
 	putchar('\n');
 }
 
+/* The default callbacks, which print both messages and membership changes. */
 static cpg_callbacks_t both UNUSED = {on_deliver, on_change};
 
 UNUSED static int fd_of(cpg_handle_t handle)
@@ -242,7 +246,7 @@ UNUSED static int fd_of(cpg_handle_t handle)
 	return fd;
 }
 
-/* Whether the descriptor is readable, or becomes so in that time. */
+/* Whether the handle's descriptor becomes readable within `ms` milliseconds. */
 UNUSED static int readable(cpg_handle_t handle, int ms)
 {
 	struct pollfd entry = {fd_of(handle), POLLIN, 0};
@@ -252,16 +256,16 @@ UNUSED static int readable(cpg_handle_t handle, int ms)
 
 UNUSED static void show_readable(cpg_handle_t handle, int expected)
 {
-	printf("fd: %s\n", readable(handle, expected ? MUST_COME : MUST_NOT_COME) ? "readable" : "quiet");
+	printf("fd: %s\n", readable(handle, expected ? TIMEOUT_MS : QUIET_MS) ? "readable" : "quiet");
 }
 
 /* Dispatches until a counter has reached a value. */
-UNUSED static int pump(cpg_handle_t handle, const int *counter, int value)
+UNUSED static int dispatch_until(cpg_handle_t handle, const int *counter, int value)
 {
 	while (*counter < value) {
 		cs_error_t error;
 
-		if (!readable(handle, MUST_COME)) {
+		if (!readable(handle, TIMEOUT_MS)) {
 			printf("  NOTHING COMES: %d of %d\n", *counter, value);
 			return 0;
 		}
@@ -274,7 +278,7 @@ UNUSED static int pump(cpg_handle_t handle, const int *counter, int value)
 	return 1;
 }
 
-/* Sends a text; waits while there is no room. */
+/* Multicasts a message, retrying on CS_ERR_TRY_AGAIN. */
 UNUSED static cs_error_t send_bytes(cpg_handle_t handle, const void *data, size_t len)
 {
 	struct iovec part;
@@ -292,7 +296,7 @@ UNUSED static cs_error_t send_text(cpg_handle_t handle, const char *text)
 	return send_bytes(handle, text, strlen(text));
 }
 
-/* A handle that has joined a group and seen itself do so, silently. */
+/* Opens a handle and joins a group. Prints only errors, and does not dispatch the confchg event of the join. */
 UNUSED static cpg_handle_t joined(cpg_callbacks_t *callbacks, const char *group)
 {
 	struct cpg_name name = named(group);

@@ -1,6 +1,5 @@
 /*
- * libquorum on a single node: both models, what tracking tells and when, what calls answer to wrong
- * arguments.
+ * Tests libquorum on a single node: models V0 and V1, the notifications for each tracking flag, and invalid arguments.
  */
 #include "observe.h"
 
@@ -53,7 +52,7 @@ static int ready(quorum_handle_t handle, int ms)
 static void track(quorum_handle_t handle, unsigned int flags)
 {
 	printf("flags %u: %s\n", flags, code(quorum_trackstart(handle, flags)));
-	printf("fd: %s\n", ready(handle, MUST_NOT_COME) ? "readable" : "quiet");
+	printf("fd: %s\n", ready(handle, QUIET_MS) ? "readable" : "quiet");
 	SHOW(quorum_dispatch(handle, CS_DISPATCH_ALL));
 	printf("again: %s\n", code(quorum_trackstart(handle, CS_TRACK_CHANGES_ONLY)));
 	SHOW(quorum_dispatch(handle, CS_DISPATCH_ONE_NONBLOCKING));

@@ -1,6 +1,4 @@
-/*
- * libsam: which call is good when, and what is stored.
- */
+/* Tests libsam: which calls are valid in which state, and that data from sam_data_store survives a restart. */
 #include "scenes.h"
 
 static int healthy(void)
@@ -44,7 +42,7 @@ static int before(void)
 
 static int child(void)
 {
-	watched(0, SAM_RECOVERY_POLICY_QUIT);
+	init_and_register(0, SAM_RECOVERY_POLICY_QUIT);
 	SHOW(sam_register(NULL));
 	SHOW(sam_hc_callback_register(healthy));
 	SHOW(sam_hc_send());
@@ -105,8 +103,8 @@ static int data(void)
 int main(void)
 {
 	begin();
-	scene("before the process is split, and after the end", before);
-	scene("in the child", child);
-	scene("data outlive an instance", data);
+	scenario("before the process is split, and after the end", before);
+	scenario("in the child", child);
+	scenario("data outlive an instance", data);
 	return 0;
 }

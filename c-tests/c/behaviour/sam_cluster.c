@@ -1,6 +1,6 @@
 /*
- * libsam with the daemon: the state of a process in the configuration map, and quorum, which a daemon
- * without a provider always has.
+ * Tests the libsam policies that use the daemon: the cmap policy, which records the state of a process under
+ * resources.process, and the quorum policy. The daemon has no quorum provider, so it is always quorate.
  */
 #include "scenes.h"
 
@@ -34,7 +34,7 @@ static void show_keys(const char *when)
 	cmap_finalize(map);
 }
 
-static void forget(void)
+static void delete_keys(void)
 {
 	char key[CMAP_KEYNAME_MAXLEN + 1];
 	cmap_iter_handle_t iter;
@@ -50,7 +50,7 @@ static void forget(void)
 
 static int in_the_map(void)
 {
-	if (watched(5000, SAM_RECOVERY_POLICY_RESTART | SAM_RECOVERY_POLICY_CMAP) == 2) {
+	if (init_and_register(5000, SAM_RECOVERY_POLICY_RESTART | SAM_RECOVERY_POLICY_CMAP) == 2) {
 		show_keys("the second one");
 		return 2;
 	}
@@ -66,24 +66,24 @@ static int in_the_map(void)
 
 static int marked(void)
 {
-	watched(5000, SAM_RECOVERY_POLICY_RESTART | SAM_RECOVERY_POLICY_CMAP);
+	init_and_register(5000, SAM_RECOVERY_POLICY_RESTART | SAM_RECOVERY_POLICY_CMAP);
 	SHOW(sam_start());
-	/* it may be over before this returns */
+	/* The process may be killed before this call returns, so the result is not printed. */
 	sam_mark_failed();
-	sleep_on();
+	wait_for_signal();
 	return 0;
 }
 
 static int with_quorum(void)
 {
-	watched(0, SAM_RECOVERY_POLICY_QUORUM_QUIT);
+	init_and_register(0, SAM_RECOVERY_POLICY_QUORUM_QUIT);
 	SHOW(sam_start());
 	return 4;
 }
 
 static int with_both(void)
 {
-	watched(0, SAM_RECOVERY_POLICY_QUORUM_QUIT | SAM_RECOVERY_POLICY_CMAP);
+	init_and_register(0, SAM_RECOVERY_POLICY_QUORUM_QUIT | SAM_RECOVERY_POLICY_CMAP);
 	SHOW(sam_start());
 	show_keys("started");
 	return 4;
@@ -92,15 +92,15 @@ static int with_both(void)
 int main(void)
 {
 	begin();
-	scene("in the configuration map", in_the_map);
+	scenario("in the configuration map", in_the_map);
 	show_keys("after a quiet end");
-	forget();
-	scene("failed for good", marked);
+	delete_keys();
+	scenario("failed for good", marked);
 	show_keys("after that");
-	forget();
-	scene("quorum", with_quorum);
-	scene("quorum and the map", with_both);
+	delete_keys();
+	scenario("quorum", with_quorum);
+	scenario("quorum and the map", with_both);
 	show_keys("after a failure");
-	forget();
+	delete_keys();
 	return 0;
 }

@@ -1,6 +1,6 @@
 /*
- * libsam when the daemon has been killed: processes whose state is in its map, or that need quorum, and what
- * each call says then.
+ * Kills the daemon, and prints the results of libsam calls in processes that use the cmap or the quorum policy. The
+ * scenarios start together and then continue one at a time.
  */
 #include "scenes.h"
 #include "kill.h"
@@ -9,7 +9,7 @@
 
 static int turn[2];
 
-/* Until the daemon is dead. */
+/* Blocks until the parent has killed the daemon and lets this scenario continue. */
 static void wait_for_turn(void)
 {
 	char byte;
@@ -53,7 +53,7 @@ static int marked(void)
 	start(0, SAM_RECOVERY_POLICY_RESTART | SAM_RECOVERY_POLICY_CMAP);
 	wait_for_turn();
 	sam_mark_failed();
-	sleep_on();
+	wait_for_signal();
 	return 0;
 }
 
@@ -66,7 +66,7 @@ static int with_quorum(void)
 		SHOW(sam_data_store("x", 1));
 		return 4;
 	}
-	sleep_on();
+	wait_for_signal();
 	return 0;
 }
 
@@ -86,10 +86,10 @@ int main(void)
 {
 	static const struct {
 		const char *title;
-		int (*play)(void);
-	} scenes[] = {
+		int (*body)(void);
+	} scenarios[] = {
 		{"in the map", in_the_map}, {"marked as failed", marked}, {"with quorum", with_quorum}, {"begun without", late}};
-	enum { COUNT = sizeof(scenes) / sizeof(scenes[0]) };
+	enum { COUNT = sizeof(scenarios) / sizeof(scenarios[0]) };
 	int turns[COUNT][2], status, fd = -1;
 	pid_t pids[COUNT];
 	cmap_handle_t map;
@@ -102,7 +102,7 @@ int main(void)
 		if (pids[i] == 0) {
 			memcpy(turn, turns[i], sizeof(turn));
 			alarm(20);
-			exit(scenes[i].play());
+			exit(scenarios[i].body());
 		}
 	}
 	usleep(500000);
@@ -111,7 +111,7 @@ int main(void)
 	kill_daemon(fd);
 	usleep(100000);
 	for (int i = 0; i < COUNT; i++) {
-		section(scenes[i].title);
+		section(scenarios[i].title);
 		fflush(stdout);
 		if (write(turns[i][1], "go", 2) != 2)
 			return 1;

@@ -1,5 +1,6 @@
 /*
- * libsam: processes that fail in different ways, and what becomes of them.
+ * Tests how libsam recovers processes that exit, are killed or stop sending health checks. In the scenario titles, a
+ * "sign" is a health check.
  */
 #include "scenes.h"
 
@@ -11,34 +12,34 @@ static void on_signal(int number)
 
 static int quits(void)
 {
-	watched(0, SAM_RECOVERY_POLICY_QUIT);
+	init_and_register(0, SAM_RECOVERY_POLICY_QUIT);
 	SHOW(sam_start());
 	return 7;
 }
 
 static int ends_unwatched(void)
 {
-	watched(0, SAM_RECOVERY_POLICY_RESTART);
+	init_and_register(0, SAM_RECOVERY_POLICY_RESTART);
 	return 8;
 }
 
 static int restarts(void)
 {
-	if (watched(0, SAM_RECOVERY_POLICY_RESTART) == 4)
+	if (init_and_register(0, SAM_RECOVERY_POLICY_RESTART) == 4)
 		return 4;
 	SHOW(sam_start());
 	kill(getpid(), SIGKILL);
 	return 1;
 }
 
-/* No sign comes: a warning, then the end. */
+/* Sends no health check, so it receives the warning signal and is then killed. */
 static int silent(void)
 {
 	signal(SIGTERM, on_signal);
-	if (watched(300, SAM_RECOVERY_POLICY_RESTART) == 2)
+	if (init_and_register(300, SAM_RECOVERY_POLICY_RESTART) == 2)
 		return 2;
 	SHOW(sam_start());
-	sleep_on();
+	wait_for_signal();
 	return 1;
 }
 
@@ -50,13 +51,13 @@ static int silent_and_quits(void)
 	SHOW(sam_register(NULL));
 	SHOW(sam_warn_signal_set(SIGUSR1));
 	SHOW(sam_start());
-	sleep_on();
+	wait_for_signal();
 	return 1;
 }
 
-static int gives_signs(void)
+static int sends_health_checks(void)
 {
-	watched(400, SAM_RECOVERY_POLICY_QUIT);
+	init_and_register(400, SAM_RECOVERY_POLICY_QUIT);
 	SHOW(sam_start());
 	for (int i = 0; i < 12; i++) {
 		usleep(100000);
@@ -69,18 +70,19 @@ static int gives_signs(void)
 	return 0;
 }
 
-static int looks;
+static int health_checks;
 
+/* The health check callback. It reports a failure from its fourth call on. */
 static int look(void)
 {
-	return ++looks > 3;
+	return ++health_checks > 3;
 }
 
-/* The library's thread gives signs as long as the program is well. */
-static int is_looked_after(void)
+/* The library's thread sends health checks for as long as the callback reports that the process is healthy. */
+static int uses_health_callback(void)
 {
 	signal(SIGTERM, SIG_IGN);
-	if (watched(200, SAM_RECOVERY_POLICY_RESTART) == 2)
+	if (init_and_register(200, SAM_RECOVERY_POLICY_RESTART) == 2)
 		return 2;
 	SHOW(sam_hc_callback_register(NULL));
 	SHOW(sam_hc_callback_register(look));
@@ -88,8 +90,8 @@ static int is_looked_after(void)
 	SHOW(sam_start());
 	for (;;) {
 		usleep(1000);
-		if (looks == 4) {
-			looks = 5;
+		if (health_checks == 4) {
+			health_checks = 5;
 			printf("not well any more\n");
 		}
 	}
@@ -98,12 +100,12 @@ static int is_looked_after(void)
 int main(void)
 {
 	begin();
-	scene("quits", quits);
-	scene("ends while no signs are due", ends_unwatched);
-	scene("is killed and comes back", restarts);
-	scene("gives no sign and comes back", silent);
-	scene("gives no sign, warned by another signal", silent_and_quits);
-	scene("gives signs", gives_signs);
-	scene("is looked after", is_looked_after);
+	scenario("quits", quits);
+	scenario("ends while no signs are due", ends_unwatched);
+	scenario("is killed and comes back", restarts);
+	scenario("gives no sign and comes back", silent);
+	scenario("gives no sign, warned by another signal", silent_and_quits);
+	scenario("gives signs", sends_health_checks);
+	scenario("is looked after", uses_health_callback);
 	return 0;
 }

@@ -1,6 +1,6 @@
 /*
- * Scenes for libsam, whose watch can begin once in the life of a process: each runs in a process of its
- * own, and how that ended is part of what is observed.
+ * Helpers for the libsam tests. A process can register with libsam only once, so each scenario runs in its own child
+ * process, and the exit status of that process is part of the output.
  */
 #ifndef SCENES_H
 #define SCENES_H
@@ -9,7 +9,7 @@
 
 #include <corosync/sam.h>
 
-UNUSED static void scene(const char *title, int (*play)(void))
+UNUSED static void scenario(const char *title, int (*body)(void))
 {
 	int status = 0;
 	pid_t pid;
@@ -19,7 +19,7 @@ UNUSED static void scene(const char *title, int (*play)(void))
 	pid = fork();
 	if (pid == 0) {
 		alarm(20);
-		exit(play());
+		exit(body());
 	}
 	waitpid(pid, &status, 0);
 	if (WIFSIGNALED(status))
@@ -28,8 +28,8 @@ UNUSED static void scene(const char *title, int (*play)(void))
 		printf("ended with %d\n", WEXITSTATUS(status));
 }
 
-/* Initializes and registers; the number of the instance. */
-UNUSED static unsigned int watched(int interval, int policy)
+/* Calls sam_initialize and sam_register, and returns the instance id, which is 1 until the first restart. */
+UNUSED static unsigned int init_and_register(int interval, int policy)
 {
 	unsigned int instance = 0;
 
@@ -40,7 +40,7 @@ UNUSED static unsigned int watched(int interval, int policy)
 }
 
 /* Waits for a signal that ends the process, or for the alarm. */
-UNUSED static void sleep_on(void)
+UNUSED static void wait_for_signal(void)
 {
 	for (;;)
 		pause();

@@ -1,6 +1,6 @@
 /*
- * libcmap, libcfg, libquorum and libvotequorum when the daemon has been killed: a thread that waits, and then every
- * call.
+ * Kills the daemon, and prints the results of libcmap, libcfg, libquorum and libvotequorum: first of a thread that was
+ * blocked in each dispatch function, and then of the other calls.
  */
 #include "observe.h"
 #include "kill.h"
@@ -46,12 +46,12 @@ static void hangs_up(int fd)
 {
 	struct pollfd polled = {fd, POLLIN, 0};
 
-	while (poll(&polled, 1, MUST_COME) == 1 && !(polled.revents & POLLHUP))
+	while (poll(&polled, 1, TIMEOUT_MS) == 1 && !(polled.revents & POLLHUP))
 		usleep(1000);
 	printf("hangs up: %s\n", polled.revents & POLLHUP ? "yes" : "no");
 }
 
-static void of_map(cmap_iter_handle_t iter, cmap_track_handle_t track)
+static void cmap_calls(cmap_iter_handle_t iter, cmap_track_handle_t track)
 {
 	char key[CMAP_KEYNAME_MAXLEN + 1], *text;
 	const void *context;
@@ -86,7 +86,7 @@ static void of_map(cmap_iter_handle_t iter, cmap_track_handle_t track)
 	SHOW(cmap_initialize_map(&map, CMAP_MAP_STATS));
 }
 
-static void of_cfg(void)
+static void cfg_calls(void)
 {
 	corosync_cfg_node_address_t address;
 	struct corosync_cfg_node_status_v1 node;
@@ -116,7 +116,7 @@ static void of_cfg(void)
 	SHOW(corosync_cfg_initialize(&cfg, NULL));
 }
 
-static void of_quorum(void)
+static void quorum_calls(void)
 {
 	const void *context;
 	uint32_t type;
@@ -140,7 +140,7 @@ static void of_quorum(void)
 	SHOW(quorum_initialize(&quorum, NULL, &type));
 }
 
-static void of_votes(void)
+static void votequorum_calls(void)
 {
 	struct votequorum_info info;
 	void *context;
@@ -208,9 +208,9 @@ int main(void)
 		pthread_join(threads[i], &result);
 		SAY(names[i], (cs_error_t)(intptr_t)result);
 	}
-	of_map(iter, track);
-	of_cfg();
-	of_quorum();
-	of_votes();
+	cmap_calls(iter, track);
+	cfg_calls();
+	quorum_calls();
+	votequorum_calls();
 	return 0;
 }

@@ -1,17 +1,18 @@
 /*
- * Threads that send numbered messages on one handle, and threads that dispatch it. Whoever includes
- * this defines SENDERS and EACH, the number of messages of each.
+ * A cpg test in which some threads send numbered messages on one handle while others dispatch it. The including file
+ * defines SENDERS, the number of sending threads, and EACH, the number of messages per thread.
  */
 #include "observe.h"
 #include <pthread.h>
 
 static cpg_handle_t shared;
 static unsigned char seen[SENDERS][EACH];
-static int delivered, doubled, disordered, last[SENDERS];
+static int delivered, duplicates, reordered, last[SENDERS];
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static volatile int done;
 
-static void take(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg, size_t len)
+static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
+		       size_t len)
 {
 	int numbers[2];
 
@@ -20,8 +21,8 @@ static void take(cpg_handle_t handle, const struct cpg_name *group, uint32_t nod
 		return;
 	memcpy(numbers, msg, sizeof(numbers));
 	pthread_mutex_lock(&lock);
-	doubled += seen[numbers[0]][numbers[1]]++ != 0;
-	disordered += numbers[1] < last[numbers[0]];
+	duplicates += seen[numbers[0]][numbers[1]]++ != 0;
+	reordered += numbers[1] < last[numbers[0]];
 	last[numbers[0]] = numbers[1];
 	delivered++;
 	pthread_mutex_unlock(&lock);
@@ -55,10 +56,10 @@ static void *dispatcher(void *argument)
 	return (void *)errors;
 }
 
-/* Starts all, waits until all is delivered, and ends them; returns what went wrong. */
+/* Runs the threads until every message is delivered or the timeout expires. Returns the number of errors. */
 static long run_threads(const char *title, int dispatchers)
 {
-	cpg_callbacks_t callbacks = {take, NULL};
+	cpg_callbacks_t callbacks = {on_message, NULL};
 	pthread_t threads[SENDERS + 8];
 	long until, errors = 0;
 	void *result;
@@ -67,13 +68,13 @@ static long run_threads(const char *title, int dispatchers)
 	section(title);
 	memset(seen, 0, sizeof(seen));
 	memset(last, 0, sizeof(last));
-	delivered = doubled = disordered = done = 0;
+	delivered = duplicates = reordered = done = 0;
 	shared = joined(&callbacks, "threads");
 	for (i = 0; i < SENDERS; i++)
 		pthread_create(&threads[i], NULL, sender, (void *)(intptr_t)i);
 	for (; i < SENDERS + dispatchers; i++)
 		pthread_create(&threads[i], NULL, dispatcher, NULL);
-	for (until = now_ms() + MUST_COME; delivered < SENDERS * EACH && now_ms() < until;)
+	for (until = now_ms() + TIMEOUT_MS; delivered < SENDERS * EACH && now_ms() < until;)
 		usleep(1000);
 	done = 1;
 	for (i = 0; i < SENDERS + dispatchers; i++) {

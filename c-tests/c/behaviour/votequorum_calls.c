@@ -1,6 +1,6 @@
 /*
- * libvotequorum on a single node: what is known, changing votes and what is told about it, what calls
- * answer to wrong arguments. Leaves the daemon as it was.
+ * Tests libvotequorum on a single node: votequorum_getinfo, tracking, changes of votes and their notifications, and
+ * invalid arguments. It leaves the daemon's state unchanged.
  */
 #include "votes.h"
 

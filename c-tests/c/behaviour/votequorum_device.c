@@ -1,6 +1,6 @@
 /*
- * A quorum device on a single node: who may speak for it, what it changes, what is told. Leaves the
- * daemon as it was.
+ * Tests a quorum device on a single node: which handles and device names are accepted, how the device affects
+ * votequorum_getinfo, and the notifications. It leaves the daemon's state unchanged.
  */
 #include "votes.h"
 

@@ -1,6 +1,4 @@
-/*
- * What the programs about votequorum share: printing what is known and what comes.
- */
+/* Helpers for the votequorum test programs: they print the result of votequorum_getinfo and the notifications. */
 #ifndef VOTES_H
 #define VOTES_H
 
@@ -52,15 +50,16 @@ UNUSED static void on_nodes(votequorum_handle_t handle, uint64_t context, votequ
 	putchar('\n');
 }
 
+/* Callbacks that print all three kinds of notification. */
 static votequorum_callbacks_t all UNUSED = {on_quorum, on_expected, on_nodes};
 
-/* Dispatches all that comes until nothing more does. */
+/* Dispatches until no event has arrived for QUIET_MS. */
 UNUSED static void settle(votequorum_handle_t handle)
 {
 	struct pollfd entry = {-1, POLLIN, 0};
 
 	votequorum_fd_get(handle, &entry.fd);
-	while (poll(&entry, 1, MUST_NOT_COME) == 1) {
+	while (poll(&entry, 1, QUIET_MS) == 1) {
 		cs_error_t error = votequorum_dispatch(handle, CS_DISPATCH_ALL);
 
 		if (error != CS_OK) {

@@ -1,6 +1,7 @@
 /*
- * Threads that are cancelled in dispatch, waiting or inside a callback, or that end themselves in a
- * callback: descriptor and mapping go with cpg_finalize, and the ring is not blocked.
+ * Threads are cancelled in cpg_dispatch, either while they wait or inside a callback, or they call pthread_exit in a
+ * callback. The event ring buffer must keep working, and cpg_finalize must still release the descriptor and the shared
+ * memory.
  */
 #include <corosync/cpg.h>
 #include <dirent.h>
@@ -15,7 +16,7 @@ enum { WAITING, IN_CALLBACK, PTHREAD_EXIT };
 
 static atomic_int inside, way;
 static atomic_long received;
-static atomic_int calm;
+static atomic_int callback_returns;
 
 #define CHECK(condition)                                                                     \
 	do {                                                                                  \
@@ -29,7 +30,7 @@ static void deliver(cpg_handle_t h, const struct cpg_name *group, uint32_t node,
 {
 	(void)h, (void)group, (void)node, (void)pid, (void)msg, (void)len;
 	received++;
-	if (calm)
+	if (callback_returns)
 		return;
 	if (way == PTHREAD_EXIT)
 		pthread_exit(NULL);
@@ -80,7 +81,7 @@ static int descriptors(void)
 	return count;
 }
 
-/* Ends a thread in one of the ways, several times on one handle, then uses the handle up. */
+/* Ends five dispatching threads in the given way on one handle, and then checks that the handle still works. */
 static void round_of(int how)
 {
 	static cpg_callbacks_t callbacks = {.cpg_deliver_fn = deliver};
@@ -92,7 +93,7 @@ static void round_of(int how)
 	int i;
 
 	way = how;
-	calm = 0;
+	callback_returns = 0;
 	CHECK(cpg_initialize(&handle, &callbacks) == CS_OK);
 	/* The previous round's membership lasts until the daemon has seen its connection close. */
 	while ((error = cpg_join(handle, &group)) == CS_ERR_TRY_AGAIN)
@@ -112,8 +113,8 @@ static void round_of(int how)
 			CHECK(pthread_cancel(thread) == 0);
 		pthread_join(thread, NULL);
 	}
-	/* more than the ring holds: a place that is not given back would stop it */
-	calm = 1;
+	/* Send more than the ring buffer holds. An event that a thread failed to release would block it. */
+	callback_returns = 1;
 	before = received;
 	for (i = 0; i < 200; i++)
 		send_one(handle, 100000);
@@ -127,7 +128,7 @@ int main(void)
 	int how, files, maps, i;
 
 	alarm(60);
-	calm = 1;
+	callback_returns = 1;
 	files = descriptors();
 	maps = lines("/proc/self/maps", "memfd:evensong");
 	for (how = WAITING; how <= PTHREAD_EXIT; how++)

@@ -1,6 +1,6 @@
 /*
- * Groups of evs up to the limits: as many for a handle and for a message as a message of 1 MiB
- * carries; beyond, errors and nothing else.
+ * Tests the limits on evs groups. A message carries the names of its groups and may take 1 MiB with them, which also
+ * limits how many groups a handle can join. A call that exceeds a limit must return an error.
  */
 #include <corosync/evs.h>
 #include <stdio.h>
@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* 1 MiB less the header of the original's request, 32 bytes a group */
+/* 1 MiB minus the header of corosync's request. Each group name takes 32 bytes of this. */
 #define BYTES_MAX (1024 * 1024 - 48)
 #define GROUPS_MAX (BYTES_MAX / 32)
 
@@ -97,7 +97,10 @@ int main(void)
 	expect(one, 8);
 	CHECK(evs_dispatch(many, 4) == EVS_ERR_TRY_AGAIN);
 
-	/* the group before the wrong one was left and is not carried any more: the message fits to the byte */
+	/*
+	 * The failed evs_leave above did remove its first group, so the handle has exactly 50 and this message just
+	 * fits.
+	 */
 	CHECK(evs_join(many, groups, 50) == EVS_OK);
 	CHECK(send_joined(many, BYTES_MAX - 32 * 50) == EVS_OK);
 	expect(many, BYTES_MAX - 32 * 50);

@@ -1,7 +1,7 @@
 /*
- * A handle after a fork: parent and child send, ask and dispatch on it in turn, and every message
- * comes once, in order. A lock that another thread held at the fork does not stop the child for
- * ever.
+ * Tests a cpg handle that is inherited across fork. Parent and child take turns to send, query and dispatch on it, and
+ * every message must be delivered once and in order. A lock that another thread held at the time of the fork must not
+ * block the child forever.
  */
 #include <corosync/cpg.h>
 #include <pthread.h>
@@ -64,7 +64,7 @@ static void send_some(cpg_handle_t handle, unsigned first, unsigned count)
 	}
 }
 
-static void ask(cpg_handle_t handle, pid_t member)
+static void check_membership(cpg_handle_t handle, pid_t member)
 {
 	struct cpg_name group = {.length = 4, .value = "fork"};
 	struct cpg_address members[CPG_MEMBERS_MAX];
@@ -88,7 +88,7 @@ static void wait_for(pid_t child)
 	CHECK(waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == 0);
 }
 
-/* Each round: the child sends, asks and, in odd rounds, dispatches; then the parent does. */
+/* In each round the child sends, queries the membership and, in odd rounds, dispatches. Then the parent does so. */
 static void in_turn(void)
 {
 	cpg_handle_t handle = joined_handle("fork");
@@ -100,7 +100,7 @@ static void in_turn(void)
 		CHECK(child >= 0);
 		if (child == 0) {
 			send_some(handle, sent, k);
-			ask(handle, parent);
+			check_membership(handle, parent);
 			if (round % 2)
 				receive(handle, sent + k);
 			_exit(0);
@@ -109,11 +109,11 @@ static void in_turn(void)
 		if (round % 2)
 			expected += k;
 		sent += k;
-		ask(handle, parent);
+		check_membership(handle, parent);
 		send_some(handle, sent, k);
 		sent += k;
 		receive(handle, sent);
-		ask(handle, parent);
+		check_membership(handle, parent);
 	}
 	CHECK(received == 20 * k + 10 * k);
 	printf("in turn: %u messages\n", sent);
@@ -121,8 +121,9 @@ static void in_turn(void)
 }
 
 /*
- * Sends far more than the ring has room for before anybody reads, so that a call has to wait for what is
- * before it. What is due then belongs to both: the child takes the first part, the parent goes on behind it.
+ * Sends far more than the ring buffer holds without dispatching, so that a synchronous call has to wait for the
+ * requests ahead of it. The pending events are then shared: a child dispatches the first part of them, and the parent
+ * continues after that.
  */
 static void with_much_unread(void)
 {
@@ -134,7 +135,7 @@ static void with_much_unread(void)
 	int error;
 
 	expected = received = 0;
-	/* 42 MB: several ring buffers, but below the backlog at which a sender must read first */
+	/* 42 MB fill several ring buffers, but stay below the backlog at which a sender must read first. */
 	for (sent = 0; sent < 700;) {
 		memcpy(message, &sent, sizeof(sent));
 		error = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1);
@@ -143,7 +144,7 @@ static void with_much_unread(void)
 			sent++;
 	}
 	CHECK(cpg_local_get(handle, &number) == CS_OK);
-	/* of many pieces, so that a part of them may be with the child when it ends */
+	/* These messages are fragmented, so the child may have read some fragments of one when it exits. */
 	large.iov_base = calloc(1, large.iov_len);
 	for (number = 0; number < 6; number++, sent++) {
 		memcpy(large.iov_base, &sent, sizeof(sent));
@@ -182,7 +183,7 @@ static void *keep_busy(void *argument)
 	return NULL;
 }
 
-/* Threads of the parent hold locks at any time; what the child calls ends, well or not. */
+/* The parent's threads may hold a lock at any fork. The child's calls may then fail, but they must return. */
 static void with_threads(void)
 {
 	cpg_handle_t handle, own;

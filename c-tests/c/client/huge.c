@@ -1,12 +1,13 @@
 /*
- * Messages many times as large as a ring, among programs with one thread each. The first SENDERS of the
- * MEMBERS send all sizes, one message after the other, and read only then; the others poll all the time, but
- * for the last one, which does something else for a second. Each must get every message whole, and be told of
- * it once: a descriptor that is readable is one that has a callback due.
- *
  * huge FIRST COUNT MEMBERS SENDERS SIZE...
  *
- * COUNT members run here, from FIRST (0) on; there may be others on other nodes.
+ * Sends messages that are many times as large as a ring buffer among single-threaded clients. The group has MEMBERS
+ * members, numbered from 0. This program forks COUNT of them, starting with number FIRST; the rest may run on other
+ * nodes.
+ *
+ * The first SENDERS members send one message of each SIZE before they read any. The other members poll continuously,
+ * except that the last one sleeps for a second first. Each member must receive every message intact, and its descriptor
+ * may be readable only when a callback is pending.
  */
 #include <corosync/cpg.h>
 #include <poll.h>
@@ -25,9 +26,9 @@ struct head {
 	unsigned int sender, number;
 };
 
-/* Of all members together. */
+/* Totals of the local members, in shared memory. `spurious` counts the dispatches that called no callback. */
 static struct sums {
-	atomic_uint whole, wrong, vain;
+	atomic_uint intact, wrong, spurious;
 } *sums;
 
 static size_t sizes[16];
@@ -43,7 +44,7 @@ static void must(cs_error_t code, const char *what)
 	}
 }
 
-/* What stands in the middle of a page of a message. */
+/* The check value in the middle of each page of a message. */
 static size_t mark(const struct head *head, size_t at)
 {
 	return at * 31 + head->sender * 7 + head->number;
@@ -65,7 +66,7 @@ static void deliver(cpg_handle_t handle, const struct cpg_name *name, uint32_t n
 	if (wrong)
 		sums->wrong++;
 	else
-		sums->whole++;
+		sums->intact++;
 	messages++;
 	calls++;
 }
@@ -79,8 +80,11 @@ static void change(cpg_handle_t handle, const struct cpg_name *name, const struc
 	calls++;
 }
 
-/* Polls without waiting, so that no moment is missed in which the descriptor is readable. */
-static void take_one(cpg_handle_t handle)
+/*
+ * Dispatches one event. It polls every 200 us instead of blocking, so that it also catches a descriptor that is
+ * readable only briefly.
+ */
+static void dispatch_one(cpg_handle_t handle)
 {
 	struct pollfd entry = { .events = POLLIN };
 	unsigned int before = calls;
@@ -89,7 +93,7 @@ static void take_one(cpg_handle_t handle)
 	while (poll(&entry, 1, 0) == 0)
 		usleep(200);
 	must(cpg_dispatch(handle, CS_DISPATCH_ONE), "cpg_dispatch");
-	sums->vain += calls == before;
+	sums->spurious += calls == before;
 }
 
 static void send_all(cpg_handle_t handle, unsigned int sender)
@@ -119,13 +123,13 @@ static void member(unsigned int number, unsigned int count, unsigned int senders
 	must(cpg_initialize(&handle, &callbacks), "cpg_initialize");
 	must(cpg_join(handle, &group), "cpg_join");
 	while (members < count)
-		take_one(handle);
+		dispatch_one(handle);
 	if (number < senders)
 		send_all(handle, number);
 	else if (number == count - 1)
 		sleep(1);
 	while (messages < senders * sizes_count)
-		take_one(handle);
+		dispatch_one(handle);
 	must(cpg_finalize(handle), "cpg_finalize");
 	_exit(0);
 }
@@ -148,7 +152,8 @@ int main(int argc, char **argv)
 			member(number, numbers[2], numbers[3]);
 	while (wait(&status) > 0)
 		failed += status != 0;
-	printf("%u whole, %u wrong, readable for nothing %u times, %u failed\n", sums->whole, sums->wrong, sums->vain,
+	printf("%u whole, %u wrong, readable for nothing %u times, %u failed\n", sums->intact, sums->wrong,
+	       sums->spurious,
 	       failed);
 	return 0;
 }

@@ -1,6 +1,6 @@
 /*
- * Children of a program of which another thread is busy with the handle: none of them waits for ever for
- * what that thread had locked at the fork.
+ * Forks while another thread keeps allocating and freeing zero-copy buffers on a cpg handle. No child may block forever
+ * on a lock that this thread held at the time of the fork.
  */
 #include <corosync/cpg.h>
 #include <pthread.h>

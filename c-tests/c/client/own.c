@@ -1,7 +1,7 @@
 /*
- * Large messages of a program that is alone in its group: they come back in order and whole, also
- * when it sends a great deal before it dispatches, sends from its callback while it still reads the
- * message there, writes into what it was given, and when another member comes and goes meanwhile.
+ * A cpg client sends large messages to itself, which evensong can deliver by reference to the client's zero-copy area.
+ * They must arrive intact and in order, also when the client sends a lot before it dispatches, sends from the callback
+ * while it still uses the delivered message, or overwrites that message, and when another member joins and leaves.
  */
 #include <corosync/cpg.h>
 #include <pthread.h>
@@ -39,7 +39,7 @@ static void fill(unsigned char *bytes, size_t len, unsigned int number)
 		bytes[at] = (unsigned char)(number + at / 512 + at * 7);
 }
 
-static int is_whole(const unsigned char *bytes, size_t len, unsigned int number)
+static int is_intact(const unsigned char *bytes, size_t len, unsigned int number)
 {
 	for (size_t at = 0; at < len; at++)
 		if (bytes[at] != (unsigned char)(number + at / 512 + at * 7))
@@ -47,7 +47,7 @@ static int is_whole(const unsigned char *bytes, size_t len, unsigned int number)
 	return 1;
 }
 
-/* One message, in two parts; 0 when the daemon has no room. */
+/* Sends one message in two iovec parts. Returns 0 on CS_ERR_TRY_AGAIN. */
 static int send_one(cpg_handle_t handle)
 {
 	size_t len = sizes[sent % SIZES];
@@ -59,7 +59,7 @@ static int send_one(cpg_handle_t handle)
 	if (code == CS_ERR_TRY_AGAIN)
 		return 0;
 	must(code, "cpg_mcast_joined");
-	/* what was sent is the daemon's now */
+	/* The library has copied the message, so overwriting the buffer must have no effect. */
 	memset(data, 0xee, len);
 	sent++;
 	return 1;
@@ -74,11 +74,11 @@ static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t 
 	(void)group, (void)node, (void)pid;
 	must(cpg_context_get(handle, (void **)&reader), "cpg_context_get");
 	number = reader->next++;
-	if (len != sizes[number % SIZES] || !is_whole(msg, len, number))
+	if (len != sizes[number % SIZES] || !is_intact(msg, len, number))
 		reader->wrong++;
 	for (unsigned int more = from_callback; more > 0 && sent < enough && send_one(handle); more--)
 		;
-	if (from_callback && !is_whole(msg, len, number))
+	if (from_callback && !is_intact(msg, len, number))
 		reader->wrong++;
 	memset(msg, 0x55, len);
 }
@@ -115,7 +115,7 @@ static void report(const char *what, unsigned int first, const struct reader *re
 	fflush(stdout);
 }
 
-/* The other member: reads half of what is sent while it is there, then leaves. */
+/* The second member: it reads 60 of the 120 messages that are sent after its join, and then leaves. */
 static void visit(void)
 {
 	struct reader reader = { sent, 0 };
@@ -145,7 +145,7 @@ int main(void)
 	data = malloc(LARGEST);
 	handle = member(&reader);
 
-	/* far more than there is memory for it without copies: 45 MB */
+	/* 45 MB, far more than the zero-copy area holds. */
 	for (number = 0; number < 180;)
 		if (send_one(handle))
 			number++;
@@ -164,7 +164,7 @@ int main(void)
 	read_all(handle, &reader);
 	report("sent from the callback", first, &reader);
 
-	/* another member comes and goes: both read the same, though each writes into what it was given */
+	/* A second member joins and leaves. Both must read the same data, although each overwrites its messages. */
 	first = reader.next;
 	child = fork();
 	if (child == 0)

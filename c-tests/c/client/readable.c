@@ -1,7 +1,7 @@
 /*
- * The descriptor is readable when a callback is due, and only then: a child sends messages of all
- * sizes, the parent polls and takes one event each time. Now and then it looks without being told,
- * which must not change what the next poll says.
+ * Checks that the cpg descriptor is readable exactly when a callback is pending. A child sends messages of many sizes,
+ * and the parent dispatches one event after each poll. Sometimes the parent also dispatches without polling first,
+ * which must not cause a spurious or missed wake-up in the next poll.
  */
 #include <corosync/cpg.h>
 #include <poll.h>
@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #define ROUNDS 60
-/* One of so many messages is larger than the rings, and than what the pieces of it find room for. */
+/* Every 50th message is larger than the ring buffers, so its fragments do not all fit at once. */
 #define HUGE_EVERY 50
 #define HUGE_SIZE 20000000
 
@@ -77,7 +77,7 @@ static void send_all(void)
 		part.iov_len = size_of(i);
 		while (cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1) == CS_ERR_TRY_AGAIN)
 			cpg_dispatch(handle, CS_DISPATCH_ALL);
-		/* both cases: one message after the other, and several at once */
+		/* Alternate between single messages and bursts. */
 		if (i / SIZES % 2)
 			usleep(300);
 		cpg_dispatch(handle, CS_DISPATCH_ALL);
@@ -88,7 +88,7 @@ static void send_all(void)
 int main(void)
 {
 	cpg_handle_t handle = member();
-	unsigned int polls = 0, vain = 0;
+	unsigned int polls = 0, spurious = 0;
 	struct pollfd entry;
 	pid_t child;
 
@@ -105,11 +105,11 @@ int main(void)
 		calls = 0;
 		must(cpg_dispatch(handle, CS_DISPATCH_ONE), "cpg_dispatch");
 		if (calls != 1)
-			vain++;
+			spurious++;
 		if (++polls % 5 == 0)
 			cpg_dispatch(handle, polls % 2 ? CS_DISPATCH_ALL : CS_DISPATCH_ONE_NONBLOCKING);
 	}
 	waitpid(child, NULL, 0);
-	printf("%u messages, readable for nothing %u times\n", messages, vain);
+	printf("%u messages, readable for nothing %u times\n", messages, spurious);
 	return 0;
 }

@@ -1,11 +1,15 @@
-/* The daemon's handling of offered buffers and of bursts, with records written by hand so that nothing depends on timing. */
+/*
+ * Tests how the daemon handles offers and bursts of cpg messages. In an offer, the client keeps the message in its
+ * zero-copy area and waits until the daemon has copied it; see ipc/shm/src/offer.rs. The program writes the request
+ * records into shared memory itself, so that nothing depends on timing.
+ */
 #include "../hostile/wire.h"
 #include <assert.h>
 
-enum { OFFER_STATE = 1280, OFFER = 2 | LENT | 0x200, CPG_DELIVER = 0x0281, CPG_CONFCHG = 0x0283, PATIENCE_MS = 20000 };
+enum { OFFER_STATE = 1280, OFFER = 2 | LENT | 0x200, CPG_DELIVER = 0x0281, CPG_CONFCHG = 0x0283, TIMEOUT_MS = 20000 };
 enum { IDLE, OFFERED, CLAIMED, COMPLETE, WITHDRAWN };
 
-static struct link peer;
+static struct conn peer;
 static uint32_t head;
 
 static struct record *next_event(void)
@@ -28,7 +32,7 @@ static void expect_message(const char *text, uint32_t len)
 		assert(((char *)(event + 1))[len] == 0);
 }
 
-/* Returns the state that the daemon leaves. */
+/* Submits an offer with its state word set to `before`, and returns the state after the daemon has read it. */
 static uint32_t offer(uint32_t before, const char *text)
 {
 	uint32_t len = strlen(text), at = peer.welcome.loan_size - len;
@@ -37,26 +41,26 @@ static uint32_t offer(uint32_t before, const char *text)
 	*word(&peer, OFFER_STATE) = before;
 	put(&peer, (struct record){0, CPG_MCAST, OFFER, at, len}, "", 0);
 	publish(&peer, peer.tail);
-	assert(taken(&peer, PATIENCE_MS));
+	assert(wait_consumed(&peer, TIMEOUT_MS));
 	return *word(&peer, OFFER_STATE);
 }
 
 static void expect_closed(struct record record)
 {
-	assert(open_link(&peer, CPG));
+	assert(open_conn(&peer, CPG));
 	*word(&peer, OFFER_STATE) = OFFERED;
 	put(&peer, (struct record){1, CPG_MCAST, 2, 0, 0}, "x", 1);
 	put(&peer, record, "", 0);
 	publish(&peer, peer.tail);
-	assert(hung_up(peer.fd, PATIENCE_MS) && *word(&peer, CLOSED) == 1);
-	close_link(&peer);
+	assert(hung_up(peer.fd, TIMEOUT_MS) && *word(&peer, CLOSED) == 1);
+	close_conn(&peer);
 }
 
 int main(void)
 {
 	static const char text[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
-	assert(open_link(&peer, CPG));
+	assert(open_conn(&peer, CPG));
 	join(&peer, 77, "records");
 	assert(next_event()->kind == CPG_CONFCHG);
 	assert(offer(OFFERED, "first") == COMPLETE && offer(WITHDRAWN, "withdrawn") == IDLE);
@@ -64,14 +68,14 @@ int main(void)
 	expect_message("first", 5);
 	expect_message("second", 6);
 
-	/* Several bursts, whose headers claim another sender and whose padding is not empty. */
+	/* Several bursts of records with forged sender fields and non-zero padding. */
 	memset(peer.memory + peer.welcome.request_at + peer.tail, 0xff, 64000);
 	for (uint32_t i = 0; i < 1000; i++)
 		put(&peer, (struct record){i % 41, CPG_MCAST, i % 300 ? 2 : 3, 5, 5}, text + i % 7, i % 41);
 	publish(&peer, peer.tail);
 	for (uint32_t i = 0; i < 1000; i++)
 		expect_message(text + i % 7, i % 41);
-	close_link(&peer);
+	close_conn(&peer);
 
 	expect_closed((struct record){0, CPG_MCAST, OFFER, peer.welcome.loan_size - 4, 5});
 	expect_closed((struct record){0, CPG_MCAST, OFFER, UINT32_MAX, 2});

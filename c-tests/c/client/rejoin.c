@@ -1,6 +1,6 @@
 /*
- * A handle that left a group can join again, the same group or another one, and hears nothing in
- * between. (With the original the second cpg_join never returns.)
+ * A cpg handle that has left a group can join the same group or another one, and receives nothing in between. On
+ * corosync the second cpg_join never returns.
  */
 #include <corosync/cpg.h>
 #include <stdio.h>

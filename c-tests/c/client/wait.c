@@ -1,6 +1,7 @@
 /*
- * Calls that wait for the daemon succeed though the program has not read its events, which nobody but
- * the waiting thread could: a program alone, two that send large messages to each other, threads.
+ * A cpg call that waits for the daemon must complete even if the client has unread events, which only the waiting
+ * thread could dispatch. This is tested with a single client, with two clients that send large messages to each other,
+ * and with several threads.
  */
 #include <corosync/cpg.h>
 #include <pthread.h>
@@ -16,7 +17,7 @@
 static struct cpg_name group = { .length = 4, .value = "wait" };
 static char *data;
 static volatile int stop;
-static unsigned int came, large;
+static unsigned int received, large;
 static size_t members;
 
 static void must(cs_error_t code, const char *what)
@@ -32,7 +33,7 @@ static void deliver(cpg_handle_t handle, const struct cpg_name *name, uint32_t n
 		    size_t len)
 {
 	(void)handle, (void)name, (void)node, (void)pid, (void)msg;
-	came++;
+	received++;
 	large += len == LARGE;
 }
 
@@ -61,7 +62,7 @@ static cs_error_t send_one(cpg_handle_t handle, size_t len)
 	return cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1);
 }
 
-/* Sends as much as is taken, then asks, then reads what was sent. */
+/* Sends until flow control blocks it, queries the membership, and only then dispatches. */
 static void alone(void)
 {
 	struct cpg_address list[CPG_MEMBERS_MAX];
@@ -76,25 +77,25 @@ static void alone(void)
 			refused++;
 	}
 	must(cpg_membership_get(handle, &group, list, &count), "cpg_membership_get");
-	/* At the hard limit it must read before it sends. 40 MB stay unread. */
-	while (came + 40000000 / SMALL < sent)
+	/* At the hard limit of its backlog a client must read before it sends. Leave 40 MB unread. */
+	while (received + 40000000 / SMALL < sent)
 		must(cpg_dispatch(handle, CS_DISPATCH_ONE), "cpg_dispatch");
 	for (int number = 0; number < 20; number++)
 		must(send_one(handle, LARGE), "cpg_mcast_joined");
-	while (came < sent + 20)
+	while (received < sent + 20)
 		must(cpg_dispatch(handle, CS_DISPATCH_ALL), "cpg_dispatch");
-	printf("alone: %d member, %u large messages, %s\n", count, large, came == sent + 20 ? "all came" : "wrong");
+	printf("alone: %d member, %u large messages, %s\n", count, large, received == sent + 20 ? "all came" : "wrong");
 	must(cpg_finalize(handle), "cpg_finalize");
 }
 
-/* Two of these: neither reads while it sends. */
-static void embrace(void)
+/* Runs in two processes at once. Neither dispatches while it sends, which must not deadlock them. */
+static void send_to_each_other(void)
 {
 	cpg_handle_t handle = member();
 
 	while (members < 2)
 		must(cpg_dispatch(handle, CS_DISPATCH_ONE), "cpg_dispatch");
-	came = large = 0;
+	received = large = 0;
 	for (int number = 0; number < 30; number++) {
 		must(send_one(handle, LARGE), "cpg_mcast_joined");
 	}
@@ -111,7 +112,7 @@ static void *flood(void *handle)
 	return NULL;
 }
 
-/* Other threads take all the room that comes up, and this one reads far less than they send. */
+/* Two other threads fill all space that becomes free, and this thread dispatches far less than they send. */
 static void among_threads(void)
 {
 	cpg_handle_t handle = member();
@@ -143,7 +144,7 @@ int main(void)
 	for (int number = 0; number < 2; number++) {
 		children[number] = fork();
 		if (children[number] == 0)
-			embrace();
+			send_to_each_other();
 	}
 	for (int number = 0; number < 2; number++) {
 		waitpid(children[number], &status, 0);

@@ -1,7 +1,13 @@
 /*
- * zcb MEMBERS - one member of a group in which all send from zero-copy buffers, overwrite them as soon as the call
- * returns, and check every delivery.
- * zcb exhaustion|fork|paused - the group's only member; `paused` waits for a line before and after it sends.
+ * Tests cpg zero-copy buffers.
+ *
+ *   zcb MEMBERS      one of MEMBERS members, which all send from zero-copy buffers, overwrite them as soon as the
+ *                    call returns, and check every delivery
+ *   zcb exhaustion   allocates more buffers than the shared zero-copy area holds
+ *   zcb fork         uses and frees buffers in a parent and in its child
+ *   zcb paused       waits for a line on standard input before and after it sends
+ *
+ * In the last three modes the program is the only member of its group.
  */
 #include <assert.h>
 #include <corosync/cpg.h>
@@ -30,7 +36,7 @@ static void deliver(cpg_handle_t h, const struct cpg_name *group, uint32_t node,
 	senders[i].node = node, senders[i].pid = pid;
 	number = senders[i].next++;
 	assert(len == sizes[number % COUNT(sizes)] && memcmp(msg, pattern + number, len) == 0);
-	/* No other member may see this. */
+	/* Overwriting a delivered message must not affect the other members. */
 	memset(msg, 0xdd, len);
 	received++;
 }

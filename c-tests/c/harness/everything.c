@@ -1,4 +1,4 @@
-/* Calls into several libraries at once: shows that they can be linked together, as archives too. */
+/* Calls into several libraries, to show that one program can link with all of them, also statically. */
 #include <corosync/corodefs.h>
 #include <corosync/corotypes.h>
 #include <corosync/cpg.h>

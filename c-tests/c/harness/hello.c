@@ -1,4 +1,4 @@
-/* Joins a group and waits for its own message: shows that a daemon serves and a program finds it. */
+/* Joins a group and waits for its own message. This shows that the daemon works and that a client can reach it. */
 #include <corosync/cpg.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Like corosync's cpgbench, calls libqb without asking pkg-config for it. */
+/* Calls libqb but is built with only the pkg-config flags of libcpg, as corosync's cpgbench is. */
 #include <corosync/cpg.h>
 #include <qb/qbutil.h>
 

@@ -1,4 +1,7 @@
-/* SaVersionT of 2005 has two names for each number, and leaves both free for the program's own use. */
+/*
+ * In the headers of openais from 2005, each version number in SaVersionT has two field names, such as `major` and
+ * `majorVersion`. Both must work, and a program must still be able to use them as variable names.
+ */
 #include <saAis.h>
 #include <saCkpt.h>
 

@@ -1,8 +1,9 @@
 /*
- * Everything that can go wrong in the handshake: garbage, other versions, services that are not
- * there, half a hello, descriptors nobody asked for, no reading, no talking at all.
+ * handshake SEED ROUNDS
  *
- * handshake SEED ROUNDS. Prints one line for each rule that was broken; exit code 0: none was.
+ * Sends invalid IPC handshakes to the test's daemon: random bytes, unsupported versions, unknown services, a truncated
+ * hello, unexpected descriptors, and a hello from a client that never reads. Prints a line for each failed check, and
+ * exits with 0 if there was none.
  */
 #include "wire.h"
 
@@ -19,11 +20,11 @@ static void expect(int holds, const char *what, uint32_t got)
 static void garbage(void)
 {
 	unsigned char bytes[256];
-	size_t len = 64 + below(192);
-	int fd = reach();
+	size_t len = 64 + random_below(192);
+	int fd = connect_socket();
 
 	for (size_t at = 0; at < len; at++)
-		bytes[at] = any();
+		bytes[at] = random32();
 	send(fd, bytes, len, MSG_NOSIGNAL);
 	expect(hung_up(fd, 2000), "garbage leaves the connection open", len);
 	close(fd);
@@ -32,8 +33,8 @@ static void garbage(void)
 static void refused(uint32_t first, uint32_t last, uint32_t service, uint32_t status, const char *what)
 {
 	uint32_t words[16] = {MAGIC, first, last, service, (uint32_t)getpid()};
-	int memory, fd = reach();
-	struct welcome welcome = greet(fd, words, &memory);
+	int memory, fd = connect_socket();
+	struct welcome welcome = send_hello(fd, words, &memory);
 
 	expect(welcome.magic == MAGIC && welcome.status == status, what, welcome.status);
 	expect(memory == -1, "memory comes with a refusal", memory);
@@ -41,33 +42,33 @@ static void refused(uint32_t first, uint32_t last, uint32_t service, uint32_t st
 	close(fd);
 }
 
-/* Half a hello, then nothing; some are left open for the time that the daemon grants. */
-static void half(int stay)
+/* Sends a truncated hello. With `stay`, the socket is left open until the daemon's handshake timeout. */
+static void truncated_hello(int stay)
 {
 	uint32_t words[16] = {MAGIC, 1, 1, CPG, 1};
-	int fd = reach();
+	int fd = connect_socket();
 
-	send(fd, words, 1 + below(63), MSG_NOSIGNAL);
+	send(fd, words, 1 + random_below(63), MSG_NOSIGNAL);
 	if (!stay)
 		close(fd);
 }
 
-/* The hello byte by byte is as good as any. */
-static void drop_by_drop(void)
+/* A hello that arrives one byte at a time is valid. */
+static void byte_by_byte(void)
 {
 	uint32_t words[16] = {MAGIC, 1, 1, CPG, (uint32_t)getpid()};
-	int memory, fd = reach();
+	int memory, fd = connect_socket();
 	struct welcome welcome;
 
 	for (int at = 0; at < 64; at++)
 		send(fd, (unsigned char *)words + at, 1, MSG_NOSIGNAL);
-	welcome = answer(fd, &memory);
+	welcome = read_welcome(fd, &memory);
 	expect(welcome.status == 1 && memory >= 0, "a hello in pieces is not taken", welcome.status);
 	close(memory);
 	close(fd);
 }
 
-/* Descriptors that come with the hello must not stay in the daemon. */
+/* The daemon must not leak descriptors that are passed with a hello. */
 static void descriptors(uint32_t service)
 {
 	enum { COUNT = 64 };
@@ -77,7 +78,7 @@ static void descriptors(uint32_t service)
 	struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = control,
 				 .msg_controllen = sizeof control};
 	struct cmsghdr *rights = CMSG_FIRSTHDR(&message);
-	int fds[COUNT], fd = reach();
+	int fds[COUNT], fd = connect_socket();
 
 	for (int at = 0; at < COUNT; at++)
 		fds[at] = STDIN_FILENO;
@@ -86,18 +87,18 @@ static void descriptors(uint32_t service)
 	rights->cmsg_len = CMSG_LEN(sizeof fds);
 	memcpy(CMSG_DATA(rights), fds, sizeof fds);
 	sendmsg(fd, &message, MSG_NOSIGNAL);
-	/* sometimes gone before the answer */
-	if (below(2))
-		usleep(below(2000));
+	/* Sometimes close the socket before the reply arrives. */
+	if (random_below(2))
+		usleep(random_below(2000));
 	close(fd);
 }
 
-/* Let in, then only talk: the answer is never read, the doorbell is pressed until it sticks. */
-static void talk_only(void)
+/* Sends a valid hello, never reads the reply, and fills the socket with wake-up bytes. */
+static void never_reads(void)
 {
 	uint32_t words[16] = {MAGIC, 1, 1, CPG, (uint32_t)getpid()};
 	char bytes[1024];
-	int fd = reach();
+	int fd = connect_socket();
 
 	memset(bytes, 'R', sizeof bytes);
 	send(fd, words, 64, MSG_NOSIGNAL);
@@ -116,14 +117,14 @@ int main(int argc, char **argv)
 	for (int round = 0; round < rounds; round++) {
 		garbage();
 		refused(0, 0, CPG, 3, "an old version is not refused with CS_ERR_VERSION");
-		refused(2 + below(1000), 0xffffffff, CPG, 3, "a new version is not refused with CS_ERR_VERSION");
-		refused(1, 1, 21 + below(1000), 19, "a service that is not there is not refused");
+		refused(2 + random_below(1000), 0xffffffff, CPG, 3, "a new version is not refused with CS_ERR_VERSION");
+		refused(1, 1, 21 + random_below(1000), 19, "a service that is not there is not refused");
 		refused(0, 0xffffffff, 0x14000014, 19, "a service with high bits is not refused");
-		half(round % 4 == 0);
-		drop_by_drop();
+		truncated_hello(round % 4 == 0);
+		byte_by_byte();
 		descriptors(CPG);
 		descriptors(EVS);
-		talk_only();
+		never_reads();
 	}
 	printf("rounds %d broken %d\n", rounds, broken);
 	return broken > 0;

@@ -1,6 +1,7 @@
 /*
- * The socket handshake and the shared memory, spoken by hand: what a program can do that does not
- * use the library. Numbers are those of ipc/proto/src/layout.rs.
+ * A minimal client of evensong's IPC protocol that bypasses the library, so that tests can send malformed input. The
+ * client sends a hello over the socket. The daemon replies with a welcome and a memfd, which holds a control page and
+ * the ring buffers for requests and events. The constants are those of ipc/proto/src/layout.rs.
  */
 #ifndef WIRE_H
 #define WIRE_H
@@ -25,7 +26,7 @@ enum { REQUEST_TAIL = 64, REQUEST_HEAD = 128, REQUEST_ASLEEP = 192, EVENT_TAIL =
 enum { CPG_JOIN = 0x0201, CPG_LEAVE, CPG_MCAST, CPG_PARTIAL, CPG_MEMBERSHIP, CPG_LOCAL, CPG_ITERATE, CPG_NEXT,
        CPG_END, CPG_FINALIZE, EVS_JOIN = 0x1401, EVS_LEAVE, EVS_MCAST, EVS_GROUPS, EVS_MEMBERSHIP };
 
-/* flag of a CPG_MCAST: the message lies in the memory that the client lends */
+/* Flag of a CPG_MCAST: the message is in the client's zero-copy area, which loan_at and loan_size describe. */
 #define LENT 0x100
 
 struct welcome {
@@ -39,7 +40,7 @@ struct record {
 	uint32_t a, b;
 };
 
-struct link {
+struct conn {
 	int fd, memory_fd;
 	unsigned char *memory;
 	struct welcome welcome;
@@ -48,8 +49,8 @@ struct link {
 
 static uint64_t state;
 
-/* splitmix64: a seed gives the same run everywhere */
-static inline uint32_t any(void)
+/* splitmix64, so that a seed gives the same run on every platform. */
+static inline uint32_t random32(void)
 {
 	uint64_t z = (state += 0x9e3779b97f4a7c15u);
 
@@ -58,12 +59,12 @@ static inline uint32_t any(void)
 	return (z ^ (z >> 31)) >> 16;
 }
 
-static inline uint32_t below(uint32_t limit)
+static inline uint32_t random_below(uint32_t limit)
 {
-	return any() % limit;
+	return random32() % limit;
 }
 
-static inline int reach(void)
+static inline int connect_socket(void)
 {
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -76,7 +77,7 @@ static inline int reach(void)
 	return fd;
 }
 
-/* 1: closed or hung up within the time, 0: not */
+/* Whether the daemon closes the connection within `ms` milliseconds. */
 static inline int hung_up(int fd, int ms)
 {
 	struct pollfd polled = {fd, POLLIN, 0};
@@ -91,8 +92,8 @@ static inline int hung_up(int fd, int ms)
 	return 0;
 }
 
-/* The daemon's answer to a hello, all zero when there is none. */
-static inline struct welcome answer(int fd, int *memory_fd)
+/* Reads the daemon's reply to a hello. The result is all zeros if there is none. */
+static inline struct welcome read_welcome(int fd, int *memory_fd)
 {
 	struct welcome welcome = {0};
 	char control[CMSG_SPACE(sizeof(int))];
@@ -111,82 +112,83 @@ static inline struct welcome answer(int fd, int *memory_fd)
 	return welcome;
 }
 
-static inline struct welcome greet(int fd, const uint32_t words[16], int *memory_fd)
+static inline struct welcome send_hello(int fd, const uint32_t words[16], int *memory_fd)
 {
 	send(fd, words, 64, MSG_NOSIGNAL);
-	return answer(fd, memory_fd);
+	return read_welcome(fd, memory_fd);
 }
 
-/* A connection as the library makes it; 0 when it was refused. */
-static inline int open_link(struct link *link, uint32_t service)
+/* Opens a connection as the library does. Returns 0 if the daemon rejects it. */
+static inline int open_conn(struct conn *conn, uint32_t service)
 {
 	uint32_t words[16] = {MAGIC, 1, 1, service, (uint32_t)getpid()};
 
-	link->fd = reach();
-	link->tail = 0;
-	link->welcome = greet(link->fd, words, &link->memory_fd);
-	if (link->welcome.status != 1 || link->memory_fd < 0) {
-		close(link->fd);
+	conn->fd = connect_socket();
+	conn->tail = 0;
+	conn->welcome = send_hello(conn->fd, words, &conn->memory_fd);
+	if (conn->welcome.status != 1 || conn->memory_fd < 0) {
+		close(conn->fd);
 		return 0;
 	}
-	link->memory = mmap(NULL, link->welcome.size, PROT_READ | PROT_WRITE, MAP_SHARED, link->memory_fd, 0);
-	return link->memory != MAP_FAILED;
+	conn->memory = mmap(NULL, conn->welcome.size, PROT_READ | PROT_WRITE, MAP_SHARED, conn->memory_fd, 0);
+	return conn->memory != MAP_FAILED;
 }
 
-static inline void close_link(struct link *link)
+static inline void close_conn(struct conn *conn)
 {
-	munmap(link->memory, link->welcome.size);
-	close(link->memory_fd);
-	close(link->fd);
+	munmap(conn->memory, conn->welcome.size);
+	close(conn->memory_fd);
+	close(conn->fd);
 }
 
-static inline uint32_t *word(struct link *link, int at)
+/* The control word at byte offset `at`. */
+static inline uint32_t *word(struct conn *conn, int at)
 {
-	return (uint32_t *)(link->memory + at);
+	return (uint32_t *)(conn->memory + at);
 }
 
-static inline void ring(struct link *link)
+static inline void wake_daemon(struct conn *conn)
 {
-	send(link->fd, ".", 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+	send(conn->fd, ".", 1, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-/* Makes the tail known and wakes the daemon, whatever it thinks. */
-static inline void publish(struct link *link, uint32_t tail)
+/* Publishes the tail of the request ring buffer, and wakes the daemon even if it is not asleep. */
+static inline void publish(struct conn *conn, uint32_t tail)
 {
-	__atomic_store_n(word(link, REQUEST_TAIL), tail, __ATOMIC_SEQ_CST);
-	ring(link);
+	__atomic_store_n(word(conn, REQUEST_TAIL), tail, __ATOMIC_SEQ_CST);
+	wake_daemon(conn);
 }
 
-/* Writes a record at the tail, whatever its header says; `bytes` of body go along. */
-static inline void put(struct link *link, struct record record, const void *body, uint32_t bytes)
+/* Appends a record with `bytes` bytes of body. The header is written as given, even if its length disagrees. */
+static inline void put(struct conn *conn, struct record record, const void *body, uint32_t bytes)
 {
 	uint32_t step = (16 + bytes + 15) & ~15u;
 
-	if (link->tail + step + 16 > link->welcome.request_size) {
+	if (conn->tail + step + 16 > conn->welcome.request_size) {
 		struct record jump = {0, 0, 0, 0, 0};
 
-		memcpy(link->memory + link->welcome.request_at + link->tail, &jump, 16);
-		link->tail = 0;
+		memcpy(conn->memory + conn->welcome.request_at + conn->tail, &jump, 16);
+		conn->tail = 0;
 	}
-	memcpy(link->memory + link->welcome.request_at + link->tail, &record, 16);
+	memcpy(conn->memory + conn->welcome.request_at + conn->tail, &record, 16);
 	if (bytes)
-		memcpy(link->memory + link->welcome.request_at + link->tail + 16, body, bytes);
-	link->tail += step;
+		memcpy(conn->memory + conn->welcome.request_at + conn->tail + 16, body, bytes);
+	conn->tail += step;
 }
 
-/* Waits until the daemon has read everything; 0 when it does not. */
-static inline int taken(struct link *link, int ms)
+/* Waits until the daemon has read all requests. Returns 0 on a timeout or a closed connection. */
+static inline int wait_consumed(struct conn *conn, int ms)
 {
-	while (__atomic_load_n(word(link, REQUEST_HEAD), __ATOMIC_ACQUIRE) != link->tail) {
-		if (ms-- <= 0 || hung_up(link->fd, 0))
+	while (__atomic_load_n(word(conn, REQUEST_HEAD), __ATOMIC_ACQUIRE) != conn->tail) {
+		if (ms-- <= 0 || hung_up(conn->fd, 0))
 			return 0;
 		usleep(1000);
 	}
 	return 1;
 }
 
-/* A sensible cpg_join. */
-static inline void join(struct link *link, uint32_t pid, const char *group)
+/* Sends a valid cpg_join request. */
+static inline void join(struct conn *conn, uint32_t pid, const char *group)
 {
 	unsigned char body[140] = {0};
 	uint32_t len = strlen(group);
@@ -194,8 +196,8 @@ static inline void join(struct link *link, uint32_t pid, const char *group)
 	memcpy(body, &pid, 4);
 	memcpy(body + 8, &len, 4);
 	memcpy(body + 12, group, len);
-	put(link, (struct record){140, CPG_JOIN, 0, 0, 1}, body, 140);
-	publish(link, link->tail);
+	put(conn, (struct record){140, CPG_JOIN, 0, 0, 1}, body, 140);
+	publish(conn, conn->tail);
 }
 
 #endif

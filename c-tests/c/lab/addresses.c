@@ -1,7 +1,7 @@
 /*
- * Lets boothd find its own address. It reads the kernel's list of addresses until the end of the list comes alone;
- * newer kernels send the end together with the last addresses, and boothd waits for ever. Preloaded into it, this
- * gives it the end by itself.
+ * Preloaded into boothd, so that it can find its own address. boothd reads the kernel's address list from netlink until
+ * NLMSG_DONE arrives in a datagram of its own. Newer kernels append NLMSG_DONE to the last addresses, so boothd would
+ * wait forever. This wrapper returns NLMSG_DONE from a separate recvmsg call.
  */
 #define _GNU_SOURCE
 #include <linux/netlink.h>

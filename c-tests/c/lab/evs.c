@@ -1,10 +1,10 @@
 /*
- * An evs client that checks what it gets, in two groups. It understands the commands and prints the
- * lines of member.c; evs knows nodes and no processes, so every process id is 0, and a configuration
- * is both a change of members and a ring. Half of its messages go to the joined groups, half to one
- * by name. After every configuration evs_membership_get must say the same.
+ * The evs counterpart of member.c: it joins two groups and validates the messages that it receives. It accepts the
+ * commands "rate" and "mark" of member.c, prints the same kinds of lines, and ignores its arguments.
  *
- * evs ANYTHING
+ * evs identifies nodes but not processes, so every pid is printed as 0, and each configuration change is printed as
+ * both a "v" and an "r" line. Messages are sent alternately with evs_mcast_joined and evs_mcast_groups. When the number
+ * of members changes, evs_membership_get must agree with the callback.
  */
 #include <corosync/evs.h>
 #include <poll.h>
@@ -28,8 +28,8 @@ static unsigned char buffer[LONGEST];
 static char mark[32];
 static uint64_t sent;
 static long rate;
-static unsigned int self, told[NODES];
-static size_t told_count;
+static unsigned int self, reported[NODES];
+static size_t reported_count;
 
 static uint32_t sum(const unsigned char *bytes, size_t len)
 {
@@ -74,31 +74,31 @@ static void confchg(hdb_handle_t handle, const unsigned int *members, size_t mem
 	for (size_t at = 0; at < member_count; at++)
 		printf(" %u", members[at]);
 	printf("\n");
-	told_count = member_count < NODES ? member_count : NODES;
-	memcpy(told, members, told_count * sizeof *told);
+	reported_count = member_count < NODES ? member_count : NODES;
+	memcpy(reported, members, reported_count * sizeof *reported);
 }
 
 /*
- * What is told and what can be asked for must be the same. All that led to an answer can be dispatched once
- * it is there; if another list is told then, the ring has changed meanwhile, and the new one is asked for.
+ * Checks that evs_membership_get agrees with the last confchg callback. Once the reply has arrived, all earlier events
+ * can be dispatched. If they report a different list, the ring has changed in the meantime, so the query is repeated.
  */
 static void compare(evs_handle_t handle)
 {
-	unsigned int asked[NODES], node;
+	unsigned int queried[NODES], node;
 	size_t count;
 
 	for (int changes = 0; changes < 100; changes++) {
 		count = NODES;
-		/* the next dispatch says that the daemon is gone */
-		if (evs_membership_get(handle, &node, asked, &count) != CS_OK)
+		/* The next dispatch reports the lost connection. */
+		if (evs_membership_get(handle, &node, queried, &count) != CS_OK)
 			return;
 		if (node != self)
 			printf("bad %u 0 0 membership\n", node);
 		evs_dispatch(handle, CS_DISPATCH_ALL);
-		if (count == told_count && !memcmp(asked, told, count * sizeof *told))
+		if (count == reported_count && !memcmp(queried, reported, count * sizeof *reported))
 			return;
 	}
-	printf("differs %zu %zu\n", count, told_count);
+	printf("differs %zu %zu\n", count, reported_count);
 }
 
 static cs_error_t send_one(evs_handle_t handle, const struct evs_group *groups)
@@ -123,7 +123,7 @@ static cs_error_t send_one(evs_handle_t handle, const struct evs_group *groups)
 	return error;
 }
 
-static void obey(char *line)
+static void run_command(char *line)
 {
 	if (!strncmp(line, "rate ", 5))
 		rate = atol(line + 5);
@@ -143,14 +143,14 @@ int main(void)
 	evs_handle_t handle;
 	cs_error_t error;
 
-	/* the daemon may be on its way, or never come */
+	/* The daemon may still be starting. Retry until standard input is closed. */
 	while (evs_initialize(&handle, &callbacks) != CS_OK)
 		if (poll(&end, 1, 1) > 0)
 			return 3;
 	evs_fd_get(handle, &polled[0].fd);
 	evs_membership_get(handle, &self, list, &count);
 	printf("self %u 0\n", self);
-	/* another process on this node has other numbers */
+	/* Keep the sequence numbers distinct from those of other processes on this node. */
 	sent = getpid() * 1000000ull;
 	while ((error = evs_join(handle, groups, 2)) == CS_ERR_TRY_AGAIN)
 		usleep(1000);
@@ -166,16 +166,16 @@ int main(void)
 			input[have] = 0;
 			for (char *end; (end = strchr(input, '\n'));) {
 				*end = 0;
-				obey(input);
+				run_command(input);
 				have -= end + 1 - input;
 				memmove(input, end + 1, have + 1);
 			}
 		}
 		if (polled[0].revents) {
-			size_t before = told_count;
+			size_t before = reported_count;
 
 			error = evs_dispatch(handle, CS_DISPATCH_ALL);
-			if (error == CS_OK && told_count != before)
+			if (error == CS_OK && reported_count != before)
 				compare(handle);
 		}
 		if (error == CS_OK && (rate || mark[0])) {

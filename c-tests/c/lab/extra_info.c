@@ -1,6 +1,7 @@
 /*
- * The extra information of quorum devices, by commands: register, unregister, set SIZE, get NODE.
- * It prints each result, and each callback with the context that it tracks under.
+ * Tests the extra node information of quorum devices (votequorum_set_qdevice_extra_info and its getter). Reads the
+ * commands "register", "unregister", "set SIZE" and "get NODE" from standard input, and prints each result and each
+ * callback. The callback must receive the context that was passed to votequorum_trackstart.
  */
 #include <assert.h>
 #include <corosync/votequorum.h>

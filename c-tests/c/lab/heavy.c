@@ -1,4 +1,9 @@
-/* heavy USE: one of the heaviest uses of a service that its limits permit. Exits with 0 if every call succeeded. */
+/*
+ * heavy WORKLOAD
+ *
+ * Runs one of the heaviest workloads that the limits of a service permit. tests/event_loop.rs checks that none of them
+ * stalls the daemon's event loop. Exits with 0 if every call succeeded.
+ */
 #include <corosync/cmap.h>
 #include <corosync/cpg.h>
 #include <corosync/evs.h>
@@ -181,7 +186,10 @@ static void use_evt(void)
 		CALL(saEvtDispatch(service, SA_DISPATCH_ALL));
 }
 
-/* Each of 60 MB of retained events is copied for a subscription, and again when that and its channel handle end. */
+/*
+ * Retains 60 MB of events. The daemon copies each of them for a new subscription, and again when the subscription is
+ * removed and its channel handle is closed.
+ */
 static void use_retained(void)
 {
 	SaEvtEventFilterArrayT all = { 0, NULL };
@@ -215,7 +223,10 @@ static void on_queued(SaMsgQueueHandleT queue)
 	received++;
 }
 
-/* Fills a queue and a channel on one side of a partition. After the merge, the channel has the other side's events too. */
+/*
+ * Fills a queue and a channel on one side of a partition. After the merge, the channel also has the events of the other
+ * side.
+ */
 static void use_merge(void)
 {
 	SaMsgQueueCreationAttributesT limits = { SA_MSG_QUEUE_PERSISTENT, { LARGE, 1, 1, 1 }, 0 };
@@ -253,7 +264,7 @@ static void use_merge(void)
 		CALL(saEvtDispatch(events, SA_DISPATCH_ONE));
 	CALL(saMsgQueueStatusGet(messages, NAME, &status));
 	REQUIRE(status.saMsgQueueUsage[0].numberOfMessages == 2 * MESSAGES);
-	/* Only one side's handle survives. */
+	/* The merge keeps the queue handle of only one side. */
 	if (saMsgMessageCancel(queue) != SA_AIS_ERR_BAD_HANDLE)
 		for (received = 0; received < MESSAGES;)
 			CALL(saMsgDispatch(messages, SA_DISPATCH_ONE));
@@ -321,7 +332,10 @@ static void on_evs(evs_handle_t handle, unsigned int node, const void *data, siz
 	received += len;
 }
 
-/* Messages go to as many members as a node admits. The last one reads. `unread` ones for nobody open the window first. */
+/*
+ * Sends `count` messages to as many connections as a node accepts, of which only the last one dispatches. Before that,
+ * it sends `unread` messages to a group without members, to widen the flow-control window.
+ */
 static void fan_out(int unread, int count, size_t size)
 {
 	struct iovec message = { calloc(1, size), size };
@@ -406,7 +420,7 @@ static void query_often(void)
 	}
 }
 
-/* Trackers that no change concerns, while thousands of statistics appear. */
+/* Adds many trackers that match no key, and then opens connections, which create thousands of statistics keys. */
 static void use_trackers(void)
 {
 	cmap_track_handle_t tracker;

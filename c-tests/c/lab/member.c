@@ -1,26 +1,28 @@
 /*
- * A member of a group that checks what it gets and writes down in which order: the same program on
- * both daemons. It sends numbered messages with a checksum, as its standard input tells it:
- *
- *   rate N    messages a second from now on; 0: none, -1: as many as go
- *   size N    bytes of a message; 0: a mix from 32 bytes to 200 kB
- *   mark TEXT one message with this text, behind all earlier ones
- *   nap N     microseconds that it takes over each message from now on
- *   answer N  sends N messages after each change of the group
- *   leave     leaves the group and stays connected
- *
- * It ends with its standard input. Lines that it prints:
- *
- *   self NODE PID
- *   m NODE PID FIRST COUNT     messages of a sender, in a row and sound
- *   v NODE:PID... +NODE:PID:REASON... -NODE:PID:REASON...   members, joined, left
- *   r REP SEQ NODE...          a configuration of the ring
- *   mark NODE PID TEXT
- *   bad NODE PID NUMBER WHAT   what must never be seen
- *   sent N WAIT                at the end: accepted messages, longest time that one was refused in ms
- *   gone WHERE ERROR           the daemon is no more
- *
  * member GROUP [rate=N] [size=N]
+ *
+ * A cpg member for the multi-node tests, on corosync and on evensong. It sends numbered messages with a checksum,
+ * validates the messages that it receives, and prints all events in delivery order.
+ *
+ * It reads these commands from standard input, and exits when that is closed:
+ *
+ *   rate N     send N messages per second; 0: none, -1: as many as possible
+ *   size N     send messages of N bytes; 0: a mix from 32 bytes to 200 kB
+ *   mark TEXT  send one marker message with this text, after all earlier messages
+ *   nap N      spend N microseconds on each delivered message
+ *   answer N   send N messages immediately, and again after each membership change
+ *   leave      leave the group but stay connected
+ *
+ * It prints these lines:
+ *
+ *   self NODE PID              this member
+ *   m NODE PID FIRST COUNT     COUNT consecutive valid messages from one sender
+ *   v NODE:PID... +NODE:PID:REASON... -NODE:PID:REASON...   a membership change: members, joined, left
+ *   r REP SEQ NODE...          a ring: its representative, sequence number and members
+ *   mark NODE PID TEXT         a marker message
+ *   bad NODE PID NUMBER WHAT   a corrupt message
+ *   sent N WAIT                at exit: messages sent, and the longest time in ms that one was blocked
+ *   gone WHERE ERROR           the call WHERE failed, normally because the daemon has exited
  */
 #include <corosync/cpg.h>
 #include <endian.h>
@@ -47,10 +49,10 @@ static unsigned char buffer[LONGEST];
 static char mark[64];
 static uint64_t sent;
 static long rate, size, nap, answer, owed;
-/* since when the next message is refused, and the longest such time */
+/* When the next message first got CS_ERR_TRY_AGAIN (0 if it has not), and the longest such wait. */
 static double refused, longest;
 static int joined;
-/* the row of messages that is not written yet */
+/* Consecutive messages from one sender that have not been printed yet. */
 static struct {
 	uint32_t node, pid;
 	uint64_t first, count;
@@ -70,7 +72,7 @@ static uint64_t sum(const unsigned char *bytes, size_t len)
 	return value;
 }
 
-/* Converts to or from the order in messages, which is little-endian. */
+/* Converts a header between host byte order and the little-endian order used in messages. */
 static struct head converted(struct head h)
 {
 	return (struct head){htole32(h.magic), htole32(h.kind), htole32(h.length), htole32(h.pid), htole64(h.number), htole64(h.sum)};
@@ -98,8 +100,8 @@ static double now(void)
 	return time.tv_sec + time.tv_nsec / 1e9;
 }
 
-/* Sleeping for so short a time would take much longer. */
-static void linger(double seconds)
+/* Busy-waits, because a sleep this short would take much longer than requested. */
+static void busy_wait(double seconds)
 {
 	for (double end = now() + seconds; now() < end;)
 		;
@@ -112,7 +114,7 @@ static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t 
 
 	(void)handle, (void)group;
 	if (nap)
-		linger(nap / 1e6);
+		busy_wait(nap / 1e6);
 	if (len < sizeof head) {
 		bad(node, pid, 0, "short");
 		return;
@@ -163,7 +165,7 @@ static void ring(cpg_handle_t handle, struct cpg_ring_id id, uint32_t count, con
 	printf("\n");
 }
 
-/* Sizes around the payload of a frame and far from it, large ones rarely. */
+/* The mix has sizes close to the payload of one frame and far from it. Large messages are rare. */
 static size_t next_size(void)
 {
 	static const int mix[] = {32, 1300, 100, 1431, 1376, 64, 2900, 1410, 320, 1000, 1390, 48, 8000, 1400, 40000, 200};
@@ -183,7 +185,7 @@ static cs_error_t send_one(cpg_handle_t handle, enum kind kind)
 	if (kind == MARK) {
 		parts[1].iov_base = mark;
 	} else {
-		/* what was left by the message before differs by these */
+		/* Change a few bytes, so that the payload differs from that of the previous message. */
 		memcpy(buffer, &sent, len < sizeof head + sizeof sent ? len - sizeof head : sizeof sent);
 		buffer[(len - sizeof head) / 2] ^= (unsigned char)(sent * 31 + 1);
 	}
@@ -211,8 +213,7 @@ static int gone(const char *where, cs_error_t error)
 	return 3;
 }
 
-/* Does what one line says. */
-static void obey(cpg_handle_t handle, const struct cpg_name *group, char *line)
+static void run_command(cpg_handle_t handle, const struct cpg_name *group, char *line)
 {
 	line[strcspn(line, "\n")] = 0;
 	if (!strncmp(line, "rate ", 5))
@@ -232,7 +233,7 @@ static void obey(cpg_handle_t handle, const struct cpg_name *group, char *line)
 	}
 }
 
-/* Sends what is due; whether there was no room. */
+/* Sends the messages that are due. Returns whether it stopped because of CS_ERR_TRY_AGAIN. */
 static int send_due(cpg_handle_t handle, double *due, cs_error_t *error)
 {
 	double time = now();
@@ -244,7 +245,7 @@ static int send_due(cpg_handle_t handle, double *due, cs_error_t *error)
 	}
 	if (mark[0] && (*error = send_one(handle, MARK)) != CS_OK)
 		return *error == CS_ERR_TRY_AGAIN;
-	/* what could not be sent in time is not made up for */
+	/* Do not catch up after falling behind by more than 0.1 s. */
 	if (*due < time - 0.1)
 		*due = time;
 	for (int burst = 0; joined && rate && burst < BURST && (rate < 0 || *due <= time); burst++) {
@@ -286,7 +287,7 @@ int main(int argc, char **argv)
 	setvbuf(stdout, NULL, _IOFBF, 1 << 16);
 	group.length = strlen(argv[1]);
 	memcpy(group.value, argv[1], group.length);
-	/* the daemon may be on its way, or never come */
+	/* The daemon may still be starting. Retry until standard input is closed. */
 	while ((error = cpg_model_initialize(&handle, CPG_MODEL_V1, (cpg_model_data_t *)&model, NULL)) != CS_OK)
 		if (poll(&end, 1, 1) > 0)
 			return gone("initialize", error);
@@ -316,7 +317,7 @@ int main(int argc, char **argv)
 			input[have] = 0;
 			for (char *end; (end = strchr(input, '\n'));) {
 				*end = 0;
-				obey(handle, &group, input);
+				run_command(handle, &group, input);
 				have -= end + 1 - input;
 				memmove(input, end + 1, have + 1);
 			}

@@ -1,6 +1,6 @@
 /*
- * One process that listens to cpg, libquorum (both models) and libvotequorum at once, and writes down
- * what each of them tells. The first word names who says it:
+ * Subscribes to cpg, libquorum (both models) and libvotequorum in one process, and prints each notification. The first
+ * word of a line names the callback, and REP.SEQ is the ring id:
  *
  *   cpg MEMBER... +NODE:REASON... -NODE:REASON...
  *   cpg.ring REP.SEQ MEMBER...
@@ -10,7 +10,7 @@
  *   votes.nodes REP.SEQ MEMBER...
  *   votes QUORATE NODE:STATE...
  *
- * On its standard input, "leave" leaves the group; it ends with that, without leaving.
+ * A line on standard input makes it leave the cpg group. When standard input is closed, it exits without cpg_leave.
  */
 #include <corosync/cpg.h>
 #include <corosync/quorum.h>

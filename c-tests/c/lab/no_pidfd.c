@@ -1,4 +1,4 @@
-/* Runs a program as on a kernel without pidfd_open. */
+/* no_pidfd PROGRAM [ARGUMENT...]: runs a program with pidfd_open failing with ENOSYS, as on an old kernel. */
 #include <errno.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>

@@ -1,12 +1,12 @@
 /*
- * Reports what a client on this node is told, and when:
+ * Prints the events that a client on this node receives, with timestamps in SECONDS since 1970:
  *
- *   view SECONDS QUORATE RING MEMBER...   each quorum notification, the current state first; SECONDS since 1970
- *   got SECONDS NODE INDEX DELAY          each probe, its sender, and the seconds since it was due to be sent
- *   left SECONDS NODE                     each observer whose node has left the ring
+ *   view SECONDS QUORATE RING MEMBER...   a quorum notification; the first one is the current state
+ *   got SECONDS NODE INDEX DELAY          a probe message from NODE, DELAY seconds after it was due to be sent
+ *   left SECONDS NODE                     the node of another observer has left the ring
  *
- * A number on its standard input makes it send that many probes, four per second. A probe that the daemon refuses is
- * sent later, and the wait counts as delay. It exits when its input ends or its daemon is gone.
+ * A number on standard input makes it send that many probes over cpg, four per second. A probe that gets
+ * CS_ERR_TRY_AGAIN is sent later, and the wait counts as delay. It exits when its input ends or its daemon is gone.
  */
 #include <corosync/cpg.h>
 #include <corosync/quorum.h>
@@ -118,7 +118,7 @@ int main(void)
 		return 2;
 	cpg_fd_get(cpg, &polled[1].fd);
 	quorum_fd_get(quorum, &polled[2].fd);
-	/* Times from different nodes are compared. Without the privilege they are less exact on a busy host. */
+	/* Tests compare times from different nodes. Without real-time priority they are less exact on a busy host. */
 	sched_setscheduler(0, SCHED_RR, &priority);
 	while (poll(polled, 3, send_due(cpg, &next, count)) >= 0) {
 		if (polled[0].revents) {

@@ -1,7 +1,6 @@
 /*
- * Prints each configuration of the ring that the daemon of this node knows, the present one first:
- * "ring REPRESENTATIVE SEQUENCE MEMBER...". When the daemon is gone it says "gone" and waits for the
- * next one. Ends with its standard input.
+ * Prints "ring REPRESENTATIVE SEQUENCE MEMBER..." for the current ring of this node and for each later one. When the
+ * daemon exits, it prints "gone" and waits for a new daemon. It exits when standard input is closed.
  */
 #include <corosync/cpg.h>
 #include <poll.h>
@@ -33,7 +32,7 @@ static void ring(cpg_handle_t handle, struct cpg_ring_id id, uint32_t count, con
 	fflush(stdout);
 }
 
-/* Serves one connection. 0 when the standard input has ended. */
+/* Prints the rings for the lifetime of one connection. Returns 0 when standard input is closed. */
 static int watch(void)
 {
 	cpg_model_v1_data_t model = {.cpg_deliver_fn = deliver,

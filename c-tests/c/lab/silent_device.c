@@ -1,4 +1,7 @@
-/* Registers a quorum device, polls once and exits. The next synchronization waits sync_timeout for it. */
+/*
+ * Registers a quorum device, polls once and exits. At the next membership change, votequorum waits for another poll
+ * from the device until its sync_timeout expires.
+ */
 #include <corosync/votequorum.h>
 #include <stddef.h>
 

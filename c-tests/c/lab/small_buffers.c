@@ -1,4 +1,7 @@
-/* Preloaded into a daemon: socket buffers as without CAP_NET_ADMIN under the usual rmem_max and wmem_max. */
+/*
+ * Preloaded into a daemon. Limits its socket buffers as if it lacked CAP_NET_ADMIN and the host had the default
+ * rmem_max and wmem_max.
+ */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif

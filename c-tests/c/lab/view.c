@@ -1,6 +1,8 @@
 /*
- * How a node sees the cluster, as one line: quorum, votes, and the first nodes with their states. All
- * members of a ring print the same one. The argument is how many nodes there are.
+ * view NODES
+ *
+ * Prints this node's quorum state on one line: quorate or not, the vote counts, and "ID:VOTES/EXPECTED" for each of the
+ * nodes 1 to NODES, or "-" for a node that is not a member. All members of a ring must print the same line.
  */
 #include <corosync/quorum.h>
 #include <corosync/votequorum.h>

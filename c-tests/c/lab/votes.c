@@ -1,6 +1,6 @@
 /*
- * Changes of votes on a single node that has just been started: those of the node, those that are
- * expected, those of a quorum device. They cannot be taken back, so the daemon is of no more use.
+ * Changes the node's votes, the expected votes and the votes of a quorum device on a freshly started single node, and
+ * prints the effects. The changes cannot be undone, so other tests cannot reuse the daemon.
  */
 #include "../behaviour/votes.h"
 

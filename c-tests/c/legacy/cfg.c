@@ -1,7 +1,9 @@
 /*
- * Every function and callback of cfg, its successes and its failures, in the words of one generation
- * (see cfg_edge.h). What it prints is compared with what is expected of that generation. With an argument
- * it ends the daemon: "shutdown", or "kill".
+ * Exercises every function and callback of one generation (historical release) of the cfg API, with valid and invalid
+ * arguments; see cfg_edge.h. The tests compare its output with the recording for that generation. With the argument
+ * "shutdown" or "kill", it stops the daemon in that way instead.
+ *
+ * In the output, a "place" is an output pointer, and a "stranger" is a node that does not exist.
  */
 #include "cfg_edge.h"
 #include <arpa/inet.h>
@@ -12,7 +14,7 @@
 
 #define SAY(text, call) printf("%s: %s\n", text, error_name(call))
 
-static uint64_t begun(void)
+static uint64_t new_handle(void)
 {
 	uint64_t handle = 0;
 
@@ -81,13 +83,13 @@ static void on_shutdown(uint64_t handle, int flags)
 	SAY("  answer", edge_replyto_shutdown(handle, answer_to_give));
 }
 
-static void addresses(uint64_t handle, const char *of, unsigned int node, size_t room)
+static void addresses(uint64_t handle, const char *of, unsigned int node, size_t capacity)
 {
 	struct address list[4];
-	int count = -1, error = edge_get_node_addrs(handle, node, room, &count, list);
+	int count = -1, error = edge_get_node_addrs(handle, node, capacity, &count, list);
 
-	printf("addresses of %s, room for %zu: %s, %d\n", of, room, error_name(error), count);
-	for (int i = 0; i < count && i < (int)room; i++) {
+	printf("addresses of %s, room for %zu: %s, %d\n", of, capacity, error_name(error), count);
+	for (int i = 0; i < count && i < (int)capacity; i++) {
 		struct sockaddr_in in;
 
 		memcpy(&in, list[i].socket, sizeof(in));
@@ -132,11 +134,11 @@ static void *ask(void *of)
 #endif
 
 #if GENERATION == 140
-/* One asks whether the node may stop, the other says no. */
+/* One handle requests a shutdown, and another vetoes it. */
 static void votes(void)
 {
-	struct question question = {begun(), 0};
-	uint64_t answers = begun();
+	struct question question = {new_handle(), 0};
+	uint64_t answers = new_handle();
 	pthread_t thread;
 
 	printf("== votes\n");
@@ -167,7 +169,7 @@ static void services(uint64_t handle)
 #endif
 
 #if GENERATION == 80
-/* Nothing of this ever worked. */
+/* openais declared these functions, but they never worked. */
 static void states(uint64_t handle)
 {
 	int state = -1;
@@ -219,10 +221,10 @@ static void bad_handles(const char *title, uint64_t handle)
 }
 
 #if GENERATION != 80
-/* Ends the daemon, and sees what is left. */
+/* Stops the daemon, and prints how calls fail afterwards. */
 static int end(const char *how)
 {
-	struct question question = {begun(), 0};
+	struct question question = {new_handle(), 0};
 	uint64_t handle = question.handle;
 	unsigned int node = 0;
 
@@ -252,7 +254,7 @@ int main(int argc, char **argv)
 #endif
 	(void)argc;
 	(void)argv;
-	handle = begun();
+	handle = new_handle();
 	links(handle);
 #if GENERATION == 80
 	states(handle);
@@ -270,7 +272,7 @@ int main(int argc, char **argv)
 	SAY("finalize", edge_finalize(handle));
 	bad_handles("handle 0", 0);
 	bad_handles("a handle that nobody gave", 0x1234567800000000u);
-	ended = begun();
+	ended = new_handle();
 	edge_finalize(ended);
 	bad_handles("a handle that was finalized", ended);
 	initialize();

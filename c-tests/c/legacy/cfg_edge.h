@@ -1,7 +1,9 @@
 /*
- * The cfg interface of every generation under common names. GENERATION is 80 (openais 0.80), 140 (corosync 1)
- * or 240 (corosync 2). With FACTS the programs know no header of ours but only what is written in
- * cfg_facts.h; both builds must see the same.
+ * Wraps the cfg API of every generation (see generation.h) in functions named edge_*, so that one test program serves
+ * them all. GENERATION is 80 (openais 0.80), 140 (corosync 1) or 240 (corosync 2).
+ *
+ * Each program is built twice, and both builds must print the same. One uses evensong's header for the generation
+ * (cfg_header.h). The other, with -DFACTS, uses only the ABI recorded from the historical library (cfg_facts.h).
  */
 #ifndef CFG_EDGE_H
 #define CFG_EDGE_H
@@ -11,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Which callbacks the program gives. */
+/* The callbacks to pass to the initialize call: a NULL pointer, a structure of NULL pointers, or real functions. */
 enum callbacks { NO_STRUCT, NO_FUNCTIONS, ALL_FUNCTIONS };
 
 struct address {
@@ -20,7 +22,7 @@ struct address {
 };
 
 #if GENERATION != 80
-/* Called by the callback; written by the program. */
+/* The test program defines these, and the library's callbacks forward to them. */
 static void on_shutdown(uint64_t handle, int flags);
 #endif
 

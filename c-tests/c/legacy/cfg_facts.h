@@ -1,14 +1,15 @@
 /*
- * The interface as measured on the original libraries, x86-64: registers, widths, offsets, numbers.
+ * The edge_* wrappers of cfg_edge.h, implemented without evensong's headers. They follow the ABI as measured on the
+ * historical libraries on x86-64, and pass arguments in guarded memory (see placed.h). Positions are byte offsets.
  *
- * | generation | prefix | callbacks | a descriptor is |
+ * | generation | function prefix | callback structure | size of a descriptor |
  * |---|---|---|---|
- * | 80 (openais 0.80 to 0.80.6) | openais_cfg_ | 8 bytes: states 0 | 8 bytes |
- * | 140 (corosync 1.0 to 1.4.10) | corosync_cfg_ | 16 bytes: states 0, shutdown 8 | 4 bytes |
- * | 240 (corosync 2.0 to 2.4.6) | corosync_cfg_ | 8 bytes: shutdown 0 | 4 bytes |
+ * | 80 (openais 0.80 to 0.80.6) | openais_cfg_ | 8 bytes: state tracking at 0 | 8 bytes |
+ * | 140 (corosync 1.0 to 1.4.10) | corosync_cfg_ | 16 bytes: state tracking at 0, shutdown at 8 | 4 bytes |
+ * | 240 (corosync 2.0 to 2.4.6) | corosync_cfg_ | 8 bytes: shutdown at 0 | 4 bytes |
  *
- * An address is 32 bytes: length 0, socket address 4. A result is an int; dispatch flags are 1 2 3. Lists
- * of texts, and the texts, come from malloc.
+ * A node address is 32 bytes, with the length at 0 and the socket address at 4. Functions return an int, and the
+ * dispatch flags start at 1. The library allocates string lists and their strings with malloc.
  */
 #include "placed.h"
 
@@ -136,7 +137,7 @@ static inline int edge_state_track_stop(uint64_t handle)
 #endif
 
 #if GENERATION == 80
-/* The header says administrative_state_get and _set; what the library has is this. */
+/* The header declares administrative_state_get and _set, but the library exports these names. */
 extern unsigned long CFG(admin_state_get)(unsigned long handle, unsigned long target, void *state);
 extern unsigned long CFG(admin_state_set)(unsigned long handle, unsigned long target, unsigned long state);
 
@@ -151,7 +152,7 @@ static inline int edge_admin_state_set(uint64_t handle, int target, int state)
 }
 #else
 extern unsigned long CFG(local_get)(unsigned long handle, void *node);
-extern unsigned long CFG(get_node_addrs)(unsigned long handle, unsigned long node, unsigned long room, void *count,
+extern unsigned long CFG(get_node_addrs)(unsigned long handle, unsigned long node, unsigned long capacity, void *count,
 					 void *list);
 extern unsigned long CFG(kill_node)(unsigned long handle, unsigned long node, const char *reason);
 extern unsigned long CFG(try_shutdown)(unsigned long handle, unsigned long flags);
@@ -162,13 +163,14 @@ static inline int edge_local_get(uint64_t handle, unsigned int *node)
 	ANSWERED(CFG(local_get)(handle, out), node, 4);
 }
 
-static inline int edge_get_node_addrs(uint64_t handle, unsigned int node, size_t room, int *count, struct address *list)
+static inline int edge_get_node_addrs(uint64_t handle, unsigned int node, size_t capacity, int *count,
+				      struct address *list)
 {
-	void *list_out = list ? placed(NULL, 32 * room) : NULL, *count_out = count ? placed(NULL, 4) : NULL;
-	int error = (int)CFG(get_node_addrs)(handle, poisoned(node), room, count_out, list_out);
+	void *list_out = list ? placed(NULL, 32 * capacity) : NULL, *count_out = count ? placed(NULL, 4) : NULL;
+	int error = (int)CFG(get_node_addrs)(handle, poisoned(node), capacity, count_out, list_out);
 
 	if (list_out)
-		taken(list_out, error == 1 ? list : NULL, 32 * room);
+		taken(list_out, error == 1 ? list : NULL, 32 * capacity);
 	if (count_out)
 		taken(count_out, error == 1 ? count : NULL, 4);
 	return error;

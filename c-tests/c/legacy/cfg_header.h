@@ -1,4 +1,4 @@
-/* The interface as a generation's own header has it. */
+/* The edge_* wrappers of cfg_edge.h, implemented with evensong's header for the release that GENERATION selects. */
 #if GENERATION == 80
 #include <openais/cfg.h>
 #define CFG(name) openais_cfg_##name
@@ -131,9 +131,10 @@ static inline int edge_local_get(uint64_t handle, unsigned int *node)
 	return (int)CFG(local_get)(handle, node);
 }
 
-static inline int edge_get_node_addrs(uint64_t handle, unsigned int node, size_t room, int *count, struct address *list)
+static inline int edge_get_node_addrs(uint64_t handle, unsigned int node, size_t capacity, int *count,
+				      struct address *list)
 {
-	return (int)CFG(get_node_addrs)(handle, node, room, count, (corosync_cfg_node_address_t *)list);
+	return (int)CFG(get_node_addrs)(handle, node, capacity, count, (corosync_cfg_node_address_t *)list);
 }
 
 static inline int edge_kill_node(uint64_t handle, unsigned int node, const char *reason)

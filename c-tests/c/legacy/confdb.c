@@ -1,6 +1,9 @@
 /*
- * Every function and callback of the object database, its successes and its failures, in the words of one
- * generation (see confdb_edge.h). What it prints is compared with what is expected of that generation.
+ * Exercises every function and callback of one generation (historical release) of the confdb API, with valid and
+ * invalid arguments; see confdb_edge.h. The tests compare its output with the recording for that generation.
+ *
+ * In the output, a "place" is an output pointer, a "stranger" is an object or key that does not exist, and "figures"
+ * are statistics.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
@@ -12,9 +15,9 @@
 
 #define SAY(text, call) printf("%s: %s\n", text, error_name(call))
 #define NAME(text) (text), (long)strlen(text)
-#define NOBODY 0x123456787ffffff5ul
+#define MISSING 0x123456787ffffff5ul
 
-static uint64_t begun(void)
+static uint64_t new_handle(void)
 {
 	uint64_t handle = 0;
 
@@ -23,7 +26,7 @@ static uint64_t begun(void)
 	return handle;
 }
 
-/* Text as it is, other bytes as numbers. */
+/* Prints a value, with unprintable bytes as numbers. */
 static void print_value(const void *value, size_t len)
 {
 	const unsigned char *bytes = value;
@@ -50,7 +53,7 @@ static uint64_t object_of(uint64_t handle, uint64_t parent, const char *name)
 
 static void show(uint64_t handle, uint64_t object, const char *key)
 {
-	char value[ROOM];
+	char value[MAX_LEN];
 	long len = 0;
 	int error = edge_key_get(handle, object, NAME(key), value, &len);
 
@@ -61,7 +64,7 @@ static void show(uint64_t handle, uint64_t object, const char *key)
 		putchar('\n');
 }
 
-/* What the configuration file says is found where it always was, as text. */
+/* The settings of corosync.conf appear as strings, in the objects where old releases had them. */
 static void file(uint64_t handle)
 {
 	uint64_t totem = object_of(handle, ROOT, "totem"), logging = object_of(handle, ROOT, "logging");
@@ -80,7 +83,7 @@ static void file(uint64_t handle)
 	show(handle, logging, "debug");
 }
 
-/* Of objects with one name, openais told the latest first. */
+/* Among objects of the same name, openais finds the newest first. */
 #define LATEST_FIRST (GENERATION == 80)
 
 static void objects(uint64_t handle)
@@ -97,7 +100,7 @@ static void objects(uint64_t handle)
 	SAY("a null name", edge_object_create(handle, ROOT, NULL, 4, &found));
 	SAY("a negative length", edge_object_create(handle, ROOT, "mine", -1, &found));
 	SAY("a long name", edge_object_create(handle, ROOT, "mine", 1 << 20, &found));
-	SAY("in nothing", edge_object_create(handle, NOBODY, NAME("mine"), &found));
+	SAY("in nothing", edge_object_create(handle, MISSING, NAME("mine"), &found));
 	SAY("without a place", edge_object_create(handle, ROOT, NAME("mine"), NULL));
 	SAY("look", edge_object_find_start(handle, ROOT));
 	SAY("first", edge_object_find(handle, ROOT, NAME("mine"), &found));
@@ -117,8 +120,8 @@ static void objects(uint64_t handle)
 	SAY("without a name", edge_key_create(handle, mine, NULL, 3, "x", 1));
 	SAY("without a value", edge_key_create(handle, mine, NAME("none"), NULL, 3));
 	SAY("with a negative length", edge_key_create(handle, mine, NAME("none"), "x", -1));
-	SAY("in nothing", edge_key_create(handle, NOBODY, NAME("key"), "x", 1));
-	show(handle, NOBODY, "key");
+	SAY("in nothing", edge_key_create(handle, MISSING, NAME("key"), "x", 1));
+	show(handle, MISSING, "key");
 	SAY("get without places", edge_key_get(handle, mine, NAME("key"), NULL, NULL));
 	SAY("destroy", edge_object_destroy(handle, mine));
 	show(handle, mine, "key");
@@ -131,7 +134,7 @@ static void objects(uint64_t handle)
 #if GENERATION == 140
 static const char *name_of(uint64_t handle, uint64_t object)
 {
-	static char names[4][ROOM + 1];
+	static char names[4][MAX_LEN + 1];
 	static int turn;
 	char *name = names[++turn % 4];
 	size_t len = 0;
@@ -185,7 +188,7 @@ static void typed(uint64_t handle)
 	static char big[4000];
 	uint64_t mine = 0;
 	unsigned int number = 0;
-	char name[ROOM + 1], value[ROOM];
+	char name[MAX_LEN + 1], value[MAX_LEN];
 	void *memory = NULL;
 	size_t len = 0, name_len = 0;
 	int type = -1, error;
@@ -262,7 +265,7 @@ static void typed(uint64_t handle)
 static void tree(uint64_t handle)
 {
 	uint64_t mine = 0, first = 0, second = 0, found = 0, parent = 1;
-	char name[ROOM];
+	char name[MAX_LEN];
 	size_t len = 0;
 
 	printf("== a tree\n");
@@ -287,20 +290,20 @@ static void tree(uint64_t handle)
 	SAY("end", edge_object_find_destroy(handle, mine));
 	SAY("the root's parent", edge_object_parent_get(handle, ROOT, &parent));
 	printf("it is %lu; the root is called %s\n", (unsigned long)parent, name_of(handle, ROOT));
-	SAY("a stranger's", edge_object_parent_get(handle, NOBODY, &parent));
-	SAY("a stranger's name", edge_object_name_get(handle, NOBODY, name, &len));
+	SAY("a stranger's", edge_object_parent_get(handle, MISSING, &parent));
+	SAY("a stranger's name", edge_object_name_get(handle, MISSING, name, &len));
 	SAY("without a place", edge_object_parent_get(handle, mine, NULL));
 	SAY("without a place", edge_object_name_get(handle, mine, NULL, &len));
 	SAY("without a place", edge_object_iter(handle, mine, NULL, name, &len));
 	edge_object_destroy(handle, mine);
 }
 
-/* What corosync 1 told of itself: tools of that time look for it. */
+/* The runtime objects of corosync 1, which tools of that time read. */
 static void runtime(uint64_t handle)
 {
 	static const char *const path[] = {"runtime", "totem", "pg", "mrp", "srp"};
 	uint64_t object = ROOT;
-	char value[ROOM];
+	char value[MAX_LEN];
 	size_t len = 0;
 	int type = -1;
 
@@ -327,7 +330,7 @@ static int readable(uint64_t handle, int ms)
 
 static void changes(uint64_t handle)
 {
-	uint64_t tracks = begun(), mine = 0, inner = 0, deep = 0;
+	uint64_t tracks = new_handle(), mine = 0, inner = 0, deep = 0;
 	unsigned int number = 7;
 	char text[64] = "";
 
@@ -357,7 +360,7 @@ static void changes(uint64_t handle)
 	SAY("what is near", edge_dispatch(tracks, ALL));
 	edge_object_destroy(handle, mine);
 	SAY("destroyed", edge_dispatch(tracks, ALL));
-	SAY("track a stranger", edge_track_changes(tracks, NOBODY, 1));
+	SAY("track a stranger", edge_track_changes(tracks, MISSING, 1));
 	edge_stop_track_changes(tracks);
 
 	SAY("track the root", edge_track_changes(tracks, ROOT, 1));
@@ -410,7 +413,7 @@ static inline void on_reload(uint64_t handle, int type)
 static void bad_handles(const char *title, uint64_t handle)
 {
 	uint64_t object = 0;
-	char value[ROOM];
+	char value[MAX_LEN];
 	long len = 0;
 
 	printf("== %s\n", title);
@@ -464,7 +467,7 @@ int main(void)
 
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	alarm(110);
-	handle = begun();
+	handle = new_handle();
 	file(handle);
 	objects(handle);
 #if GENERATION == 140
@@ -477,7 +480,7 @@ int main(void)
 	SAY("finalize", edge_finalize(handle));
 	bad_handles("handle 0", 0);
 	bad_handles("a handle that nobody gave", 0x1234567800000000u);
-	ended = begun();
+	ended = new_handle();
 	edge_finalize(ended);
 	bad_handles("a handle that was finalized", ended);
 	printf("== initialize\n");

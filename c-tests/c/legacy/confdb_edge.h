@@ -1,7 +1,9 @@
 /*
- * The object database of both generations that had one, under common names. GENERATION is 80 (openais 0.80.6, in
- * libcfg.so.2) or 140 (corosync 1). With FACTS the programs know no header of ours but only what is written in
- * confdb_facts.h; both builds must see the same.
+ * Wraps the confdb API of both generations (see generation.h) in functions named edge_*, so that one test program
+ * serves both. GENERATION is 80 (openais 0.80.6, where confdb is part of libcfg.so.2) or 140 (corosync 1).
+ *
+ * Each program is built twice, and both builds must print the same. One uses evensong's header for the generation
+ * (confdb_header.h). The other, with -DFACTS, uses only the ABI recorded from the historical library (confdb_facts.h).
  */
 #ifndef CONFDB_EDGE_H
 #define CONFDB_EDGE_H
@@ -11,13 +13,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Which callbacks the program gives. */
+/* The callbacks to pass to the initialize call: a NULL pointer, a structure of NULL pointers, or real functions. */
 enum callbacks { NO_STRUCT, NO_FUNCTIONS, ALL_FUNCTIONS };
 
-/* Most bytes of a name or a value of the older functions. */
-#define ROOM 256
+/* The maximum size of a name or value, except in the functions whose names end in 2. */
+#define MAX_LEN 256
 
-/* Called by the callbacks; written by the program. */
+/* The test program defines these, and the library's callbacks forward to them. */
 static void on_created(uint64_t handle, uint64_t first, uint64_t second, const char *name, size_t len);
 static void on_destroyed(uint64_t handle, uint64_t parent, const char *name, size_t len);
 static void on_key(uint64_t handle, int change, uint64_t first, uint64_t second, const char *object, size_t object_len,

@@ -1,14 +1,16 @@
 /*
- * The interface as measured on the original libraries, x86-64: registers, widths, offsets, numbers.
+ * The edge_* wrappers of confdb_edge.h, implemented without evensong's headers. They follow the ABI as measured on the
+ * historical libraries on x86-64, and pass arguments in guarded memory (see placed.h). Positions are byte offsets.
  *
- * | generation | an object is | a length is | the root is | callbacks |
+ * | generation | object handle | length type | root handle | callback structure |
  * |---|---|---|---|---|
- * | 80 (openais 0.80.6) | 4 bytes | an int | 0 | 8 bytes: changes 0 |
- * | 140 (corosync 1.2.2 to 1.4.10) | 8 bytes | 8 bytes | 0xffffffff00000000 | 32 bytes: created 0, destroyed 8, keys 16, reload 24 |
+ * | 80 (openais 0.80.6) | 4 bytes | int | 0 | 8 bytes: the change callback |
+ * | 140 (corosync 1.2.2 to 1.4.10) | 8 bytes | 8 bytes | 0xffffffff00000000 | 32 bytes: see below |
  *
- * A result is an int. Names and values of the functions without a 2 at their end take up to 256 bytes; what the
- * others make comes from malloc. A type is 4 bytes: int16 0, uint16 1, int32 2, uint32 3, int64 4, uint64 5, float 6,
- * double 7, text 8, any 9. A context is 28 when it is not there.
+ * The callbacks of corosync 1 are object created at 0, object destroyed at 8, key changed at 16 and reload at 24.
+ * Functions return an int, and CS_ERR_CONTEXT_NOT_FOUND is 28. The functions whose names end in 2 allocate the value
+ * with malloc; the others limit names and values to 256 bytes. A value type is 4 bytes: int16 is 0, uint16 1, int32 2,
+ * uint32 3, int64 4, uint64 5, float 6, double 7, string 8 and any 9.
  */
 #include "placed.h"
 
@@ -105,7 +107,7 @@ static inline int edge_finalize(uint64_t handle)
 	return (int)confdb_finalize(handle);
 }
 
-/* A number of a width that the library writes, into a wider one. */
+/* Returns the result of `call`, which writes a number of `width` bytes to `out`. Widens that number into `into`. */
 #define WRITTEN(call, into, width) \
 	do { \
 		uint64_t wide = 0; \
@@ -134,14 +136,14 @@ static inline int edge_key_create(uint64_t handle, uint64_t object, const char *
 	return (int)confdb_key_create(handle, NARROW(object), key, NARROW(len), value, NARROW(value_len));
 }
 
-/* A value, and its length. */
+/* Returns the result of `call`, which writes a value to `bytes` and its length to `out`. Copies both to the caller. */
 #define VALUE(call, value, value_len, width) \
 	do { \
 		uint64_t wide = 0; \
-		void *bytes = (value) ? placed(NULL, ROOM) : NULL, *out = (value_len) ? placed(NULL, width) : NULL; \
+		void *bytes = (value) ? placed(NULL, MAX_LEN) : NULL, *out = (value_len) ? placed(NULL, width) : NULL; \
 		int error = (int)(call); \
 		if (bytes) \
-			taken(bytes, error == 1 ? (value) : NULL, ROOM); \
+			taken(bytes, error == 1 ? (value) : NULL, MAX_LEN); \
 		if (out) \
 			taken(out, &wide, width); \
 		if (out && error == 1) \
@@ -238,7 +240,7 @@ static inline int edge_key_decrement(uint64_t handle, uint64_t object, const cha
 	ANSWERED(confdb_key_decrement(handle, object, key, len, out), value, 4);
 }
 
-/* Everything that a call can write, each in its own place; what the program does not want stays NULL. */
+/* Guarded buffers for up to four output arguments of a call. A NULL argument stays NULL. */
 struct places {
 	void *from[4], *in[4];
 	size_t size[4];
@@ -251,7 +253,7 @@ static inline void *place(struct places *places, int at, void *from, size_t size
 	return places->in[at] = from ? placed(from, size) : NULL;
 }
 
-static inline int all_taken(struct places *places, unsigned long result)
+static inline int copy_results(struct places *places, unsigned long result)
 {
 	for (int at = 0; at < 4; at++) {
 		if (places->in[at])
@@ -264,16 +266,16 @@ static inline int edge_object_iter(uint64_t handle, uint64_t parent, uint64_t *o
 {
 	struct places p = {0};
 
-	place(&p, 0, object, 8), place(&p, 1, name, ROOM), place(&p, 2, len, 8);
-	return all_taken(&p, confdb_object_iter(handle, parent, p.in[0], p.in[1], p.in[2]));
+	place(&p, 0, object, 8), place(&p, 1, name, MAX_LEN), place(&p, 2, len, 8);
+	return copy_results(&p, confdb_object_iter(handle, parent, p.in[0], p.in[1], p.in[2]));
 }
 
 static inline int edge_key_iter(uint64_t handle, uint64_t object, char *key, size_t *key_len, void *value, size_t *len)
 {
 	struct places p = {0};
 
-	place(&p, 0, key, ROOM + 1), place(&p, 1, key_len, 8), place(&p, 2, value, ROOM), place(&p, 3, len, 8);
-	return all_taken(&p, confdb_key_iter(handle, object, p.in[0], p.in[1], p.in[2], p.in[3]));
+	place(&p, 0, key, MAX_LEN + 1), place(&p, 1, key_len, 8), place(&p, 2, value, MAX_LEN), place(&p, 3, len, 8);
+	return copy_results(&p, confdb_key_iter(handle, object, p.in[0], p.in[1], p.in[2], p.in[3]));
 }
 
 static inline int edge_key_get_typed(uint64_t handle, uint64_t object, const char *key, void *value, size_t *len,
@@ -281,8 +283,8 @@ static inline int edge_key_get_typed(uint64_t handle, uint64_t object, const cha
 {
 	struct places p = {0};
 
-	place(&p, 0, value, ROOM), place(&p, 1, len, 8), place(&p, 2, type, 4);
-	return all_taken(&p, confdb_key_get_typed(handle, object, key, p.in[0], p.in[1], p.in[2]));
+	place(&p, 0, value, MAX_LEN), place(&p, 1, len, 8), place(&p, 2, type, 4);
+	return copy_results(&p, confdb_key_get_typed(handle, object, key, p.in[0], p.in[1], p.in[2]));
 }
 
 static inline int edge_key_get_typed2(uint64_t handle, uint64_t object, const char *key, void **value, size_t *len,
@@ -291,22 +293,22 @@ static inline int edge_key_get_typed2(uint64_t handle, uint64_t object, const ch
 	struct places p = {0};
 
 	place(&p, 0, value, 8), place(&p, 1, len, 8), place(&p, 2, type, 4);
-	return all_taken(&p, confdb_key_get_typed2(handle, object, key, p.in[0], p.in[1], p.in[2]));
+	return copy_results(&p, confdb_key_get_typed2(handle, object, key, p.in[0], p.in[1], p.in[2]));
 }
 
 static inline int edge_key_iter_typed(uint64_t handle, uint64_t object, char *key, void *value, size_t *len, int *type)
 {
 	struct places p = {0};
 
-	place(&p, 0, key, ROOM + 1), place(&p, 1, value, ROOM), place(&p, 2, len, 8), place(&p, 3, type, 4);
-	return all_taken(&p, confdb_key_iter_typed(handle, object, p.in[0], p.in[1], p.in[2], p.in[3]));
+	place(&p, 0, key, MAX_LEN + 1), place(&p, 1, value, MAX_LEN), place(&p, 2, len, 8), place(&p, 3, type, 4);
+	return copy_results(&p, confdb_key_iter_typed(handle, object, p.in[0], p.in[1], p.in[2], p.in[3]));
 }
 
 static inline int edge_key_iter_typed2(uint64_t handle, uint64_t object, char *key, void **value, size_t *len, int *type)
 {
 	struct places p = {0};
 
-	place(&p, 0, key, ROOM + 1), place(&p, 1, value, 8), place(&p, 2, len, 8), place(&p, 3, type, 4);
-	return all_taken(&p, confdb_key_iter_typed2(handle, object, p.in[0], p.in[1], p.in[2], p.in[3]));
+	place(&p, 0, key, MAX_LEN + 1), place(&p, 1, value, 8), place(&p, 2, len, 8), place(&p, 3, type, 4);
+	return copy_results(&p, confdb_key_iter_typed2(handle, object, p.in[0], p.in[1], p.in[2], p.in[3]));
 }
 #endif

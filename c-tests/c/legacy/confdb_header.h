@@ -1,4 +1,4 @@
-/* The interface as a generation's own header has it. */
+/* The edge_* wrappers of confdb_edge.h, implemented with evensong's header for the release that GENERATION selects. */
 #if GENERATION == 80
 #include <openais/confdb.h>
 typedef unsigned int object_t;
@@ -84,7 +84,7 @@ static inline int edge_finalize(uint64_t handle)
 	return (int)confdb_finalize(handle);
 }
 
-/* What is written through a pointer of the generation's own width. */
+/* Returns the result of `call`, which writes to `to`, a pointer to the generation's `type`. Widens it into `place`. */
 #define WIDENED(type, place, call) \
 	do { \
 		type got = 0, *to = (place) ? &got : NULL; \

@@ -1,7 +1,8 @@
 /*
- * What corosync 1 told of programs and of the ring while they work: connections are objects that come and go, with
- * figures of their own. Monitors of that time live on it. With an argument it waits for figures of the ring, which
- * change where there are several nodes.
+ * Tests the runtime statistics in the confdb of corosync 1, on which monitoring tools of that time depend. Each IPC
+ * connection is an object below runtime.connections with its own counters, and trackers see it being created and
+ * destroyed. With an argument, the program instead waits for a change of the Totem statistics, which needs a ring of
+ * several nodes.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
@@ -13,16 +14,16 @@
 
 #define NAME(text) (text), (long)strlen(text)
 
-/* One of a connection's keys, or one of the ring's, that a change was told of. */
+/* The key that wait_for() is waiting for, and the number of notifications about it. */
 static char wanted[64];
-static int told;
-/* What was told last: a key, or that an object has come or gone. */
+static int notifications;
+/* The latest notification: the name of the changed key, or "created" for a new object. */
 static char last[64];
 
-/* Names without what is another one in each run. */
-static const char *plain(const char *name, size_t len)
+/* Replaces the name of this program's own connection, which differs between runs, with fixed text. */
+static const char *normalized(const char *name, size_t len)
 {
-	static char out[ROOM + 1], own[64];
+	static char out[MAX_LEN + 1], own[64];
 	char comm[32] = "";
 	FILE *file = fopen("/proc/self/comm", "r");
 
@@ -37,15 +38,15 @@ static const char *plain(const char *name, size_t len)
 
 static const char *name_of(uint64_t handle, uint64_t object)
 {
-	static char name[ROOM + 1];
+	static char name[MAX_LEN + 1];
 	size_t len = 0;
 
-	return edge_object_name_get(handle, object, name, &len) == 1 ? plain(name, len) : "?";
+	return edge_object_name_get(handle, object, name, &len) == 1 ? normalized(name, len) : "?";
 }
 
 static void on_created(uint64_t handle, uint64_t first, uint64_t second, const char *name, size_t len)
 {
-	printf("  created %s", plain(name, len));
+	printf("  created %s", normalized(name, len));
 	printf(" in %s,", name_of(handle, second));
 	printf(" which is %s\n", name_of(handle, first));
 	strcpy(last, "created");
@@ -53,7 +54,7 @@ static void on_created(uint64_t handle, uint64_t first, uint64_t second, const c
 
 static void on_destroyed(uint64_t handle, uint64_t parent, const char *name, size_t len)
 {
-	printf("  destroyed %s", plain(name, len));
+	printf("  destroyed %s", normalized(name, len));
 	printf(" in %s\n", name_of(handle, parent));
 }
 
@@ -65,14 +66,14 @@ static void on_key(uint64_t handle, int change, uint64_t first, uint64_t second,
 
 	(void)handle, (void)first, (void)second;
 	if (*wanted) {
-		told += key_len == strlen(wanted) && memcmp(key, wanted, key_len) == 0;
+		notifications += key_len == strlen(wanted) && memcmp(key, wanted, key_len) == 0;
 		return;
 	}
-	/* How much a program has asked is another number in each run. */
+	/* Skip updates of a connection's counters, whose values differ between runs. */
 	if (change == 1 && strncmp(object, "connections", object_len) != 0)
 		return;
 	memcpy(&number, value, value_len < 8 ? value_len : 8);
-	printf("  %s %.*s of %s: ", changes[change], (int)key_len, key, plain(object, object_len));
+	printf("  %s %.*s of %s: ", changes[change], (int)key_len, key, normalized(object, object_len));
 	snprintf(last, sizeof(last), "%.*s", (int)key_len, key);
 	printf(number == (uint64_t)getpid() ? "this process\n" : "%lu\n", (unsigned long)number);
 }
@@ -82,7 +83,7 @@ static void on_reload(uint64_t handle, int type)
 	printf("  READ AGAIN %d %d\n", handle != 0, type);
 }
 
-static uint64_t begun(void)
+static uint64_t new_handle(void)
 {
 	uint64_t handle = 0;
 
@@ -110,7 +111,7 @@ static int dispatch(uint64_t handle)
 	return poll(&entry, 1, 20000) == 1 && edge_dispatch(handle, ONE) == 1;
 }
 
-/* Dispatches until this was told. */
+/* Dispatches until `last` equals `what`. */
 static void until(uint64_t handle, const char *what)
 {
 	*last = 0;
@@ -125,28 +126,28 @@ static void until(uint64_t handle, const char *what)
 /* All connections with their keys, as a dump of the database shows them. */
 static void list(uint64_t handle, uint64_t connections)
 {
-	char name[ROOM + 1], value[ROOM];
+	char name[MAX_LEN + 1], value[MAX_LEN];
 	uint64_t object = 0;
 	size_t len = 0;
 	int type = -1;
 
 	edge_object_iter_start(handle, connections);
 	while (edge_object_iter(handle, connections, &object, name, &len) == 1) {
-		printf("%s\n", plain(name, len));
+		printf("%s\n", normalized(name, len));
 		edge_key_iter_start(handle, object);
 		while (edge_key_iter_typed(handle, object, name, value, &len, &type) == 1)
 			printf("  %s: type %d, %zu bytes\n", name, type, len);
 	}
 }
 
-/* Figures are looked at every second and a half. */
+/* Waits for a change of the given counter. The daemon polls tracked statistics every 1.5 s. */
 static void wait_for(uint64_t handle, const char *key)
 {
 	snprintf(wanted, sizeof(wanted), "%s", key);
-	while (told == 0 && dispatch(handle))
+	while (notifications == 0 && dispatch(handle))
 		;
-	printf("%s: %s\n", key, told ? "told" : "NOT TOLD");
-	told = 0;
+	printf("%s: %s\n", key, notifications ? "told" : "NOT TOLD");
+	notifications = 0;
 	*wanted = 0;
 }
 
@@ -154,7 +155,7 @@ int main(int argc, char **argv)
 {
 	static const char *const all[] = {"runtime", "connections", NULL};
 	static const char *const srp[] = {"runtime", "totem", "pg", "mrp", "srp", NULL};
-	uint64_t handle = begun(), other, connections = find(handle, all);
+	uint64_t handle = new_handle(), other, connections = find(handle, all);
 
 	(void)argv;
 	setvbuf(stdout, NULL, _IOLBF, 0);
@@ -166,13 +167,13 @@ int main(int argc, char **argv)
 	}
 	list(handle, connections);
 	printf("one level: %d\n", (int)edge_track_changes(handle, connections, 0));
-	other = begun();
+	other = new_handle();
 	until(handle, "created");
 	edge_finalize(other);
 	until(handle, "closed");
 	edge_stop_track_changes(handle);
 	printf("all of it: %d\n", (int)edge_track_changes(handle, connections, 1));
-	other = begun();
+	other = new_handle();
 	until(handle, "flow_control_count");
 	edge_finalize(other);
 	until(handle, "closed");

@@ -1,6 +1,10 @@
 /*
- * The raw connections of corosync 1: every function has one answer. With FACTS it knows no header of ours but only what is
- * measured: handles and sizes are 8 bytes, a service is an int, a result is an int.
+ * Tests libcoroipcc, the low-level IPC library of corosync 1. evensong provides it only as a stub: connecting always
+ * fails, and the other functions return CS_ERR_BAD_HANDLE.
+ *
+ * The program is built twice, and both builds must print the same. One uses evensong's header. The other, with -DFACTS,
+ * uses only the ABI measured on the historical library: handles and sizes are 8 bytes, and service numbers and results
+ * are ints.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE

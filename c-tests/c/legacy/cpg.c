@@ -1,6 +1,8 @@
 /*
- * Every function and callback of cpg, its successes and its failures, in the words of one generation
- * (see cpg_edge.h). What it prints is compared with what is expected of that generation.
+ * Exercises every function and callback of one generation (historical release) of the cpg API, with valid and invalid
+ * arguments; see cpg_edge.h. The tests compare its output with the recording for that generation.
+ *
+ * In the output, a "place" is an output pointer.
  */
 #include "cpg_edge.h"
 #include <poll.h>
@@ -13,7 +15,7 @@
 static uint64_t ended_by_callback;
 static int messages, changes;
 
-static const char *who(uint32_t pid)
+static const char *pid_label(uint32_t pid)
 {
 	return pid == (uint32_t)getpid() ? "me" : pid == 0 ? "0" : "somebody";
 }
@@ -22,7 +24,7 @@ static void on_message(uint64_t handle, const struct name *group, uint32_t node,
 		       long len)
 {
 	messages++;
-	printf("  message in %.*s from %u:%s, %ld bytes", (int)group->length, group->value, node, who(pid), len);
+	printf("  message in %.*s from %u:%s, %ld bytes", (int)group->length, group->value, node, pid_label(pid), len);
 	if (len > 0 && len < 40)
 		printf(": %.*s", (int)len, msg);
 	putchar('\n');
@@ -36,7 +38,7 @@ static void print_members(const char *title, const struct member *list, long cou
 {
 	printf(" %s [", title);
 	for (long i = 0; i < count; i++)
-		printf("%s%u:%s/%u", i ? " " : "", list[i].node, who(list[i].pid), list[i].reason);
+		printf("%s%u:%s/%u", i ? " " : "", list[i].node, pid_label(list[i].pid), list[i].reason);
 	printf("]");
 }
 
@@ -61,7 +63,7 @@ static int readable(uint64_t handle, int ms)
 }
 
 /* Dispatches until a counter has reached a value. */
-static void pump(uint64_t handle, const int *counter, int value)
+static void dispatch_until(uint64_t handle, const int *counter, int value)
 {
 	while (*counter < value && readable(handle, 20000))
 		if (strcmp(error_name(edge_dispatch(handle, ONE)), "OK"))
@@ -83,7 +85,7 @@ static struct name named(const char *text)
 	return name;
 }
 
-static uint64_t begun(void)
+static uint64_t new_handle(void)
 {
 	uint64_t handle = 0;
 
@@ -96,12 +98,12 @@ static uint64_t begun(void)
 static uint64_t joined_to(const char *text)
 {
 	struct name name = named(text);
-	uint64_t handle = begun();
+	uint64_t handle = new_handle();
 
-	/* a handle of this process that was in the group until now may not have left it yet */
+	/* An earlier handle of this process may still be leaving the group. */
 	while (!strcmp(error_name(edge_join(handle, &name)), "TRY_AGAIN"))
 		usleep(1000);
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	return handle;
 }
 
@@ -136,7 +138,7 @@ static void joining(void)
 	struct name first = named("first"), other = named("other"), empty = named(""), longest = {.length = NAME};
 	struct name longer = {.length = NAME + 1}, none = {.length = UINT32_MAX};
 	struct iovec part = part_of("x");
-	uint64_t handle = begun();
+	uint64_t handle = new_handle();
 
 	printf("== join and leave\n");
 	memset(longest.value, 'l', NAME);
@@ -146,22 +148,22 @@ static void joining(void)
 	SAY("a name that is too long", edge_join(handle, &longer));
 	SAY("a length of all ones", edge_join(handle, &none));
 	SAY("join", edge_join(handle, &first));
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	SAY("join again", edge_join(handle, &first));
 	SAY("join another", edge_join(handle, &other));
 	SAY("leave another", edge_leave(handle, &other));
 	SAY("leave a null name", edge_leave(handle, NULL));
 	SAY("leave", edge_leave(handle, &first));
-	pump(handle, &changes, 2);
+	dispatch_until(handle, &changes, 2);
 	SAY("leave again", edge_leave(handle, &first));
 	SAY("finalize", edge_finalize(handle));
-	handle = begun();
+	handle = new_handle();
 	SAY("the longest name", edge_join(handle, &longest));
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	SAY("finalize", edge_finalize(handle));
-	handle = begun();
+	handle = new_handle();
 	SAY("no name", edge_join(handle, &empty));
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	SAY("finalize", edge_finalize(handle));
 }
 
@@ -180,19 +182,19 @@ static void sending(void)
 		letter = part_of(&"0\0001\0002\0003\0004\0005"[2 * i]);
 		SAY(title, edge_mcast_joined(handle, guarantees[i], &letter, 1));
 	}
-	pump(handle, &messages, 6);
+	dispatch_until(handle, &messages, 6);
 	SAY("parts", edge_mcast_joined(handle, AGREED, parts, 3));
 	SAY("no parts", edge_mcast_joined(handle, AGREED, parts, 0));
 	SAY("no parts, null", edge_mcast_joined(handle, AGREED, NULL, 0));
-	pump(handle, &messages, 9);
+	dispatch_until(handle, &messages, 9);
 	SAY("a null part", edge_mcast_joined(handle, AGREED, &hole, 1));
 	SAY("null parts", edge_mcast_joined(handle, AGREED, NULL, 1));
 #if !HAS_SIZE_T
-	/* later it is unsigned, and so many parts must be there */
+	/* In later generations the count is unsigned, so -1 would promise a huge array. */
 	SAY("-1 parts", edge_mcast_joined(handle, AGREED, parts, -1));
 #endif
 	SAY("three million bytes", edge_mcast_joined(handle, AGREED, &much, 1));
-	pump(handle, &messages, 10);
+	dispatch_until(handle, &messages, 10);
 	SAY("finalize", edge_finalize(handle));
 }
 
@@ -200,7 +202,7 @@ static void membership(void)
 {
 	struct name name = named("m"), unknown = named("unknown");
 	struct member list[MEMBERS];
-	uint64_t outside = begun(), handle = joined_to("m");
+	uint64_t outside = new_handle(), handle = joined_to("m");
 	int count = -1;
 
 	printf("== membership\n");
@@ -231,7 +233,7 @@ static void dispatching(void)
 		edge_mcast_joined(handle, AGREED, &part, 1);
 		readable(handle, 20000);
 		if (i < 2) {
-			/* both messages lie there when another handle has joined after them */
+			/* Messages are ordered, so both are queued by the time a later join has been delivered. */
 			uint64_t later = joined_to("later");
 
 			edge_finalize(later);
@@ -247,9 +249,9 @@ static void dispatching(void)
 }
 
 #if GENERATION != 78
-static void asking(void)
+static void queries(void)
 {
-	uint64_t handle = begun();
+	uint64_t handle = new_handle();
 	void *context = &handle;
 	uint32_t node = 0;
 	int state = -1;
@@ -294,8 +296,8 @@ static void models(void)
 	printf("it is %s\n", context == &name ? "the one given" : "another");
 	changes = 0;
 	SAY("join", edge_join(handle, &name));
-	pump(handle, &changes, 1);
-	pump(handle, &rings, 1);
+	dispatch_until(handle, &changes, 1);
+	dispatch_until(handle, &rings, 1);
 	SAY("finalize", edge_finalize(handle));
 	SAY("an unknown flag", edge_model_initialize(&handle, 1, 2, NULL));
 	SAY("an unknown model", edge_model_initialize(&handle, 2, 0, NULL));
@@ -313,7 +315,7 @@ static void buffers(void)
 	SAY("get", edge_zcb_alloc(handle, 100, &buffer));
 	memcpy(buffer, "zero copy", 9);
 	SAY("send", edge_zcb_mcast_joined(handle, AGREED, buffer, 9));
-	pump(handle, &messages, 1);
+	dispatch_until(handle, &messages, 1);
 	SAY("send more than it holds", edge_zcb_mcast_joined(handle, AGREED, buffer, 101));
 	SAY("send what is none", edge_zcb_mcast_joined(handle, AGREED, &handle, 8));
 	SAY("give back", edge_zcb_free(handle, buffer));
@@ -334,7 +336,7 @@ static void iterations(void)
 	for (int type = 1; type <= 3; type++) {
 		SAY("begin", edge_iteration_initialize(handle, type, type == 2 ? &name : NULL, &iteration));
 		while (!strcmp(error_name(edge_iteration_next(iteration, &found, &node, &pid)), "OK"))
-			printf("  %.*s %u:%s\n", (int)found.length, found.value, node, who(pid));
+			printf("  %.*s %u:%s\n", (int)found.length, found.value, node, pid_label(pid));
 		SAY("past the end it begins again", edge_iteration_next(iteration, &found, &node, &pid));
 		SAY("end", edge_iteration_finalize(iteration));
 		SAY("again", edge_iteration_finalize(iteration));
@@ -394,7 +396,7 @@ int main(void)
 	membership();
 	dispatching();
 #if GENERATION != 78
-	asking();
+	queries();
 #endif
 #if GENERATION == 140
 	models();
@@ -405,7 +407,7 @@ int main(void)
 #endif
 	bad_handles("handle 0", 0);
 	bad_handles("a handle that nobody gave", 0x1234567800000000u);
-	ended = begun();
+	ended = new_handle();
 	edge_finalize(ended);
 	bad_handles("a handle that was finalized", ended);
 	initialize();

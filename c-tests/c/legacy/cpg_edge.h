@@ -1,7 +1,10 @@
 /*
- * The cpg interface of every generation under common names. GENERATION is 78 (openais 0.73 to 0.78),
- * 80 (0.79 to 0.80.6) or 140 (corosync 1). With FACTS the programs know no header of ours but only
- * what is written in cpg_facts.h; both builds must see the same.
+ * Wraps the cpg API of every generation in functions named edge_*, so that one test program serves them all. GENERATION
+ * is 78 (openais 0.73 to 0.78), 80 (0.79 to 0.80.6), 140 (corosync 1), or one of the development releases in
+ * generation.h.
+ *
+ * Each program is built twice, and both builds must print the same. One uses evensong's header for the generation
+ * (cpg_header.h). The other, with -DFACTS, uses only the ABI recorded from the historical library (cpg_facts.h).
  */
 #ifndef CPG_EDGE_H
 #define CPG_EDGE_H
@@ -16,7 +19,7 @@
 #define MEMBERS 128
 #define NAME 128
 
-/* Which callbacks cpg_initialize is given. */
+/* The callbacks to pass to the initialize call: a NULL pointer, a structure of NULL pointers, or real functions. */
 enum callbacks { NO_STRUCT, NO_FUNCTIONS, BOTH };
 
 struct name {
@@ -30,7 +33,7 @@ struct member {
 	uint32_t reason;
 };
 
-/* Called by the callbacks; written by the program. */
+/* The test program defines these, and the library's callbacks forward to them. */
 static void on_message(uint64_t handle, const struct name *group, uint32_t node, uint32_t pid, const char *msg,
 		       long len);
 static void on_change(uint64_t handle, const struct name *group, const struct member *members, long members_count,

@@ -1,13 +1,15 @@
 /*
- * The interface as measured on the original libraries, x86-64: registers, widths, offsets, numbers.
+ * The edge_* wrappers of cpg_edge.h, implemented without evensong's headers. They follow the ABI as measured on the
+ * historical libraries on x86-64, and pass arguments in guarded memory (see placed.h). Positions are byte offsets.
  *
- * A name is 132 bytes: length 0 (4 bytes), value 4. A member is 12: node 0, pid 4, reason 8. The callbacks
- * are 16 bytes: message 0, change 8. A result is an int. Lengths and counts of the callbacks are an int up
- * to 0.80.6 and a size_t in corosync 1; cpg_membership_get counts in an int always.
+ * A group name is 132 bytes, with a 4-byte length at 0 and the value at 4. A member is 12 bytes: node id at 0, pid at
+ * 4, reason at 8. The callback structure is 16 bytes: deliver at 0, confchg at 8. Functions return an int. The lengths
+ * and counts that callbacks receive are int up to openais 0.80.6 and size_t in corosync 1. The count of
+ * cpg_membership_get is always an int.
  *
- * corosync 1 besides: the model's data is 40 bytes (model 0, message 8, change 16, ring 24, flags 32), its
- * ring callback gets a ring id by value (node 0, seq 8: two registers); a step of an iteration is 140 bytes
- * (name 0, node 132, pid 136).
+ * corosync 1 adds the model data of 40 bytes: model at 0, deliver at 8, confchg at 16, totem confchg at 24, flags at
+ * 32. The totem callback receives the ring id by value in two registers: node id, then sequence number. An iteration
+ * entry is 140 bytes: group name at 0, node id at 132, pid at 136.
  */
 #include "placed.h"
 

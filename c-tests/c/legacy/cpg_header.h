@@ -1,4 +1,4 @@
-/* The interface as a generation's own header has it. */
+/* The edge_* wrappers of cpg_edge.h, implemented with evensong's header for the release that GENERATION selects. */
 #include <assert.h>
 #include <stddef.h>
 #if HAS_SIZE_T
@@ -10,7 +10,7 @@ typedef size_t count_t;
 typedef int count_t;
 #define CONST
 #else
-/* as programs of the time did */
+/* Clients of that time included saAis.h first. */
 #include <openais/saAis.h>
 #include <openais/cpg.h>
 typedef int count_t;
@@ -23,7 +23,7 @@ typedef const void message_t;
 typedef void message_t;
 #endif
 
-/* the program's own structures are laid over those of the header */
+/* The wrappers cast between the test's structures and those of the header, so the layouts must match. */
 _Static_assert(sizeof(struct name) == sizeof(struct cpg_name), "names");
 _Static_assert(offsetof(struct name, value) == offsetof(struct cpg_name, value), "names");
 _Static_assert(sizeof(struct member) == sizeof(struct cpg_address), "members");

@@ -1,4 +1,4 @@
-/* cpg_stream: a member of group "stream" by cpg, of any generation; see stream.h. */
+/* A member of the cpg group "stream" that can be built for every historical libcpg. See stream.h for its commands. */
 #include "cpg_edge.h"
 #include "stream.h"
 
@@ -73,5 +73,5 @@ int main(void)
 		stop("join", error);
 	edge_fd_get(handle, &fd);
 	printf("ready\n");
-	follow(fd);
+	main_loop(fd);
 }

@@ -1,6 +1,8 @@
 /*
- * Every function and callback of evs, its successes and its failures, in the words of one generation
- * (see evs_edge.h). What it prints is compared with what is expected of that generation.
+ * Exercises every function and callback of one generation (historical release) of the evs API, with valid and invalid
+ * arguments; see evs_edge.h. The tests compare its output with the recording for that generation.
+ *
+ * In the output, a "place" is an output pointer.
  */
 #include "evs_edge.h"
 #include <poll.h>
@@ -54,7 +56,7 @@ static int readable(uint64_t handle, int ms)
 }
 
 /* Dispatches until a counter has reached a value. */
-static void pump(uint64_t handle, const int *counter, int value)
+static void dispatch_until(uint64_t handle, const int *counter, int value)
 {
 	while (*counter < value && readable(handle, 20000))
 		if (strcmp(error_name(edge_dispatch(handle, ONE)), "OK"))
@@ -68,14 +70,14 @@ static struct iovec part_of(const char *text)
 	return (struct iovec){(void *)(uintptr_t)text, strlen(text)};
 }
 
-static uint64_t begun(void)
+static uint64_t new_handle(void)
 {
 	uint64_t handle = 0;
 
 	if (strcmp(error_name(edge_initialize(&handle, BOTH)), "OK"))
 		printf("NO HANDLE\n");
 	configurations = messages = 0;
-	pump(handle, &configurations, 1);
+	dispatch_until(handle, &configurations, 1);
 	return handle;
 }
 
@@ -109,7 +111,7 @@ static void initialize(void)
 
 static void joining(void)
 {
-	uint64_t handle = begun();
+	uint64_t handle = new_handle();
 
 	printf("== join and leave\n");
 	SAY("leave before a join", edge_leave(handle, groups, 1));
@@ -136,7 +138,7 @@ static void sending(void)
 {
 	static const int guarantees[] = {UNORDERED, FIFO, AGREED, SAFE, 77, -1};
 	static char large[1100000];
-	uint64_t handle = begun(), other = begun();
+	uint64_t handle = new_handle(), other = new_handle();
 	struct iovec parts[3] = {part_of("in "), {NULL, 0}, part_of("parts")}, hole = {NULL, 5};
 	struct iovec much = {large, sizeof(large)}, most = {large, 1000000}, letters[6];
 	char title[40];
@@ -149,30 +151,30 @@ static void sending(void)
 		letters[i] = part_of(&"0\0001\0002\0003\0004\0005"[2 * i]);
 		SAY(title, edge_mcast_joined(handle, guarantees[i], &letters[i], 1));
 	}
-	pump(handle, &messages, 6);
+	dispatch_until(handle, &messages, 6);
 	SAY("parts", edge_mcast_joined(handle, AGREED, parts, 3));
 	SAY("no parts", edge_mcast_joined(handle, AGREED, parts, 0));
 	SAY("no parts, null", edge_mcast_joined(handle, AGREED, NULL, 0));
-	pump(handle, &messages, 9);
+	dispatch_until(handle, &messages, 9);
 	SAY("a null part", edge_mcast_joined(handle, AGREED, &hole, 1));
 	SAY("null parts", edge_mcast_joined(handle, AGREED, NULL, 1));
 #if !HAS_SIZE_T
-	/* later it is unsigned, and so many parts must be there */
+	/* In later generations the count is unsigned, so -1 would promise a huge array. */
 	SAY("-1 parts", edge_mcast_joined(handle, AGREED, parts, -1));
 #endif
 	SAY("a million bytes", edge_mcast_joined(handle, AGREED, &most, 1));
-	pump(handle, &messages, 10);
+	dispatch_until(handle, &messages, 10);
 	SAY("too many bytes", edge_mcast_joined(handle, AGREED, &much, 1));
 	printf("== to groups by name\n");
 	messages = 0;
 	SAY("to the other's", edge_mcast_groups(handle, AGREED, &groups[5], 1, parts, 3));
-	pump(other, &messages, 1);
+	dispatch_until(other, &messages, 1);
 	SAY("to several, own ones among them", edge_mcast_groups(other, SAFE, groups, 6, letters, 6));
-	pump(other, &messages, 2);
-	pump(handle, &messages, 3);
+	dispatch_until(other, &messages, 2);
+	dispatch_until(handle, &messages, 3);
 	SAY("to 60", edge_mcast_groups(handle, AGREED, groups, 60, letters, 1));
-	pump(handle, &messages, 4);
-	pump(other, &messages, 5);
+	dispatch_until(handle, &messages, 4);
+	dispatch_until(other, &messages, 5);
 	SAY("to none", edge_mcast_groups(handle, AGREED, groups, 0, letters, 1));
 	SAY("to a null group", edge_mcast_groups(handle, AGREED, NULL, 1, letters, 1));
 	SAY("to -1", edge_mcast_groups(handle, AGREED, groups, -1, letters, 1));
@@ -188,24 +190,24 @@ static void sending(void)
 
 static void membership(void)
 {
-	static const long rooms[] = {NODES, 1, 0};
-	uint64_t handle = begun();
+	static const long capacities[] = {NODES, 1, 0};
+	uint64_t handle = new_handle();
 	struct nodes members = {0};
 	char own[TEXT] = "";
-	long room;
+	long capacity;
 
 	printf("== membership\n");
 	for (int i = 0; i < 3; i++) {
-		room = rooms[i];
-		printf("room for %ld: ", room);
-		printf("%s", error_name(edge_membership_get(handle, own, &members, &room)));
-		printf(", own %s, %ld", own, room);
+		capacity = capacities[i];
+		printf("room for %ld: ", capacity);
+		printf("%s", error_name(edge_membership_get(handle, own, &members, &capacity)));
+		printf(", own %s, %ld", own, capacity);
 		print_nodes("members", &members);
 		putchar('\n');
 	}
-	room = NODES;
-	SAY("own alone", edge_membership_get(handle, own, NULL, &room));
-	SAY("members alone", edge_membership_get(handle, NULL, &members, &room));
+	capacity = NODES;
+	SAY("own alone", edge_membership_get(handle, own, NULL, &capacity));
+	SAY("members alone", edge_membership_get(handle, NULL, &members, &capacity));
 	SAY("without a place for the count", edge_membership_get(handle, own, &members, NULL));
 	SAY("finalize", edge_finalize(handle));
 }
@@ -218,19 +220,19 @@ static void dispatching(void)
 
 	printf("== dispatch\n");
 	for (int i = 0; i < 5; i++) {
-		uint64_t handle = begun();
+		uint64_t handle = new_handle();
 
 		edge_join(handle, groups, 1);
 		edge_mcast_joined(handle, AGREED, &part, 1);
 		edge_mcast_joined(handle, AGREED, &part, 1);
 		readable(handle, 20000);
 		if (i < 2) {
-			/* both messages lie there when one that was sent after them has come */
-			uint64_t later = begun();
+			/* Messages are ordered, so both are queued by the time a later message has been delivered. */
+			uint64_t later = new_handle();
 
 			edge_join(later, &groups[1], 1);
 			edge_mcast_joined(later, AGREED, &part, 1);
-			pump(later, &messages, 1);
+			dispatch_until(later, &messages, 1);
 			edge_finalize(later);
 			SAY(i ? "all" : "one", edge_dispatch(handle, ends[i]));
 			printf("there is %s to dispatch\n", readable(handle, 60) ? "something" : "nothing");
@@ -247,7 +249,7 @@ static void bad_handles(const char *title, uint64_t handle)
 {
 	struct iovec part = part_of("x");
 	struct nodes members;
-	long room = NODES;
+	long capacity = NODES;
 	char own[TEXT] = "";
 	int fd;
 
@@ -261,7 +263,7 @@ static void bad_handles(const char *title, uint64_t handle)
 	SAY("leave", edge_leave(handle, groups, 1));
 	SAY("send", edge_mcast_joined(handle, AGREED, &part, 1));
 	SAY("send to groups", edge_mcast_groups(handle, AGREED, groups, 1, &part, 1));
-	SAY("membership", edge_membership_get(handle, own, &members, &room));
+	SAY("membership", edge_membership_get(handle, own, &members, &capacity));
 #if GENERATION == 140
 	void *context;
 
@@ -273,7 +275,7 @@ static void bad_handles(const char *title, uint64_t handle)
 #if GENERATION == 140
 static void contexts(void)
 {
-	uint64_t handle = begun();
+	uint64_t handle = new_handle();
 	void *context = &handle;
 
 	printf("== context\n");
@@ -304,7 +306,7 @@ int main(void)
 #endif
 	bad_handles("handle 0", 0);
 	bad_handles("a handle that nobody gave", 0x1234567800000000u);
-	ended = begun();
+	ended = new_handle();
 	edge_finalize(ended);
 	bad_handles("a handle that was finalized", ended);
 	initialize();

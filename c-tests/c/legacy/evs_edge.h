@@ -1,7 +1,9 @@
 /*
- * The evs interface of every generation under common names. GENERATION is 2005, 74, 78, 80 (openais)
- * or 140 (corosync 1). With FACTS the programs know no header of ours but only what is written in
- * evs_facts.h; both builds must see the same.
+ * Wraps the evs API of every generation in functions named edge_*, so that one test program serves them all. GENERATION
+ * is 2005, 74, 78 or 80 (openais), 140 (corosync 1), or one of the development releases in generation.h.
+ *
+ * Each program is built twice, and both builds must print the same. One uses evensong's header for the generation
+ * (evs_header.h). The other, with -DFACTS, uses only the ABI recorded from the historical library (evs_facts.h).
  */
 #ifndef EVS_EDGE_H
 #define EVS_EDGE_H
@@ -18,16 +20,16 @@
 #define TEXT 64
 #define GROUP 32
 
-/* Which callbacks evs_initialize is given. */
+/* The callbacks to pass to the initialize call: a NULL pointer, a structure of NULL pointers, or real functions. */
 enum callbacks { NO_STRUCT, NO_FUNCTIONS, BOTH };
 
-/* Nodes as the program sees them, printed as it would print them. */
+/* A node list as text, because the generations identify a node by its id, its address or both. */
 struct nodes {
 	long count;
 	char text[NODES][TEXT];
 };
 
-/* Called by the callbacks; written by the program. */
+/* The test program defines these, and the library's callbacks forward to them. */
 static void on_message(const char *from, const char *msg, long len);
 static void on_configuration(const struct nodes *members, const struct nodes *left, const struct nodes *joined);
 

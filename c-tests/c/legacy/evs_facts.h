@@ -1,16 +1,18 @@
 /*
- * The interface as measured on the original libraries, x86-64: registers, widths, offsets, numbers.
+ * The edge_* wrappers of evs_edge.h, implemented without evensong's headers. They follow the ABI as measured on the
+ * historical libraries on x86-64, and pass arguments in guarded memory (see placed.h). Positions are byte offsets.
  *
- * | generation | a node is | callbacks get | counts | evs_membership_get's | dispatch |
+ * | generation | node | deliver arguments | counts | count of evs_membership_get | dispatch flags |
  * |---|---|---|---|---|---|
- * | 2005 (June 2005 to 0.69, 0.70.1) | 4 bytes, network order | node, msg, int len | int | int * | 0 1 2 |
- * | 74 (0.70, 0.71 to 0.74) | 24 bytes: id 0, family 4, address 6 | pointer to it, msg, int len | int | int * | 0 1 2 |
- * | 78, 80, 92 (0.75 to 0.92) | 4 bytes, id | id, msg, int len | int | unsigned * | 0 1 2 |
- * | 93, 95 (corosync 0.93 to 0.95) | 4 bytes, id | id, msg, int len | int | unsigned * | 1 2 3 |
- * | 904, 97 (8 April 2009 to 0.99) | 4 bytes, id | id, msg, size_t len | size_t | size_t * | 1 2 3 |
- * | 140 (corosync 1.0 to 1.4.10) | 4 bytes, id | handle, id, msg, size_t len | size_t | size_t * | 1 2 3 |
+ * | 2005 (June 2005 to 0.69, 0.70.1) | IPv4 address, network order | node, msg, int len | int | int * | 0 1 2 |
+ * | 74 (0.70, 0.71 to 0.74) | structure, see below | pointer to node, msg, int len | int | int * | 0 1 2 |
+ * | 78, 80, 92 (0.75 to 0.92) | 4-byte id | id, msg, int len | int | unsigned * | 0 1 2 |
+ * | 93, 95 (corosync 0.93 to 0.95) | 4-byte id | id, msg, int len | int | unsigned * | 1 2 3 |
+ * | 904, 97 (8 April 2009 to 0.99) | 4-byte id | id, msg, size_t len | size_t | size_t * | 1 2 3 |
+ * | 140 (corosync 1.0 to 1.4.10) | 4-byte id | handle, id, msg, size_t len | size_t | size_t * | 1 2 3 |
  *
- * The callbacks are 16 bytes: message 0, configuration 8. A group is 32 bytes. A result is an int.
+ * The node structure of generation 74 is 24 bytes: id at 0, address family at 4, address at 6. The callback structure
+ * is 16 bytes: deliver at 0, confchg at 8. A group name is 32 bytes. Functions return an int.
  */
 #include "placed.h"
 
@@ -181,7 +183,7 @@ static inline int edge_dispatch(uint64_t handle, int types)
 	return (int)evs_dispatch(handle, poisoned(types));
 }
 
-/* Groups that end where they say; a count that cannot be has one. */
+/* Copies exactly `count` groups into guarded memory, or one group if `count` is not positive. */
 static inline void *groups_of(char (*groups)[GROUP], long count, size_t *size)
 {
 	*size = count > 0 ? (size_t)count * GROUP : GROUP;
@@ -235,28 +237,28 @@ static inline int edge_mcast_groups(uint64_t handle, int guarantee, char (*group
 	return error;
 }
 
-static inline int edge_membership_get(uint64_t handle, char *local, struct nodes *members, long *room)
+static inline int edge_membership_get(uint64_t handle, char *local, struct nodes *members, long *capacity)
 {
 	unsigned char own[NODE_SIZE] = {0}, list[NODES * NODE_SIZE];
-	/* as much room as there is said to be, so that one entry too many is one outside */
-	size_t size = room && *room > 0 && *room <= NODES ? (size_t)*room * NODE_SIZE : 0;
+	/* The list has exactly the stated capacity, so writing one entry too many hits the guard page. */
+	size_t size = capacity && *capacity > 0 && *capacity <= NODES ? (size_t)*capacity * NODE_SIZE : 0;
 	void *own_out = local ? placed(NULL, NODE_SIZE) : NULL, *list_out = members ? placed(NULL, size) : NULL;
-	void *room_out = room ? placed(room, COUNT_SIZE) : NULL;
-	int error = (int)evs_membership_get(handle, own_out, list_out, room_out);
+	void *count_out = capacity ? placed(capacity, COUNT_SIZE) : NULL;
+	int error = (int)evs_membership_get(handle, own_out, list_out, count_out);
 	unsigned long count = 0;
 
 	if (own_out)
 		taken(own_out, own, NODE_SIZE);
 	if (list_out)
 		taken(list_out, list, size);
-	if (room_out)
-		taken(room_out, &count, COUNT_SIZE);
+	if (count_out)
+		taken(count_out, &count, COUNT_SIZE);
 	if (error == 1) {
 		if (local)
 			text_of(local, own);
 		if (members)
 			*members = list_of(list, count);
-		*room = (long)count;
+		*capacity = (long)count;
 	}
 	return error;
 }

@@ -1,4 +1,9 @@
-/* evs_first early|late - reads the members in its first configuration callback, which has the form of 0.97 or 1.4. */
+/*
+ * evs_first early|late
+ *
+ * Reads the member list in its first confchg callback. The callback has the signature of corosync 0.97 ("early") or of
+ * 1.4 ("late"). Both releases use libevs.so.4, so the early form crashes unless EVENSONG_EVS4_RELEASE selects it.
+ */
 #include <corosync/evs.h>
 #include <signal.h>
 #include <string.h>
@@ -31,6 +36,6 @@ int main(int argc, char **argv)
 	while (!done)
 		if (evs_dispatch(handle, CS_DISPATCH_ONE) != CS_OK)
 			return 2;
-	/* The library leaves no handler behind. */
+	/* The library installs a temporary SIGSEGV handler to explain that crash, and must have removed it. */
 	return signal(SIGSEGV, SIG_DFL) != SIG_DFL ? 3 : 0;
 }

@@ -1,6 +1,6 @@
-/* The interface as a generation's own header has it. */
+/* The edge_* wrappers of evs_edge.h, implemented with evensong's header for the release that GENERATION selects. */
 #if GENERATION == 2005
-/* as programs of the time did */
+/* Clients of that time included these two headers. */
 #include "ais_types.h"
 #include "evs.h"
 #elif HAS_COROTYPES || GENERATION == 92
@@ -19,12 +19,12 @@ typedef unsigned int node_t;
 #endif
 
 #if HAS_SIZE_T
-typedef size_t count_t, room_t;
+typedef size_t count_t, capacity_t;
 #elif GENERATION >= 78 && GENERATION <= 95
 typedef int count_t;
-typedef unsigned int room_t;
+typedef unsigned int capacity_t;
 #else
-typedef int count_t, room_t;
+typedef int count_t, capacity_t;
 #endif
 
 #define ONE EVS_DISPATCH_ONE
@@ -183,19 +183,20 @@ static inline int edge_mcast_groups(uint64_t handle, int guarantee, char (*group
 	return (int)evs_mcast_groups(handle, guarantee, (struct evs_group *)groups, (count_t)group_count, parts, count);
 }
 
-/* `local`, `members` and `room` may be null. */
-static inline int edge_membership_get(uint64_t handle, char *local, struct nodes *members, long *room)
+/* `capacity` gives the size of the list and receives the number of members. Each pointer may be NULL. */
+static inline int edge_membership_get(uint64_t handle, char *local, struct nodes *members, long *capacity)
 {
 	node_t own, list[NODES];
-	room_t count = room ? (room_t)*room : 0;
-	int error = (int)evs_membership_get(handle, local ? &own : NULL, members ? list : NULL, room ? &count : NULL);
+	capacity_t count = capacity ? (capacity_t)*capacity : 0;
+	int error = (int)evs_membership_get(handle, local ? &own : NULL, members ? list : NULL,
+					    capacity ? &count : NULL);
 
 	if (error == EVS_OK) {
 		if (local)
 			text_of(local, &own);
 		if (members)
 			*members = list_of(list, (long)count);
-		*room = (long)count;
+		*capacity = (long)count;
 	}
 	return error;
 }

@@ -1,10 +1,10 @@
-/* evs_stream: a member of group "stream" by evs, of any generation; see stream.h. */
+/* A member of the evs group "stream" that can be built for every historical libevs. See stream.h for its commands. */
 #include "evs_edge.h"
 #include "stream.h"
 
 static uint64_t handle;
 
-/* Nodes have the last number of their address for their id where these programs run. */
+/* Old generations identify a node by address. In these tests, the last number of the address is the node id. */
 static const char *number_of(const char *text)
 {
 	const char *dot = strrchr(text, '.');
@@ -69,5 +69,5 @@ int main(void)
 		stop("join", error);
 	edge_fd_get(handle, &fd);
 	printf("ready\n");
-	follow(fd);
+	main_loop(fd);
 }

@@ -1,6 +1,7 @@
 /*
- * Memory for what a library reads and writes in the builds that know facts only: it ends at a page
- * that nobody may touch, and the bytes before it are watched.
+ * Guarded memory for the builds with -DFACTS, which call a library through its recorded ABI instead of its header. Each
+ * argument is copied to just before an inaccessible page, and the bytes before it are filled with a pattern. A library
+ * that assumes another size or layout then crashes or damages the pattern.
  */
 #ifndef PLACED_H
 #define PLACED_H
@@ -14,17 +15,18 @@
 #define PAGE 4096ul
 #define GUARD 0xe7
 
-static int placed_spoiled;
+static int guard_damaged;
 
-/* Whole pages before the one that may not be touched. */
-static inline size_t placed_room(size_t size)
+/* The size of the accessible pages before the guard page. */
+static inline size_t mapped_size(size_t size)
 {
 	return (size + 64 + PAGE - 1) / PAGE * PAGE;
 }
 
+/* Allocates `size` bytes that end at a guard page, and copies `from` there unless it is NULL. */
 static inline void *placed(const void *from, size_t size)
 {
-	size_t room = placed_room(size);
+	size_t room = mapped_size(size);
 	char *start = mmap(NULL, room + PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
 	if (start == MAP_FAILED || mprotect(start + room, PAGE, PROT_NONE))
@@ -35,30 +37,30 @@ static inline void *placed(const void *from, size_t size)
 	return start + room - size;
 }
 
-/* Looks at the bytes before it, hands out what was written, and gives the memory back. */
+/* Checks the pattern before a buffer from placed(), copies the buffer to `into` unless that is NULL, and frees it. */
 static inline void taken(void *place, void *into, size_t size)
 {
-	size_t room = placed_room(size), i;
+	size_t room = mapped_size(size), i;
 	unsigned char *start = (unsigned char *)place - (room - size);
 
 	for (i = 0; i < room - size; i++)
-		placed_spoiled |= start[i] != GUARD;
+		guard_damaged |= start[i] != GUARD;
 	if (into)
 		memcpy(into, place, size);
 	munmap(start, room + PAGE);
-	if (placed_spoiled) {
+	if (guard_damaged) {
 		printf("BYTES BEFORE A STRUCTURE WERE WRITTEN\n");
 		exit(3);
 	}
 }
 
-/* An int in a register: its upper half is whatever was there before. */
+/* Puts garbage into the upper half of a 32-bit argument's register, which the library must ignore. */
 static inline unsigned long poisoned(long value)
 {
 	return 0xa5c3e1f700000000ul | (uint32_t)value;
 }
 
-/* A value that the library writes: on success into `into`. */
+/* Returns the result of `call`, which writes to the guarded buffer `out`. On success `out` is copied to `into`. */
 #define ANSWERED(call, into, size) \
 	do { \
 		void *out = (into) ? placed(NULL, size) : NULL; \
@@ -68,7 +70,7 @@ static inline unsigned long poisoned(long value)
 		return error; \
 	} while (0)
 
-/* A value that the library reads. */
+/* Returns the result of `call`, which reads `in`, a guarded copy of `from`. */
 #define GIVEN(call, from, size) \
 	do { \
 		void *in = (from) ? placed(from, size) : NULL; \

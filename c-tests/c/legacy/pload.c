@@ -1,7 +1,10 @@
 /*
- * The load test of corosync 1: every function, its successes and its failures. With FACTS it knows no header of ours but
- * only what is measured: a handle is 8 bytes, a descriptor 4, a result an int with openais' numbers, the callbacks
- * are a structure of 4 bytes.
+ * Calls every function of libpload, the load generator of corosync 1, with valid and invalid arguments. With the
+ * argument COUNT, it only starts a run of that many messages. In the output, a "place" is an output pointer.
+ *
+ * The program is built twice, and both builds must print the same. One uses evensong's header. The other, with -DFACTS,
+ * uses only the ABI measured on the historical library: a handle is 8 bytes, a descriptor and the callback structure
+ * are 4 bytes each, and a result is an int with the error numbers of openais.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE

@@ -1,4 +1,4 @@
-/* A plug-in that uses cpg, of any generation: one of several in a process (see plugins.c). */
+/* A plug-in that uses one generation (historical release) of libcpg. plugins.c loads several into one process. */
 #define _GNU_SOURCE
 #include "cpg_edge.h"
 #include <dlfcn.h>
@@ -28,8 +28,10 @@ static void on_ring(uint64_t handle, uint32_t node, uint64_t seq, uint32_t count
 }
 #endif
 
-/* Joins, sends and gets a message, blocking for one event at a time: with the numbers of another
- * generation it would return too early or never. */
+/*
+ * Joins a group, sends a message and receives it, dispatching one event at a time. The dispatch flags differ between
+ * generations, so with the wrong library the dispatch would return too early or never.
+ */
 const char *plugin_run(void)
 {
 	static char result[200];

@@ -1,4 +1,4 @@
-/* A plug-in that uses evs, of any generation: one of several in a process (see plugins.c). */
+/* A plug-in that uses one generation (historical release) of libevs. plugins.c loads several into one process. */
 #define _GNU_SOURCE
 #include "evs_edge.h"
 #include <dlfcn.h>
@@ -19,8 +19,10 @@ static void on_configuration(const struct nodes *members, const struct nodes *le
 	configurations++;
 }
 
-/* Joins, sends and gets a message, blocking for one event at a time: with the numbers of another
- * generation it would return too early or never. */
+/*
+ * Joins a group, sends a message and receives it, dispatching one event at a time. The dispatch flags differ between
+ * generations, so with the wrong library the dispatch would return too early or never.
+ */
 const char *plugin_run(void)
 {
 	static char result[200], group[1][GROUP];

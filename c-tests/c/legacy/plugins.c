@@ -1,6 +1,8 @@
 /*
- * plugins [-g] FILE... - loads plug-ins that use different generations of one library, all before the
- * first is used, and runs them in turn. With -g their symbols are visible to those that come after.
+ * plugins [-g] FILE...
+ *
+ * Loads plug-ins that are linked with different historical versions of one library, and then runs each of them twice.
+ * With -g they are loaded with RTLD_GLOBAL, so their symbols are visible to the plug-ins loaded later.
  */
 #include <dlfcn.h>
 #include <stdio.h>

@@ -1,6 +1,9 @@
 /*
- * Every function and callback of the quorum interface of corosync 1, its successes and its failures. With
- * FACTS the program knows no header of ours but only what is written here; both builds must see the same.
+ * Exercises every function and callback of the libquorum of corosync 1, with valid and invalid arguments. In the
+ * output, a "place" is an output pointer.
+ *
+ * The program is built twice, and both builds must print the same. One uses evensong's header. The other, with -DFACTS,
+ * uses only the ABI that is recorded below.
  */
 #include <poll.h>
 #include <stdint.h>
@@ -12,13 +15,13 @@ static void on_quorum(uint64_t handle, uint32_t quorate, uint64_t ring_seq, uint
 
 #ifdef FACTS
 /*
- * As measured on the original library, x86-64: the callbacks are 8 bytes: quorum 0. A result is an int; dispatch
- * flags are 1 2 3.
+ * The ABI as measured on the library of corosync 1 on x86-64: the callback structure holds one pointer, functions
+ * return an int, and the dispatch flags start at 1.
  */
 #include "placed.h"
 enum { ONE = 1, ALL = 2, BLOCKING = 3, CURRENT = 1, CHANGES = 2 };
 
-/* the third argument is that of later generations: rubbish here */
+/* Only later releases have a third argument, so the library must ignore the garbage in its register. */
 extern unsigned long quorum_initialize(void *handle, void *callbacks, unsigned long rubbish);
 extern unsigned long quorum_finalize(unsigned long handle);
 extern unsigned long quorum_fd_get(unsigned long handle, void *fd);

@@ -1,6 +1,10 @@
 /*
- * A watched process as corosync 1 had it: every function of its header, successes and failures. With FACTS it knows
- * no header of ours but only what is measured: policies are 1 (quit) and 2 (restart), numbers and results are ints.
+ * Calls every function of the libsam of corosync 1, in valid and invalid states. In the output, a "sign" is a health
+ * check.
+ *
+ * The program is built twice, and both builds must print the same. One uses evensong's header. The other, with -DFACTS,
+ * uses only the ABI measured on the historical library: the policies are 1 (quit) and 2 (restart), and numeric
+ * arguments and results are ints.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
@@ -57,7 +61,7 @@ static int healthy(void)
 static void warned(int number)
 {
 	(void)number;
-	/* Said by the process that is about to be killed. */
+	/* This runs in the instance that missed its health check and is about to be killed. */
 	if (write(1, "  warned\n", 9) != 9)
 		abort();
 	_exit(3);
@@ -87,7 +91,7 @@ int main(void)
 	if (instance == 1) {
 		SAY("start", sam_start());
 		SAY("sign", sam_hc_send());
-		/* No more signs: this instance is ended. */
+		/* Send no more health checks, so that libsam terminates this instance. */
 		for (;;)
 			pause();
 	}
@@ -95,7 +99,7 @@ int main(void)
 	SAY("callback", sam_hc_callback_register(healthy));
 	SAY("start", sam_start());
 	SAY("start twice", sam_start());
-	/* Longer than signs may be apart: the callback gives them. */
+	/* Sleep for longer than the health check interval. The registered callback keeps the process alive. */
 	usleep(600000);
 	SAY("stop", sam_stop());
 	SAY("stop twice", sam_stop());

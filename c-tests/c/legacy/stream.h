@@ -1,12 +1,13 @@
 /*
- * A member that does what it is told on its standard input and prints what it gets, one line each, in
- * words that do not depend on the generation: the lines of members of all generations can be compared.
+ * The main loop of cpg_stream.c and evs_stream.c. Such a group member prints one line for each event, in a format that
+ * does not depend on the generation (the library release, see generation.h). The tests can thus compare what members of
+ * different generations received. It reads these commands from standard input:
  *
  *   say TEXT       send one message
  *   count NAME N   send N messages: NAME 1, NAME 2, ...
- *   end            leave by finalizing, and end
+ *   end            finalize the handle and exit
  *
- * The program gives dispatch(), send_text(), finish() and the descriptor.
+ * The including file defines dispatch(), send_text() and finish(), and passes its descriptor to main_loop().
  */
 #ifndef STREAM_H
 #define STREAM_H
@@ -17,9 +18,9 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Takes all that is there. */
+/* Dispatches all pending events. */
 static void dispatch(void);
-/* Sends; 0 when it must be tried again. */
+/* Sends a message. Returns 0 if it must be retried. */
 static int send_text(const char *text);
 static void finish(void);
 
@@ -37,7 +38,7 @@ static void say(const char *text)
 	}
 }
 
-static void obey(char *line)
+static void run_command(char *line)
 {
 	char name[64], text[96];
 	int count;
@@ -56,12 +57,12 @@ static void obey(char *line)
 	}
 }
 
-static void follow(int fd)
+static void main_loop(int fd)
 {
 	struct pollfd entries[2] = {{fd, POLLIN, 0}, {0, POLLIN, 0}};
 	char line[128];
 
-	/* one line is read at a time, so that none waits in a buffer that poll does not see */
+	/* Without buffering, no command can wait in a stdio buffer where poll does not see it. */
 	setvbuf(stdin, NULL, _IONBF, 0);
 	for (;;) {
 		poll(entries, 2, -1);
@@ -70,7 +71,7 @@ static void follow(int fd)
 		if (entries[1].revents) {
 			if (!fgets(line, sizeof(line), stdin))
 				strcpy(line, "end");
-			obey(line);
+			run_command(line);
 		}
 	}
 }

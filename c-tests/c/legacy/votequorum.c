@@ -1,12 +1,15 @@
 /*
- * Every function and callback of votequorum, its successes and its failures, in the words of one generation
- * (see votequorum_edge.h). What it prints is compared with what is expected of that generation.
+ * Exercises every function and callback of one generation (historical release) of the votequorum API, with valid and
+ * invalid arguments; see votequorum_edge.h. The tests compare its output with the recording for that generation. With
+ * the argument "look", it only prints the state of a three-node cluster.
+ *
+ * In the output, a "place" is an output pointer, and a "stranger" is a node that does not exist.
  */
 #include "votequorum_edge.h"
 #include <poll.h>
 #include <unistd.h>
 
-static int told;
+static int notifications;
 #if GENERATION >= 233
 static struct ring last_ring;
 #endif
@@ -33,7 +36,7 @@ static void on_quorum(uint64_t handle, uint64_t context, uint32_t quorate, const
 		      const struct node *nodes)
 {
 	(void)handle;
-	told++;
+	notifications++;
 	printf("  context %llx, quorate %u", (unsigned long long)context, quorate);
 	show_ring(ring);
 #if GENERATION == 236
@@ -48,7 +51,7 @@ static void on_quorum(uint64_t handle, uint64_t context, uint32_t quorate, const
 static void on_expected(uint64_t handle, uint64_t context, uint32_t votes)
 {
 	(void)handle;
-	told++;
+	notifications++;
 	printf("  context %llx, %u votes expected\n", (unsigned long long)context, votes);
 }
 
@@ -75,16 +78,16 @@ static int readable(uint64_t handle, int ms)
 	return poll(&entry, 1, ms) == 1;
 }
 
-/* Dispatches until so much was told since the last time, and what came with it. */
-static void pump(uint64_t handle, int count)
+/* Dispatches until `count` notifications have arrived since the previous call, and then until no more arrive. */
+static void await_events(uint64_t handle, int count)
 {
-	while (told < count && readable(handle, 20000))
+	while (notifications < count && readable(handle, 20000))
 		edge_dispatch(handle, ALL);
 	while (readable(handle, 60))
 		edge_dispatch(handle, ALL);
-	if (told < count)
+	if (notifications < count)
 		printf("  NOTHING COMES\n");
-	told = 0;
+	notifications = 0;
 }
 
 static void show_info(uint64_t handle, unsigned int node)
@@ -100,8 +103,11 @@ static void show_info(uint64_t handle, unsigned int node)
 	putchar('\n');
 }
 
-/* Changes go around the ring: waits until the node has so many votes, and its device as it should be. */
-static void settled(uint64_t handle, unsigned int votes, int device)
+/*
+ * Vote changes take effect once the ring delivers them. Waits until the node has `votes` votes, and until the quorum
+ * device votes or does not vote, as `device` specifies.
+ */
+static void await_votes(uint64_t handle, unsigned int votes, int device)
 {
 	struct info info = {0};
 
@@ -122,17 +128,17 @@ static void votes(uint64_t handle)
 	show_info(handle, 4711);
 	SAY("without a place", edge_getinfo(handle, 0, NULL));
 	SAY("track", edge_trackstart(handle, 0x123456789abcul, CHANGES));
-	pump(handle, 1);
+	await_events(handle, 1);
 	SAY("expect 100", edge_setexpected(handle, 100));
 	SAY("votes of a stranger", edge_setvotes(handle, 4711, 1));
 	SAY("three votes", edge_setvotes(handle, 1, 3));
-	settled(handle, 3, 0);
-	pump(handle, 1);
+	await_votes(handle, 3, 0);
+	await_events(handle, 1);
 	SAY("expect 1", edge_setexpected(handle, 1));
 	SAY("stop", votequorum_trackstop(handle));
 	SAY("again", votequorum_trackstop(handle));
 	SAY("track the present", edge_trackstart(handle, 2, CURRENT));
-	pump(handle, 1);
+	await_events(handle, 1);
 	SAY("stop", votequorum_trackstop(handle));
 }
 
@@ -157,19 +163,19 @@ static void device(uint64_t handle)
 	SAY("another", edge_register(handle, "another", 1));
 	show_device(handle);
 	SAY("poll", edge_poll(handle, 1));
-	settled(handle, 3, 1);
+	await_votes(handle, 3, 1);
 	SAY("track", edge_trackstart(handle, 3, CURRENT));
-	pump(handle, 1);
+	await_events(handle, 1);
 	show_device(handle);
 	show_info(handle, 0);
 	SAY("without a place", edge_device(handle, NULL, NULL, NULL));
 	SAY("poll without a vote", edge_poll(handle, 0));
-	settled(handle, 3, 0);
+	await_votes(handle, 3, 0);
 	SAY("unregister", votequorum_qdisk_unregister(handle));
 	SAY("has state", votequorum_setstate(handle));
 	SAY("leaving", votequorum_leaving(handle));
 	SAY("four votes for the local node", edge_setvotes(handle, 0, 4));
-	settled(handle, 4, 0);
+	await_votes(handle, 4, 0);
 }
 #elif GENERATION >= 233
 static void device(uint64_t handle)
@@ -188,12 +194,12 @@ static void device(uint64_t handle)
 	SAY("poll", edge_poll(handle, "two", 1, &last_ring));
 	SAY("its vote is enough", edge_master_wins(handle, "two", 1));
 	SAY("its vote is not enough", edge_master_wins(handle, "two", 0));
-	settled(handle, 3, 1);
+	await_votes(handle, 3, 1);
 	SAY("track", edge_trackstart(handle, 3, CURRENT));
-	pump(handle, 1);
+	await_events(handle, 1);
 	show_info(handle, 0);
 	SAY("unregister", votequorum_qdevice_unregister(handle, "two"));
-	settled(handle, 3, 0);
+	await_votes(handle, 3, 0);
 }
 #endif
 
@@ -231,8 +237,8 @@ static void bad_handles(const char *title, uint64_t handle)
 #endif
 }
 
-/* What is told of three nodes; nothing is changed. */
-static int look(void)
+/* Prints the state of a three-node cluster without changing it. */
+static int show_cluster(void)
 {
 	uint64_t handle = 0;
 
@@ -240,7 +246,7 @@ static int look(void)
 	show_info(handle, 0);
 	show_info(handle, 3);
 	SAY("track", edge_trackstart(handle, 3, CHANGES));
-	pump(handle, 1);
+	await_events(handle, 1);
 	SAY("finalize", votequorum_finalize(handle));
 	return 0;
 }
@@ -253,7 +259,7 @@ int main(int argc, char **argv)
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	alarm(110);
 	if (argc > 1 && !strcmp(argv[1], "look"))
-		return look();
+		return show_cluster();
 	SAY("initialize", edge_initialize(&handle, ALL_FUNCTIONS));
 	SAY("with null functions", edge_initialize(&silent, NO_FUNCTIONS));
 	SAY("without callbacks", edge_initialize(&none, NO_STRUCT));

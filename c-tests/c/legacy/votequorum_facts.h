@@ -1,16 +1,19 @@
 /*
- * The interface as measured on the original libraries, x86-64: registers, widths, offsets, numbers.
+ * The edge_* wrappers of votequorum_edge.h, implemented without evensong's headers. They follow the ABI as measured on
+ * the historical libraries on x86-64, and pass arguments in guarded memory (see placed.h). Positions are byte offsets.
  *
- * | generation | info | callbacks | the one for quorum gets |
- * |---|---|---|---|
- * | 140 (corosync 1) | 28 bytes, no state | 16 bytes: quorum 0, expected 8 | context, quorate, count, nodes |
- * | 200 (2.0) | 32 bytes: node 0, state 4, ... flags 28 | the same | the same |
- * | 233 (2.1 to 2.3.3) | 292 bytes: device votes 32, name 36 | the same | the same |
- * | 236 (2.3.4 to 2.3.6) | the same | the same | context, quorate, ring (two registers), count, nodes |
- * | 241 (2.4.0, 2.4.1) | the same | 24 bytes: members 16 | as 140 |
+ * | generation | struct votequorum_info | callback structure |
+ * |---|---|---|
+ * | 140 (corosync 1) | 28 bytes, without a node state | 16 bytes: quorum at 0, expected votes at 8 |
+ * | 200 (2.0) | 32 bytes: node id at 0, state at 4, ..., flags at 28 | as in 140 |
+ * | 233 (2.1 to 2.3.3) | 292 bytes: adds device votes at 32 and device name at 36 | as in 140 |
+ * | 236 (2.3.4 to 2.3.6) | as in 233 | as in 140 |
+ * | 241 (2.4.0, 2.4.1) | as in 233 | 24 bytes: adds node list at 16 |
  *
- * A node in a list is 8 bytes: id 0, state 4. A ring id is 16 bytes, by value in two registers: node 0, seq 8.
- * What is known of the device in corosync 1 is 264 bytes: votes 0, state 4, name 8. A result is an int.
+ * The quorum callback receives the handle, context, quorate flag, node count and nodes. Only generation 236 also passes
+ * a ring id, after the quorate flag. A ring id is 16 bytes, passed by value in two registers: node id, then sequence
+ * number. A node in a list is 8 bytes: id at 0, state at 4. The quorum disk information of corosync 1 is 264 bytes:
+ * votes at 0, state at 4, name at 8. Functions return an int.
  */
 #include "placed.h"
 

@@ -1,4 +1,6 @@
-/* The interface as a generation's own header has it. */
+/*
+ * The edge_* wrappers of votequorum_edge.h, implemented with evensong's header for the release that GENERATION selects.
+ */
 #include <corosync/corotypes.h>
 #include <corosync/votequorum.h>
 

@@ -25,7 +25,7 @@ static void fail(int number)
 		*null_pointer = number;
 	if (strcmp(fault, "overflow") == 0)
 		recurse(&start);
-	/* Otherwise it is a path: hang until that exists. */
+	/* Any other value is a path: hang until that file exists. */
 	fputs("hanging\n", stderr);
 	while (access(fault, F_OK) != 0)
 		usleep(10000);

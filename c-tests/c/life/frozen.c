@@ -1,9 +1,12 @@
 /*
- * A daemon that is stopped but not dead. frozen fresh|connected
+ * frozen fresh|connected [ID]
  *
- * fresh: waits for a line, then initializes cpg and evs, and prints both codes.
- * connected: joins, prints "ready", waits for a line, prints "readable N" (whether the descriptor
- * says so while nothing is due), asks for the local node and the members, and prints the codes.
+ * A client for tests that stop the daemon with SIGSTOP. It prints "ready" and waits for a line on standard input, which
+ * the test sends once the daemon is stopped. It then makes two calls and prints their error codes.
+ *
+ *   fresh       calls cpg_initialize and evs_initialize
+ *   connected   has already joined a group named after ID; prints "readable N" with the result of polling its
+ *               descriptor while no event is pending, and calls cpg_local_get and cpg_membership_get
  */
 #include <corosync/cpg.h>
 #include <corosync/evs.h>
@@ -53,7 +56,7 @@ int main(int argc, char **argv)
 	if (cpg_join(cpg, &group) != CS_OK)
 		return 1;
 	cpg_fd_get(cpg, &polled.fd);
-	/* one event is due: the join itself */
+	/* Dispatch the confchg event of the join. */
 	while (poll(&polled, 1, 1000) == 1)
 		if (cpg_dispatch(cpg, CS_DISPATCH_ALL) != CS_OK)
 			return 1;

@@ -1,9 +1,12 @@
 /*
- * What a program sees when the daemon is killed, and that it can go on with the next one.
+ * gone blocked|polling|calling|sending|zerocopy|evs|later
  *
- * gone blocked|polling|calling|sending|zerocopy|evs|later. Prints "ready"; when the daemon is gone
- * "gone CODE" with what the waiting call returned; then tries every other call, finalizes, waits for
- * a daemon, serves itself one message, and prints "again". Exit code 0: all as it should be.
+ * Checks how calls fail when the daemon is killed, and that the client can reconnect to a new daemon. The argument
+ * selects what the client is doing at that moment.
+ *
+ * It prints "ready", and then "gone CODE" with the error of the call that noticed the daemon's death. It checks that
+ * the other calls fail too, finalizes, waits for a new daemon, sends itself a message, and prints "again". It exits
+ * with 0 if all checks passed.
  */
 #include <corosync/cpg.h>
 #include <corosync/evs.h>
@@ -58,7 +61,7 @@ static int descriptors(void)
 	return count;
 }
 
-/* Until the daemon is gone; returns what the call said then. */
+/* Makes the calls that `how` selects until one fails, and returns its error. */
 static int watch(const char *how, cpg_handle_t handle, evs_handle_t evs, int fd)
 {
 	struct iovec part = {"message", 7};
@@ -107,7 +110,7 @@ static void everything_fails(cpg_handle_t handle)
 	unsigned int node;
 	int count = 8;
 
-	/* what was due before is still handed out, once */
+	/* One more dispatch may succeed, to deliver the events that were already queued. */
 	if (cpg_dispatch(handle, CS_DISPATCH_ALL) == CS_OK)
 		expect(cpg_dispatch(handle, CS_DISPATCH_ALL), CS_ERR_LIBRARY, "dispatch");
 	expect(cpg_dispatch(handle, CS_DISPATCH_ONE), CS_ERR_LIBRARY, "dispatch of one");
@@ -174,7 +177,7 @@ int main(int argc, char **argv)
 	code = watch(argv[1], handle, evs, polled.fd);
 	printf("gone %d\n", code);
 	fflush(stdout);
-	/* the kernel closes the dead daemon's sockets one after the other */
+	/* The kernel closes the dead daemon's sockets one by one, so wait for the hang-up of this one. */
 	polled.events = 0;
 	poll(&polled, 1, 2000);
 	polled.events = POLLIN;

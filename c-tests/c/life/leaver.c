@@ -1,7 +1,9 @@
 /*
- * While the daemon is stopped, a child queues many messages and exits, and then its parent queues half as many.
+ * leaver DAEMON_PID
  *
- * leaver DAEMON_PID. Prints "parent" and "child" in the order in which their last messages are delivered.
+ * Checks that the queued messages of a client that has exited do not hold up other clients. While the daemon is
+ * stopped, a child queues many messages and exits, and then its parent queues half as many. Prints "parent" and "child"
+ * in the order in which their last messages are delivered.
  */
 #include <assert.h>
 #include <corosync/evs.h>
@@ -12,10 +14,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* More than the daemon serves before it notices the exit, which takes two polls of its descriptors. */
+/* More messages than the daemon processes before it notices the exit, which takes two polls of its descriptors. */
 #define MESSAGES 25000
 
-/* Nobody reads the second group, so no backpressure interrupts the child's queue. */
+/* The second group has no members, so backpressure never interrupts the child's queue. */
 static const struct evs_group heard = {"heard"}, unheard = {"unheard"};
 static int delivered;
 

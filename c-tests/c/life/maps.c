@@ -1,7 +1,9 @@
 /*
- * Programs that use both maps at once: maps PROGRAMS ROUNDS. Each goes through beginnings of names at
- * random while the others set and delete keys, track keys and come and go, some without a word. Prints
- * "ok" if iterations end, trackers hear all of what they track until they are deleted, and nothing after.
+ * maps PROCESSES ROUNDS
+ *
+ * A stress test of the cmap configuration and statistics maps. Several processes concurrently iterate over random
+ * prefixes, set, delete and track keys, and open connections, some of which exit without cmap_finalize. Prints "ok" if
+ * every iteration ended, and if trackers received all their events and none after they were deleted.
  */
 #include <corosync/cmap.h>
 #include <poll.h>
@@ -19,15 +21,15 @@
 		}                                                                                                     \
 	} while (0)
 
-static const char *const beginnings[2][5] = {{"", "tests.", "tests.1", "runtime.", "nothing."},
-					     {"", "stats.ipcs.", "stats.ipcs.service0.", "stats.srp.", "nothing."}};
-static int heard;
+static const char *const prefixes[2][5] = {{"", "tests.", "tests.1", "runtime.", "nothing."},
+					   {"", "stats.ipcs.", "stats.ipcs.service0.", "stats.srp.", "nothing."}};
+static int notifications;
 
 static void on_change(cmap_handle_t map, cmap_track_handle_t track, int32_t event, const char *key,
 		      struct cmap_notify_value new_value, struct cmap_notify_value old_value, void *data)
 {
 	(void)map, (void)track, (void)event, (void)key, (void)new_value, (void)old_value, (void)data;
-	heard++;
+	notifications++;
 }
 
 static cmap_handle_t open_map(int which)
@@ -44,12 +46,12 @@ static void iterate(cmap_handle_t map, int which)
 	char key[CMAP_KEYNAME_MAXLEN + 1], value[4096];
 	int count = 0;
 
-	CHECK(cmap_iter_init(map, beginnings[which][rand() % 5], &iteration) == CS_OK);
+	CHECK(cmap_iter_init(map, prefixes[which][rand() % 5], &iteration) == CS_OK);
 	while (cmap_iter_next(map, iteration, key, NULL, NULL) == CS_OK) {
 		size_t len = sizeof(value);
 		cs_error_t error = cmap_get(map, key, value, &len, NULL);
 
-		/* It may be gone by now. */
+		/* Another process may have deleted the key in the meantime. */
 		CHECK(error == CS_OK || error == CS_ERR_NOT_EXIST);
 		CHECK(count++ < 100000);
 	}
@@ -64,20 +66,20 @@ static void track(cmap_handle_t map, int number)
 
 	snprintf(prefix, sizeof(prefix), "tests.%d.", number);
 	snprintf(key, sizeof(key), "%skey", prefix);
-	heard = 0;
+	notifications = 0;
 	CHECK(cmap_track_add(map, prefix, CMAP_TRACK_PREFIX | 7, on_change, NULL, &tracker) == CS_OK);
 	CHECK(cmap_set_uint32(map, key, 1) == CS_OK && cmap_inc(map, key) == CS_OK && cmap_delete(map, key) == CS_OK);
 	CHECK(cmap_fd_get(map, &due.fd) == CS_OK);
-	while (heard < 3) {
+	while (notifications < 3) {
 		CHECK(poll(&due, 1, 30000) == 1);
 		CHECK(cmap_dispatch(map, CS_DISPATCH_ALL) == CS_OK);
 	}
 	CHECK(cmap_track_delete(map, tracker) == CS_OK);
 	CHECK(cmap_set_uint32(map, key, 1) == CS_OK && cmap_delete(map, key) == CS_OK);
-	CHECK(cmap_dispatch(map, CS_DISPATCH_ALL) == CS_OK && heard == 3);
+	CHECK(cmap_dispatch(map, CS_DISPATCH_ALL) == CS_OK && notifications == 3);
 }
 
-static void leave_without_a_word(int which)
+static void exit_without_finalize(int which)
 {
 	cmap_iter_handle_t iteration;
 	cmap_track_handle_t tracker;
@@ -104,7 +106,7 @@ static void use(int number, int rounds)
 			pid_t child = fork();
 
 			if (child == 0)
-				leave_without_a_word(round % 2);
+				exit_without_finalize(round % 2);
 			CHECK(waitpid(child, &status, 0) == child && status == 0);
 			CHECK(cmap_finalize(open_map(round % 2)) == CS_OK);
 		}

@@ -1,13 +1,18 @@
 /*
- * A member of a group that checks what it gets. It sends numbered, checksummed messages (if told
- * to), and of every sender it expects each number once and in order. It ends when its standard
- * input ends and its count of messages is sent: then it waits for the rest of its own messages and
- * prints the sums.
- *
  * member GROUP [send=BYTES] [gap_us=N] [count=N] [deaf=1] [quiet=1]
  *
- * Lines: "joined", "member PID", "left PID REASON", "error CODE WHERE", and at the end
- * "sent N own N others N wrong N again N". Exit code 0: all own messages came, nothing was wrong.
+ * A cpg member that validates the messages it receives: it expects each sender's numbers once and in order, with
+ * correct checksums.
+ *
+ *   send     send numbered messages of this size
+ *   gap_us   wait this long between messages
+ *   count    send this many messages, instead of sending until standard input is closed
+ *   deaf     never dispatch
+ *   quiet    do not print the joins and leaves of other members
+ *
+ * It prints "joined", "member PID", "left PID REASON" and "error CODE WHERE". When standard input is closed, it
+ * finishes sending, waits for its own messages, and prints "sent N own N others N wrong N again N", where "again"
+ * counts retries. It exits with 0 if all its own messages arrived and no message was wrong.
  */
 #include <corosync/cpg.h>
 #include <errno.h>
@@ -58,7 +63,7 @@ static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t 
 	}
 	memcpy(&head, msg, sizeof head);
 	if (head.magic != MAGIC || head.pid != pid) {
-		others++; /* of another kind of program */
+		others++; /* sent by a different test program */
 		return;
 	}
 	if (head.length != len || sum((unsigned char *)msg + sizeof head, len - sizeof head) != head.sum) {
@@ -72,7 +77,7 @@ static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t 
 			return;
 		sender_count++;
 		senders[at].pid = pid;
-		/* others may have sent before this member was there */
+		/* Other members may have started sending before this one joined. */
 		senders[at].next = pid == self ? 0 : head.number;
 	}
 	if (senders[at].next != head.number) {
@@ -145,7 +150,7 @@ static cs_error_t send_one(cpg_handle_t handle, unsigned char *buffer, size_t le
 		sent++;
 	else if (error == CS_ERR_TRY_AGAIN || error == CS_ERR_INTERRUPT)
 		again++;
-	/* the members have changed while its pieces were on their way: as good as not sent */
+	/* CS_ERR_INTERRUPT means that the membership changed between two fragments, so the message must be resent. */
 	return error == CS_ERR_INTERRUPT ? CS_ERR_TRY_AGAIN : error;
 }
 
@@ -178,7 +183,7 @@ int main(int argc, char **argv)
 		return failed("join", error);
 	cpg_fd_get(handle, &fd);
 	if (deaf) {
-		/* it will not hear that it is a member, and may send all the same */
+		/* It never dispatches the confchg event of its join, but it may send anyway. */
 		joined = 1;
 		printf("joined\n");
 		fflush(stdout);

@@ -1,7 +1,9 @@
 /*
- * How much one program may have under way: share OTHERS. Joins, opens so many connections besides,
- * prints "ready" and waits for a line. Then sends 64 bytes at a time until it is told to try again,
- * and prints "took N".
+ * share OTHERS
+ *
+ * Measures how many messages one connection may have queued, which depends on the number of connections. It joins a
+ * group, opens OTHERS further connections, prints "ready" and waits for a line on standard input. It then sends 64-byte
+ * messages until CS_ERR_TRY_AGAIN, and prints "took N" with the number that were accepted.
  */
 #include <corosync/cpg.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /*
- * Sends without reading until it is told to read first, kills the daemon, and goes on trying as long as
- * it is told to try again.
+ * Sends without dispatching until its backlog makes every send return CS_ERR_TRY_AGAIN. It then kills the daemon and
+ * prints the results of further sends, which must be CS_ERR_LIBRARY.
  */
 #define _GNU_SOURCE
 #include <corosync/cpg.h>
@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* How often a message is tried again before that counts as an answer, 1 ms apart. */
+/* The number of consecutive retries, 1 ms apart, after which CS_ERR_TRY_AGAIN counts as the final result. */
 #define TRIES 1000
 
 static char data[2000000];

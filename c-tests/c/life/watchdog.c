@@ -1,6 +1,6 @@
 /*
- * Answers for a pipe in the place of a watchdog device: one that knows no time below five seconds. Preloaded
- * into the daemon.
+ * Preloaded into the daemon, so that a pipe can stand in for the watchdog device. It emulates the timeout ioctls of a
+ * device whose minimum timeout is five seconds.
  */
 #include <linux/watchdog.h>
 #include <stdarg.h>

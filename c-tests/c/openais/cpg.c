@@ -1,8 +1,11 @@
-/* lab/member.c with a built-in cpg library of openais or corosync 1. */
+/*
+ * Builds lab/member.c as a client that is statically linked with the libcpg of openais or corosync 1. This file
+ * implements the cpg functions on top of the IPC protocol of the release that RELEASE selects; see transport.h.
+ */
 #include "../lab/member.c"
 #include "transport.h"
 
-/* Up to 0.80.3 and in corosync 0.92 the sockets have swapped roles. */
+/* Up to openais 0.80.3 and in corosync 0.92, cpg uses the second socket for calls and the first for events. */
 #define SWAPPED (RELEASE < 804 || RELEASE == 920)
 #define CALLS sockets[SWAPPED]
 #define EVENTS sockets[!SWAPPED]
@@ -75,7 +78,7 @@ cs_error_t cpg_local_get(cpg_handle_t handle, unsigned int *node)
 	cs_error_t error;
 
 	(void)handle;
-	/* Older releases lack the call. Lab nodes are named after their ids. */
+	/* Older releases lack this call. The host name of a test node contains its node id. */
 	if (RELEASE < 803) {
 		char host[64];
 

@@ -1,4 +1,7 @@
-/* lab/evs.c with a built-in evs library of openais or corosync 1. */
+/*
+ * Builds lab/evs.c as a client that is statically linked with the libevs of openais or corosync 1. This file implements
+ * the evs functions on top of the IPC protocol of the release that RELEASE selects; see transport.h.
+ */
 #include "../lab/evs.c"
 #include "transport.h"
 
@@ -14,7 +17,7 @@ typedef uint32_t amount;
 
 static evs_callbacks_t handlers;
 
-/* In 2005 a node is its IPv4 address. Lab addresses are in 10/8 and end with the node id. */
+/* openais of 2005 identifies a node by its IPv4 address. Test addresses are in 10/8 and end with the node id. */
 static void to_ids(uint32_t *nodes, uint32_t count)
 {
 	assert(count <= LIST);

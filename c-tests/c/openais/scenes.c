@@ -1,4 +1,9 @@
-/* A cpg client of a shared-memory transport that plays one scene in the group "g": scenes NAME [NUMBER] */
+/*
+ * scenes NAME [NUMBER]
+ *
+ * A cpg client that uses the shared-memory IPC of openais 0.80.6 or corosync 1 (see shm.h). It runs the scenario NAME
+ * in the group "g"; main() lists the scenarios. Several of them misuse the protocol on purpose.
+ */
 #define main member_main
 #include "cpg.c"
 #undef main
@@ -8,7 +13,7 @@
 #define SCENE(name) (!strcmp(argv[1], name))
 #define LARGEST (COROSYNC_1 ? 1047552 : 512000 - 184)
 
-static const struct cpg_name ours = {1, "g"};
+static const struct cpg_name test_group = {1, "g"};
 static unsigned char pattern[1 << 20];
 static size_t deliveries, changes, last_size, callback_us;
 
@@ -50,7 +55,7 @@ static void echo(size_t len)
 
 static void join(void)
 {
-	while (cpg_join(0, &ours) == CS_ERR_TRY_AGAIN)
+	while (cpg_join(0, &test_group) == CS_ERR_TRY_AGAIN)
 		usleep(1000);
 	dispatch_until(&changes, 1);
 }
@@ -69,7 +74,10 @@ static void lag(size_t len)
 	while ((error = send_pattern(accepted, len)) == CS_OK)
 		assert(++accepted * len < 200000000);
 	assert(error == CS_ERR_TRY_AGAIN && accepted);
-	/* The space of a large event is freed well after its byte was read. */
+	/*
+	 * With slow callbacks, a large event's space is freed long after its notification byte was read from the
+	 * socket.
+	 */
 	callback_us = len > BUFFER / 2 ? 20000 : 0;
 	dispatch_until(&deliveries, accepted);
 	echo(1);
@@ -143,12 +151,15 @@ static void calls(void)
 	assert(!seteuid(4000));
 	echo(0);
 	START(finalize, 8, 0);
-	assert((COROSYNC_1 ? CALL(CALLS, finalize, reply) : cpg_leave(0, &ours)) == CS_OK);
+	assert((COROSYNC_1 ? CALL(CALLS, finalize, reply) : cpg_leave(0, &test_group)) == CS_OK);
 	assert(send_pattern(0, 1) == CS_ERR_NOT_EXIST);
 }
 
-/* Names an object that no library would; it must be refused and survive. */
-static void misname(int how)
+/*
+ * Passes the daemon an invalid file, segment or semaphore set in the handshake, such as a symlink or one of the wrong
+ * size. The daemon must reject the connection, and must not modify or remove the object.
+ */
+static void pass_invalid_object(int how)
 {
 #if COROSYNC_1
 	char *path = setup.paths[3];
@@ -182,7 +193,11 @@ static void misname(int how)
 #endif
 }
 
-/* Damages the connection; the daemon must close it. */
+/*
+ * Corrupts the connection, which the daemon must then close. `how` selects an invalid request size (0 to 3), an unknown
+ * request id (4), an invalid read position (5, 6), a stray byte on the socket (7), or removed semaphores or a truncated
+ * file (8 and above).
+ */
 static void damage(int how)
 {
 	struct { struct response header; field guarantee, length; } request = {{sizeof request, 2, 0}, 2, 0};
@@ -221,7 +236,7 @@ int main(int argc, char **argv)
 	if (SCENE("connect"))
 		return printf("%d\n", handshake()) < 0;
 	if (SCENE("misname"))
-		return misname(number), 0;
+		return pass_invalid_object(number), 0;
 	require(handshake());
 	join();
 	puts("joined");
@@ -232,7 +247,10 @@ int main(int argc, char **argv)
 	} else if (SCENE("damage")) {
 		damage(number);
 	} else if (SCENE("stray-byte")) {
-		/* After a series of calls, the daemon spins for the next one when the byte arrives. */
+		/*
+		 * After a series of calls the daemon busy-polls for the next one. The stray byte arrives during that
+		 * time.
+		 */
 		for (int call = 0; call < 300; call++)
 			assert(send_pattern(0, 0) == CS_OK);
 		assert(write(CALLS, "?", 1) == 1);

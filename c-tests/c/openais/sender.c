@@ -1,4 +1,4 @@
-/* A native client that sends one cpg message of each given size: sender GROUP SIZE... */
+/* sender GROUP SIZE...: sends one cpg message of each size through evensong's own libcpg, and waits for each. */
 #include <assert.h>
 #include <corosync/cpg.h>
 #include <stdlib.h>
@@ -27,7 +27,7 @@ int main(int argc, char **argv)
 	for (int at = 2; at < argc; at++) {
 		struct iovec part = {calloc(1, atol(argv[at])), atol(argv[at])};
 
-		/* A member that is disconnected between two fragments interrupts the message. */
+		/* The call returns CS_ERR_INTERRUPT if a member is disconnected between two fragments. */
 		while ((error = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1)) == CS_ERR_TRY_AGAIN ||
 		       error == CS_ERR_INTERRUPT)
 			usleep(1000);

@@ -1,4 +1,8 @@
-/* The client side of the shared-memory transports, with the interface of sockets.h. */
+/*
+ * The client side of the shared-memory IPC of openais 0.80.6 and corosync 1. It is included by transport.h, and defines
+ * the same functions as sockets.h. There is one buffer and one semaphore each for requests, responses and events. The
+ * semaphores are System V up to corosync 1.0, and POSIX in later releases.
+ */
 #include <errno.h>
 #include <semaphore.h>
 #include <sys/mman.h>
@@ -37,6 +41,7 @@ static size_t filled;
 static int set;
 int files[4];
 
+/* Posts (1) or waits for (-1) a semaphore. On EACCES, it asks the daemon to give the System V set to its new user. */
 static int change(int role, int amount)
 {
 	sem_t *posix[] = {&control->request, &control->response, &control->event};
@@ -44,10 +49,10 @@ static int change(int role, int amount)
 
 	if (!SYSTEM_V)
 		return !(amount > 0 ? sem_post : sem_wait)(posix[role]);
-	for (int told = 0; semop(set, &(struct sembuf){role, amount, 0}, 1); told = 1, usleep(1000)) {
+	for (int asked = 0; semop(set, &(struct sembuf){role, amount, 0}, 1); asked = 1, usleep(1000)) {
 		if (errno != EACCES)
 			return 0;
-		if (!told)
+		if (!asked)
 			assert(write(sockets[0], "\1", 1) == 1 && write(sockets[0], &owner, 16) == 16);
 	}
 	return 1;

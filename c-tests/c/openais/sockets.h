@@ -1,4 +1,4 @@
-/* The client side of the stream transport: one socket for calls and one for events. */
+/* The client side of the socket IPC of openais, included by transport.h: one socket for calls and one for events. */
 
 static void transmit(int fd, const void *bytes, size_t len)
 {
@@ -12,7 +12,10 @@ static cs_error_t await(int fd, void *reply, size_t len)
 	return receive(fd, reply, len) ? ((struct response *)reply)->error : CS_ERR_LIBRARY;
 }
 
-/* Exits on failure. COOKIE in the environment replaces the cookie that the daemon issued. */
+/*
+ * Opens both sockets, and exits on failure. The daemon's reply on the first contains a cookie, which the second
+ * presents to attach to the same connection. The environment variable COOKIE overrides it.
+ */
 static void open_service(uint32_t service)
 {
 	struct { struct request header; header_field service; } first;

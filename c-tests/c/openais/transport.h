@@ -1,9 +1,10 @@
 /*
- * The client side of the protocols of openais and corosync 1, for statically linked test clients.
+ * The client side of the IPC protocols of openais and corosync 1. Test clients use it in place of the historical
+ * libraries, to act as statically linked programs of that time.
  *
- * Like the real libraries it reads replies by their expected size and leaves garbage in padding. The
- * compiler lays out the structures, independently of the daemon's offsets. RELEASE selects the format:
- * 0 for July 2005, 760 for 0.76, 803 for 0.80.3, 1270 for corosync 1.2.7 and so on.
+ * Like those libraries, it reads replies by their expected size and leaves garbage in padding. The compiler lays out
+ * the structures, independently of the daemon's offsets. RELEASE selects the format: 0 for July 2005, 760 for 0.76, 803
+ * for 0.80.3, 1270 for corosync 1.2.7 and so on.
  */
 #include <assert.h>
 #include <corosync/corotypes.h>

@@ -1,4 +1,7 @@
-/* Case B93, what the original cannot do: leave and join again from inside of each callback. */
+/*
+ * Leaves a group and joins it again from inside the deliver and confchg callbacks, which does not work on corosync.
+ * This is part of case B93 in docs/CASES.md.
+ */
 #include "../behaviour/observe.h"
 
 static int rounds;
@@ -39,16 +42,16 @@ int main(void)
 	rounds = 2;
 	handle = joined(&deliver, "b93-again");
 	SHOW(send_text(handle, "first"));
-	pump(handle, &messages, 3);
-	pump(handle, &changes, 5);
+	dispatch_until(handle, &messages, 3);
+	dispatch_until(handle, &changes, 5);
 	show_readable(handle, 0);
 	SHOW(cpg_finalize(handle));
 	section("in a change");
 	rounds = 2;
 	messages = changes = 0;
 	handle = joined(&change, "b93-change");
-	pump(handle, &changes, 5);
-	pump(handle, &messages, 1);
+	dispatch_until(handle, &changes, 5);
+	dispatch_until(handle, &messages, 1);
 	show_readable(handle, 0);
 	SHOW(cpg_finalize(handle));
 	return 0;

@@ -1,9 +1,12 @@
-/* A process that sends and ends at once: everything it has sent is delivered before its leave. The original may drop some of it. */
+/*
+ * A member sends messages and exits immediately. All of them must be delivered before the confchg event for its exit.
+ * corosync may drop some of them.
+ */
 #include "../behaviour/family.h"
 
 static cpg_handle_t handle;
 
-static void obey(const char *command)
+static void run_command(const char *command)
 {
 	handle = joined(NULL, "unread");
 	for (int i = 0; i < 200; i++)
@@ -11,10 +14,10 @@ static void obey(const char *command)
 	_exit(0);
 }
 
-static void count_deliver(cpg_handle_t ours, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
+static void count_deliver(cpg_handle_t unused, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
 			  size_t len)
 {
-	(void)ours, (void)group, (void)node, (void)pid, (void)msg, (void)len;
+	(void)unused, (void)group, (void)node, (void)pid, (void)msg, (void)len;
 	messages++;
 }
 
@@ -24,13 +27,13 @@ int main(void)
 
 	begin();
 	handle = joined(&callbacks, "unread");
-	pump(handle, &changes, 1);
-	born(0);
+	dispatch_until(handle, &changes, 1);
+	start_child(0);
 	if (write(children[0].commands, "message\n", 8) != 8)
 		printf("p0 does not listen\n");
-	pump(handle, &changes, 3);
+	dispatch_until(handle, &changes, 3);
 	printf("messages: %d\n", messages);
-	gone(0, 0);
+	stop_child(0, 0);
 	SHOW(cpg_finalize(handle));
 	return 0;
 }

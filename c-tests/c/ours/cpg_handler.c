@@ -1,6 +1,6 @@
 /*
- * Signal handlers that leave, finalize and end the program, whatever the thread was doing: on the original
- * one that sends without a pause may wait for itself.
+ * A signal handler calls cpg_leave and cpg_finalize and exits, while the interrupted thread is sending or querying on
+ * the same handle. On corosync this can deadlock a client that sends continuously.
  */
 #include "../behaviour/observe.h"
 #include <sys/prctl.h>
@@ -53,7 +53,7 @@ static void sends(void)
 	}
 }
 
-static void asks(void)
+static void queries(void)
 {
 	unsigned int node;
 
@@ -74,7 +74,7 @@ static void rounds(const char *title, void (*busy)(void))
 			prctl(PR_SET_PDEATHSIG, SIGKILL);
 			handle = joined(NULL, "handler");
 			signal(SIGALRM, finish);
-			/* at another place each time */
+			/* Interrupt the loop at a different point in each round. */
 			timer.it_value.tv_usec = 500 + 37 * i;
 			setitimer(ITIMER_REAL, &timer, NULL);
 			busy();
@@ -93,9 +93,9 @@ int main(void)
 	begin();
 	group = named("handler");
 	rounds("while it sends and dispatches", sends);
-	rounds("while it asks", asks);
+	rounds("while it asks", queries);
 	cpg_initialize(&handle, NULL);
-	let_go();
+	wait_for_disconnect();
 	SHOW(cpg_membership_get(handle, &group, list, &count));
 	printf("members left: %d\n", count);
 	return 0;

@@ -1,4 +1,7 @@
-/* Callbacks that leave by longjmp: the handle goes on, and after its end nothing is left. The original stays connected, and a member. */
+/*
+ * A deliver callback exits through longjmp. The handle must remain usable, and cpg_finalize must still close the
+ * connection. With corosync's library, the process stays connected and remains a member.
+ */
 #include "../behaviour/observe.h"
 #include <setjmp.h>
 
@@ -39,7 +42,7 @@ int main(void)
 		count = found;
 		printf("members: %d\n", count);
 		SHOW(cpg_finalize(handle));
-		let_go();
+		wait_for_disconnect();
 	}
 	printf("descriptors: %s\n", open_descriptors() == before ? "as before" : "some are left");
 	return 0;

@@ -1,6 +1,6 @@
 /*
- * Messages of many pieces: the descriptor does not become readable for each piece, one dispatch
- * gives the whole message, and a handle that wants no messages passes over the pieces.
+ * Tests fragmented cpg messages. The descriptor must not become readable for each fragment, one dispatch must deliver
+ * the complete message, and a handle without a deliver callback must discard the fragments.
  */
 #include "../behaviour/observe.h"
 #include <pthread.h>
@@ -9,15 +9,15 @@
 
 static unsigned char *data;
 
-/* While the descriptor is readable, a dispatch calls a function. */
-static void exact(cpg_handle_t handle, int wanted)
+/* Dispatches `wanted` callbacks, and counts how often the descriptor was readable without a pending callback. */
+static void count_wakeups(cpg_handle_t handle, int wanted)
 {
 	int empty = 0, calls = 0;
 
 	while (calls < wanted) {
 		int before = messages + changes;
 
-		if (!readable(handle, MUST_COME)) {
+		if (!readable(handle, TIMEOUT_MS)) {
 			printf("NOTHING COMES: %d of %d\n", calls, wanted);
 			return;
 		}
@@ -46,25 +46,25 @@ static void readable_when_whole(void)
 	pthread_t thread;
 
 	section("readable when a whole message is due");
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	for (int i = 0; i < 4; i++) {
 		pthread_create(&thread, NULL, send_large, &handle);
 		messages = changes = 0;
-		exact(handle, 2);
+		count_wakeups(handle, 2);
 		pthread_join(thread, NULL);
 	}
 	show_readable(handle, 0);
 	SHOW(cpg_finalize(handle));
 }
 
-static void nobody_wants_it(void)
+static void without_deliver_callback(void)
 {
 	cpg_callbacks_t change = {NULL, on_change};
 	cpg_handle_t handle = joined(&change, "large-no");
 	int rounds = 0;
 
 	section("without a deliver function");
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	SHOW(send_bytes(handle, data, LARGE));
 	while (readable(handle, 300) && rounds++ < 1000) {
 		if (cpg_dispatch(handle, CS_DISPATCH_ALL) != CS_OK)
@@ -75,8 +75,8 @@ static void nobody_wants_it(void)
 	SHOW(cpg_finalize(handle));
 }
 
-/* Lengths have 32 bits. The same bytes again and again are as good as so many. */
-static void longer_than_any(void)
+/* Message lengths have 32 bits. 512 parts that all point to the same 8 MiB add up to 4 GiB, which is too long. */
+static void too_long(void)
 {
 	struct iovec parts[512];
 	cpg_handle_t handle = joined(&both, "large-most");
@@ -88,15 +88,16 @@ static void longer_than_any(void)
 	SHOW(cpg_finalize(handle));
 }
 
-static int cut;
+static int corrupt;
 
-static void take(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg, size_t len)
+static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
+		       size_t len)
 {
 	size_t wanted = pid == (uint32_t)getpid() ? 3000001 : 3000000;
 
 	(void)handle, (void)group, (void)node;
 	messages++;
-	cut += len != wanted || memcmp(msg, data, len) != 0;
+	corrupt += len != wanted || memcmp(msg, data, len) != 0;
 }
 
 static void *send_three(void *argument)
@@ -106,17 +107,17 @@ static void *send_three(void *argument)
 	return NULL;
 }
 
-/* The other process: takes its own copies and the parent's while it sends. */
+/* The child: it sends three messages, and meanwhile receives its own and the parent's. */
 static int other_process(void)
 {
-	cpg_callbacks_t callbacks = {take, NULL};
+	cpg_callbacks_t callbacks = {on_message, NULL};
 	cpg_handle_t handle = joined(&callbacks, "large-two");
 
 	for (int i = 0; i < 3; i++) {
 		send_bytes(handle, data, 3000000);
 		cpg_dispatch(handle, CS_DISPATCH_ALL);
 	}
-	for (long until = now_ms() + MUST_COME; messages < 3 && now_ms() < until; usleep(1000))
+	for (long until = now_ms() + TIMEOUT_MS; messages < 3 && now_ms() < until; usleep(1000))
 		cpg_dispatch(handle, CS_DISPATCH_ALL);
 	cpg_finalize(handle);
 	return messages < 3;
@@ -124,7 +125,7 @@ static int other_process(void)
 
 static void two_senders(void)
 {
-	cpg_callbacks_t callbacks = {take, NULL};
+	cpg_callbacks_t callbacks = {on_message, NULL};
 	cpg_handle_t handle;
 	pthread_t thread;
 	pid_t child = fork();
@@ -136,13 +137,13 @@ static void two_senders(void)
 	section("two senders of large messages at a time");
 	handle = joined(&callbacks, "large-two");
 	pthread_create(&thread, NULL, send_three, &handle);
-	/* its own three for sure; of the other's those behind its join */
+	/* The parent receives its own three messages, and those of the child that were sent after the parent joined. */
 	while (waitpid(child, &status, WNOHANG) == 0 || messages < 3) {
 		if (readable(handle, 10))
 			cpg_dispatch(handle, CS_DISPATCH_ALL);
 	}
 	pthread_join(thread, NULL);
-	printf("cut: %d, child ended with %d\n", cut, WEXITSTATUS(status));
+	printf("cut: %d, child ended with %d\n", corrupt, WEXITSTATUS(status));
 	SHOW(cpg_finalize(handle));
 }
 
@@ -152,8 +153,8 @@ int main(void)
 	data = malloc(LARGE + 10);
 	fill(data, LARGE + 10, 13);
 	readable_when_whole();
-	nobody_wants_it();
-	longer_than_any();
+	without_deliver_callback();
+	too_long();
 	two_senders();
 	free(data);
 	return 0;

@@ -1,4 +1,4 @@
-/* Null pointers where an argument or an answer is needed: the original crashes, ours says so. */
+/* Passes NULL for the required pointer arguments of libcpg. corosync's library crashes; evensong's returns an error. */
 #include "../behaviour/observe.h"
 
 static void calls(const char *title, cpg_handle_t handle)
@@ -47,7 +47,7 @@ int main(void)
 	calls("outside of a group", handle);
 	cpg_finalize(handle);
 	handle = joined(&both, "null");
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	calls("in a group", handle);
 	show_readable(handle, 0);
 	cpg_finalize(handle);

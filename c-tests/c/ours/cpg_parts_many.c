@@ -1,7 +1,10 @@
-/* More parts than the original can take (63): up to thousands, small and large, with empty ones among them. Case B20. */
+/*
+ * Sends cpg messages with 64 to 5000 iovec parts, some of them empty. corosync's library supports only 63. This is part
+ * of case B20 in docs/CASES.md.
+ */
 #include "../behaviour/observe.h"
 
-static void sent(cpg_handle_t handle, const struct iovec *parts, unsigned int count)
+static void round_trip(cpg_handle_t handle, const struct iovec *parts, unsigned int count)
 {
 	int before = messages;
 	cs_error_t error;
@@ -12,7 +15,7 @@ static void sent(cpg_handle_t handle, const struct iovec *parts, unsigned int co
 	snprintf(title, sizeof(title), "%u parts", count);
 	SAY(title, error);
 	if (error == CS_OK)
-		pump(handle, &messages, before + 1);
+		dispatch_until(handle, &messages, before + 1);
 }
 
 int main(void)
@@ -25,7 +28,7 @@ int main(void)
 	begin();
 	fill(data, 5000 * 1000, 11);
 	handle = joined(&both, "parts");
-	pump(handle, &changes, 1);
+	dispatch_until(handle, &changes, 1);
 	for (unsigned int i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
 		size_t total = 0;
 
@@ -35,11 +38,11 @@ int main(void)
 			total += j % 3;
 		}
 		printf("small, %zu bytes\n", total);
-		sent(handle, parts, counts[i]);
+		round_trip(handle, parts, counts[i]);
 		for (unsigned int j = 0; j < counts[i]; j++)
 			parts[j].iov_len = j % 7 ? 1000 : 0;
 		printf("large\n");
-		sent(handle, parts, counts[i]);
+		round_trip(handle, parts, counts[i]);
 	}
 	SHOW(cpg_finalize(handle));
 	free(data);

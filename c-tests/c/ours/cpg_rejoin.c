@@ -1,6 +1,6 @@
 /*
- * Joining again after leaving, on the same handle or another of the process: on the original the
- * first never returns and the second is refused. And leaving a group by a wrong name.
+ * Joins a group again after cpg_leave, on the same handle and on another handle of the same process. On corosync the
+ * first never returns and the second is rejected. Also calls cpg_leave with the name of another group.
  */
 #include "../behaviour/observe.h"
 
@@ -26,20 +26,20 @@ int main(void)
 		SOON(cpg_join(one, &a));
 		SHOW(send_text(one, "once"));
 		SOON(cpg_leave(one, &a));
-		pump(one, &changes, 2 * i + 2);
+		dispatch_until(one, &changes, 2 * i + 2);
 	}
 	section("the same handle, another group");
 	SOON(cpg_join(one, &b));
-	pump(one, &changes, changes + 1);
+	dispatch_until(one, &changes, changes + 1);
 	SHOW(send_text(one, "in b"));
-	pump(one, &messages, messages + 1);
+	dispatch_until(one, &messages, messages + 1);
 	members_of(one, "again-a");
 	section("another handle");
 	cpg_initialize(&two, &both);
 	SOON(cpg_leave(one, &b));
 	SOON(cpg_join(two, &b));
-	pump(two, &changes, changes + 1);
-	pump(one, &changes, changes + 1);
+	dispatch_until(two, &changes, changes + 1);
+	dispatch_until(one, &changes, changes + 1);
 	SHOW(send_text(one, "not in a group"));
 	show_readable(two, 0);
 	section("leaving by another name");

@@ -1,6 +1,6 @@
 /*
- * Many threads that share a handle: several send and several dispatch, and nothing is lost or
- * doubled. On the original, senders that do not take turns spoil the connection.
+ * Several threads send and several dispatch on one cpg handle, and no message may be lost or duplicated. With
+ * corosync's library, concurrent senders corrupt the connection.
  */
 #define SENDERS 4
 #define EACH 500
@@ -10,9 +10,9 @@ static void round_of(const char *title, int dispatchers)
 {
 	long errors = run_threads(title, dispatchers);
 
-	printf("delivered %d, twice %d, errors %ld", delivered, doubled, errors);
-	/* with several dispatchers the callbacks themselves race */
-	printf(", out of order %s\n", dispatchers > 1 ? "not looked at" : disordered ? "some" : "none");
+	printf("delivered %d, twice %d, errors %ld", delivered, duplicates, errors);
+	/* With several dispatching threads the callbacks race each other, so their order cannot be checked. */
+	printf(", out of order %s\n", dispatchers > 1 ? "not looked at" : reordered ? "some" : "none");
 	SHOW(cpg_finalize(shared));
 }
 
@@ -37,7 +37,7 @@ static void *own_handle(void *argument)
 	return (void *)errors;
 }
 
-static void *sends_until_told(void *argument)
+static void *send_until_error(void *argument)
 {
 	cs_error_t error;
 
@@ -48,8 +48,11 @@ static void *sends_until_told(void *argument)
 	return (void *)(intptr_t)error;
 }
 
-/* Who sends while another thread ends the handle must not take the daemon for dead. */
-static long ended_under_way(void)
+/*
+ * Finalizes a handle while three threads send on it. They must get CS_ERR_BAD_HANDLE, not an error that suggests a dead
+ * daemon. Returns the number of other errors.
+ */
+static long finalize_while_sending(void)
 {
 	pthread_t threads[3];
 	long others = 0;
@@ -58,7 +61,7 @@ static long ended_under_way(void)
 	for (int round = 0; round < 50; round++) {
 		shared = joined(&both, "ended");
 		for (int i = 0; i < 3; i++)
-			pthread_create(&threads[i], NULL, sends_until_told, NULL);
+			pthread_create(&threads[i], NULL, send_until_error, NULL);
 		usleep(500);
 		cpg_finalize(shared);
 		for (int i = 0; i < 3; i++) {
@@ -87,6 +90,6 @@ int main(void)
 	}
 	printf("errors: %ld\n", errors);
 	section("finalized while three send");
-	printf("told something else than CS_ERR_BAD_HANDLE: %ld\n", ended_under_way());
+	printf("told something else than CS_ERR_BAD_HANDLE: %ld\n", finalize_while_sending());
 	return 0;
 }

@@ -1,4 +1,7 @@
-/* A thread that waits in cpg_dispatch while another ends the handle, or is cancelled there: nobody hangs, and the process is no member any more. */
+/*
+ * A thread blocks in cpg_dispatch while another thread finalizes the handle, or cancels it and then finalizes. No
+ * thread may hang, and the process must have left the group afterwards.
+ */
 #include "../behaviour/observe.h"
 #include <pthread.h>
 
@@ -35,7 +38,7 @@ static void round_of(const char *title, int flag, int cancel)
 
 	section(title);
 	handle = joined(&both, "waiting");
-	pump(handle, &changes, changes + 1);
+	dispatch_until(handle, &changes, changes + 1);
 	waiting = 0;
 	pthread_create(&thread, NULL, waiter, (void *)(intptr_t)flag);
 	while (!waiting)
@@ -51,7 +54,7 @@ static void round_of(const char *title, int flag, int cancel)
 		pthread_join(thread, &result);
 		SAY("thread", (cs_error_t)(intptr_t)result);
 	}
-	let_go();
+	wait_for_disconnect();
 	printf("members: %d\n", members());
 	printf("descriptors: %s\n", open_descriptors() <= before + cancel ? "closed" : "some are left");
 }

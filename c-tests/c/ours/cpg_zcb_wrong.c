@@ -1,4 +1,7 @@
-/* Zero-copy calls with what they never gave out: the original crashes or ends the program, ours says so. */
+/*
+ * Calls the cpg zero-copy functions with invalid sizes and with pointers that cpg_zcb_alloc did not return. corosync's
+ * library crashes or exits; evensong's returns an error.
+ */
 #include "../behaviour/observe.h"
 
 int main(void)
@@ -10,8 +13,8 @@ int main(void)
 	begin();
 	handle = joined(&both, "zw");
 	other = joined(&both, "zw-other");
-	pump(handle, &changes, 1);
-	pump(other, &changes, 2);
+	dispatch_until(handle, &changes, 1);
+	dispatch_until(other, &changes, 2);
 	SHOW(cpg_zcb_alloc(handle, 0, &buffer));
 	printf("of 0 bytes: %s\n", buffer ? "a buffer" : "null");
 	SHOW(cpg_zcb_free(handle, buffer));

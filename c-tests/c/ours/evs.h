@@ -1,4 +1,4 @@
-/* What the evs programs share: callbacks that print, groups by a letter, joining in one step. */
+/* Helpers for the evs test programs: callbacks that print each event, and shorthands to join, send and dispatch. */
 #ifndef EVS_OBSERVE_H
 #define EVS_OBSERVE_H
 
@@ -64,13 +64,13 @@ UNUSED static int evs_readable(evs_handle_t handle, int ms)
 
 UNUSED static void evs_show_readable(evs_handle_t handle, int expected)
 {
-	printf("fd: %s\n", evs_readable(handle, expected ? MUST_COME : MUST_NOT_COME) ? "readable" : "quiet");
+	printf("fd: %s\n", evs_readable(handle, expected ? TIMEOUT_MS : QUIET_MS) ? "readable" : "quiet");
 }
 
 UNUSED static int evs_pump(evs_handle_t handle, const int *counter, int value)
 {
 	while (*counter < value) {
-		if (!evs_readable(handle, MUST_COME)) {
+		if (!evs_readable(handle, TIMEOUT_MS)) {
 			printf("  NOTHING COMES: %d of %d\n", *counter, value);
 			return 0;
 		}
@@ -82,7 +82,7 @@ UNUSED static int evs_pump(evs_handle_t handle, const int *counter, int value)
 	return 1;
 }
 
-/* A handle that has joined a group and taken the first configuration, silently. */
+/* Opens a handle and joins a group. Prints only errors, and does not dispatch the initial configuration. */
 UNUSED static evs_handle_t evs_joined(evs_callbacks_t *callbacks, const char *text)
 {
 	struct evs_group group = group_of(text);

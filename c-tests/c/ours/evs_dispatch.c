@@ -1,4 +1,7 @@
-/* evs dispatching: each flag, finalize and others inside of callbacks, a thread cancelled or left waiting. Case B93 for evs. */
+/*
+ * Tests evs_dispatch: each flag, evs_finalize and other calls from inside a callback, and a blocked thread that is
+ * cancelled or whose handle is finalized. This is case B93 in docs/CASES.md, for evs.
+ */
 #include "evs.h"
 #include <pthread.h>
 

@@ -1,4 +1,4 @@
-/* evs groups: joining and leaving one and many, limits, who gets what is sent to which groups. */
+/* Tests evs groups: joining and leaving one or many, the limits, and which handles receive a message. */
 #include "evs.h"
 
 static struct evs_group many[600];
@@ -30,19 +30,19 @@ static void limits(void)
 	SHOW(evs_finalize(handle));
 }
 
-static void sent_to(evs_handle_t from, const char *title, const struct evs_group *groups, size_t count)
+static void send_to(evs_handle_t from, const char *title, const struct evs_group *groups, size_t count)
 {
 	struct iovec part = {(void *)(uintptr_t)title, strlen(title)};
 	cs_error_t error;
-	size_t room = 0;
+	size_t capacity = 0;
 
 	if (groups)
 		error = evs_mcast_groups(from, EVS_TYPE_AGREED, groups, count, &part, 1);
 	else
 		error = evs_mcast_joined(from, EVS_TYPE_AGREED, &part, 1);
 	SAY(title, error);
-	/* messages of different handles have an order only when one is answered before the other is sent */
-	evs_membership_get(from, NULL, NULL, &room);
+	/* Messages from different handles are not ordered, so make a synchronous call before the next handle sends. */
+	evs_membership_get(from, NULL, NULL, &capacity);
 }
 
 static void drain(const char *title, evs_handle_t handle)
@@ -52,7 +52,7 @@ static void drain(const char *title, evs_handle_t handle)
 		evs_dispatch(handle, CS_DISPATCH_ALL);
 }
 
-static void who_gets_what(void)
+static void recipients(void)
 {
 	evs_handle_t a = evs_joined(&evs_both, "a"), b = evs_joined(&evs_both, "b"), both_of = evs_joined(&evs_both, "a"), none;
 	struct evs_group list[2] = {group_of("a"), group_of("b")}, longer = group_of("a");
@@ -61,19 +61,19 @@ static void who_gets_what(void)
 	SHOW(evs_join(both_of, &list[1], 1));
 	evs_initialize(&none, &evs_both);
 	longer.key[31] = 1;
-	sent_to(a, "to its own", NULL, 0);
-	sent_to(both_of, "to both of its own", NULL, 0);
-	sent_to(none, "from outside to a", list, 1);
-	sent_to(a, "to a and b", list, 2);
-	sent_to(a, "to none", list, 0);
-	sent_to(none, "to its own, it has none", NULL, 0);
-	sent_to(a, "to a key that differs in the last byte", &longer, 1);
+	send_to(a, "to its own", NULL, 0);
+	send_to(both_of, "to both of its own", NULL, 0);
+	send_to(none, "from outside to a", list, 1);
+	send_to(a, "to a and b", list, 2);
+	send_to(a, "to none", list, 0);
+	send_to(none, "to its own, it has none", NULL, 0);
+	send_to(a, "to a key that differs in the last byte", &longer, 1);
 	drain("a", a);
 	drain("b", b);
 	drain("member of both", both_of);
 	drain("member of none", none);
 	SHOW(evs_leave(both_of, list, 1));
-	sent_to(a, "after the leave", NULL, 0);
+	send_to(a, "after the leave", NULL, 0);
 	drain("a", a);
 	drain("member of both", both_of);
 	SHOW(evs_finalize(a));
@@ -92,7 +92,7 @@ static void many_groups(void)
 	evs_pump(handle, &configurations, configurations + 1);
 	for (unsigned int i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
 		snprintf(title, sizeof(title), "to %zu groups", counts[i]);
-		sent_to(handle, title, many, counts[i]);
+		send_to(handle, title, many, counts[i]);
 		drain("once", handle);
 	}
 	SHOW(evs_finalize(handle));
@@ -108,7 +108,7 @@ int main(void)
 		many[i] = group_of(name);
 	}
 	limits();
-	who_gets_what();
+	recipients();
 	many_groups();
 	return 0;
 }

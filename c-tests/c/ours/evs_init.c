@@ -1,7 +1,10 @@
-/* evs handles: initialize, context, descriptor, membership, finalize; every function on bad handles and with null pointers. */
+/*
+ * Tests evs handles: initializing, the context, the descriptor, evs_membership_get, finalizing, and every function with
+ * invalid handles and NULL pointers.
+ */
 #include "evs.h"
 
-static void every(const char *title, evs_handle_t handle)
+static void all_calls(const char *title, evs_handle_t handle)
 {
 	unsigned int node, list[64];
 	struct evs_group group = group_of("g");
@@ -80,11 +83,11 @@ int main(void)
 	SHOW(evs_membership_get(handle, &node, list, &count));
 	printf("node %u, members %zu, the first %u\n", node, count, list[0]);
 	for (count = 0; count < 2; count++) {
-		size_t room = count;
+		size_t capacity = count;
 
 		list[0] = 0;
-		SAY("with less room", evs_membership_get(handle, &node, list, &room));
-		printf("said %zu, answered %zu, the first %u\n", count, room, list[0]);
+		SAY("with less room", evs_membership_get(handle, &node, list, &capacity));
+		printf("said %zu, answered %zu, the first %u\n", count, capacity, list[0]);
 	}
 	section("null callbacks");
 	evs_show_readable(other, 1);
@@ -96,8 +99,8 @@ int main(void)
 	SHOW(evs_finalize(handle));
 	SHOW(evs_finalize(other));
 	printf("descriptors: %s\n", open_descriptors() == before ? "as before" : "some are left");
-	every("handle 0", 0);
-	every("handle of ones", UINT64_MAX);
-	every("finalized handle", handle);
+	all_calls("handle 0", 0);
+	all_calls("handle of ones", UINT64_MAX);
+	all_calls("finalized handle", handle);
 	return 0;
 }

@@ -1,4 +1,7 @@
-/* evs messages: sizes, parts, guarantees, more than fits at a time; none lost, in order. */
+/*
+ * Tests sending with evs: message sizes, iovec parts, guarantees, and more messages than the buffers hold. No message
+ * may be lost or reordered.
+ */
 #include "evs.h"
 #include <pthread.h>
 
@@ -75,7 +78,7 @@ static void guarantees(evs_handle_t handle)
 #define COUNT 5000
 static int next, wrong;
 
-static void take(hdb_handle_t handle, unsigned int node, const void *msg, size_t len)
+static void on_message(hdb_handle_t handle, unsigned int node, const void *msg, size_t len)
 {
 	int number = -1;
 
@@ -102,7 +105,7 @@ static void *send_all(void *argument)
 
 static void more_than_fits(void)
 {
-	evs_callbacks_t callbacks = {take, NULL};
+	evs_callbacks_t callbacks = {on_message, NULL};
 	evs_handle_t handle = evs_joined(&callbacks, "flow");
 	pthread_t thread;
 	void *failed;
@@ -110,7 +113,7 @@ static void more_than_fits(void)
 	section("more than fits");
 	pthread_create(&thread, NULL, send_all, &handle);
 	usleep(50000);
-	for (long until = now_ms() + MUST_COME; next < COUNT && now_ms() < until;) {
+	for (long until = now_ms() + TIMEOUT_MS; next < COUNT && now_ms() < until;) {
 		if (evs_readable(handle, 100))
 			evs_dispatch(handle, CS_DISPATCH_ALL);
 	}

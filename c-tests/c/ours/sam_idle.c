@@ -1,6 +1,6 @@
 /*
- * libsam with quorum in the policy: the watching parent rests when the daemon is gone and its child is stopped. (The
- * original's never does.)
+ * Tests libsam with the quorum policy when the daemon dies after sam_stop. The monitoring parent process must stay
+ * idle. With corosync's library it busy-loops.
  */
 #include "../behaviour/scenes.h"
 #include "../behaviour/kill.h"
@@ -23,7 +23,7 @@ static int stopped(void)
 	double before;
 	int fd = -1;
 
-	watched(0, SAM_RECOVERY_POLICY_QUORUM_RESTART);
+	init_and_register(0, SAM_RECOVERY_POLICY_QUORUM_RESTART);
 	SHOW(sam_start());
 	SHOW(sam_stop());
 	cmap_initialize(&map);
@@ -40,6 +40,6 @@ static int stopped(void)
 int main(void)
 {
 	begin();
-	scene("stopped, without a daemon", stopped);
+	scenario("stopped, without a daemon", stopped);
 	return 0;
 }

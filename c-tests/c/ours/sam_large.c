@@ -1,6 +1,6 @@
 /*
- * libsam: a length that cannot be, as of a program that passes an error on as one. (The original writes what lies behind
- * the data to the watching parent, which takes it for commands.)
+ * Calls sam_data_store with impossible sizes, as a program does that passes an error result of -1 as a size. corosync's
+ * library sends the memory after the data to the monitoring parent, which interprets it as commands.
  */
 #include "../behaviour/scenes.h"
 
@@ -22,6 +22,6 @@ static int stores(void)
 int main(void)
 {
 	begin();
-	scene("lengths that cannot be", stores);
+	scenario("lengths that cannot be", stores);
 	return 0;
 }

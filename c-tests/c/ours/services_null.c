@@ -1,6 +1,6 @@
 /*
- * Null pointers where cmap, cfg, quorum, votequorum and sam need an argument or have an answer: the original
- * crashes, ours says so. A handle that is none is told of, too.
+ * Passes NULL for the required pointer arguments of cmap, cfg, quorum, votequorum and sam, on valid and on finalized
+ * handles. corosync's libraries crash; evensong's return an error.
  */
 #include "../behaviour/observe.h"
 #include <corosync/cfg.h>

@@ -1,4 +1,9 @@
-/* client MODE [ARGUMENT] - scenarios for a client with corosync's own libcpg and libqb. */
+/*
+ * client MODE [ARGUMENT...]
+ *
+ * A client that is linked with corosync's own libcpg and libqb, to test evensong's support for the libqb IPC protocol.
+ * It runs the scenario MODE (see run()) and prints the name of the resulting error code.
+ */
 #include "../behaviour/observe.h"
 #include <assert.h>
 #include <fcntl.h>
@@ -18,7 +23,7 @@ long sysconf(int name)
 	return size ? atol(size) : __sysconf(name);
 }
 
-/* Messages start with their number; the rest is `data`. */
+/* Each message starts with its sequence number, and the rest of it equals `data`. */
 static void verify(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg, size_t len)
 {
 	(void)handle, (void)node, (void)pid;
@@ -75,7 +80,7 @@ static cs_error_t echo(void)
 	return cpg_finalize(handle);
 }
 
-/* Messages that wrap around the end of the request and event rings several times. */
+/* Sends enough messages to wrap around the request and event ring buffers several times. */
 static cs_error_t wrap(void)
 {
 	struct cpg_name group = named("qb");
@@ -119,7 +124,7 @@ static cs_error_t blocked(void)
 	return cpg_finalize(handle);
 }
 
-/* Children that end by finalizing, by exiting, by SIGKILL, and before their first request. */
+/* Starts clients that disconnect by cpg_finalize, by exiting, by SIGKILL, or before their first request. */
 static cs_error_t churn(void)
 {
 	for (int i = 0, status; i < 60; i++) {
@@ -141,7 +146,7 @@ static cs_error_t churn(void)
 	return CS_OK;
 }
 
-/* Truncates or overwrites one of its own ring files during traffic. */
+/* Truncates or overwrites one of its own ring buffer files while a message is queued. */
 static cs_error_t damage(const char *name, int truncate)
 {
 	struct cpg_name group = named("damage");
@@ -170,7 +175,7 @@ static cs_error_t damage(const char *name, int truncate)
 	return CS_OK;
 }
 
-/* Sends one raw request with a zero-copy path. CS_ERR_LIBRARY: the daemon disconnected. */
+/* Sends one raw request that names `path` as a zero-copy file. Returns CS_ERR_LIBRARY if the daemon disconnects. */
 static cs_error_t raw(int id, size_t size, const char *path)
 {
 	struct {

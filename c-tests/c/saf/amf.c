@@ -1,4 +1,7 @@
-/* libSaAmf loads, and reports that AMF is not served. */
+/*
+ * Checks that libSaAmf loads and returns SA_AIS_ERR_NOT_SUPPORTED, as evensong has no AMF. See saf.h for how the steps
+ * are run.
+ */
 #include "saf.h"
 #if GENERATION == 5
 #include <ais_amf.h>

@@ -1,4 +1,4 @@
-/* Shorthands for the checkpoint clients. */
+/* Helpers for the test clients of the checkpoint service, ckpt.c and daemons.c. */
 #include "saf.h"
 #include <saCkpt.h>
 
@@ -12,7 +12,7 @@
 static SaCkptHandleT service;
 static SaCkptCheckpointHandleT checkpoint;
 
-/* As the cluster daemons do: without callbacks, and with timeout 0. */
+/* Opens a checkpoint as the daemons in daemons.c do: without callbacks, and with a timeout of 0. */
 static SaAisErrorT open_checkpoint(const SaNameT *name, const SaCkptCheckpointCreationAttributesT *attributes, int flags)
 {
 	if (!service)

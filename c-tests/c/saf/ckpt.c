@@ -1,4 +1,4 @@
-/* Every function of libSaCkpt. */
+/* Tests every function of libSaCkpt, the checkpoint service. See saf.h for how the steps are run. */
 #include "checkpoints.h"
 
 #if GENERATION == 5
@@ -159,7 +159,7 @@ static void asynchronous(void)
 	OK(saCkptFinalize(service));
 }
 
-/* What .so.1 accepts and later sonames reject. */
+/* Calls that libSaCkpt.so.1 (before openais 0.80) accepts and that later versions reject. */
 static void lax_rules(void)
 {
 	const char *long_id = "an id that is longer than maxSectionIdSize";
@@ -197,7 +197,7 @@ static void lax_rules(void)
 	OK(saCkptFinalize(service));
 }
 
-/* Adds a section to a checkpoint that has n, and that another soname may have created. */
+/* Adds a section to a checkpoint that has n sections. Another version of the library may have created it. */
 STEP(share)
 {
 	OK(saCkptInitialize(&service, &(SaCkptCallbacksT){ on_open, on_done }, VERSION('B', 1)));
@@ -218,7 +218,7 @@ STEP(share)
 		OK(saCkptCheckpointUnlink(service, NAME("mixed")));
 }
 
-/* Opens a collocated checkpoint that a later soname has created. It has no active replica unless n is set. */
+/* Writes to a collocated checkpoint that a newer library has created. It has an active replica only if n is not 0. */
 STEP(collocated)
 {
 	SaCkptCheckpointCreationAttributesT attributes = *ATTRIBUTES(0, 1, 16);

@@ -1,4 +1,7 @@
-/* Every function of libSaClm, in a ring of nodes 1 to 3. */
+/*
+ * Tests every function of libSaClm, the cluster membership service, in a ring of nodes 1 to 3. See saf.h for how the
+ * steps are run.
+ */
 #include "saf.h"
 #include <arpa/inet.h>
 #include <saClm.h>
@@ -51,7 +54,7 @@ STEP(joined)
 	DISPATCH_UNTIL(Clm, service, last_change[n] == SA_CLM_NODE_JOINED && members == 3);
 }
 
-/* n is the local node. */
+/* n is the id of the local node. */
 STEP(calls)
 {
 	SaClmClusterNotificationBufferT buffer = { 0, 0, NULL };

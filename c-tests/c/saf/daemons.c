@@ -1,4 +1,7 @@
-/* The checkpoint call patterns of dlm_controld and gfs_controld, cmirrord, ocfs2_controld and fence_xvmd. */
+/*
+ * Reproduces how dlm_controld, gfs_controld, cmirrord, ocfs2_controld and fence_xvmd use the checkpoint service. See
+ * saf.h for how the steps are run.
+ */
 #include "checkpoints.h"
 #include <corosync/cpg.h>
 
@@ -19,7 +22,7 @@ STEP(join)
 	OK(cpg_dispatch(group, CS_DISPATCH_ONE));
 }
 
-/* The ids do not sort in creation order. */
+/* Returns a section id. The ids do not sort in creation order, so the test can tell the two orders apart. */
 static const char *inode(int index)
 {
 	static char id[32];
@@ -66,7 +69,7 @@ STEP(dlm_retrieve)
 
 static const char *const bitmaps[] = { "sync_bits", "clean_bits", "recovering_region" };
 
-/* n is 1 for the writer that loses the race. */
+/* Two nodes may export the same bitmaps. n is 1 for the second, whose sections already exist. */
 STEP(cmirror_export)
 {
 	OK(open_checkpoint(NAME("bitmaps"), ATTRIBUTES(SA_TIME_END, 4, 32), CREATE));
@@ -106,7 +109,10 @@ STEP(ocfs2_load)
 
 STEP(ocfs2_gone)
 {
-	/* Other attributes give EXIST without taking a reference, whose release could remove the checkpoint. */
+	/*
+	 * While the checkpoint exists, opening it with different attributes fails with SA_AIS_ERR_EXIST. Polling this
+	 * way takes no reference, whose release could itself remove the checkpoint.
+	 */
 	EVENTUALLY(open_checkpoint(NAME("ocfs2"), ATTRIBUTES(0, 5, 32), CREATE) == SA_AIS_OK);
 	EQUAL(status().numberOfSections, 0);
 	OK(saCkptCheckpointClose(checkpoint));

@@ -1,4 +1,7 @@
-/* Every function of libSaEvt, and the call pattern of Asterisk's res_ais. */
+/*
+ * Tests every function of libSaEvt, the event service, and reproduces how Asterisk's res_ais uses it. See saf.h for how
+ * the steps are run.
+ */
 #include "saf.h"
 #include <saEvt.h>
 
@@ -46,7 +49,7 @@ static SaEvtEventIdT publish(const char *text, int priority, SaTimeT retention, 
 	return id;
 }
 
-/* A round trip through the ring, after which the published events are queued. */
+/* Makes a call that goes through the ring. When it returns, the events published before it are queued for dispatch. */
 static void flush(void)
 {
 	FAILS(NOT_EXIST, saEvtChannelUnlink(service, NAME("missing")));
@@ -72,7 +75,7 @@ static void bad_input(void)
 	FAILS(BAD_HANDLE, saEvtEventDataGet(event, &id, &size));
 	FAILS(NO_SPACE, saEvtEventDataGet(event, NULL, &size));
 #if GENERATION < 80
-	/* Omitting the size selects the rules of June 2005. */
+	/* A NULL size makes the library switch to the behaviour of openais of June 2005. */
 	OK(saEvtEventDataGet(event, NULL, NULL));
 	OK(saEvtEventDataGet(event, NULL, &size));
 	OK(saEvtEventDataGet(event, &id, &size));
@@ -131,7 +134,7 @@ STEP(calls)
 	DISPATCH_UNTIL(Evt, service, received == 1);
 	attributes(retained);
 
-	/* Filters, single delivery, and priorities. */
+	/* Filters and priorities. An event that matches two subscriptions is delivered once. */
 	publish("other", 0, 0, 3);
 	publish("az", 3, 0, 4);
 	publish("z", 0, 0, 5);

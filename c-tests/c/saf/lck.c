@@ -1,4 +1,7 @@
-/* Every function of libSaLck, and the call pattern of clvmd. */
+/*
+ * Tests every function of libSaLck, the lock service, and reproduces how clvmd uses it. See saf.h for how the steps are
+ * run.
+ */
 #include "saf.h"
 #include <saLck.h>
 #include <sys/resource.h>
@@ -42,7 +45,7 @@ static void *reader(void *handle)
 	return (void *)(long)saLckResourceLock(*(SaUint64T *)handle, &id, PR, 0, 42, SA_TIME_END, &status);
 }
 
-/* As clvmd does: B.01.01 without callbacks. */
+/* Opens resource n as clvmd does: with API version B.01.01 and without callbacks. */
 STEP(open)
 {
 	SaNameT name;
@@ -110,7 +113,9 @@ STEP(calls)
 	OK(saLckResourceLockAsync(other, 3, &pending, PR, 0, 0));
 	OK(saLckResourceUnlock(pending, LONG));
 
-	/* A blocked thread leaves the handle usable. The cancelled request has no callback. */
+	/*
+	 * The handle stays usable while a thread blocks in a lock call. The request cancelled above gets no callback.
+	 */
 	pthread_t thread = spawn(reader, &other);
 	DISPATCH_UNTIL(Lck, service, signalled == 42);
 	CHECK(blocking == held && completed.invocation == 2);
@@ -122,7 +127,7 @@ STEP(calls)
 	FAILS(NOT_EXIST, saLckResourceUnlock(held, LONG));
 	FAILS(NOT_EXIST, saLckResourceUnlockAsync(5, held));
 
-	/* Closing releases a handle's locks, and ends its waits. */
+	/* Closing a resource handle releases its locks, and finalizing ends the lock calls that are blocked. */
 	OK(saLckResourceLock(other, &pending, PR, 0, 0, LONG, &status));
 	OK(saLckResourceClose(other));
 	FAILS(NOT_EXIST, saLckResourceUnlock(pending, LONG));
@@ -137,7 +142,10 @@ STEP(calls)
 
 static void *(*before_connect)(void *);
 
-/* A handle's first wait connects after it has stored the lock id, and before it sends the request. */
+/*
+ * The first blocking lock call on a handle opens a second connection. It does so after it has stored the lock id and
+ * before it sends the request, so intercepting connect() lets a test unlock at exactly that point.
+ */
 int interposed_connect(int fd, const void *address, unsigned size) __asm__("connect");
 int interposed_connect(int fd, const void *address, unsigned size)
 {
@@ -162,7 +170,7 @@ STEP(overtake)
 {
 	OK(saLckInitialize(&service, &(SaLckCallbacksT){ on_open, on_grant, on_waiter, on_done }, VERSION('B', 1)));
 	OK(saLckResourceOpen(service, NAME("overtaken"), SA_LCK_RESOURCE_CREATE, LONG, &resource));
-	/* Waits for quorum on the main connection. */
+	/* Retries until the node is quorate. With SA_LCK_LOCK_NO_QUEUE, this does not open the second connection. */
 	EQUAL(lock(EX, SA_LCK_LOCK_NO_QUEUE), SA_LCK_LOCK_GRANTED);
 	OK(saLckResourceUnlock(held, LONG));
 	before_connect = unlock_early;
@@ -170,7 +178,7 @@ STEP(overtake)
 	EQUAL(completed.invocation, 5);
 	OK(saLckResourceUnlock(held, LONG));
 
-	/* A grant that is unlocked before its dispatch has no callback. */
+	/* A lock that is released before its grant is dispatched gets no grant callback. */
 	OK(saLckResourceLockAsync(resource, 6, &held, EX, 0, 0));
 	OK(saLckResourceUnlockAsync(7, held));
 	while (completed.invocation == 5)

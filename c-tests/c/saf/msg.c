@@ -1,4 +1,4 @@
-/* Every function of libSaMsg. */
+/* Tests every function of libSaMsg, the message queue service. See saf.h for how the steps are run. */
 #include "saf.h"
 #include <saMsg.h>
 

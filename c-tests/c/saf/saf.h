@@ -1,6 +1,10 @@
 /*
- * The frame of the SA Forum test clients. A line "NAME [NUMBER]" on standard input runs STEP(NAME) and prints "done".
- * A failed check ends the process. GENERATION is 5 (June 2005), 74, 78, 80, 110 (libSaMsg.so.3) or 114.
+ * The main loop and the check macros of the SA Forum test clients. A client defines test steps with STEP(NAME). A line
+ * "NAME [NUMBER]" on standard input runs that step with NUMBER as `n`, and prints "done". A failed check exits the
+ * process.
+ *
+ * GENERATION selects the openais release whose API is used: 5 (June 2005), 74, 78 or 80 (0.74 to 0.80), 110
+ * (libSaMsg.so.3) or 114 (1.1.4). The last two implement version B.03 of the lock and message APIs.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -37,7 +41,10 @@
 		OK(sa##Api##Dispatch(handle, SA_DISPATCH_ALL)); \
 	}
 
-/* Defines dispatcher(), a thread function, and the step that tests the four functions that every service has. */
+/*
+ * Defines the thread function dispatcher(), and the step life_cycle. That step tests the four functions that every
+ * service has: Initialize, SelectionObjectGet, Dispatch and Finalize.
+ */
 #define LIFE_CYCLE(Api, release, newest) \
 	static void *dispatcher(void *handle) \
 	{ \
@@ -101,7 +108,7 @@ static inline int named(const SaNameT *name, const char *text)
 	return name->length == strlen(text) && !memcmp(name->value, text, name->length);
 }
 
-/* Bytes whose period divides no fragment size. */
+/* Allocates test data. Its period of 251 bytes divides no fragment size, so misplaced fragments are detected. */
 static inline char *patterned(size_t size)
 {
 	char *data = malloc(size);

@@ -1,4 +1,4 @@
-/* Every function of libSaTmr. */
+/* Tests every function of libSaTmr, the timer service. See saf.h for how the steps are run. */
 #include "saf.h"
 #include <saTmr.h>
 
@@ -54,7 +54,7 @@ STEP(calls)
 	OK(saTmrTimerCancel(service, id, &data));
 	FAILS(NOT_EXIST, saTmrTimerCancel(service, id, &data));
 
-	/* Missed periods give one callback, and the phase is kept. */
+	/* Several missed periods cause a single callback, and the timer keeps its phase. */
 	OK(saTmrTimerStart(service, AT(now() - 5 * HOUR / 2, HOUR), &expired, &id, &time));
 	DISPATCH_UNTIL(Tmr, service, expired == id);
 	CHECK(calls == 2 && expirations == 3);
