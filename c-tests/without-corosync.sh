@@ -1,8 +1,9 @@
 #!/bin/bash
 # without-corosync.sh [root] [user] - run plain `make test` as on a machine that never had corosync.
 #
-# A mount namespace hides the files of corosync's Debian packages, of libqb's and of the programs that need them. Root
-# tests this tree. The ordinary user tests a copy of it, without cargo-nextest, so that both test runners are covered.
+# A mount namespace hides the files of the Debian packages of corosync, libqb and the programs that depend on them.
+# As root, the tests run in this tree. As an ordinary user, they run in a copy of it and without cargo-nextest, so that
+# both test runners are covered.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 tree=$PWD
@@ -59,7 +60,7 @@ prepare_user() {
 	cd "$tree"
 }
 
-# `make verify` forbids skipped tests, and passes its options on.
+# Drop the settings that `make verify` passes down: they forbid skipping the tests that need corosync.
 unset EVENSONG_REQUIRE_ALL EVENSONG_REQUIRE_LAB EVENSONG_REQUIRE_ORIGINAL COROSYNC ORIGINAL MAKEFLAGS
 hide_corosync
 # The C programs that earlier runs compiled could depend on the hidden files.

@@ -2,7 +2,7 @@
 # run.sh ARCH [STEP...] - cross-build for aarch64 or s390x and test under qemu-user. Needs root and an x86-64 host.
 # The steps are stage, unit, abi and ring; the default is all of them.
 #
-# The kernel starts the emulator for the cross-built programs, and target/emulated/ARCH is mounted on target/, so the
+# binfmt_misc starts qemu-user for the cross-built programs, and target/emulated/ARCH is mounted on target/, so the
 # ordinary build and tests run unchanged. If the toolchain lacks the target's standard library, it is built from
 # RUST_SRC_PATH, or from the toolchain's own sources.
 set -euo pipefail
@@ -24,7 +24,8 @@ register_emulator() {
 		cat "/usr/lib/binfmt.d/qemu-$arch.conf" >$misc/register
 		registered=$misc/qemu-$arch
 	fi
-	# The daemon starts its sentinel without an environment, so QEMU_LD_PREFIX would not do.
+	# The daemon starts its sentinel (the process that announces a crash to the other nodes) with an empty
+	# environment, so setting QEMU_LD_PREFIX would not work. Link QEMU's default prefix to the libraries instead.
 	prefix=$("qemu-$arch-static" -h | sed -n 's/^QEMU_LD_PREFIX *= //p')
 	if [ ! -e "$prefix" ]; then
 		mkdir -p "${prefix%/*}"
@@ -41,7 +42,7 @@ write_tools() {
 	chmod +x "$build/tools/$gnu-cc"
 }
 
-# cross COMMAND...: runs it with the cross toolchain, and with the cross build as target/
+# cross COMMAND...: runs the command with the cross toolchain, and with the cross build mounted on target/
 cross() (
 	local name=${triple//-/_} sysroot
 	sysroot=$(rustc --print sysroot)
@@ -65,13 +66,14 @@ export EVENSONG_REQUIRE_ALL=1
 workarounds=()
 # qemu-user has no seccomp filters, and rejects the socket options IPV6_DONTFRAG and IP_MULTICAST_IF.
 skip=(--skip a_container_that_refuses_the_call --skip checking_the_local_address_needs_no_descriptor
-	--skip ipv6_works_the_same --skip multicast_reaches_the_group --skip status_frames_reach_strangers)
+	--skip ipv6_works_the_same --skip multicast_reaches_the_group --skip status_frames_reach_non_members)
 if [ "$arch" = s390x ]; then
 	"$build/tools/$gnu-cc" -shared -fPIC -Wall -Wextra -Werror -o "$scratch/segment_order.so" c-tests/emulated/segment_order.c
 	workarounds=("QEMU_SET_ENV=LD_PRELOAD=$scratch/segment_order.so")
 	# qemu-user converts the address of a SIGBUS as two 32-bit words, which exchanges its halves on a big-endian guest.
 	skip+=(--skip truncation_loses_only_the_mapping_that_faults)
-	# corosync compares the ring id of a synchronization message as bytes, so it shares no ring across byte orders.
+	# corosync compares the ring id of a synchronization message bytewise, so it cannot form a ring with a node of
+	# the other byte order.
 	skip+=(--skip with_corosync)
 fi
 for step; do

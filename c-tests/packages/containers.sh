@@ -1,6 +1,8 @@
-# Containers with systemd as process 1, for run.sh. They are overlays on the trees in $images, keep their changes
-# in $scratch, and share a bridge that has no route out.
+# Sourced by run.sh: functions that manage systemd-nspawn containers with systemd as process 1. Each container is an
+# overlay on the Debian trees in $images (see image.sh), keeps its changes in $scratch, and is attached to a shared
+# bridge that has no route to the outside.
 
+# The pids, by container name, of systemd-nspawn and of the container's process 1.
 declare -A supervisor leader
 cgroup=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/evensong-packages-$$
 
@@ -45,7 +47,7 @@ boot() {
 	eventually on "$1" 'systemctl is-active multi-user.target'
 }
 
-# inside NAME USER SCRIPT: runs it without booting the container, and with $scratch/build as its working directory
+# inside NAME USER SCRIPT: runs the script without booting the container, in $scratch/build
 inside() {
 	mkdir -p "$cgroup/$1" "$scratch/build"
 	chmod 777 "$scratch/build"
@@ -57,7 +59,7 @@ inside() {
 	) </dev/null
 }
 
-# power_off NAME: keeps its files
+# power_off NAME: kills the container but keeps its files
 power_off() {
 	if [ -n "${leader[$1]:-}" ]; then
 		on "$1" journalctl >"$logs/$scenario-$1.journal" || true
@@ -68,7 +70,7 @@ power_off() {
 	unset "supervisor[$1]" "leader[$1]"
 }
 
-# restart_container NAME: with a clean shutdown
+# restart_container NAME: shuts the container down cleanly and boots it again
 restart_container() {
 	on "$1" 'systemctl --no-block poweroff' || true
 	timeout 120 tail --pid="${supervisor[$1]}" -f /dev/null
@@ -84,17 +86,17 @@ destroy_all() {
 	done
 }
 
-# on NAME SCRIPT: stops at the first command that fails. Unlike `!`, `fails COMMAND` counts as such a command.
-# The script may take $limit seconds.
+# on NAME SCRIPT: runs the script in a booted container, for at most $limit seconds. It stops at the first command that
+# fails. Use `fails COMMAND` to require a failure, because `set -e` ignores the status of `! COMMAND`.
 on() {
 	timeout --foreground "${limit:-300}" nsenter --target "${leader[$1]}" --all env -i LC_ALL=C.UTF-8 HOME=/root \
 		DEBIAN_FRONTEND=noninteractive PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin \
 		bash -ec "PS4=+$1\\ ; set -x; fails() { ! \"\$@\"; }; $2" </dev/null
 }
 
-# eventually COMMAND...: it must succeed within $patience seconds
+# eventually COMMAND...: retries the command until it succeeds, for at most $retry_seconds seconds
 eventually() {
-	local deadline=$((SECONDS + ${patience:-120}))
+	local deadline=$((SECONDS + ${retry_seconds:-120}))
 	until "$@" >/dev/null 2>&1; do
 		if [ $SECONDS -ge $deadline ]; then
 			"$@"

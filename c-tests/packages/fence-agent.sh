@@ -1,5 +1,6 @@
 #!/bin/sh
-# A fence agent for the containers. It asks the host to reset a node (power.sh), and ignores the parameters of real hardware.
+# A fence agent for the containers. It asks the host to reset a node (see power.sh), and ignores the parameters that
+# real hardware needs.
 action='' node=''
 [ $# = 0 ] || action=metadata
 while [ -z "$*" ] && IFS='=' read -r key value; do

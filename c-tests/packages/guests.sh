@@ -7,7 +7,7 @@ modules=(virtio_pci virtio_blk virtio_net virtio_console crc32c_generic ext4 sof
 declare -A boots
 PATH=$PATH:$machine/usr/bin
 
-# Builds an initrd with the modules above. Without udev, a guest boots several times faster.
+# Builds an initrd with the modules above. It omits udev, which makes a guest boot several times faster.
 make_initrd() {
 	local tree=$scratch/initrd version module
 	version=$(basename "$machine"/lib/modules/*)
@@ -23,7 +23,7 @@ make_initrd() {
 	(cd "$tree" && find . | "$machine/bin/busybox" cpio -o -H newc) >"$scratch/initrd.cpio"
 }
 
-# make_disk nodeN: turns the container's tree into a guest's disk, without the units that only cost time
+# make_disk nodeN: turns the container's tree into a disk image, and masks the units that would only slow the boot
 make_disk() {
 	local tree=$scratch/$1/tree generator
 	cp -r "$scratch/initrd/lib/modules" "$tree/usr/lib"
@@ -43,10 +43,10 @@ make_disk() {
 	mke2fs -q -t ext4 -E lazy_itable_init=0 -d "$tree" "$scratch/$1/disk"
 }
 
-# log_of NODE console|journal|acknowledged: what the guest has sent to the host, over all its boots
+# log_of NODE console|journal|acknowledged: the file that collects that output of the guest, over all its boots
 log_of() { echo "$logs/$scenario-$1.$2"; }
 
-# power_on nodeN: does not wait for the guest
+# power_on nodeN: starts the guest without waiting for it to boot
 power_on() {
 	local dir=$scratch/$1 number=${1#node} log options=()
 	boots[$1]=$((${boots[$1]:-0} + 1))
@@ -76,11 +76,11 @@ power_on() {
 is_up() { kill -0 "${supervisor[$1]}" 2>/dev/null; }
 is_down() { ! is_up "$1"; }
 
-# The guest's real-time clock is only exact to a second or two, and stands still during a pause.
+# The guest's real-time clock is only accurate to a second or two, and stops while the guest is paused.
 set_clock() { on "$1" "date -s @$EPOCHREALTIME"; }
 
 await_boot() {
-	patience=300 eventually grep -x ready "$scratch/$1/commands.out"
+	retry_seconds=300 eventually grep -x ready "$scratch/$1/commands.out"
 	set_clock "$1"
 }
 
@@ -103,7 +103,7 @@ pause() {
 	echo cont 1<>"$scratch/$1/monitor.in"
 }
 
-# send NODE ID SCRIPT: does not wait for the result
+# send NODE ID SCRIPT: passes the script to guest/commands.sh without waiting for the result
 send() {
 	local script="PS4=+$1\\ ; set -x; fails() { ! \"\$@\"; }; $3"
 	echo "$2 $(base64 -w 0 <<<"$script")" 1<>"$scratch/$1/commands.in"

@@ -1,9 +1,9 @@
 #!/bin/bash
 # image.sh RELEASE DIRECTORY - build the Debian trees of the package tests, unless DIRECTORY has them.
-# Each is an overlay on the one before:
+# Each tree is an overlay on the previous one:
 #   minimal   what the README requires besides Rust: gcc, make and git
 #   base      systemd, and a local apt repository with everything that the tests install
-#   cluster   corosync and its users, and the tools that the scenarios need on every node
+#   cluster   corosync, the software that depends on it, and the tools that the scenarios need on every node
 # MIRROR selects the Debian mirror; the default is the first that apt uses.
 set -euo pipefail
 [ -n "${IN_NAMESPACE:-}" ] || IN_NAMESPACE=1 exec unshare --mount bash "$0" "$@"
@@ -45,7 +45,7 @@ if [ "$(cat base.done 2>/dev/null)" != "${stack[*]} ${optional[*]}" ]; then
 	apt_install systemd-sysv dbus procps iproute2 sudo pkgconf man-db logrotate bash-completion
 	chroot merged apt-get clean
 	apt_install --download-only "${stack[@]}" "${optional[@]}"
-	# It conflicts with pacemaker, so it needs a call of its own.
+	# pacemaker-remote conflicts with pacemaker, so it needs a separate apt call.
 	apt_install --download-only pacemaker-remote
 	mkdir merged/srv/debian
 	mv merged/var/cache/apt/archives/*.deb merged/srv/debian

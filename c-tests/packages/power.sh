@@ -1,9 +1,9 @@
 # Power fencing for containers: fence-agent.sh leaves a request in a shared directory, and the host carries it out.
 
-# install_fence_agent NODE NAME
+# install_fence_agent NODE NAME: installs fence-agent.sh in the container as /usr/sbin/NAME
 install_fence_agent() { install "$here/fence-agent.sh" "$scratch/$1/tree/usr/sbin/$2"; }
 
-# Resets each node for which a request waits, and then removes the request, which confirms it to the agent.
+# Resets each node that has a pending request. Removing the request file confirms the reset to the agent.
 serve_power_requests() {
 	local request node
 	for request in "$scratch"/power/node*; do
@@ -16,7 +16,7 @@ serve_power_requests() {
 	done
 }
 
-# with_power_switch COMMAND...: runs the command, and serves requests until it has ended
+# with_power_switch COMMAND...: runs the command, and serves fencing requests until it exits
 with_power_switch() {
 	local command
 	"$@" &

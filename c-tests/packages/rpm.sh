@@ -14,7 +14,7 @@ rpmlint --rpmlintrc rpm/evensong.rpmlintrc rpm/evensong.spec "${packages[@]}"
 rpm -qp --provides "$daemon" | grep -x 'corosync = 3.1.10'
 rpm -qp --provides "$libs" | grep -x 'corosynclib = 3.1.10'
 rpm -qp --provides "$libs" | grep -F 'libcpg.so.4(COROSYNC_CPG_1.0)'
-# Fedora's guidelines, and SELinux.
+# Requirements of Fedora's packaging guidelines, and the SELinux module.
 rpm -qp --provides "$daemon" | grep '^bundled(crate(ring)) = '
 rpm -qp --provides "$libs" | grep '^bundled(crate(libc)) = '
 [ "$(rpm -qpl "$daemon" | grep -cxE '/usr/share/(augeas|bash-completion|fish|zsh)(/[^/]*)?')" = 0 ]
@@ -23,7 +23,7 @@ rpm -qp --scripts "$daemon" | grep 'semodule .* -i /usr/share/selinux/packages/e
 for package in "${packages[@]}"; do rpm -qp --licensefiles "$package" | grep '/THIRD-PARTY$'; done
 
 for package in "${packages[@]}"; do rpm2archive - <"$package" | tar -xz -C "$root"; done
-# SELinux would give a link's target, or a file with a second name, another label.
+# /usr/sbin/corosync must be a regular file with one name. As a symlink or hard link it could get another SELinux label.
 [ "$(stat -c '%F %h' "$root/usr/sbin/corosync")" = 'regular file 1' ]
 [ -z "$(find "$root" -xtype l ! -lname '/*')" ]
 "$root/usr/sbin/evensongd" -t -c "$root"/usr/share/doc/evensong*/examples/corosync.conf

@@ -1,7 +1,8 @@
 #!/bin/bash
 # run.sh RELEASE [SCENARIO...] - test the packages, the source archive and make install in containers of a Debian
 # release, such as trixie. Needs root, and what `make test-packages` builds first.
-# The scenarios are the files in scenarios/, which are the default, and the long ones in suites/. IMAGES names the cache of image.sh.
+# A SCENARIO names a file in scenarios/ or a long-running suite in suites/. The default is all files in scenarios/.
+# IMAGES names the directory in which image.sh caches the Debian trees.
 # shellcheck source-path=SCRIPTDIR
 set -euo pipefail
 [ "$(id -u)" = 0 ] || { echo 'the container tests need root' >&2; exit 1; }
@@ -47,7 +48,7 @@ cp target/deb/*.deb "$scratch/share"
 mkdir "$scratch/share/0.2.0"
 cp target/release-0.2.0/target/deb/*.deb "$scratch/share/0.2.0"
 rm "$scratch"/share/{,0.2.0/}*-dbgsym_*
-# The clone comes with the host's build, for the steps that only install.
+# Copy the host's build into the clone, so that steps that only run make install need not compile.
 git clone --quiet --no-hardlinks . "$scratch/share/clone"
 mkdir "$scratch/share/clone/target"
 cp -rH target/stage "$scratch/share/clone/target"

@@ -1,11 +1,12 @@
-# Steps that several scenarios share.
+# Sourced by run.sh: actions and checks that several scenarios share.
 
 step() {
 	echo "== $1"
 	echo "$scenario: $1" >&3
 }
 
-# manual PAGE HEADING [N]: the Nth indented block of that section of docs/PAGE.md, to run where the packages are
+# manual PAGE HEADING [N]: prints a script that runs the Nth indented code block under that heading of docs/PAGE.md.
+# The script starts in /mnt, where the containers find the packages.
 manual() {
 	echo 'cd /mnt'
 	block "$@"
@@ -24,7 +25,7 @@ to_0_2_0='apt install /mnt/0.2.0/evensong_*.deb /mnt/0.2.0/libevensong_*.deb'
 # The libraries of 0.2.0 are too old for pacemaker in Debian 13.
 [ "$release" = bookworm ] || to_0_2_0='apt install /mnt/0.2.0/evensong_*.deb'
 
-# is_intact NODE: no package is half installed or lacks a file, and nothing temporary is left
+# is_intact NODE: checks that no package is half installed or lacks a file, and that no temporary file is left
 is_intact() {
 	on "$1" 'apt-get check; test -z "$(dpkg --audit)"
 		packages=$(dpkg-query -Wf "\${db:Status-Status} \${Package}\n" "*evensong*" "corosync*" "libcpg4" | sed -n "s/^installed //p")
@@ -33,14 +34,14 @@ is_intact() {
 		test -z "$(dpkg-divert --list "/etc/*" | grep -v corosync-notifyd; find /etc /var/lib -name "*.distrib" -o -name "evensong.dpkg*")"'
 }
 
-# is_back NODE: corosync has its files and libraries again
+# is_back NODE: checks that corosync's own files and libraries are restored after evensong was removed
 is_back() {
 	is_intact "$1"
 	on "$1" 'test -z "$(dpkg-divert --list evensong; find /usr -name "corosync*.distrib*")"
 		fails grep evensong <(corosync -v; systemctl cat corosync; ldd /usr/sbin/corosync-cpgtool)'
 }
 
-# runs NODE corosync|evensong [PREFIX]: the unit, the process name and the pid file all lead to that daemon
+# runs NODE corosync|evensong [PREFIX]: checks that the unit, the process name and the pid file identify that daemon
 runs() {
 	on "$1" 'pid=$(systemctl show -P MainPID corosync)
 		test "$(pgrep -x corosync) $(pidof corosync) $(cat /run/corosync.pid)" = "$pid $pid $pid"
@@ -48,7 +49,7 @@ runs() {
 		test "$(/proc/$pid/exe -v | grep -o -m1 evensong || echo corosync)" = '"$2"
 }
 
-# chat NODE: builds the example and waits for the delivery of a line
+# chat NODE: builds examples/chat.c, sends a line with it, and waits for the delivery
 chat() {
 	on "$1" 'cd /tmp
 		cc -o chat /mnt/clone/examples/chat.c $(pkg-config --cflags --libs libcpg libcorosync_common)

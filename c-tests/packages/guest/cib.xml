@@ -2,7 +2,7 @@
   <crm_config>
     <cluster_property_set id="options">
       <nvpair id="fencing" name="stonith-enabled" value="true"/>
-      <!-- A paused guest's watchdog stands still, so this covers the long pause as well as sbd's reaction. -->
+      <!-- A paused guest's watchdog stops too, so this timeout covers the long pause of vm.sh plus sbd's reaction. -->
       <nvpair id="fencing-time" name="stonith-watchdog-timeout" value="60s"/>
       <nvpair id="quorum" name="no-quorum-policy" value="freeze"/>
     </cluster_property_set>

@@ -1,5 +1,6 @@
 #!/bin/busybox sh
-# The first process of a guest. It does udev's work and hands over to systemd. The kernel option node= gives its number.
+# The init process of a guest's initrd. It sets up the devices in place of udev, and then starts systemd. The kernel
+# option node=N gives the guest's node number.
 /bin/busybox --install -s /bin
 set -e
 mount -t devtmpfs dev /dev

@@ -1,8 +1,8 @@
-# The host's view of writer.c: the records that each guest has acknowledged.
+# Host-side checks for writer.c. Each guest acknowledges a record over a serial port once the record is on disk.
 
 acknowledged() { wc -l <"$(log_of "$1" acknowledged)"; }
 
-# await_writers NODE...: each one acknowledges three more records
+# await_writers NODE...: waits until each node has acknowledged three more records
 await_writers() {
 	local node count deadline=$((SECONDS + 600))
 	for node; do
@@ -15,7 +15,7 @@ await_writers() {
 	done
 }
 
-# check_records FILE: the records are numbered without a gap, and every acknowledged one is among them
+# check_records FILE: checks that the records are numbered without a gap, and include every acknowledged one
 check_records() {
 	local lost
 	awk '$1 + 0 != NR || length != 63 { print "record " NR " is damaged: " $0; exit 1 }' "$1"

@@ -3,7 +3,7 @@
  *
  * A record takes its number from the file's size under a POSIX lock, which dlm_controld orders through CPG. If two
  * nodes ever hold that lock together, one overwrites the other's record. Each record is acknowledged after fsync.
- * It fills a block, so that a node always has allocations in its journal when it fails.
+ * A record fills a file system block, so that a node always has allocations in its GFS2 journal when it fails.
  */
 #define _GNU_SOURCE
 #include <err.h>

@@ -1,4 +1,5 @@
-# The archive of make dist, without a network: its source package, the README's commands, and the binary packages.
+# Tests the archive from `make dist` without a network: builds the Debian source package from it, runs the README's
+# commands, and builds and installs the binary packages.
 
 cp target/dist/evensong-*.tar.gz "$scratch/share"
 create node1 minimal

@@ -1,18 +1,19 @@
-# docs/SWITCHING.md on an encrypted pcs cluster of three nodes with a resource; reboots; the upgrade from 0.2.0; the way back.
+# Follows docs/SWITCHING.md on an encrypted three-node pcs cluster that runs a resource. Also tests reboots, the
+# upgrade from evensong 0.2.0, and switching back to corosync.
 
 nodes=(node1 node2 node3)
 
 all_online() { eventually on "$1" 'crm_mon -1 | grep -F "Online: [ node1 node2 node3 ]"; crm_resource --wait'; }
 
-# Where the resource runs, and since when.
+# Prints each node on which the resource runs, with its start time.
 resource() {
 	local node
 	for node in "${nodes[@]}"; do on "$node" "find /run -maxdepth 2 -name Dummy-service.state -printf '$node %T@\n'"; done
 }
 resource_runs_once() { [ "$(resource | wc -l)" = 1 ]; }
 
-# maintain NODE DAEMON COMMAND...: the command stops the node and starts it again. The other nodes must be quorate in
-# every membership, and the resource must run on one of them without a restart.
+# maintain NODE DAEMON COMMAND...: runs a command that stops the node and starts it again on DAEMON. The other nodes
+# must be quorate in every membership, and the resource must keep running on one of them without a restart.
 maintain() {
 	local other before
 	for other in "${nodes[@]}"; do
@@ -95,7 +96,7 @@ for node in node1 node2; do
 	step "switch $node to 0.2.0, and upgrade it"
 	maintain "$node" evensong on "$node" "pcs cluster stop; apt purge evensong libevensong; $to_0_2_0; pcs cluster start"
 	upgrade=$(manual UPGRADING 'Upgrade a node')
-	# Also after a purge, and on a running node, which the installation must not restart.
+	# On node2, upgrade after purging corosync and while the daemons run. The installation must not restart them.
 	[ "$node" = node1 ] || upgrade='apt purge corosync corosync-notifyd; pids=$(pidof corosync pacemakerd)
 		'"$to_evensong"'; test "$(pidof corosync pacemakerd)" = "$pids"; pcs cluster stop; pcs cluster start'
 	maintain "$node" evensong on "$node" "$upgrade"
@@ -106,7 +107,7 @@ done
 step 'reboot an upgraded node, and go back from both'
 maintain node2 evensong restart_container node2
 maintain node2 corosync on node2 "$(manual SWITCHING 'Go back')"
-# The command in the manual of 0.2.0.
+# This is the command that the manual of 0.2.0 gives.
 maintain node1 corosync on node1 'pcs cluster stop
 	apt install -o Dpkg::Options::=--force-confold corosync corosync-notifyd evensong- libevensong-; pcs cluster start'
 is_back node1

@@ -1,18 +1,18 @@
-# docs/FIRST-CLUSTER.md and docs/RECONFIGURE.md, with their own commands.
+# Runs the commands in docs/FIRST-CLUSTER.md and docs/RECONFIGURE.md, and checks their effects.
 
 nodes=(node1 node2 node3)
 conf=/etc/corosync/corosync.conf
 
 is_healthy() { for node; do eventually on "$node" 'evensong status'; done; }
 
-# change SED_SCRIPT [NODES]: edits the file on node1, and applies it
+# change SED_SCRIPT [NODES]: edits corosync.conf on node1, copies it to NODES (default: the other two), and reloads
 change() {
 	on node1 "sed -i '$1' $conf
 		perl -pi -e 's/config_version: \K\d+/\$& + 1/e' $conf
 		$(manual RECONFIGURE 'Apply a change' | sed "s/node2 node3/${2:-&}/")"
 }
 
-# insert HEADING [N]: a sed command that appends that block of the guide
+# insert HEADING [N]: prints a sed command that appends the Nth code block under that heading of RECONFIGURE.md
 insert() { echo "a $(block RECONFIGURE "$@" | sed '$!s/$/\\/')"; }
 
 step 'a first cluster'

@@ -1,4 +1,5 @@
-# docs/PROXMOX.md. A stand-in has pve-cluster's kind of dependencies, the order of its units, and HA's watchdog marker.
+# Follows docs/PROXMOX.md. A dummy package stands in for Proxmox VE. It has dependencies like those of pve-cluster,
+# the same order of units, and the marker directory that shows that the HA watchdog is active.
 
 create node1 base
 package=$scratch/node1/tree/srv/pve
@@ -6,7 +7,7 @@ mkdir -p "$package"/{DEBIAN,usr/lib/systemd/system}
 printf '%s\n' 'Package: pve-cluster' 'Version: 9' 'Architecture: all' 'Maintainer: none' 'Description: stand-in' \
 	"Depends: corosync (>= 2.3.4-1), libcpg4 (>= $([ "$release" = bookworm ] && echo 3.1.7 || echo 3.1.9))" >"$package/DEBIAN/control"
 
-# unit NAME RELATIONS START STOP
+# unit NAME RELATIONS START STOP: adds a systemd unit to the dummy package
 unit() {
 	printf '[Unit]\n%b\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=%s\nExecStop=%s\n[Install]\nWantedBy=multi-user.target\n' \
 		"${@:2}" >"$package/usr/lib/systemd/system/$1.service"

@@ -1,4 +1,4 @@
-# make install: on a host without corosync, beside Debian's, and over the unit of release 0.1.0.
+# Tests `make install`: on a host without corosync, next to Debian's corosync, and over the unit of evensong 0.1.0.
 
 step 'without corosync; chat.c'
 create node1 base

@@ -1,8 +1,9 @@
-# docs/TWO-NODES.md with its own commands: each quorum rule with each kind of fencing that suits it, and a split.
+# Runs the commands in docs/TWO-NODES.md. Each quorum rule is combined with each kind of fencing that suits it, and
+# then tested with a network partition.
 
 pair=(node1 node2)
 
-# guide HEADING [N]: pcs would ask for the password on a terminal
+# guide HEADING [N]: like `manual`, but adds the password, which pcs would otherwise prompt for
 guide() { manual TWO-NODES "$@" | sed 's/-u hacluster/& -p container/'; }
 
 both_online() { eventually on node1 'crm_mon -1 | grep -F "Online: [ node1 node2 ]"; crm_resource --wait'; }
@@ -10,8 +11,8 @@ has_service() { nsenter --target "${leader[$1]}" --all test -e /run/Dummy-servic
 is_up() { kill -0 "${leader[$1]}" 2>/dev/null; }
 has_flag() { for node in "${pair[@]}"; do eventually on "$node" "corosync-quorumtool | grep '^Flags:.* $1'"; done; }
 
-# sbd must reset only its container, which reboot(2) does in a PID namespace. A file stands in for the watchdog, so
-# sbd may not set its timeout (-T), and a container has no real-time priority (-R).
+# Makes sure that sbd can reset only its own container, as reboot(2) does in a PID namespace. A plain file stands in for
+# the watchdog, so sbd must not set its timeout (-T). A container has no real-time priority (-R).
 confine_sbd() {
 	on "$1" 'test ! -w /proc/sysrq-trigger; test ! -w /proc/sys/kernel/sysrq; test ! -c /dev/watchdog
 		echo "f /dev/watchdog" >/etc/tmpfiles.d/watchdog.conf; systemd-tmpfiles --create watchdog.conf
@@ -29,8 +30,8 @@ use_sbd() {
 use_power() { on node1 "$(guide 'Fence by power')"; }
 remove_power() { on node1 'pcs stonith delete power1; pcs stonith delete power2'; }
 
-# The service runs on node2, and the nodes lose each other but not the arbiter. It may start on node1 only after node2
-# has been reset.
+# Cuts the two nodes off from each other, but not from the qnetd host, while the service runs on node2. The service
+# may start on node1 only after node2 has been reset.
 split() {
 	local node deadline
 	both_online

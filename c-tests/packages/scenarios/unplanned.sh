@@ -1,6 +1,7 @@
-# Switching and upgrading without following the manual: on a running node, with dpkg, or with the daemon alone.
+# Tests switching and upgrading in ways that the manual does not describe: on a running node, with dpkg instead of apt,
+# or with only the daemon's package.
 
-# is_online DAEMON: and nothing is lost
+# is_online DAEMON: checks that the node runs that daemon, is online in Pacemaker, and kept its configuration and state
 is_online() {
 	runs node1 "$1"
 	eventually on node1 'crm_mon -1 | grep "Online:.*node1"'

@@ -1,12 +1,13 @@
-# Pacemaker's own cts-lab: each of its tests once, with its resources and with fencing. It runs on node4.
-# DAEMON=corosync runs the control, and CTS_ARGS replaces the choice of tests, as in '--choose Restart'.
+# Runs each test of Pacemaker's cts-lab once, with its resources and with fencing. cts-lab runs on node4 and tests nodes
+# 1 to 3. DAEMON=corosync runs it on corosync for comparison. CTS_ARGS selects other tests, as in '--choose Restart'.
 
 nodes=(node1 node2 node3)
 daemon=${DAEMON:-evensong}
 
 step "three nodes on $daemon"
 ssh-keygen -q -N '' -t ed25519 -f "$scratch/share/key"
-# Four tests restart a member as a remote node. Debian does not allow both packages at once, so one is only unpacked.
+# Four tests restart a member as a remote node. Debian's pacemaker-remote conflicts with pacemaker, so it is only
+# unpacked, not installed.
 for node in "${nodes[@]}" node4; do
 	create "$node" cluster
 	install_fence_agent "$node" fence_container
@@ -29,7 +30,7 @@ step 'cts-lab'
 limit=14400 with_power_switch on node4 "/usr/share/pacemaker/tests/cts-lab --nodes '${nodes[*]}' --yes --outputfile /var/log/cts.log \
 	--populate-resources --test-ip-base 192.0.2.100 --experimental-tests \
 	--stonith-type fence_container --stonith-args pcmk_host_list=all ${CTS_ARGS:---once}"
-# cts-lab succeeds although it has found errors in the logs, or an audit has failed.
-# One complaint says nothing about the daemon: pacemakerd makes it if it polls a child between its exit and its SIGCHLD.
+# cts-lab exits with 0 even if it found errors in the logs or an audit failed, so check its log. One error is unrelated
+# to the daemon and is ignored: pacemakerd logs it if it polls a child between the child's exit and the SIGCHLD.
 on node4 "fails grep -v 'pacemakerd.*Could not get executable for PID [0-9]*: No such file' <(grep -E 'node4 (BadNews:|Audit .* FAILED)' /var/log/cts.log)
 	grep \"Overall Results.*'skipped': 0\" /var/log/cts.log"

@@ -1,5 +1,6 @@
-# Pacemaker, diskless sbd with softdog, kernel DLM and GFS2 on three virtual machines, each with a writer.
-# The cluster goes through the same faults on corosync, as a control, and on evensong, and then switches back.
+# Runs Pacemaker, diskless sbd with softdog, kernel DLM and GFS2 on three virtual machines. Each of them appends records
+# to a shared file with guest/writer.c. The cluster goes through the same faults on corosync, for comparison, and on
+# evensong, and then switches back.
 # shellcheck source-path=SCRIPTDIR/..
 
 . "$here/guests.sh"
@@ -28,7 +29,7 @@ fencings() { cat "$logs/$scenario"-node?.journal | grep -ac "pacemaker-controld.
 recoveries() { cat "$logs/$scenario"-node?.console | grep -ac 'gfs2: .*Replaying journal' || true; }
 exceeds() { [ "$("${@:2}")" -gt "$1" ]; }
 
-# All nodes write again, and no node has been reset that the test did not expect.
+# Waits until all nodes write again, and checks that none was reset unexpectedly.
 settle() {
 	local node
 	await_writers "${nodes[@]}"
@@ -37,20 +38,20 @@ settle() {
 	for node in "${nodes[@]}"; do is_up "$node"; done
 }
 
-# A run is long, so a wrong report does not end it. It fails at its end.
+# Records a failed check without stopping, because a run takes long. The suite then fails at its end.
 complain() {
 	complaints=$((complaints + 1))
 	echo "$scenario: WRONG: $1" >&3
 }
 
-# says NODE COMMAND PATTERN: what an evensong command must print, whatever its exit code
+# says NODE COMMAND PATTERN: checks that the output of `evensong COMMAND` matches, whatever its exit code
 says() {
 	[ "$daemon" = evensong ] || return 0
 	on "$1" "evensong $2 || true" | tee "$scratch/report"
 	grep -qE "$3" "$scratch/report" || complain "evensong $2 on $1 lacks: $3"
 }
 
-# remembers NODE PATTERN: its history since the beginning of the fault
+# remembers NODE PATTERN: checks that `evensong history` has a matching entry since the start of the fault
 remembers() { says "$1" "history --since $((SECONDS - began + 30))s" "$2"; }
 is_healthy() { [ "$daemon" = corosync ] || eventually on "$1" 'evensong status' || complain "$1 is not healthy"; }
 
@@ -59,8 +60,9 @@ fault() {
 	began=$SECONDS
 }
 
-# fenced NODE REASON COMMAND...: after the fault, the node must reset before another one replays its journal. The others
-# must then write without it, and give the reason. The node stays down.
+# fenced NODE REASON COMMAND...: runs the command, which injects a fault. The node must reset before another node
+# replays its GFS2 journal. The others must then write without it, and `evensong status` on them must give REASON.
+# The node stays down.
 fenced() {
 	local fencings recoveries survivors node
 	fencings=$(fencings "$1") recoveries=$(recoveries)
@@ -80,7 +82,7 @@ fenced() {
 	done
 }
 
-# undisturbed COMMAND...: no node is fenced, and no journal is replayed
+# undisturbed COMMAND...: runs the command, and checks that no node is fenced and no GFS2 journal is replayed
 undisturbed() {
 	local before
 	before="$(fencings 'node.') $(recoveries)"
@@ -101,7 +103,7 @@ pull_plug() { kill -KILL "${supervisor[$1]}"; }
 
 reboot_cleanly() {
 	send "$1" reboot 'systemctl --no-block reboot'
-	patience=300 eventually is_down "$1"
+	retry_seconds=300 eventually is_down "$1"
 	power_off "$1"
 	boot "$1"
 }
@@ -127,7 +129,7 @@ run_faults() {
 	set_clock node1
 	remembers node2 'stall in which node1 did not answer'
 
-	# The node may be back in the ring for a moment before it resets, so the last reason varies.
+	# The node may rejoin the ring briefly before it resets, so the reported reason varies.
 	fault "a pause of $long_pause s"
 	fenced node2 '' pause node2 $long_pause
 	rejoin node2
@@ -138,7 +140,7 @@ run_faults() {
 	remembers node1 'left \(stopped\): node3'
 }
 
-# switch_all HEADING: follows that section of the manual on one node after another
+# switch_all HEADING: follows that section of docs/SWITCHING.md on one node after another
 switch_all() {
 	local node
 	for node in "${nodes[@]}"; do
@@ -171,7 +173,7 @@ daemon=corosync
 step 'start on corosync'
 for node in "${nodes[@]}"; do power_on "$node"; done
 for node in "${nodes[@]}"; do await_boot "$node"; done
-patience=600 eventually on node1 'crm_mon -1 | grep -F "Online: [ node1 node2 node3 ]"'
+retry_seconds=600 eventually on node1 'crm_mon -1 | grep -F "Online: [ node1 node2 node3 ]"'
 on node1 'cibadmin --replace --scope configuration --xml-file /srv/cib.xml'
 settle
 run_faults

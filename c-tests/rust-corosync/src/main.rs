@@ -1,5 +1,5 @@
-//! Goes through what the public crate rust-corosync offers, service by service, as the programs that come
-//! with its sources do, and prints what it is told. On the original it prints the same.
+//! Calls the API of the public crate rust-corosync, service by service, as the crate's own test programs do, and prints
+//! the results and notifications. The output must be the same on evensong and on corosync.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
@@ -8,26 +8,27 @@ use rust_corosync::{cfg, cmap, cpg, quorum, votequorum, CsError, DispatchFlags, 
 
 type Result<T> = std::result::Result<T, CsError>;
 
-/// What programs leave with a handle and want back.
+/// An arbitrary context value, which a handle must return unchanged.
 const CONTEXT: u64 = 0x1234_5678_9abc;
 const DEVICE: &str = "device of a test";
 /// Longest wait for an event.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 thread_local! {
-    /// Events that were told, of the service that is tried.
-    static TOLD: Cell<u32> = const { Cell::new(0) };
+    /// The number of callbacks since the last `wait_for` returned.
+    static EVENTS: Cell<u32> = const { Cell::new(0) };
 }
 
-fn tell(line: String) {
+/// Prints and counts a callback.
+fn report(line: String) {
     println!("  {line}");
-    TOLD.set(TOLD.get() + 1);
+    EVENTS.set(EVENTS.get() + 1);
 }
 
-/// Dispatches until so many events were told.
+/// Dispatches until there have been `events` callbacks.
 fn wait_for(events: u32, dispatch: impl Fn() -> Result<()>) -> Result<()> {
-    let deadline = Instant::now() + PATIENCE;
-    while TOLD.get() < events {
+    let deadline = Instant::now() + TIMEOUT;
+    while EVENTS.get() < events {
         match dispatch() {
             Ok(()) | Err(CsError::CsErrTryAgain) => {}
             Err(error) => return Err(error),
@@ -37,7 +38,7 @@ fn wait_for(events: u32, dispatch: impl Fn() -> Result<()>) -> Result<()> {
         }
         std::thread::sleep(Duration::from_millis(2));
     }
-    TOLD.set(0);
+    EVENTS.set(0);
     Ok(())
 }
 
@@ -46,12 +47,12 @@ fn groups() -> Result<()> {
     let model = cpg::ModelData::ModelV1(cpg::Model1Data {
         flags: cpg::Model1Flags::None,
         deliver_fn: Some(|_, group, node, _, message, length| {
-            tell(format!("{group}: {node} says {}, {length} bytes", String::from_utf8_lossy(message)));
+            report(format!("{group}: {node} says {}, {length} bytes", String::from_utf8_lossy(message)));
         }),
         confchg_fn: Some(|_, group, members, left, joined| {
-            tell(format!("{group}: {} members, {} left, {} joined", members.len(), left.len(), joined.len()));
+            report(format!("{group}: {} members, {} left, {} joined", members.len(), left.len(), joined.len()));
         }),
-        totem_confchg_fn: Some(|_, _, members| tell(format!("ring of {members:?}"))),
+        totem_confchg_fn: Some(|_, _, members| report(format!("ring of {members:?}"))),
     });
     let handle = cpg::initialize(&model, 0)?;
     cpg::context_set(&handle, CONTEXT)?;
@@ -83,7 +84,7 @@ fn keys() -> Result<()> {
     cmap::set_binary(&handle, "rust.bytes", &[1, 0, 255])?;
     cmap::inc(&handle, "rust.byte")?;
     let notify = cmap::NotifyCallback {
-        notify_fn: Some(|_, _, event, key, old, new, _| tell(format!("{event}: {key}, {old} before, {new} now"))),
+        notify_fn: Some(|_, _, event, key, old, new, _| report(format!("{event}: {key}, {old} before, {new} now"))),
     };
     let kinds = cmap::TrackType::MODIFY | cmap::TrackType::ADD | cmap::TrackType::DELETE;
     let tracker = cmap::track_add(&handle, "rust.byte", kinds, &notify, CONTEXT)?;
@@ -96,15 +97,15 @@ fn keys() -> Result<()> {
     println!("{} {}", cmap::get(&handle, "totem.cluster_name")?, cmap::get(&handle, "totem.version")?);
     println!("{:?}", cmap::get(&handle, "rust.nothing").err());
     cmap::finalize(&handle)?;
-    let figures = cmap::initialize(cmap::Map::Stats)?;
-    println!("figures: {}", cmap::CmapIterStart::new(&figures, "stats.srp.")?.into_iter().count() > 20);
+    let stats = cmap::initialize(cmap::Map::Stats)?;
+    println!("figures: {}", cmap::CmapIterStart::new(&stats, "stats.srp.")?.into_iter().count() > 20);
     Ok(())
 }
 
 fn control() -> Result<()> {
     let callbacks = cfg::Callbacks {
         corosync_cfg_shutdown_callback_fn: Some(|handle, _| {
-            tell(format!("no shutdown, please: {:?}", cfg::reply_to_shutdown(handle, cfg::ShutdownReply::No)));
+            report(format!("no shutdown, please: {:?}", cfg::reply_to_shutdown(handle, cfg::ShutdownReply::No)));
         }),
     };
     let (handle, asked) = (cfg::initialize(&callbacks)?, cfg::initialize(&callbacks)?);
@@ -115,7 +116,7 @@ fn control() -> Result<()> {
         println!("  connected {}, {} to {}", link.connected, link.src_ipaddr, link.dst_ipaddr);
     }
     cfg::track_start(&asked, cfg::TrackFlags::None)?;
-    // The answer is the outcome of the vote, so somebody else must listen meanwhile.
+    // `try_shutdown` blocks until the vote is over, so another thread must dispatch the voter's callback.
     let voter = std::thread::spawn(move || wait_for(1, || cfg::dispatch(&asked, DispatchFlags::OneNonblocking)));
     let outcome = cfg::try_shutdown(&handle, cfg::ShutdownFlags::Request);
     voter.join().map_err(|_| CsError::CsErrRustCompat)??;
@@ -127,9 +128,9 @@ fn control() -> Result<()> {
 fn quorum() -> Result<()> {
     let model = quorum::ModelData::ModelV1(quorum::Model1Data {
         flags: quorum::Model1Flags::None,
-        quorum_notification_fn: Some(|_, quorate, _, members| tell(format!("quorate {quorate}: {members:?}"))),
+        quorum_notification_fn: Some(|_, quorate, _, members| report(format!("quorate {quorate}: {members:?}"))),
         nodelist_notification_fn: Some(|_, _, members, joined, left| {
-            tell(format!("members {members:?}, joined {joined:?}, left {left:?}"));
+            report(format!("members {members:?}, joined {joined:?}, left {left:?}"));
         }),
     });
     let (handle, kind) = quorum::initialize(&model, 0)?;
@@ -148,9 +149,9 @@ fn quorum() -> Result<()> {
 
 fn votes() -> Result<()> {
     let handle = votequorum::initialize(&votequorum::Callbacks {
-        quorum_notification_fn: Some(|_, _, quorate, nodes| tell(format!("quorate {quorate}: {nodes:?}"))),
-        nodelist_notification_fn: Some(|_, _, _, members| tell(format!("members {members:?}"))),
-        expectedvotes_notification_fn: Some(|_, _, votes| tell(format!("expected {votes}"))),
+        quorum_notification_fn: Some(|_, _, quorate, nodes| report(format!("quorate {quorate}: {nodes:?}"))),
+        nodelist_notification_fn: Some(|_, _, _, members| report(format!("members {members:?}"))),
+        expectedvotes_notification_fn: Some(|_, _, votes| report(format!("expected {votes}"))),
     })?;
     votequorum::qdevice_register(&handle, DEVICE)?;
     let info = votequorum::get_info(&handle, NodeId::from(1_u32))?;

@@ -1,4 +1,4 @@
-//! The example program of the public crate rust-corosync. Not a line of it is here: the test takes it out of the
-//! documentation in the crate's sources, and says where it has put it.
+//! The example program of the public crate rust-corosync. The test in `c-tests/tests/stack/rust.rs` extracts it from
+//! the crate's documentation, and passes the path of the extracted file in `RUST_COROSYNC_EXAMPLE`.
 
 include!(env!("RUST_COROSYNC_EXAMPLE"));
