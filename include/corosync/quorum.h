@@ -12,7 +12,7 @@
 #ifndef EVENSONG_QUORUM_H
 #define EVENSONG_QUORUM_H
 
-/* Lets the legacy library directories reject this header at link time. It adds no code or dependency. */
+/* A marker symbol that makes linking with a legacy library fail. It adds no code or dependency. */
 #if defined(__GNUC__) && defined(__ELF__)
 __asm__(".weak evensong_current_quorum_h; .hidden evensong_current_quorum_h; .set evensong_current_quorum_h, 1");
 #endif

@@ -12,7 +12,7 @@
 #ifndef EVENSONG_VOTEQUORUM_H
 #define EVENSONG_VOTEQUORUM_H
 
-/* Lets the legacy library directories reject this header at link time. It adds no code or dependency. */
+/* A marker symbol that makes linking with a legacy library fail. It adds no code or dependency. */
 #if defined(__GNUC__) && defined(__ELF__)
 __asm__(".weak evensong_current_votequorum_h; .hidden evensong_current_votequorum_h; .set evensong_current_votequorum_h, 1");
 #endif
@@ -22,7 +22,7 @@ __asm__(".weak evensong_current_votequorum_h; .hidden evensong_current_votequoru
 #include <corosync/corotypes.h>
 
 /**
- * two_node: one of two nodes has quorum.
+ * two_node: one node of a two-node cluster is quorate on its own.
  */
 #define VOTEQUORUM_INFO_TWONODE 1
 

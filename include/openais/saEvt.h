@@ -396,8 +396,8 @@ SaAisErrorT saEvtEventSubscribe(SaEvtChannelHandleT channelHandle,
 /**
  * Cancels a subscription.
  *
- * Queued events that match no other subscription are discarded. If there are too many to compare, the remainder is
- * reported as lost.
+ * Queued events that match no other subscription are discarded. If too many events are queued to check them all
+ * against the remaining filters, the unchecked ones are reported as lost.
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: there is no such subscription.

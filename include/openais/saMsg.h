@@ -587,7 +587,7 @@ SaAisErrorT saMsgMessageSend(SaMsgHandleT msgHandle,
  * Sends a message without waiting.
  *
  * If the local node can foresee an error of `saMsgMessageSend`, the call waits for the result and returns it.
- * An error that is returned has no callback.
+ * No callback follows a call that returns an error.
  *
  * With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
  * `saMsgMessageSend`. Without it, a later failure is not reported.
@@ -668,7 +668,7 @@ SaAisErrorT saMsgMessageReply(SaMsgHandleT msgHandle,
  * Replies without waiting.
  *
  * If the local node can foresee an error of `saMsgMessageReply`, the call waits for the result and returns it.
- * An error that is returned has no callback.
+ * No callback follows a call that returns an error.
  *
  * With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
  * `saMsgMessageReply`.
@@ -725,9 +725,9 @@ SaAisErrorT saMsgLimitGet(SaMsgHandleT msgHandle, SaMsgLimitIdT limitId, SaLimit
 /**
  * Sets the capacity thresholds of a queue.
  *
- * For each priority, `capacityAvailable` may not exceed `capacityReached`, nor that the area's size. The
- * values are stored for `saMsgQueueCapacityThresholdsGet`; there is no notification service to report a
- * crossing.
+ * For each priority, `capacityAvailable` must not exceed `capacityReached`, which must not exceed the size of the
+ * priority area. The values are only stored for `saMsgQueueCapacityThresholdsGet`: there is no notification service
+ * to report that a threshold was crossed.
  */
 SaAisErrorT saMsgQueueCapacityThresholdsSet(SaMsgQueueHandleT queueHandle,
                                             const SaMsgQueueThresholdsT *thresholds);

@@ -12,7 +12,7 @@
 #ifndef EVENSONG_CPG_H
 #define EVENSONG_CPG_H
 
-/* Lets the legacy library directories reject this header at link time. It adds no code or dependency. */
+/* A marker symbol that makes linking with a legacy library fail. It adds no code or dependency. */
 #if defined(__GNUC__) && defined(__ELF__)
 __asm__(".weak evensong_current_cpg_h; .hidden evensong_current_cpg_h; .set evensong_current_cpg_h, 1");
 #endif
@@ -435,7 +435,7 @@ cs_error_t cpg_leave(cpg_handle_t handle, const struct cpg_name *group);
  * - `CS_ERR_TRY_AGAIN`: The sender is under backpressure and the message was not sent. Dispatch
  *   pending events and retry.
  * - `CS_ERR_INTERRUPT`: The ring membership changed between two fragments. Send the message again.
- * - `CS_ERR_TOO_BIG`: The message is 4 GiB or larger, or exceeds the daemon's reassembly limit.
+ * - `CS_ERR_TOO_BIG`: The message is 2 GiB or larger, or exceeds the daemon's reassembly limit.
  * - `CS_ERR_NOT_EXIST`: The message needs fragmentation and the handle is not in a group.
  */
 cs_error_t cpg_mcast_joined(cpg_handle_t handle,

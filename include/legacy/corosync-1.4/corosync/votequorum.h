@@ -35,7 +35,7 @@
 #define VOTEQUORUM_INFO_FLAG_DISALLOWED 2
 
 /**
- * two_node: one of two nodes has quorum.
+ * two_node: one node of a two-node cluster is quorate on its own.
  */
 #define VOTEQUORUM_INFO_FLAG_TWONODE 4
 

@@ -20,7 +20,7 @@
 #include <corosync/corotypes.h>
 
 /**
- * two_node: one of two nodes has quorum.
+ * two_node: one node of a two-node cluster is quorate on its own.
  */
 #define VOTEQUORUM_INFO_TWONODE 1
 

@@ -390,8 +390,8 @@ SaAisErrorT saCkptCheckpointRetentionDurationSet(SaCkptCheckpointHandleT checkpo
 /**
  * Makes the local replica of a collocated checkpoint the active one.
  *
- * Until then, calls on its status and sections, and synchronization, return `SA_AIS_ERR_NOT_EXIST`. Writes still
- * update the replicas of all nodes.
+ * While a collocated checkpoint has no active replica, the status, section and synchronize calls return
+ * `SA_AIS_ERR_NOT_EXIST`. Whichever replica is active, writes update the replicas of all nodes.
  *
  * # Errors
  * - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.
@@ -410,7 +410,7 @@ SaAisErrorT saCkptCheckpointStatusGet(SaCkptCheckpointHandleT checkpointHandle,
 /**
  * Creates a section.
  *
- * `initialData` may be NULL if the size is 0. Only the low 32 bits of the size count.
+ * `initialData` may be NULL if the size is 0. Only the low 32 bits of the size are used.
  *
  * An id of `SA_CKPT_GENERATED_SECTION_ID` is replaced with a generated one; release its bytes with free(3).
  *
@@ -534,7 +534,7 @@ SaAisErrorT saCkptCheckpointRead(SaCkptCheckpointHandleT checkpointHandle,
 /**
  * Waits until earlier writes are ordered for all replicas.
  *
- * Each `saCkptCheckpointWrite` already does, so clients need not call this.
+ * Each `saCkptCheckpointWrite` already waits for that, so clients need not call this function.
  *
  * # Errors
  * - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.

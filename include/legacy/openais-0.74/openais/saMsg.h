@@ -507,7 +507,7 @@ SaAisErrorT saMsgMessageSend(SaMsgHandleT msgHandle,
  * Sends a message without waiting.
  *
  * If the local node can foresee an error of `saMsgMessageSend`, the call waits for the result and returns it.
- * An error that is returned has no callback.
+ * No callback follows a call that returns an error.
  *
  * With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
  * `saMsgMessageSend`. Without it, a later failure is not reported.
@@ -588,7 +588,7 @@ SaAisErrorT saMsgMessageReply(SaMsgHandleT msgHandle,
  * Replies without waiting.
  *
  * If the local node can foresee an error of `saMsgMessageReply`, the call waits for the result and returns it.
- * An error that is returned has no callback.
+ * No callback follows a call that returns an error.
  *
  * With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
  * `saMsgMessageReply`.

@@ -262,7 +262,7 @@ SaAisErrorT saLckResourceClose(SaLckResourceHandleT lockResourceHandle);
  *
  * A request that an orphan lock blocks, at once or later, ends with the status `SA_LCK_LOCK_ORPHANED`. Recover the
  * protected data, call `saLckLockPurge`, and repeat the request. With `SA_LCK_LOCK_NO_QUEUE`, the status is
- * `SA_LCK_LOCK_NOT_QUEUED` for any holder.
+ * `SA_LCK_LOCK_NOT_QUEUED` whether or not the blocking lock is an orphan.
  *
  * While the request waits, the holders' waiter callbacks receive `waiterSignal`, and other threads can use the
  * handle.
