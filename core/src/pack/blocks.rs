@@ -1,20 +1,21 @@
-//! Memory for frames: they are written one behind the other into blocks, and a block is used again
-//! when the last frame in it is gone. Taking memory for each frame alone cost a sender a fifth of
-//! its time.
+//! Memory for outgoing frames.
+//!
+//! An allocation per frame costs a sender about a fifth of its time. Frames are therefore written one after another
+//! into large blocks, and a block is reused once the ring has discarded every frame in it.
 
 use std::collections::VecDeque;
 
 use bytes::BytesMut;
 
-/// Size of a block, unless a frame is larger.
+/// The size of a block, unless a single frame is larger.
 const BLOCK: usize = 128 << 10;
-/// Most full blocks that are remembered; others are freed with their last frame. What is under way on a busy ring
-/// fits into them: new memory costs more than what is written into it.
+/// The most full blocks that are kept for reuse, enough for the frames in flight on a busy ring. Any other block is
+/// freed with its last frame.
 const SPENT_MAX: usize = 96;
-/// How many of the oldest full blocks are looked at for one that has become free.
+/// How many of the oldest full blocks are checked for one that has become free.
 const LOOK_AT: usize = 2;
 
-/// The block that is being filled, and full ones whose frames are under way.
+/// The block that is being filled, and the full blocks whose frames may still be in use.
 #[derive(Debug, Default)]
 pub struct Blocks {
     current: BytesMut,
@@ -22,13 +23,13 @@ pub struct Blocks {
 }
 
 impl Blocks {
-    /// Whether there is room for `len` more bytes without going over to another block.
+    /// Whether the current block has space for `len` more bytes.
     #[inline]
     pub fn has_room(&self, len: usize) -> bool {
         self.current.capacity() - self.current.len() >= len
     }
 
-    /// Memory with room for `len` bytes behind what was written since the last time.
+    /// Returns the frame that is being written, with space for `len` more bytes. It moves to another block if necessary.
     #[inline]
     pub fn with_room(&mut self, len: usize) -> &mut BytesMut {
         if !self.has_room(len) {
@@ -37,12 +38,12 @@ impl Blocks {
         &mut self.current
     }
 
-    /// What was written since the last time.
+    /// Removes and returns the frame that is being written.
     pub fn take(&mut self) -> BytesMut {
         self.current.split()
     }
 
-    /// What was written since the last time is forgotten.
+    /// Discards the frame that is being written.
     pub fn clear(&mut self) {
         self.current.clear();
     }
@@ -68,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn blocks_come_back_when_their_frames_are_gone() {
+    fn blocks_are_reused_once_their_frames_are_dropped() {
         let mut blocks = Blocks::default();
         let mut frames = VecDeque::new();
         let mut places = std::collections::BTreeSet::new();
@@ -78,11 +79,11 @@ mod tests {
             places.insert(frame.as_ptr() as usize / BLOCK);
             frames.push_back((number as u8, frame));
             if frames.len() > 400 {
-                let (number, frame) = frames.pop_front().expect("there are many");
+                let (number, frame) = frames.pop_front().expect("the queue is not empty");
                 assert!(frame.len() == 1455 && frame.iter().all(|byte| *byte == number));
             }
         }
-        assert!(places.len() < 30, "{} places for 400 frames", places.len());
+        assert!(places.len() < 30, "{} blocks for 400 frames", places.len());
     }
 
     #[test]

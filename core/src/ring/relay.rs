@@ -1,11 +1,13 @@
 //! Chooses how large visits reach the members: directly, or relayed from each member to its successor.
 //!
+//! A *visit* is a node's turn with the token, and a *rotation* the token's trip around the ring.
+//!
 //! A direct sender transmits every frame once per peer, so a ring of n nodes carries 1 / (n - 1) of its link's rate.
 //! Relaying costs each link one copy, but adds every hop to the rotation and passes one member's loss on to the rest.
 //! So a heavy sender tries it when its load delays the token, and keeps it only while it is clearly faster.
 //!
-//! Only a rotation that its load has delayed measures the network. Any other shows how much the clients had to send, or
-//! how far the window has grown, and so decides nothing.
+//! A rotation measures the network's capacity only if the traffic has made it slower than an idle rotation. Any other
+//! rotation shows how much the clients had to send, or how far the window has grown, and so decides nothing.
 //!
 //! The choice is a flag in the token. It is the same for all members, because they share one window.
 
@@ -13,11 +15,11 @@ use super::congestion::{Rotation, DELAY_TARGET};
 use crate::time::{Instant, Span};
 use crate::wire::token::RTR_MAX;
 
-/// Frames from which a visit is relayed.
+/// The number of frames from which a visit is relayed.
 pub const LARGE_VISIT: u32 = 3;
-/// Consecutive delayed rotations with a large visit of this node from which a rate is taken.
+/// A rate is measured over this many consecutive delayed rotations in which this node had a large visit.
 const SAMPLE_ROTATIONS: u32 = 4;
-/// A pause of the load after which its rates no longer apply.
+/// After a pause of the load that is longer than this, relaying ends and the measured rates are discarded.
 const IDLE: Span = Span::from_millis(1000);
 /// The wait after a failed trial, which quadruples with each further one.
 const BACKOFF_MIN: Span = Span::from_millis(1000);
@@ -27,7 +29,7 @@ const BACKOFF_MAX: Span = Span::from_millis(64_000);
 #[derive(Clone, Copy, Debug, Default)]
 struct Sample {
     rotations: u32,
-    /// Frames per second of the fastest. A busy CPU delays only some.
+    /// Frames per second in the fastest of these rotations, which a busy CPU has disturbed least.
     rate: u64,
     /// One of them lost frames.
     lossy: bool,
@@ -38,7 +40,7 @@ struct Sample {
 pub struct Relay {
     /// The token's flag when it last left.
     on: bool,
-    /// What this node wants it to be at this visit.
+    /// The value to which this node wants to set the flag at this visit.
     wish: Option<bool>,
     sample: Sample,
     /// The rate of the last direct sample.
@@ -54,7 +56,7 @@ impl Relay {
         self.on
     }
 
-    /// Takes a rotation, of which an unloaded one would take `base`.
+    /// Records a completed rotation. `base` is the duration of a rotation without load.
     pub fn on_rotation(&mut self, rotation: &Rotation, base: Span, now: Instant) {
         let Rotation { took, hold, load, lossless, .. } = *rotation;
         if self.is_idle(took, now) {
@@ -85,7 +87,7 @@ impl Relay {
             // Three nodes can gain a factor of two at most, and busy CPUs take a part of that.
             let pays = 4 * sample.rate > 5 * self.direct_rate;
             self.wish = (!pays).then_some(false);
-            // Relaying that still pays after a while makes up for the earlier failures.
+            // If relaying is still faster after a second, the earlier failed trials no longer lengthen the backoff.
             if pays && now.since(self.changed_at) >= BACKOFF_MIN {
                 self.backoff = Span(0);
             }
@@ -102,7 +104,7 @@ impl Relay {
     /// Takes the token's flag, and returns the one to pass on. This node lacks `missing` frames; a member that lacks
     /// more than one token can request ends relaying, since its successors lack them too.
     pub fn exchange(&mut self, flag: bool, missing: usize, now: Instant) -> bool {
-        // A wish is void if another member has just changed the flag.
+        // This node's decision is out of date if another member has just changed the flag.
         let wish = self.wish.take().filter(|_| flag == self.on);
         let on = wish.unwrap_or(flag) && missing <= RTR_MAX;
         if on != self.on || on != flag {

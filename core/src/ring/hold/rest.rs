@@ -2,21 +2,25 @@
 //!
 //! A client that waits for its messages before it sends more then needs no rotation in between, and a bulk sender
 //! that pauses does not leave an empty token spinning. Any other node ends a rest with a hold cancel.
+//!
+//! A *burst* is a few messages that a client sends together before it waits for them. The node learns the usual length
+//! of a burst, and *lingers*: it delays the first messages briefly, so that the whole burst shares its frames.
 
 use super::burst::BurstLength;
 use crate::time::{Instant, Span};
 
 /// How long the token waits for the next message. A client that answers a delivery does so sooner.
 const WAIT: Span = Span(200_000);
-/// The same after a bulk transfer, whose clients may be waiting for a CPU.
+/// How long the token waits after a bulk transfer, whose clients may be waiting for a CPU.
 const WAIT_BULK: Span = Span(500_000);
-/// The time for a client to read one delivery, by which a burst extends that wait.
+/// The time that a client needs to read one delivery. Each further message of a burst extends [`WAIT`] by this much.
 const WAIT_PER_MESSAGE: Span = Span(15_000);
-/// The silence that ends an incomplete burst. The client may have lost its CPU to this daemon, or wait for a reply.
+/// An incomplete burst is sent after this long without a message. The client may have lost its CPU to this daemon,
+/// or be waiting for a reply.
 const LINGER: Span = Span(100_000);
 /// The longest first rest. Other nodes retransmit a token that stays away much longer than it has lately.
 const LONGEST: Span = Span::from_millis(1);
-/// Each rest that is used up extends the next by a quarter of that, up to this many times.
+/// Each rest that lasts to its limit extends the next by a quarter of [`LONGEST`], up to this many times.
 const EXTENSIONS_MAX: u64 = 8;
 /// Most frames sent at once that still count as a burst. More are batched better by a rotating token.
 const BURST: u32 = 16;

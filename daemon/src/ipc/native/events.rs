@@ -12,8 +12,10 @@ use crate::ipc::connection::{BacklogState, Event, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::reassembly::Fragment;
 
-/// The part of the ring buffer that is reused while the client keeps up, so that it stays in the cache.
+/// While the client keeps up, the daemon reuses only this many bytes at the start of the ring buffer. They stay in the
+/// CPU cache, and the other pages never become resident.
 const WARM: u32 = 256 * 1024;
+/// The reused part while wake-ups are coalesced, which lets more events accumulate.
 const WARM_STREAM: u32 = 1 << 20;
 /// The reused part with several nodes: further token visits arrive before pacing takes effect, and must still fit.
 const WARM_MULTI_NODE: Return = Return { free: 6_000_000, unread: 2_000_000 };
@@ -26,11 +28,11 @@ pub struct EventQueue {
     written: u64,
     /// The position that the next flush publishes.
     tail: u32,
-    /// The state that the client was last told.
+    /// The backlog state that was last published to the client.
     backlog: BacklogState,
     /// Bytes of the ring buffer that senders should fill.
     quota: u32,
-    /// The ring has several nodes.
+    /// The Totem ring has several nodes.
     multi_node: bool,
 }
 

@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn with_corosync_a_newcomer_may_miss_an_interrupted_message() {
+    fn a_newcomer_to_a_mixed_ring_may_miss_an_interrupted_message() {
         let verdict = |row: &str, on_corosync: [bool; 2]| {
             let lines = |row| ["r 1 4 1 2", "v 1:1 2:1 +1:1:4 +2:1:4", "r 1 8 1 2", row, "m 2 1 0 1", "r 1 12 1 2"];
             let one = Stream { on_corosync: on_corosync[0], ..stream((1, 1), &lines("m 1 1 5 3")) };
