@@ -1,9 +1,9 @@
-//! The short tables: chosen rows under names that explain themselves.
+//! The short tables: a selection of the results for the README, PERFORMANCE.md and the end of a run.
 
 use crate::report::{Report, Row};
 use crate::table::{label, short, value};
 
-/// A name for readers, a section, and the name of a row in it.
+/// One line of a table: its title, the key of a section, and the name of a row in that section.
 type Line = (&'static str, &'static str, &'static str);
 
 const FAILOVER: &[Line] = &[
@@ -12,6 +12,14 @@ const FAILOVER: &[Line] = &[
     ("The same with `failure_timeout_ms: 1000`", "failover", "3 nodes, 1 s timeout: silent host, new membership"),
     ("Messages on time beside a flapping node", "failover", "3 nodes, defaults: flapping node, service"),
     ("Messages on time beside a node with 30 % loss", "failover", "3 nodes, defaults: node with 30 % loss, service"),
+];
+
+/// The documentation also shows a larger ring, in which the default timeouts are longer.
+const FAILOVER_16: &[Line] = &[
+    ("16 nodes: a crashed daemon is out after", "failover", "16 nodes, defaults: daemon killed, new membership"),
+    ("16 nodes: a silent host is out after", "failover", "16 nodes, defaults: silent host, new membership"),
+    ("16 nodes: messages on time beside a flapping node", "failover", "16 nodes, defaults: flapping node, service"),
+    ("16 nodes: the same beside 30 % loss", "failover", "16 nodes, defaults: node with 30 % loss, service"),
 ];
 
 const USUAL: &[Line] = &[
@@ -98,7 +106,7 @@ const CHAT: &[Line] = &[
 
 /// The names of the tables in the documentation.
 const TABLES: [(&str, &[&[Line]]); 8] = [
-    ("headline", &[FAILOVER, USUAL, EXTREMES]),
+    ("headline", &[FAILOVER, FAILOVER_16, USUAL, EXTREMES]),
     ("cpu", &[CPU]),
     ("large", &[LARGE]),
     ("rust", &[RUST]),
