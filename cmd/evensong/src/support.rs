@@ -84,7 +84,7 @@ fn as_object<'a>(compared: &'a Comparison, map: &'a Map) -> File<'a> {
     let differences = compared.changes.iter().filter_map(|change| difference(change, map));
     let differences = differences.map(|(key, active, in_file)| Difference {
         key,
-        active_keys: active.map(shown),
+        in_force: active.map(shown),
         in_file: in_file.map(shown),
     });
     File { path: &compared.file, good: compared.good, problems: &compared.problems, differences: differences.collect() }
@@ -129,11 +129,9 @@ fn file(compared: &Comparison, key_differs: bool, map: &Map, text: &mut String) 
         (true, 0) => format!("{path} matches the active configuration\n"),
         (true, count) => format!("{path} differs in {count} keys: reload it with corosync-cfgtool -R\n"),
     };
-    for (key, active_keys, in_file) in differences {
-        let [active_keys, in_file] =
-            [active_keys, in_file].map(|value| value.map_or_else(|| "unset".to_owned(), shown));
-        let _infallible =
-            writeln!(text, "{key}: {} active, {} in the file", printable(active_keys), printable(in_file));
+    for (key, in_force, in_file) in differences {
+        let [in_force, in_file] = [in_force, in_file].map(|value| value.map_or_else(|| "unset".to_owned(), shown));
+        let _infallible = writeln!(text, "{key}: {} active, {} in the file", printable(in_force), printable(in_file));
     }
     for problem in &compared.problems {
         let _infallible = writeln!(text, "{problem}");

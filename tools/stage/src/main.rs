@@ -50,7 +50,7 @@ enum Command {
     /// Remove the installed files
     Uninstall(Directories),
     /// Check that corosync is installed
-    CorosyncDaemon,
+    Original,
 }
 
 /// The installation directories. All are absolute run-time paths, without DESTDIR.
@@ -160,7 +160,7 @@ fn run(cli: &Cli) -> Result<(), String> {
             install("installed", system::install, &items, &directories.for_lib32())
         }
         Command::Uninstall(directories) => uninstall(directories),
-        Command::CorosyncDaemon => check_corosync_installed(),
+        Command::Original => check_corosync_installed(),
     }
 }
 

@@ -43,7 +43,7 @@ pub struct Difference<'a> {
     /// Key name.
     pub key: &'a str,
     /// Active value; null if unset.
-    pub active_keys: Option<String>,
+    pub in_force: Option<String>,
     /// Value in the file; null if unset.
     pub in_file: Option<String>,
 }
