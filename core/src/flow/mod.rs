@@ -53,7 +53,8 @@ use crate::time::{Instant, Span};
 
 /// Most bytes of one client in a round of the scheduler.
 const QUANTUM_MAX: u64 = 128 * 1024;
-/// The largest factor by which competition for the CPUs scales the rates and times of pacing.
+/// The largest factor by which competition for the CPUs scales the rates and times of pacing. The factor is half the
+/// number of active clients.
 const CONTENTION_MAX: u64 = 16;
 /// A sender that ignores holds counts as active for this long, which covers the slow rotations of a throttled token.
 const UNCONTROLLED_FOR: Span = Span::from_millis(5000);

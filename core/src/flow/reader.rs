@@ -19,7 +19,8 @@ const FAST_NS_PER_BYTE: u64 = 20;
 /// The largest distance below its limit to which a backlog must fall before senders resume.
 const HYSTERESIS_MAX: u64 = 1 << 20;
 /// A client that blocks senders for this long without reading, while it has requests of its own, is assumed to be
-/// unable to read until those are accepted.
+/// unable to read until those are accepted. With a short reader timeout, a sixteenth of that applies instead, so that
+/// the client is unblocked before it would be disconnected.
 const UNABLE_AFTER: Span = Span::from_millis(250);
 /// Waiting senders report more often than this. A longer gap, as from a pause of the machine, counts only this much.
 const DEMAND_GAP_MAX: Span = Span::from_millis(500);

@@ -119,6 +119,7 @@ impl Controller for AdaptiveWindow {
 
         let delay = took.0.saturating_sub(path.base().0).max(1);
         let least_delay = delay.saturating_sub(hold.0).max(1);
+        // Whatever the path, no target exceeds an eighth of the timeout.
         let target = delay_target(path.base(), shared).min(timeout.0 / 8);
         // The sender's link idles while a visit is relayed hop by hop, so that may take as long as corosync's direct
         // one.
