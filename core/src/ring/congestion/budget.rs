@@ -156,7 +156,8 @@ impl Controller for Budget {
             false => 16,
         };
         let grown = |bytes: u64| bytes + bytes / step;
-        // Stay below the other node's visit, so that two evensong nodes do not keep each other's budget up.
+        // Stay below the other node's visit, so that two evensong nodes do not keep each other's budget up, and
+        // keep the delay of a rotation within a third of the timeout.
         let matching = (other / 4 * 3).min(scale(largest, (timeout / 3).saturating_sub(delay), delay));
         self.matching = matching.min(grown(self.bytes()));
         if largest == 0 {
