@@ -4,6 +4,7 @@
 //!
 //! A step involves some nodes and leaves the others in their old ring, so every interleaving of partitions is covered.
 //! Its result depends on those nodes alone, which allows node states to be shared and steps to be cached.
+//! Node states are identified by a 64-bit hash, so a collision would hide a state from the search.
 
 #![allow(clippy::disallowed_types, reason = "the hash tables are never iterated")]
 
