@@ -55,6 +55,7 @@ impl Share {
     }
 
     /// The largest request. Each of the `participants` may have one in flight, and decoding copies it once more.
+    /// With the full share, the limit is [`REQUEST_MAX`] for any number of participants.
     pub fn request_max(self, participants: usize) -> usize {
         let each = if self == Share::default() { REQUEST_MAX } else { self.of(768 << 20) / (participants + 1) };
         self.of(256 << 20).min(each).min(REQUEST_MAX)
