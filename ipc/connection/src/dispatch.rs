@@ -253,6 +253,7 @@ impl<'c> Dispatch<'c> {
                 Ok(None)
             }
             Mode::All => Ok(Some(Next::Done)),
+            // A call that has begun a fragmented message waits for the rest, if that is in the daemon's backlog.
             Mode::OneNonblocking if self.in_message && self.await_backlog() => Ok(None),
             Mode::OneNonblocking => Err(Status::TryAgain),
         }
