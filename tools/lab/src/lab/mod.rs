@@ -216,7 +216,8 @@ impl Lab {
     ///
     /// They start at once, except with several corosync nodes over `udp`: then each node after the second waits for the
     /// ring of those before it. A corosync node that has just installed a ring answers a newcomer with a join, and
-    /// corosync 3.1.7 aborts if it reads that join together with its last recovery token.
+    /// corosync 3.1.7 aborts if it reads that join together with its last recovery token. When three start at once,
+    /// that happens in `orf_token_rtr` about once in 120 starts, also in a ring without evensong.
     pub fn launch(&self, engines: &[Engine]) {
         let is_udp = self.config.lock().expect("the mutex is not poisoned").is_udp();
         let in_turn = is_udp && engines.iter().filter(|engine| **engine == Engine::Corosync).count() > 1;

@@ -1,5 +1,9 @@
 //! Checks containment: whatever one bad node does, the healthy nodes stay in one ring and keep quorum, and the gaps in
 //! their deliveries stay within the limits of `docs/CONTRACT.md`.
+//!
+//! The check applies only if the healthy nodes are a majority and each node has one vote. If a single path is broken,
+//! either of its ends may be removed. The limit on gaps does not apply with a second failure, or to a long path, which
+//! delays messages but loses none.
 
 use super::{Service, Tolerated};
 use crate::check::{wrong, Checked, Checker, Property};
