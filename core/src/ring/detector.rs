@@ -18,6 +18,8 @@ use crate::time::{Instant, Span};
 /// Random loss does not explain this many rotations with a retransmit request for the same frame.
 const FUTILE_ROTATIONS: u32 = 48;
 /// Extra rotations for a last retransmission, since a pause of a node can use up the time limits without any.
+/// They count from 15/16 of the limits. The frame's sender may leave after this many, and the lagging member only after
+/// twice as many.
 const LAST_CHANCES: u32 = 3;
 /// A frame may be this late on a healthy network.
 const STALL_AFTER: Span = Span::from_millis(20);

@@ -46,6 +46,7 @@ impl Budget {
         let mut three = [self.longest[0], self.longest[1], stall];
         three.sort_unstable();
         (self.stalls, self.longest, self.rest) = (self.stalls + 1, [three[1], three[2]], self.rest + three[0]);
+        // The bucket holds at most twice the budget.
         (self.level, self.charged_at) = ((level + stall).min(size * 2), now);
         self.is_exhausted = self.level >= size && self.rest >= size / REST_DIVISOR;
         self.is_exhausted

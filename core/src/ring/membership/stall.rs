@@ -82,6 +82,8 @@ impl StallClock {
         now.since(self.progress.max(self.restarted))
     }
 
+    /// Restarts the time that counts towards the stall limit: after each rejection, while a quorum device is awaited,
+    /// and when the limit has been enforced.
     pub fn restart_wait(&mut self, now: Instant) {
         self.restarted = now;
     }

@@ -252,8 +252,8 @@ impl Membership {
         let mut frame =
             StatusFrame { from: env.me, to, incarnation, ring: self.confirmed(), body }.encode(Order::NATIVE);
         // A path that passes statuses but not the larger commit token would fail every attempt to form a ring. So in a
-        // slow membership change, statuses are padded to that token's size, and the member behind such a path counts as
-        // silent.
+        // slow membership change, statuses are padded to that token's size in corosync's encoding, and the member
+        // behind such a path counts as silent.
         let nodes = (is_member && self.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
         let padding = nodes.map_or(0, CommitToken::leased_size).min(call.full_frame);
         frame.resize(frame.len().max(if flags & flag::PADDED != 0 { call.full_frame } else { padding }), 0);

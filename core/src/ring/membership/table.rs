@@ -404,6 +404,7 @@ impl Leases {
     pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
         let terms = self.terms?;
         let first_lapse = self.members.values().map(|member| Leases::lapses_at(member, terms)).min()?;
+        // The promises of candidates do not count once the quorum threshold has been lowered.
         let mut held = if rule.counts_absent_nodes() { self.from_candidates.clone() } else { BTreeMap::new() };
         for (node, member) in self.all() {
             held.entry(node).and_modify(|until| *until = member.lease_until.max(*until)).or_insert(member.lease_until);
