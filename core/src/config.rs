@@ -122,8 +122,8 @@ pub struct TotemConfig {
     pub relay: bool,
 }
 
-/// The `totem` values as written in the configuration file, in milliseconds or counts. `None` selects the default, and
-/// so does 0 for most of them.
+/// The ring's settings as written in the configuration file, in milliseconds or counts. Most are in the `totem`
+/// section, and a few in `evensong`. `None` selects the default, and so does 0 for most of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct TotemOptions {

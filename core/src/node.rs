@@ -283,6 +283,7 @@ impl Node {
         admission
     }
 
+    /// Puts the next message of a burst, which has `len` bytes, into frames.
     #[inline]
     fn frame_part_of(&mut self, burst: &Burst<'_>, client: ClientId, len: u32, source: &mut impl Source) {
         self.multicast.frame_part_of(burst, client, len, &mut source.next_payload(len), &mut self.shared);

@@ -38,7 +38,7 @@ pub enum Observation {
     Synchronized(Vec<(NodeId, u64)>),
     /// The quorum provider has determined whether this node is quorate.
     Quorum(bool),
-    /// The ring has delivered this node's request that all members reload.
+    /// The ring has delivered a request that all members reload their configuration. The value is the requesting node.
     Reload(NodeId),
     /// The ring has delivered another member's health summary.
     Summary(NodeId, Vec<u8>),

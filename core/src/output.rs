@@ -121,7 +121,8 @@ pub enum Output {
     },
     /// Reload the configuration file; answered by `Input::Reloaded`.
     Reload,
-    /// All members have reached this phase of a key rotation.
+    /// All members have reached this phase of a key rotation. `CryptoPhase::Loading` only reports progress: some
+    /// members have loaded the new key.
     Crypto(CryptoPhase),
     /// Change the session keys, before any later output is carried out.
     Session(Box<SessionStep>),
@@ -195,7 +196,8 @@ pub type Salt = [u8; 32];
 /// A step towards the [session keys](crate::knet::session) of a ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SessionStep {
-    /// A new ring is installed. A transport that offers session keys answers with `Input::Salt`.
+    /// A new ring is installed, which ends the use of the previous ring's session keys. A transport that offers session
+    /// keys answers with `Input::Salt`.
     End,
     /// All members have sent a salt, so packets under their session keys must be accepted.
     Accept {

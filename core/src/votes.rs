@@ -112,6 +112,8 @@ impl QuorumRule {
 mod tests {
     use super::*;
 
+    /// Splits four nodes into the halves 1, 2 and 3, 4. Returns for each half whether it could be quorate, and whether
+    /// it must give up quorum.
     fn halves(tie_holders: Option<&[u32]>) -> [(bool, bool); 2] {
         let tie_holders = tie_holders.map(|ids| ids.iter().copied().map(NodeId).collect());
         let rule = QuorumRule { with_help: 2, tie_holders, ..QuorumRule::majority_of(&[1, 2, 3, 4].map(NodeId)) };

@@ -38,9 +38,9 @@ impl FailureConfig {
         FailureConfig { timeout, stall_limit: ms(default).max(timeout), token, stall_budget }
     }
 
-    /// Adapts the timeout to a quorum device. A ring that forms too early stops waiting for the device before
-    /// corosync-qnetd has dropped the missing node. So the timeout is raised as far as needed, but not above
-    /// corosync's.
+    /// Adapts the failure timeout to a quorum device. A new ring waits for the device for `sync_timeout_ms`, and that
+    /// wait must not end before corosync-qnetd has dropped the missing node. So the timeout is raised until the two add
+    /// up to `ARBITER_TIMEOUT`, but not above the time that corosync takes to remove a node.
     pub fn with_device(self, sync_timeout_ms: u32) -> FailureConfig {
         let needed = ARBITER_TIMEOUT - Span::from_millis(sync_timeout_ms.into());
         FailureConfig { timeout: self.timeout.max(needed.min(self.stall_limit)), ..self }
@@ -64,6 +64,8 @@ mod tests {
         assert_eq!(ms(TotemOptions { token: Some(100), ..default }, 2), Some([500; 2]));
     }
 
+    /// The failure timeout and the device's `sync_timeout` must add up to 12 s. With two nodes, corosync takes 6.6 s to
+    /// remove one, which is the upper limit.
     #[test]
     fn a_quorum_device_gets_time_for_its_arbiter_but_no_more_than_with_corosync() {
         let options = TotemOptions { failure_timeout: Some(1000), ..TotemOptions::default() };
@@ -71,6 +73,7 @@ mod tests {
         assert_eq!([30_000, 10_000, 5000].map(|ms| failure.with_device(ms).timeout.as_millis()), [1000, 2000, 6600]);
     }
 
+    /// The budget is 20 s at the default failure timeout, which is 6.6 s with two nodes.
     #[test]
     fn the_stall_budget_scales_with_the_setting() {
         let budget = |failure_timeout| {

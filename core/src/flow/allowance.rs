@@ -96,6 +96,8 @@ mod tests {
         (0..6000).filter(send).count()
     }
 
+    /// The allowance starts at 256 KiB and grows by 1000 bytes per step. Messages of 2000 bytes use it up after 261
+    /// steps, and it does not grow while their sender waits.
     #[test]
     fn a_light_sender_always_passes_and_a_heavy_one_stays_stopped() {
         assert_eq!([1000, 2000, 100_000].map(covered), [6000, 261, 2]);

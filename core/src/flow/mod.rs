@@ -76,6 +76,7 @@ struct Client {
     reader: Reader,
     sender: Sender,
     weight: Weight,
+    /// The `Hold::episode` of this client's blocking holds.
     episode: u32,
     /// The value of [`Flow::uncontrolled`] when this client's backlog was last reported.
     uncontrolled: u64,
@@ -178,7 +179,7 @@ impl Flow {
     /// read until that message is accepted. See [`Reader::claim_exemption`].
     fn exempt(&mut self, id: ClientId, bytes: u64, now: Instant) -> bool {
         let Some(pid) = self.clients.get(id).map(|client| client.pid) else { return false };
-        // Roughly the capacity of the client's request queue.
+        // One exemption lets a quarter of `ipc_ring_size` pass, since `slack` is twice that size.
         let grant = (self.limits.slack / 8).max(1);
         let mut exempt = false;
         for &holder in self.local.keys() {

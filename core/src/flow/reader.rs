@@ -19,8 +19,8 @@ const FAST_NS_PER_BYTE: u64 = 20;
 /// The largest distance below its limit to which a backlog must fall before senders resume.
 const HYSTERESIS_MAX: u64 = 1 << 20;
 /// A client that blocks senders for this long without reading, while it has requests of its own, is assumed to be
-/// unable to read until those are accepted. With a short reader timeout, a sixteenth of that applies instead, so that
-/// the client is unblocked before it would be disconnected.
+/// unable to read until those are accepted. A sixteenth of the reader timeout applies instead if that is shorter, so
+/// that the client is unblocked before it would be disconnected.
 const UNABLE_AFTER: Span = Span::from_millis(250);
 /// Waiting senders report more often than this. A longer gap, as from a pause of the machine, counts only this much.
 const DEMAND_GAP_MAX: Span = Span::from_millis(500);
@@ -170,6 +170,8 @@ mod tests {
         reader
     }
 
+    /// By default the soft limit is 160 MiB, with a hysteresis of 1 MiB. The hard limit is 256 MiB, and a backlog may
+    /// exceed it by 16 MiB.
     #[test]
     fn the_stages_follow_the_limits() {
         let limits = ReaderLimits::default();
@@ -197,6 +199,7 @@ mod tests {
         }
     }
 
+    /// The client starts to block senders at 100 ms, so `UNABLE_AFTER` has passed at 350 ms.
     #[test]
     fn only_a_client_that_blocks_without_reading_passes_holds() {
         let exempt = |(mib, ms)| after(&[unread(mib)]).claim_exemption(1, &ReaderLimits::default(), at(ms));

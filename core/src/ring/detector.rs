@@ -17,9 +17,9 @@ use crate::time::{Instant, Span};
 
 /// Random loss does not explain this many rotations with a retransmit request for the same frame.
 const FUTILE_ROTATIONS: u32 = 48;
-/// Extra rotations for a last retransmission, since a pause of a node can use up the time limits without any.
-/// They count from 15/16 of the limits. The frame's sender may leave after this many, and the lagging member only after
-/// twice as many.
+/// A member fails to receive when it has missed a frame for both `fail_recv_const` rotations and `fail_recv_time`. A
+/// pause of a node can use up these limits without any retransmission, so extra rotations are required once 15/16 of
+/// both have passed. The frame's sender may leave after this many, and the lagging member only after twice as many.
 const LAST_CHANCES: u32 = 3;
 /// A frame may be this late on a healthy network.
 const STALL_AFTER: Span = Span::from_millis(20);
@@ -244,6 +244,8 @@ mod tests {
         assert_eq!(rotate(PEER, 1000, 40, Span::from_millis(100)), []);
     }
 
+    /// The stall is confirmed after `CONFIRM_AFTER`, and the node fails to receive after the default token timeout of
+    /// 3 s. By then it has had 201 rotations of 0.1 ms and 745 paced ones of 4 ms.
     #[test]
     fn a_stall_is_reported_once_and_pacing_does_not_delay_the_failure_to_receive() {
         let me = at(0).me;
@@ -267,6 +269,7 @@ mod tests {
         env.config.heartbeat = Some(Span::from_millis(800));
         detector.on_visit(None, &env);
         assert_eq!([799, 800].map(|ms| detector.poll(at(ms).now)), [None, Some(Suspicion::HeartbeatTimeout)]);
+        // A gap of more than half the token timeout, 1500 ms, between two inputs is a pause.
         for (ms, resumed) in [(1500, false), (3001, true), (3002, false)] {
             detector.on_input(&at(ms));
             assert_eq!(detector.has_resumed(at(ms).now), resumed);

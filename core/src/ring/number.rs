@@ -23,7 +23,8 @@ pub fn may_be_stored(seq: u64) -> bool {
     seq <= STORED_MAX
 }
 
-/// The node's highest known number after a join with `seq`, if it was `seen` before.
+/// The highest ring sequence number that a node knows after it has received `seq`. `seen` is the highest that it knew
+/// before.
 pub(super) fn follow(seen: u64, seq: u64) -> u64 {
     seen.max(seq.min(seen.max(USUAL) + LEAP))
 }

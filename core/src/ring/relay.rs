@@ -126,7 +126,9 @@ mod tests {
     use super::*;
     use crate::ring::congestion::RotationLoad;
 
-    /// A flood for `ms`, in rotations of 10 ms that carry `frames`, direct and relayed. Returns the times of the changes.
+    /// Floods the ring for `ms`, in rotations of 10 ms. A rotation carries `frames[0]` frames if it is direct. If it is
+    /// relayed, it carries `frames[1]`, and this node lacks `missing` frames. Returns the times, in ms, at which
+    /// relaying starts or ends.
     fn flood(relay: &mut Relay, from_ms: u64, ms: u64, frames: [u32; 2], missing: usize) -> Vec<u64> {
         let visit = |ms: &u64| {
             let (was_on, now) = (relay.is_on(), Instant(ms * 1_000_000));

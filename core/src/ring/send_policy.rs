@@ -455,6 +455,7 @@ mod tests {
         (policy, Token::first(VIEW.ring, Seq(0)), env)
     }
 
+    /// A visit gets the window of 50 minus `fcc`, but at most `max_messages` (17) and at least 50 / (3 + 1) frames.
     #[test]
     fn beside_corosync_a_visit_gets_the_unused_window_or_a_guaranteed_part() {
         let (mut policy, mut token, env) = ring(None);
@@ -465,6 +466,7 @@ mod tests {
         assert_eq!(token.fcc, 50, "corosync would take more for an unlimited window");
     }
 
+    /// The share of 17 frames may be extended to 34. A visit of 30 exceeds it by 13, which leaves 4 for the next one.
     #[test]
     fn a_visit_is_extended_for_a_light_sender_and_the_next_one_repays_that() {
         let (mut policy, mut token, env) = ring(Some(3000));
@@ -475,6 +477,7 @@ mod tests {
         policy.check(&env);
     }
 
+    /// `WINDOW` must have space for the 16 remaining frames of this visit and for a rotation of 50.
     #[test]
     fn new_frames_stop_before_unstable_ones_fill_the_window() {
         let (policy, _, env) = ring(Some(3000));

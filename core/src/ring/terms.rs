@@ -91,6 +91,7 @@ impl Inherited {
 mod tests {
     use super::*;
 
+    /// A lease is shorter than its promise by the margin of 200 ms, and by 1 % for the difference of the clock rates.
     #[test]
     fn the_rest_of_a_promise_keeps_the_whole_margin() {
         let terms = Terms { timeout: Span::from_millis(8000), stall_limit: Span::from_millis(8000) };

@@ -30,6 +30,7 @@ fn started(config: &NodeConfig) -> Ring<Vec<u8>> {
     ring
 }
 
+/// The first ring has the sequence number 5: the start consumes 1, and each ring adds `number::STEP`.
 #[test]
 fn the_first_ring() {
     let mut ring: Ring<()> = Ring::new(&config(false));

@@ -1,8 +1,8 @@
 //! Bundles: several small multicast frames in one datagram. Evensong nodes use them when they relay frames from each
 //! member to its successor.
 //!
-//! A bundle is a hold cancel frame for ring 0, followed by the tag `evb1` and then the frames, each preceded by its
-//! length in 2 bytes.
+//! A bundle starts as a hold cancel frame whose ring id is all zeros. No such ring exists, so a daemon that does not
+//! know bundles ignores it. The tag `evb1` follows, and then the frames, each preceded by its length in 2 bytes.
 
 use bytes::Bytes;
 use evensong_proto::cursor::{Order, Reader, Writer};

@@ -4,9 +4,10 @@
 //! *promises*: "for this long, I will not be quorate in a ring without you". A *sentinel* is a companion process that
 //! reports when its daemon exits or hangs. `ring::membership` explains the protocol and its other terms.
 //!
-//! Status and sentinel frames are hold cancel frames for ring 0, which does not exist, so corosync and earlier releases
-//! ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect. The magic tags of release
-//! 0.3.0 end in 1 instead of 2, so that release and this one treat each other as daemons without fast membership.
+//! Status and sentinel frames are hold cancel frames whose ring id is all zeros. No such ring exists, so corosync and
+//! earlier releases ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect. The magic
+//! tags of release 0.3.0 end in 1 instead of 2, so that release and this one treat each other as daemons without fast
+//! membership.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
@@ -19,7 +20,7 @@ const TYPE_AT: usize = 3;
 
 /// Bits of [`Status::flags`] and [`Mark::flags`].
 pub mod flag {
-    /// The sender's ring has a majority.
+    /// The sender's ring uses fast membership, has several members and holds a majority of the votes.
     pub const PROTECTED: u16 = 1;
     /// The sender's ring is installed, and its services are synchronized.
     pub const SETTLED: u16 = 1 << 1;

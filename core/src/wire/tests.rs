@@ -305,6 +305,7 @@ fn members_of_a_commit_token_at_their_limits() {
     }
 }
 
+/// The mark is the `withholder` of a regular token, and not the `Mark` trailer of a join.
 #[test]
 fn a_truncated_frame_loses_neither_its_lease_offer_nor_its_mark() {
     let incarnations = vec![Default::default(); 2];

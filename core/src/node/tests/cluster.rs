@@ -36,7 +36,9 @@ struct Cluster {
     /// Pairs of nodes that cannot reach each other.
     cut: Vec<(u32, u32)>,
     stored: BTreeMap<u32, u64>,
-    /// The events that the client of each node has received, as short strings.
+    /// The events that the client of each node has received, as short strings. A cpg message is `node:text`. A group
+    /// change is `[members] -left +joined`, in which each process is `node/reason`. The reason is 0 for none, 1 for a
+    /// join, 3 if its node is down and 4 if its node is up.
     seen: BTreeMap<u32, Vec<String>>,
     /// Every n-th frame is lost, including tokens; 0 for no loss.
     lose: u32,

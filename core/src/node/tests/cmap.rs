@@ -90,6 +90,7 @@ fn timers_follow_keys_that_a_client_sets() {
     bench.has("runtime.config.totem.token", Value::U32(3000));
 }
 
+/// The token timeout grows by `token_coefficient`, 650 ms, for each node beyond two.
 #[test]
 fn timers_follow_a_longer_list_of_nodes() {
     let mut bench = Bench::new(&[("totem.token", Value::U32(1000))]);

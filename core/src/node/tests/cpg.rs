@@ -9,6 +9,8 @@ use crate::node::tests::{answer, deliver, first_config, member, name, reply, Ben
 use crate::output::Output;
 use crate::service::cpg::ITERATIONS_MAX;
 
+/// A group change for the client `to`. The lists hold pids, and `left` also a reason for each: 2 for `cpg_leave`, and 5
+/// for a disconnect.
 fn confchg(to: u32, group: &str, members: &[u32], left: &[(u32, u32)], joined: &[u32]) -> Seen {
     let change = CpgConfchg {
         group: *name(group),

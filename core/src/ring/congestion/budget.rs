@@ -220,6 +220,9 @@ mod tests {
         budget
     }
 
+    /// Each frame goes to two receivers. At 10 Mbit/s the budget is `BYTES_MIN`, and at 100 Mbit/s it is what the link
+    /// carries in `DELAY_TARGET`. At 1000 Mbit/s it is what drains in 0.5 s at `FALLBACK_RATE`, unless the path is
+    /// long.
     #[test]
     fn visits_and_frames_follow_the_path_and_only_a_long_one_remembers_them() {
         for (mbit, ms, bytes, frame) in
@@ -247,6 +250,8 @@ mod tests {
         assert_eq!(budget.bytes(), BYTES_INITIAL + BYTES_INITIAL / 16);
     }
 
+    /// If the last four of ten frames are lost, 180,000 bytes have passed, and the limit becomes three quarters of
+    /// that. The second case is random loss, and in the third only frame 9 belongs to the visit.
     #[test]
     fn only_a_lost_tail_is_an_overflow() {
         for (lost, bytes) in [(&[6, 7, 8, 9][..], 135_000), (&[1, 2, 3, 8], 312_500), (&[9, 10, 11], 312_500)] {

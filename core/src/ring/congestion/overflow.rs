@@ -7,7 +7,8 @@ use super::{scale, Bounds, WINDOW_MIN};
 
 /// Consecutive lost frames that suggest an overflow.
 const BURST: u32 = 3;
-/// A suspicious rotation adds 2 to the score and a clean one subtracts 1; this much is an overflow.
+/// A rotation whose loss suggests an overflow adds 2 to `Overflow::score`, and a clean one subtracts 1. At this
+/// score, an overflow is assumed.
 const SCORE_MAX: u32 = 6;
 /// Bytes that one random drop can take when packets are merged by segmentation offload.
 const MERGED_MAX: u64 = 64 << 10;
@@ -33,6 +34,7 @@ pub struct Overflow {
     /// The bytes of the window that arrived in the last suspicious rotation.
     arrived: u64,
     limit: Option<u64>,
+    /// The rotations that remain before `limit` is raised. This is unrelated to the token hold.
     hold: u32,
 }
 

@@ -136,6 +136,7 @@ fn starts_at_corosyncs_default_and_grows_only_when_used() {
     assert_eq!(link.visit(), 1000);
 }
 
+/// The two copies of a frame take 24 µs at 1000 Mbit/s, so 208 frames fit into the delay target of 5 ms.
 #[test]
 fn settles_at_the_delay_target_but_not_below_corosyncs_default() {
     for (mbit, visit) in [(10, 17), (100, 20), (1000, 208)] {
@@ -254,6 +255,8 @@ fn heavy_random_loss_keeps_the_default() {
     }
 }
 
+/// Of 191 frames, 141 have arrived. The other 50 are attributed to node 2, which has sent 100 and is the only
+/// competitor.
 #[test]
 fn load_includes_lost_frames_and_light_nodes_do_not_compete() {
     let runs = [(1, 40), (2, 64), (2, 36), (3, 1)].map(|(node, run)| (NodeId(node), run, 0));
@@ -335,6 +338,7 @@ fn probes_are_rare_and_do_not_take_a_slow_link_for_a_long_one() {
     }
 }
 
+/// At the longest period, one probe of four visits starts every 256 rotations.
 #[test]
 fn probes_back_off_beside_a_sender_that_ignores_them() {
     let mut link = Link::lan(10);
@@ -346,6 +350,7 @@ fn probes_back_off_beside_a_sender_that_ignores_them() {
     assert_eq!(probes.count(), 16);
 }
 
+/// The delay target is twice the base of 60 ms, less 5 ms, so a rotation takes about 175 ms.
 #[test]
 fn a_light_sender_leaves_two_thirds_of_a_long_path_to_the_load() {
     let mut link = Link { shared: true, ..Link::new(BOUNDS, 100, LONG) };

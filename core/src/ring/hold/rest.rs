@@ -59,8 +59,9 @@ impl Rest {
         }
     }
 
-    /// Starts a rest if that pays after a visit of `frames`, and returns how long to wait for a message.
-    /// `undisturbed`: no other node has sent lately, and all members know that the token may rest after any visit.
+    /// Starts a rest if one is useful after a visit that sent this number of `frames`, and returns until when to wait
+    /// for a message. `undisturbed`: no other node has sent lately, and all members know that the token may rest after
+    /// any visit.
     pub fn begin(&mut self, frames: u32, undisturbed: bool, now: Instant) -> Option<Instant> {
         let bulk = now < self.bulk_until;
         let wait = match frames {
@@ -91,7 +92,7 @@ impl Rest {
         self.lingers_until.is_some()
     }
 
-    /// How long to wait for the next message after a burst was sent. `None` if the token must go on.
+    /// Until when to wait for the next message after a burst was sent. `None` if the token must go on.
     pub fn resume(&self, now: Instant) -> Option<Instant> {
         self.until.filter(|until| now < *until && now >= self.bulk_until).map(|_| now.after(self.wait()))
     }

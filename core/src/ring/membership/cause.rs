@@ -22,7 +22,8 @@ pub enum Cause {
     Reported(NodeId),
     /// The member has not answered for this long, and this node's promise to it has expired.
     Silent(Span),
-    /// This node's own lease has expired, and the member has not answered for this long.
+    /// This node is the one that is outvoted: its lease has expired, so the nodes whose promises it no longer holds
+    /// could be quorate without it. The member is one of those, and has not answered for this long.
     Outvoted(Span),
     /// The member has rejected this node. Rejection is mutual.
     RejectsThisNode,

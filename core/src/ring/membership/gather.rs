@@ -32,6 +32,7 @@ impl Membership {
         self.announce(call)
     }
 
+    /// After entering gather, sends this node's join if it is due, and checks for consensus.
     pub(super) fn announce(&mut self, call: &mut Call<'_>) -> Transition {
         if (self.propose(call) || !self.round.is_closed()) && self.round.is_change_due(call.env) {
             self.send_join(call);
@@ -155,6 +156,8 @@ impl Membership {
         self.shift_to_commit(CommitToken::new(self.next_ring(me), members, self.round.is_closed()), permit, call)
     }
 
+    /// Returns the permit for a ring of these sorted members, or the time from which there will be one. Unlike
+    /// `permit`, this changes nothing.
     pub(super) fn ask_permit(&self, members: &[NodeId], env: &Env) -> Result<Permit, Instant> {
         let now = if env.rules.on(Mutation::PromiseWait) { env.now } else { Instant(u64::MAX) };
         let has_guests = members.iter().any(|node| self.members.binary_search(node).is_err());

@@ -9,7 +9,7 @@
 //! - A member that stalls the ring too often or for too long is rejected (`limits`).
 //!
 //! A *long visit* is a token visit whose frames take so long to transmit that the token is late although no node has
-//! failed. The parent module defines the other terms, and `Terms` the tick and the margin.
+//! failed. `Terms::ticks` and `Terms::margin` define the tick and the margin, and the parent module the other terms.
 
 mod limits;
 
@@ -394,6 +394,7 @@ impl Monitor {
         }
     }
 
+    /// Collects the evidence against one party of a conflict.
     fn record(&self, node: NodeId, terms: Terms, scene: &Scene<'_>) -> Record {
         let (now, Some(member)) = (scene.env.now, self.leases.get(node)) else { return Record::default() };
         let eldest = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);

@@ -8,6 +8,7 @@ use crate::wire::commit::{CommitEntry, CommitToken};
 /// The states of Totem. Its operational state is split into `Synchronizing` and `Settled`.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub enum State {
+    /// The node has not started yet.
     #[default]
     Idle,
     Gather,
@@ -22,6 +23,7 @@ pub enum State {
     Synchronizing,
     /// Service synchronization is complete.
     Settled,
+    /// The node has stopped permanently.
     Left,
 }
 

@@ -67,6 +67,7 @@ impl Membership {
         self.permit.is_running().then_some(Demand::Review)
     }
 
+    /// Handles a daemon's status that is addressed to this node, and replies if the sender asks for that.
     fn on_report(
         &mut self,
         from: NodeId,

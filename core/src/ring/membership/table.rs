@@ -6,7 +6,7 @@
 //! shorter than its maker does, so that it steps down before the others can remove it.
 //!
 //! The *watched ring* is the latest leased ring whose regular token has reached this node. The parent module defines
-//! the other terms, and `Terms` the tick and the length of a whole promise.
+//! the other terms. `Terms::ticks` defines the tick, and `Terms::promise` the full length of a promise.
 
 use std::collections::BTreeMap;
 

@@ -80,8 +80,9 @@ pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
         Trust::Failing => (proof + short).min(term + terms.margin() * 2),
         Trust::Doubted => now + short,
         Trust::Clear => {
-            // corosync waits for the token, and then gathers in rounds of 6/11 of the timeout. A node that is heard in
-            // one round stays until the end of the next.
+            // corosync waits for the token, and then gathers in rounds of `consensus`. That is 1.2 times `token` by
+            // default, and so 6/11 of the failure timeout. A node that is heard in one round stays until the end of the
+            // next.
             let round = terms.timeout * 6 / 11;
             let rounds = proof.since(stall_began + (terms.timeout - round)).0.div_ceil(round.0);
             (stall_began + terms.promise() + round * rounds).clamp(now + short, now + terms.promise())
@@ -108,6 +109,7 @@ pub struct Record {
     pub is_spare: bool,
     /// It has missed many requests of this node, and one of them recently.
     pub is_faulty: bool,
+    /// Its recently missed status requests; see `Responses::loss`.
     pub loss: u32,
     /// It has not rejected any node for stalls. A faulty node spreads its blame over all peers, so it is rarely the
     /// first to reject one.
@@ -195,11 +197,14 @@ mod tests {
         promise_end(trust, Answer { proof: now, now, stall_began, term, delay }, terms).since(stall_began).as_millis()
     }
 
+    /// Each answer earns `SHORT_PROMISE`, up to two margins of 200 ms beyond the last full promise.
     #[test]
     fn a_failing_member_cannot_outlast_the_clock_of_the_stall() {
         assert_eq!([1000, 10_000, 11_000, 30_000].map(|ms| end(Trust::Failing, ms)), [2150, 11_150, 11_650, 11_650]);
     }
 
+    /// Of the 11 s, corosync waits 5 s for the token and 6 s for consensus. An answer after the first 5 s earns one
+    /// more round of 6 s.
     #[test]
     fn a_clear_member_gets_the_rounds_of_corosync() {
         assert_eq!([1000, 5000, 6100, 11_000].map(|ms| end(Trust::Clear, ms)), [11_250, 11_250, 17_250, 17_250]);

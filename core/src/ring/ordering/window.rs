@@ -17,7 +17,7 @@ use crate::run::Run;
 use crate::seq::Seq;
 use crate::wire::frame::{direct, Mcast, SAFE};
 
-/// The most frames that may be in flight.
+/// The most frames that may be in flight. This is the capacity of the sort queue, and not the congestion window.
 pub const WINDOW: u32 = 16384;
 
 /// What an entry carries.

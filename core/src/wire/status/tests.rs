@@ -45,7 +45,7 @@ proptest! {
             prop_assert!((0..bytes.len()).all(|len| StatusFrame::decode(&bytes[..len]).is_err()));
             bytes.extend([0; 9]);
             prop_assert_eq!(StatusFrame::decode(&bytes), Ok(frame.clone()));
-            // Daemons without fast membership see a hold cancel for ring 0.
+            // Daemons without fast membership see a hold cancel whose ring id is all zeros, which matches no ring.
             prop_assert_eq!(decode_hold_cancel(&bytes, order), Ok(RingId::default()));
         }
     }

@@ -19,6 +19,7 @@ fn with_readers() -> (Cluster, Vec<String>) {
     (cluster, (0..1000).map(|number| format!("<{number}>")).collect())
 }
 
+/// Each message causes 100 outputs, so the budget of 32,768 outputs is spent after 328 messages.
 #[test]
 fn messages_released_by_a_retransmission_are_delivered_over_several_ticks() {
     let (mut cluster, messages) = with_readers();

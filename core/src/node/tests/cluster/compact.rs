@@ -19,6 +19,7 @@ fn run_with_old_member(cluster: &mut Cluster) -> Vec<usize> {
             if header.from == NodeId(3) {
                 if let Some(at) = bytes.windows(5).position(|window| window[0] == b'a' && window[1..] == id) {
                     let mut patched = bytes.to_vec();
+                    // Clear the flags, which are at offset 24 of the announcement that follows the group name `a`.
                     patched[at + 25..at + 33].fill(0);
                     *bytes = patched.into();
                 }

@@ -166,6 +166,7 @@ fn a_stalled_synchronization_is_restarted() {
             let name = frame.windows(8).position(|bytes| bytes == group).expect("a synchronization message");
             if seen == nth {
                 let mut bytes = frame.to_vec();
+                // Give the message the unknown type 7, so that its receiver ignores it.
                 bytes[name + 8..][..4].copy_from_slice(&7_u32.to_ne_bytes());
                 *frame = bytes.into();
             } else {

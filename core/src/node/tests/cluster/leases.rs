@@ -9,7 +9,8 @@ use super::*;
 use crate::wire::status::{flag, is_status, Body, Incarnation, Status, StatusFrame};
 
 const ALL: [u32; 3] = [1, 2, 3];
-/// The default failure timeout of these nodes.
+/// The failure timeout of these nodes: `token` + `consensus` of `TotemConfig::default`, which does not add the
+/// `token_coefficient` for a third node.
 const TIMEOUT_MS: u64 = 6600;
 
 /// Stalls the ring for a moment, and returns the status frames that node 3 sent to each node.

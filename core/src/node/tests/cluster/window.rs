@@ -17,6 +17,7 @@ fn flood(cluster: &mut Cluster) -> u32 {
     visits.max().expect("ten samples")
 }
 
+/// A frame of 1500 bytes is assumed to take 3000 bytes of a socket buffer, so 212,992 bytes hold 70 frames.
 #[test]
 fn the_smallest_receive_buffer_bounds_every_sender() {
     assert!(flood(&mut Cluster::new(&[1, 2, 3])) > 200);
