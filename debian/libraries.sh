@@ -2,7 +2,7 @@
 # libraries.sh LIBDIR - move the libraries that corosync's packages also have to a directory of their own.
 #
 # Both sets are then installed side by side. The daemon's package puts that directory first in the dynamic linker's
-# search path, so programs always get libraries that can connect.
+# search path, so programs always get libraries that can connect to the installed daemon.
 set -eu
 cd debian/tmp
 libdir=$1

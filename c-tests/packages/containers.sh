@@ -27,7 +27,7 @@ create() {
 	: >"$dir/tree/etc/resolv.conf"
 	printf '%s\n' '127.0.0.1 localhost' '192.0.2.'{'1 node1','2 node2','3 node3','4 node4'} >"$dir/tree/etc/hosts"
 	echo 'APT::Get::Assume-Yes "true";' >"$dir/tree/etc/apt/apt.conf.d/assume-yes"
-	# dlm needs a kernel module, and few scenarios have a quorum device.
+	# Mask dlm because it needs a kernel module, and corosync-qdevice because few scenarios have a quorum device.
 	systemctl --quiet --root "$dir/tree" mask dlm.service corosync-qdevice.service timers.target
 }
 

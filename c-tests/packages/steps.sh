@@ -19,7 +19,8 @@ block() {
 		END { if (!found) { print "echo no such block in the manual; exit 1"; exit 1 } }' "docs/$1.md"
 }
 
-# Standard input is closed, so a conffile prompt fails.
+# The commands that install this build and evensong 0.2.0. They run without standard input, so the test fails if dpkg
+# asks about a changed configuration file.
 to_evensong='apt install /mnt/evensong_*.deb /mnt/libevensong_*.deb'
 to_0_2_0='apt install /mnt/0.2.0/evensong_*.deb /mnt/0.2.0/libevensong_*.deb'
 # The libraries of 0.2.0 are too old for pacemaker in Debian 13.

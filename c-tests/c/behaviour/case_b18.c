@@ -62,7 +62,7 @@ int main(void)
 			unsigned int turn = (unsigned int)(offset + 300) / (unsigned int)step % 4;
 
 			mcast(handle, bases[i] + offset, parts[turn]);
-			/* The large message follows immediately, as in the bug report. */
+			/* The large message follows immediately, as in the report behind B18. */
 			mcast(handle, i < 2 && turn ? 3000 : 300000, 1);
 			if (!dispatch_until(handle, &messages, sent - 1))
 				return 1;

@@ -130,6 +130,7 @@ static void tracking(void)
 	SHOW(cmap_track_add(map, "stats.", CMAP_TRACK_PREFIX | CMAP_TRACK_ADD, on_key, NULL, &one));
 	snprintf(prefix, sizeof(prefix), "stats.ipcs.service0.%d.", (int)getpid());
 	SHOW(cmap_track_add(map, prefix, CMAP_TRACK_PREFIX | 7, on_key, NULL, &one));
+	/* A connection has 13 keys, which are added when it opens and deleted when it closes. */
 	other = map_handle(CMAP_MAP_ICMAP);
 	while (added < 13 && map_readable(map, TIMEOUT_MS))
 		cmap_dispatch(map, CS_DISPATCH_ONE);

@@ -27,7 +27,8 @@ static void run_command(const char *command)
 		for (int i = 0; i < 100; i++)
 			send_text(handle, "untaken");
 		/*
-		 * corosync may drop unread requests when a client exits. This call returns once it has read them all.
+		 * corosync may drop the requests that it has not read when a client exits. This synchronous call
+		 * returns only after the daemon has read all earlier requests.
 		 */
 		cpg_membership_get(handle, &group, list, &count);
 		_exit(6);

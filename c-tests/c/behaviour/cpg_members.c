@@ -70,7 +70,7 @@ int main(void)
 	send_command(5, "send b");
 	send_command(0, "send c");
 	all(0, 5, "messages 3");
-	/* The members go away in reverse order, each in a different way. */
+	/* p5 calls cpg_leave, p4 calls cpg_finalize, p3 is killed and p2 exits. p0 has seen six changes so far. */
 	send_command(5, "leave");
 	send_command(5, "changes 2");
 	send_command(5, "quiet");

@@ -88,7 +88,10 @@ static void wait_for(pid_t child)
 	CHECK(waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == 0);
 }
 
-/* In each round the child sends, queries the membership and, in odd rounds, dispatches. Then the parent does so. */
+/*
+ * In each of 20 rounds, a child sends k messages and queries the membership, and then the parent does the same. The
+ * child dispatches its own messages in the 10 odd rounds. The parent dispatches all others: 20 * k + 10 * k.
+ */
 static void in_turn(void)
 {
 	cpg_handle_t handle = joined_handle("fork");

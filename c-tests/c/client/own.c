@@ -145,7 +145,7 @@ int main(void)
 	data = malloc(LARGEST);
 	handle = member(&reader);
 
-	/* 45 MB, far more than the zero-copy area holds. */
+	/* These 180 messages add up to 38 MB, far more than the zero-copy area holds. */
 	for (number = 0; number < 180;)
 		if (send_one(handle))
 			number++;

@@ -30,6 +30,10 @@ static void garbage(void)
 	close(fd);
 }
 
+/*
+ * Sends a hello that offers the protocol versions `first` to `last`, and expects a refusal with `status`: 3 is
+ * CS_ERR_VERSION, and 19 is CS_ERR_NOT_SUPPORTED.
+ */
 static void refused(uint32_t first, uint32_t last, uint32_t service, uint32_t status, const char *what)
 {
 	uint32_t words[16] = {MAGIC, first, last, service, (uint32_t)getpid()};

@@ -1,7 +1,7 @@
 /*
  * A minimal client of evensong's IPC protocol that bypasses the library, so that tests can send malformed input. The
  * client sends a hello over the socket. The daemon replies with a welcome and a memfd, which holds a control page and
- * the ring buffers for requests and events. The constants are those of ipc/proto/src/layout.rs.
+ * the ring buffers for requests and events. The constants are those of layout.rs and request.rs in ipc/proto/src.
  */
 #ifndef WIRE_H
 #define WIRE_H
@@ -34,6 +34,11 @@ struct welcome {
 		max_atomic, loan_at, loan_size, zero[3];
 };
 
+/*
+ * The header of a request or event. request.rs lists the meaning of `flags`, `a` and `b` for each kind of request. In a
+ * message, the low byte of `flags` is the guarantee, and 2 means agreed. In a synchronous request, `b` is its sequence
+ * number.
+ */
 struct record {
 	uint32_t len;
 	uint16_t kind, flags;

@@ -12,7 +12,11 @@
  *   reply SIZE               answer each message of another client from the callback in the same way
  *   stall                    stop dispatching
  *   read DELAY_US            dispatch, spending this long on each message
- *   state                    nothing
+ *   state                    only print the counters
+ *
+ * The answer is "state PID SENT RECEIVED REFUSED DAMAGED MEMBERS RESULT FAILURE FLOW_CONTROL". REFUSED counts the sends
+ * that returned CS_ERR_TRY_AGAIN. RESULT is the code of the last join, leave, watch or query. FAILURE is any other
+ * error of a send or a dispatch, or 0.
  */
 #include <poll.h>
 #include <stdio.h>

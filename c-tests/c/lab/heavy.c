@@ -187,8 +187,8 @@ static void use_evt(void)
 }
 
 /*
- * Retains 60 MB of events. The daemon copies each of them for a new subscription, and again when the subscription is
- * removed and its channel handle is closed.
+ * Retains 40000 events of 1000 bytes, which the daemon counts as 60 MB with their overhead. The daemon copies each of
+ * them for a new subscription, and again when the subscription is removed and its channel handle is closed.
  */
 static void use_retained(void)
 {

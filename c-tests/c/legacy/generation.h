@@ -2,6 +2,7 @@
  * A generation is the API and ABI of a library in a range of openais or corosync releases. The test harness selects one
  * by defining GENERATION; see src/generation.rs. 2005 is openais of 2005, 74 to 80 are openais 0.74 to 0.80, and 140 is
  * corosync 1.4. Among the development releases, 92 to 97 are corosync 0.92 to 0.97, and 904 is the trunk of April 2009.
+ * 200 to 241 are releases of corosync 2; cfg_edge.h and votequorum_edge.h list them.
  */
 #ifndef GENERATION_H
 #define GENERATION_H

@@ -2,7 +2,8 @@
  * gone blocked|polling|calling|sending|zerocopy|evs|later
  *
  * Checks how calls fail when the daemon is killed, and that the client can reconnect to a new daemon. The argument
- * selects what the client is doing at that moment.
+ * selects what the client is doing at that moment. With "later" it is idle, and makes its next call after a line on
+ * standard input.
  *
  * It prints "ready", and then "gone CODE" with the error of the call that noticed the daemon's death. It checks that
  * the other calls fail too, finalizes, waits for a new daemon, sends itself a message, and prints "again". It exits

@@ -41,6 +41,10 @@ cs_error_t cpg_fd_get(cpg_handle_t handle, int *fd)
 	return CS_OK;
 }
 
+/*
+ * Sends a request that names a group. `id` 0 is join and 1 is leave. In the socket protocols, 4 starts the tracking of
+ * the group's membership.
+ */
 static cs_error_t group_call(int fd, uint32_t id, const struct cpg_name *group)
 {
 	struct { struct request header; struct name name; field pid; } request;
@@ -105,6 +109,7 @@ cs_error_t cpg_mcast_joined(cpg_handle_t handle, cpg_guarantee_t guarantee, cons
 	return await(CALLS, &reply, sizeof reply);
 }
 
+/* Passes an event to its callback. `id` 5 is a message, 4 a change of the group, and 13 a change of the Totem ring. */
 static void on_event(uint32_t id, void *event)
 {
 	struct {

@@ -19,7 +19,7 @@ static int values[8192];
 static _Atomic int received;
 static pthread_t thread;
 
-/* Like Asterisk, it does not free the event. */
+/* Like Asterisk's callback, this one does not free the event. */
 static void on_event(SaEvtSubscriptionIdT id, SaEvtEventHandleT event, SaSizeT size)
 {
 	int data[1024];
@@ -186,7 +186,7 @@ STEP(burst)
 		publish("device_state", SA_EVT_LOWEST_PRIORITY, 0, value);
 }
 
-/* Expects exactly the values 0 to n. */
+/* Expects exactly the values 0 to n, in order. The steps "retain" and "burst" publish them. */
 STEP(receive)
 {
 	EVENTUALLY(received > n);

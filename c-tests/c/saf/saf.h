@@ -141,6 +141,7 @@ struct {
 	SaAisErrorT error;
 } completed;
 
+/* Records the completion of any asynchronous call, not only of an open, in `completed`. */
 static inline void on_open(SaInvocationT invocation, SaUint64T value, SaAisErrorT error)
 {
 	completed.invocation = invocation;

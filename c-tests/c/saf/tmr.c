@@ -54,7 +54,10 @@ STEP(calls)
 	OK(saTmrTimerCancel(service, id, &data));
 	FAILS(NOT_EXIST, saTmrTimerCancel(service, id, &data));
 
-	/* Several missed periods cause a single callback, and the timer keeps its phase. */
+	/*
+	 * This hourly timer was first due 2.5 hours ago. Its three missed expirations cause a single callback, and it
+	 * keeps its phase, so the next one is due in half an hour.
+	 */
 	OK(saTmrTimerStart(service, AT(now() - 5 * HOUR / 2, HOUR), &expired, &id, &time));
 	DISPATCH_UNTIL(Tmr, service, expired == id);
 	CHECK(calls == 2 && expirations == 3);

@@ -19,7 +19,7 @@ confine_sbd() {
 		printf "%s\n" "SBD_OPTS=\"-T -R\"" SBD_MOVE_TO_ROOT_CGROUP=no SBD_TIMEOUT_ACTION=noflush,reboot >>/etc/default/sbd'
 }
 
-# use_sbd TIMEOUT
+# use_sbd TIMEOUT: sets up sbd as the manual describes, but with TIMEOUT as its watchdog timeout in seconds
 use_sbd() {
 	local node
 	for node in "${pair[@]}"; do on "$node" "$(guide 'Fence with sbd' | sed "s/timeout=5 /timeout=$1 /")"; done

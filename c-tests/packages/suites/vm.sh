@@ -7,6 +7,7 @@
 . "$here/guest/records.sh"
 nodes=(node1 node2 node3)
 # The token timeout is 10.65 s, and corosync needs another 12.8 s to form a ring without a silent node.
+# The short pause is below the token timeout, so no node may be fenced. The long pause exceeds the sum of both times.
 short_pause=5 long_pause=30 complaints=0
 
 prepare() {

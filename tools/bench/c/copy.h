@@ -8,6 +8,7 @@
 #include <stdint.h>
 #include <string.h>
 
+/* In bytes: the block that one loop iteration copies, a cache line, and the prefetch distance. */
 #define STEP 256
 #define LINE 64
 #define AHEAD 2048

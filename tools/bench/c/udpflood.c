@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #define PORT 15406
+/* A datagram fills an MTU of 1500 bytes, and a batch is as many datagrams as fit into one send of 64 KiB. */
 #define DATAGRAM 1472
 #define BATCH 44
 #define READS 32

@@ -80,7 +80,7 @@ impl Suite {
         };
         let rate =
             |(size, must, aim)| row(Test::Rate(size), &format!("{size} B"), "msg/s", Goal::RatioAtLeast { must, aim });
-        // The section `setups` has these cases too.
+        // A selective run omits the rates, because the section `setups` measures them too.
         let mut rows = Vec::from_iter(self.rates.map(rate).into_iter().filter(|_| !extent.is_selective()));
         rows.push(row(Test::RoundTrip, "round trip p50", "us", Goal::RatioAtMost { must: 0.5, aim: 0.3 }));
         rows.push(row(Test::PeakRss, "peak RSS of the sender", "KiB", Goal::RatioAtMost { must: 0.3, aim: 0.3 }));
@@ -114,7 +114,7 @@ impl Test {
                 crate::process::peak_resident_kib(lab.node(1).pid()).ok_or("the daemon exited".into())
             }
             Test::Loss => {
-                // The filter would otherwise drop whole GSO batches.
+                // The packet-loss filter would otherwise drop whole GSO batches.
                 lab.disable_gso();
                 let lossless = rate(1400)?;
                 (1..=NODES).for_each(|node| lab.loss(node, 1));

@@ -68,6 +68,7 @@ fn own_ticks(pids: &[u32]) -> f64 {
         let values: Vec<&str> = rest.split(' ').collect();
         fields.iter().filter_map(|at| values.get(*at)?.parse::<f64>().ok()).sum::<f64>()
     };
+    // Fields 11 and 12 are utime and stime. Fields 13 and 14 are the same for children that were waited for.
     of("self", &[11, 12, 13, 14]) + pids.iter().map(|pid| of(&pid.to_string(), &[11, 12])).sum::<f64>()
 }
 

@@ -125,7 +125,7 @@ pub struct Extent {
 }
 
 impl Extent {
-    /// Whether only the cases of the documentation run, as in a plain `make bench`.
+    /// Whether only the cases that the documentation shows are run, as in a plain `make bench` and with `--publish`.
     pub fn is_selective(self) -> bool {
         matches!(self.level, Level::Default | Level::Publish)
     }

@@ -9,6 +9,7 @@ pub fn scheduling(pid: u32) -> Option<String> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // Count fields from the end of the process name, which may contain spaces and parentheses.
     let fields: Vec<&str> = stat.get(stat.rfind(')')? + 2..)?.split(' ').collect();
+    // These are the fields rt_priority and policy of proc(5).
     let priority = fields.get(37)?;
     let policy: u32 = fields.get(38)?.parse().ok()?;
     Some(match policy {

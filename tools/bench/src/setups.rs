@@ -36,13 +36,14 @@ const GIGABIT_MBIT: u32 = 1000;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Network {
+    /// All members are on one node.
     None,
     /// veth links, which pass a GSO batch as one packet.
     Offload,
     /// The sender's kernel segments each batch, and the receiver merges the packets (GRO), as with physical network
     /// cards.
     Gro,
-    /// The same, and each node sends at most 1 Gbit/s.
+    /// As `Gro`, and each node sends at most 1 Gbit/s.
     Gigabit,
     /// Nothing is merged, so the sender's CPU runs the bridge and the receivers' network stacks for each packet.
     NoOffload,
@@ -327,6 +328,7 @@ mod tests {
 
     #[test]
     fn the_share_of_a_link_counts_the_payload() {
+        // 2500 messages of 40 kB per second are 800 Mbit/s, which is 80 % of the link.
         let mut rates = USUAL.rows("", "corosync");
         [2500.0, 1250.0, 2500.0].into_iter().for_each(|rate| rates[BULK].ours.push(rate));
         let [_, (all, _), (worst, _)] = USUAL.link_shares(&rates);
@@ -336,6 +338,7 @@ mod tests {
     #[test]
     fn goals_scale_with_the_ratio_of_the_first_release() {
         assert_eq!(SETUPS[5].goal(0, None), Goal::RatioAtLeast { must: 35.0, aim: 60.0 });
+        // Release 0.1.0 reached a ratio of 24 where the goals were set, so a ratio of 12 here halves them.
         assert_eq!(SETUPS[5].goal(0, Some(12.0)), Goal::RatioAtLeast { must: 17.5, aim: 30.0 });
         assert_eq!(USUAL.goal(0, Some(12.0)), USUAL.goal(0, None));
     }

@@ -6,6 +6,7 @@ use crate::plot::distinct;
 use crate::report::{Report, Row, Samples};
 use crate::section::Section;
 
+/// The number of runs from which a summary line says whether the goal is met.
 const VERDICT_RUNS: usize = 5;
 
 /// The display form of a row or reference name. The names identify rows in saved reports, so they cannot change.
@@ -175,7 +176,7 @@ fn head(report: &Report) -> String {
     text
 }
 
-/// The median with its unit, for a short table.
+/// The reported result (the median, or the mean if set) with its unit, for a short table.
 pub fn value(samples: &Samples, unit: &str) -> String {
     match (samples.value(), unit) {
         (None, _) => "–".to_owned(),
@@ -186,7 +187,7 @@ pub fn value(samples: &Samples, unit: &str) -> String {
     }
 }
 
-/// The median with its unit, and the range of the runs if they differ.
+/// The reported result with its unit, and the range of the runs if they differ.
 fn value_with_range(samples: &Samples, unit: &str) -> String {
     let Some(median) = samples.value() else { return "–".to_owned() };
     let number = |value: f64| if unit == "msg/s" { scaled(value) } else { short(value) };

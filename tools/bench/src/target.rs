@@ -40,6 +40,7 @@ impl Build {
     }
 }
 
+/// Where the daemons run. Both variants are on this machine.
 enum Host {
     Lab(Box<Lab>),
     /// One node without namespaces, which needs no privileges.
@@ -56,7 +57,7 @@ pub struct Target<'a> {
 
 impl<'a> Target<'a> {
     /// Forms a ring for each build. More than one node needs namespaces; without them, `config` is not used.
-    /// Release 0.1.0 is left out over knet, which it lacks.
+    /// A baseline of release 0.1.0 is left out if `config` selects knet, which that release lacks.
     pub fn form(session: &'a Session, builds: &[Build], nodes: usize, config: &Config) -> Result<Vec<Self>, String> {
         let mut targets = Vec::new();
         for &build in builds {

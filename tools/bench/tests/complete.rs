@@ -31,6 +31,7 @@ fn an_absent_comparison_is_a_failure_only_where_it_is_required() {
     }
     let report = std::fs::read_to_string(directory.join("bench.json")).expect("a report");
     let report: serde_json::Value = serde_json::from_str(&report).expect("JSON");
+    // The 17 rows are nine sizes of `cpg`, and four results for each of the two modes of `lat`.
     assert_eq!((report["compared"].as_bool(), report["rows"].as_array().map(Vec::len)), (Some(false), Some(17)));
 
     let done = bench(&directory, &["--only", "cpg,lat", "--require-vs"]);

@@ -18,18 +18,28 @@ const FLAPPING_SECONDS: f64 = 300.0;
 const TOKEN_MS: u32 = 3000;
 const SHORT_TIMEOUT_MS: u32 = 1000;
 
-/// A fault. Each gives one row of results per ring; [`Case::name`] describes it.
+/// A fault. Each gives one row of results per ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Case {
+    /// The victim's daemon gets SIGKILL.
     Killed,
+    /// The victim is cut off from all other nodes.
     Silent,
+    /// The victim's firewall rejects incoming datagrams with ICMP errors, and drops outgoing ones.
     Rejecting,
+    /// Two victims are cut off, one second apart.
     TwoSilent,
+    /// The victim is cut off for less than the failure timeout.
     ShortCut,
+    /// The victim's daemon is paused with SIGSTOP, and then resumed.
     Stopped,
+    /// The victim is cut off and reconnected repeatedly.
     Flapping,
+    /// The victim loses 30 % of its incoming packets.
     Lossy,
+    /// The victim receives nothing, but still sends.
     Deaf,
+    /// There is no fault. This case measures the daemons' CPU time.
     Idle,
 }
 
@@ -62,7 +72,7 @@ pub enum Variant {
     Short,
 }
 
-/// A kind of ring.
+/// The cluster that a fault is applied to: its size, and its daemon with the settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ring {
     pub nodes: usize,
@@ -98,7 +108,8 @@ impl Ring {
         }
     }
 
-    /// The token timeout with the default coefficient, plus the consensus timeout, in seconds.
+    /// The token timeout plus the consensus timeout, in seconds. The default `token_coefficient` is 650 ms, and the
+    /// default consensus timeout is 1.2 times the token timeout.
     pub fn token_and_consensus(self) -> f64 {
         (f64::from(TOKEN_MS) + 650.0 * (self.nodes - 2) as f64) * 2.2 / 1e3
     }
@@ -210,6 +221,7 @@ mod tests {
 
     #[test]
     fn goals_follow_the_failure_timeout() {
+        // The failure timeouts of these rings are 8.03 s, 26.62 s and 1 s.
         let rings = [(3, Variant::Default), (16, Variant::Default), (16, Variant::Short)];
         let goals = |case: Case| rings.map(|(nodes, variant)| case.goal(Ring { nodes, variant }, 60.0));
         assert_eq!(goals(Case::Silent), [8.53, 27.12, 1.5].map(Goal::ValueAtMost));

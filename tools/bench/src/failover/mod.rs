@@ -33,7 +33,8 @@ pub const SPEC: Spec = Spec {
     measure,
 };
 
-/// The cases that run at the same time. Two stalled rings of 16 beside two of corosync would saturate two cores.
+/// The cases of one batch run at the same time. Most batches have a single case, because two stalled rings of 16
+/// evensong nodes beside two rings of corosync would saturate two cores.
 const BATCHES: [&[Case]; 8] = [
     &[Case::Killed, Case::Silent],
     &[Case::Rejecting],
@@ -153,7 +154,7 @@ fn run_batch(session: &Session, plans: &[(Ring, Case)], window: f64) -> Result<V
         lab.and_then(|lab| catch_panic(|| Trial::prepare(case, ring, lab, interrupt)))
     }));
     session.screen.now(&format!("{} trials", plans.len()));
-    // The clients and rings outlive all threads: stopping them takes CPU time too.
+    // The clients and rings are stopped only after all trials have ended, because stopping them takes CPU time too.
     let outcomes = std::thread::scope(|scope| {
         let threads = Vec::from_iter(trials.iter_mut().zip(delays(plans)).map(|(trial, delay)| {
             scope.spawn(move || catch_panic(|| trial.as_mut().map_err(|why| why.clone())?.run(delay, window)).flatten())

@@ -130,6 +130,7 @@ mod tests {
     fn a_probe_counts_if_every_healthy_node_gets_it_in_time() {
         let history = |delays: &[f64]| History { delays: (0..).zip(delays.to_vec()).collect(), ..History::default() };
         let nodes = vec![history(&[0.1; 4]), history(&[]), history(&[0.1, 0.6, 0.5])];
+        // Node 2 is the victim and does not count. Node 3 gets the second probe too late and misses the fourth.
         assert_eq!(Histories { case: Case::Lossy, nodes }.service(4), 50.0);
     }
 }
