@@ -28,7 +28,9 @@ impl Client {
 
     /// Queues a put of a value below 128 bytes.
     pub fn put(&self, value: &[u8]) -> Result<ResponseFuture> {
+        // A `PutRequest` in protobuf: field 1 is the key "k", and field 2 is the value. Each has a tag and a length.
         let message = [&[0x0a, 1, b'k', 0x12, u8::try_from(value.len())?], value].concat();
+        // A gRPC message starts with a flag (0: not compressed) and its length.
         let frame = [&[0][..], &u32::try_from(message.len())?.to_be_bytes(), &message].concat();
         let request =
             http::Request::post(&self.uri).header("content-type", "application/grpc").header("te", "trailers");

@@ -78,6 +78,7 @@ fn main() -> Result<()> {
     }
 }
 
+/// Joins the replicated state `name` with an initial value of `bytes` bytes, and waits until the replica is ready.
 fn ready(name: &str, bytes: usize) -> Result<Replica<Value>> {
     let options = ReplicaOptions::new(|_| OnLoss::Continue);
     let replica = Replica::join_with(&Daemon::from_env(), name, Value(vec![1; bytes]), options)?;
@@ -106,6 +107,8 @@ fn flood(group: &mut Group, time: Duration, size: usize) -> Result<f64> {
     Ok(count as f64 / start.elapsed().as_secs_f64())
 }
 
+/// Submits updates one by one for `time`, and then pipelined for `time`. Prints the median latency of the first phase
+/// and the rate of the second.
 fn updates<P>(time: Duration, submit: impl Fn() -> Result<P>, wait: impl Fn(P) -> Result<()>) -> Result<()> {
     wait(submit()?)?;
     let (start, mut latencies) = (Instant::now(), Vec::new());

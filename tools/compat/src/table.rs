@@ -11,7 +11,7 @@ pub enum State {
     Works,
     /// Succeeds without doing anything, for this reason.
     NoEffect(String),
-    /// Exported so that programs load, but always fails.
+    /// Exported so that programs load, but always fails. The text is its comment in the `.versions` file.
     Refuses(String),
     /// Not exported.
     Missing,

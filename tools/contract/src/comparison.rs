@@ -31,20 +31,27 @@ pub struct Repeats {
 }
 
 impl Repeats {
-    /// If both engines behave alike, a random measure raises at most one false alarm in 4,845 comparisons.
+    /// The repeats in the simulator. If both engines behave alike, a random measure raises at most one false alarm in
+    /// 4,845 comparisons: that is the number of ways to choose the 4 worst of 20 runs.
     pub const SIMULATOR: Repeats = Repeats { evensong: 4, reference: 16 };
-    /// Fewer repeats, because each run takes a minute. At most one comparison in 84 raises a false alarm.
+    /// The repeats on real daemons. They are fewer, because each run takes a minute. At most one comparison in 84 (3 of
+    /// 9 runs) raises a false alarm.
     pub const LAB: Repeats = Repeats { evensong: 3, reference: 6 };
 }
 
-/// A quantity that is compared.
+/// A quantity that is compared. A variant with `Nodes` concerns one node, or a set of nodes of which any could be the
+/// faulty one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
+    /// How long both sides of a split are quorate.
     Overlap,
+    /// The longest time without a delivery.
     Gap,
-    /// This and the next two variants concern one node, or a set of nodes of which any could be the faulty one.
+    /// How many of the nodes are removed.
     Removed(Nodes),
+    /// How many of the nodes lose quorum.
     LostQuorum(Nodes),
+    /// How long the nodes are without quorum although they have contact with enough votes.
     Out(Nodes),
 }
 
@@ -61,6 +68,8 @@ impl Subject {
     pub fn all(scenario: &Scenario) -> Vec<Subject> {
         let conditions = crate::Conditions::of(scenario);
         let explanations = conditions.faults(Duration::ZERO..scenario.end()).explanations();
+        // A node is "open" if only some explanations of the faults blame it, like each end of a single bad link. The
+        // engines may remove different ones, so these nodes are measured together.
         let is_open = |node: &usize| {
             let blamed = explanations.iter().filter(|blamed| blamed.contains(*node)).count();
             0 < blamed && blamed < explanations.len()
@@ -121,6 +130,8 @@ fn overlap(run: &Run<'_>) -> Measure {
     Measure { value: value.as_secs_f64(), allowance: allowance.as_secs_f64() }
 }
 
+/// Whether the contract limits the longest gap by that of corosync instead of a fixed time. It does so with a quorum
+/// device, and with several faults.
 fn is_bounded_by_corosync(run: &Run<'_>) -> bool {
     run.cluster.quorum.device.is_some() || run.causes(&run.longest_gap()).single().is_none()
 }
@@ -182,9 +193,9 @@ fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
     })
 }
 
-/// Measures a node's time without quorum. That time counts only while the network would allow quorum, because corosync
-/// notifies a removed node later than the contract permits. Each such period has the allowance that the contract gives
-/// a node to rejoin.
+/// Measures the time for which a node is out, that is, without quorum. That time counts only while the network would
+/// allow quorum, because corosync notifies a removed node later than the contract permits. Each such period has the
+/// allowance that the contract gives a node to rejoin.
 fn time_out(run: &Run<'_>, node: usize) -> Measure {
     let deserving = |state: &State| state.deserving_quorum(&run.cluster);
     let needless = |loss: Period| run.conditions.spans(loss, |state| deserving(state).contains(node));

@@ -197,7 +197,8 @@ impl Conditions {
         self.states.partition_point(|state| state.since <= time) - 1
     }
 
-    /// The states that applied during this time. The first is the one before any step at its start.
+    /// The states that applied during a period. If a step happens exactly at its start, the state before that step is
+    /// included.
     pub(crate) fn during(&self, time: Range<Duration>) -> &[State] {
         let first = self.states.partition_point(|state| state.since < time.start).max(1) - 1;
         &self.states[first..=self.index(time.end)]

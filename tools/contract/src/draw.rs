@@ -8,7 +8,7 @@ use crate::nodes::Nodes;
 use crate::rng::Rng;
 use crate::scenario::{Action, Paths, Scenario, Step};
 
-/// The time after the last repair. It covers the longest wait that the contract allows.
+/// The milliseconds from the last repair to the end. They cover the longest wait that the contract allows, 15 s.
 const AFTERMATH: u64 = 18_000;
 
 /// The scenario of a seed.

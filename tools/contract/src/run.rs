@@ -13,7 +13,7 @@ use crate::scenario::{Action, Scenario};
 
 /// A delay of a message by this much is a stall of the ring.
 const STALL: Duration = Duration::from_millis(600);
-/// A shorter time between two deliveries is no stall.
+/// The shortest time between two deliveries that counts as a stall: the normal interval of the messages, plus `STALL`.
 pub const SHORTEST_STALL: Duration = STALL.saturating_add(PROBE_INTERVAL);
 
 /// A period of time.
@@ -75,7 +75,8 @@ impl<'a> Run<'a> {
         times.windows(2).map(|pair| pair[0]..pair[1]).collect()
     }
 
-    /// The faults that can have caused what happened in a period. A fault has its last effect one timeout later.
+    /// The faults that can have caused what happened in a period. A fault can have effects for up to *S* + 2 s, so
+    /// those in that time before the period count too.
     pub fn causes(&self, period: &Period) -> Faults {
         self.conditions.faults(period.start.saturating_sub(self.cluster.stall_limit() + GAP_MARGIN)..period.end)
     }
@@ -103,7 +104,8 @@ impl<'a> Run<'a> {
         self.longest_stall_where(|_, _| true)
     }
 
-    /// The same among the stalls that end in a quorate ring, which leaves out those of a node that is being removed.
+    /// The longest of the stalls that end in a quorate ring. This leaves out the stalls of a node that is being
+    /// removed.
     pub fn longest_gap(&self) -> Period {
         let is_quorate = |node: usize, time: Duration| self.view_at(node, time).is_some_and(|view| view.quorate);
         self.longest_stall_where(|node, stall| is_quorate(node, stall.end + self.resolution()))

@@ -65,7 +65,7 @@ pub struct Client {
     pub membership: Vec<(NodeId, u32)>,
 }
 
-/// Name of a cpg group.
+/// The name of a cpg group. Group 2 has a name of the maximum length, 128 bytes.
 pub fn group_name(channel: usize) -> GroupName {
     let name = if channel == 2 { vec![b'x'; 128] } else { format!("group {channel}").into_bytes() };
     GroupName::new(&name).expect("short enough")
@@ -115,6 +115,7 @@ impl World {
     /// Connects the observers, which are the checkers' quorum, evs and cpg clients. Call it before the node starts.
     pub fn connect_observers(&mut self, at: usize) {
         self.feed(at, Input::Connect { client: OBSERVER, service: Service::Quorum, pid: 1 });
+        // The flag 4 is `CS_TRACK_CHANGES_ONLY`.
         let request = Request::Control(Box::new(quorum::Request::TrackStart { flags: 4 }.into()));
         self.request(at, OBSERVER, request);
         let all = (1 << EVS_GROUPS) - 1;

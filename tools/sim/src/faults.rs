@@ -49,7 +49,8 @@ pub enum Fault {
 /// The output that triggers a trap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moment {
-    /// A frame of this type is sent. Multicasts (type 1) count only if they are retransmitted for recovery.
+    /// A frame of this type is sent: 0 token, 1 multicast, 2 merge-detect, 3 join, 4 commit token, 5 hold cancel or
+    /// status. A multicast counts only if it is retransmitted for recovery.
     Frame(u8),
     /// Any multicast is sent.
     Data,

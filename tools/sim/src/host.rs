@@ -109,7 +109,7 @@ pub struct Host {
     pub busy_until: u64,
     /// When the last pause of the daemon began.
     pub paused_at: u64,
-    /// When it ends, or ended.
+    /// When the last pause ends, or ended.
     pub paused_until: Option<u64>,
     /// Until when the whole host, including the sentinel, is paused.
     pub frozen_until: u64,
@@ -121,11 +121,12 @@ pub struct Host {
     pub slow: u64,
     /// It emulates corosync, and so neither sends nor receives evensong's protocol extensions.
     pub plain: bool,
-    /// It announces itself as evensong without the backpressure capability, like release 0.1.0.
+    /// It emulates an old evensong release, such as 0.1.0: it announces no capabilities, and has neither backpressure
+    /// nor fast membership.
     pub incapable: bool,
     /// The frames in its socket receive buffer.
     pub inbox: VecDeque<Bytes>,
-    /// Their bytes.
+    /// The total size of the frames in `inbox`.
     pub inbox_bytes: usize,
     /// Frames dropped because the receive buffer was full.
     pub overruns: u64,
@@ -234,7 +235,7 @@ impl Host {
         network::restored(frame, |id| options.corosync_hosts().iter().all(|at| options.ids[*at] != id))
     }
 
-    /// One direction of its link.
+    /// The queue of its uplink or of its switch port.
     pub fn shaper(&mut self, side: Side) -> &mut Shaper {
         match side {
             Side::Uplink => &mut self.uplink,

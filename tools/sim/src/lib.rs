@@ -21,6 +21,13 @@
 //!
 //! A run has two phases. In the first, faults are injected and all safety invariants must hold. Then the faults end,
 //! and the cluster must *settle* within a time limit: it forms one ring and delivers all messages.
+//!
+//! Conventions throughout the crate:
+//!
+//! - A *host* is a simulated machine. It is identified by its index from 0, which need not match its node id.
+//! - A `life` is an *incarnation*: a number that tells the successive daemons of one host apart.
+//! - A `plain` host, or *stand-in*, emulates corosync with evensong's code. No real corosync runs here.
+//! - Times of type `u64` are in nanoseconds, unless their name or comment says otherwise.
 
 pub mod check;
 pub mod clients;

@@ -16,7 +16,8 @@ use evensong_proto::cursor::Order;
 use crate::queue::{Event, Queue};
 use crate::rng::Rng;
 
-/// The behaviour of one direction between two hosts. Probabilities are per million frames.
+/// The behaviour of the network in one direction between two hosts. It is not a knet link: over knet, it applies to all
+/// links of the pair. Probabilities are per million frames.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Link {
     /// Shortest delay in nanoseconds.
@@ -37,7 +38,8 @@ pub struct Link {
     pub damage: u32,
     /// Frames that arrive with wrong bits.
     pub flip: u32,
-    /// `(length, delay)`: frames longer than `length` bytes get this extra delay.
+    /// `(length, delay)`: frames longer than `length` bytes get this extra delay. Tests use a delay longer than the run
+    /// to model a path that drops large packets.
     pub long_late: Option<(usize, u64)>,
 }
 
@@ -99,7 +101,8 @@ impl Network {
         self.pairs.iter_mut().for_each(|pair| change(&mut pair.link));
     }
 
-    /// Cuts or restores the direction `from` → `to`.
+    /// Cuts or restores the direction `from` → `to`. A cut from a host to itself drops nothing, but makes the
+    /// flow-control checker tolerate stalls.
     pub fn set_cut(&mut self, from: usize, to: usize, cut: bool) {
         self.pairs[from * self.hosts + to].cut = cut;
     }

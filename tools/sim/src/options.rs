@@ -132,7 +132,7 @@ pub struct Options {
     pub programs: Vec<Spec>,
     /// Limits on their unread events.
     pub readers: ReaderLimits,
-    /// A host that runs evensong without the backpressure capability.
+    /// A host that emulates an old evensong release, without backpressure and fast membership.
     pub incapable: Option<usize>,
     /// Nothing fails, so the first ring of all nodes must last.
     pub steady: bool,
@@ -152,7 +152,8 @@ pub struct Options {
     pub slow_hosts: usize,
     /// What one input costs a slow host, in nanoseconds.
     pub slow: u64,
-    /// Every second host, from the first on, pauses its deliveries after this many outputs, for this long.
+    /// `(outputs, interval)`: every second host, from the first on, delivers only until it has produced this many
+    /// outputs in each interval.
     pub slow_delivery: Option<(usize, Span)>,
     /// The maximum clock drift, in parts per million.
     pub drift: u64,
@@ -168,7 +169,7 @@ pub struct Options {
     pub reference: Option<Transport>,
     /// Every ring's sequence numbers and token hop counters start this far before they wrap; 0: they start at 0.
     pub wrap: u32,
-    /// Clients.
+    /// The clients that act at random.
     pub load: ClientLoad,
     /// How long faults go on, in nanoseconds.
     pub fault_time: u64,
@@ -178,11 +179,11 @@ pub struct Options {
     pub events_max: u64,
     /// The faults of the profile `failover`.
     pub plan: Option<Plan>,
-    /// Quorum.
+    /// The quorum provider and its options.
     pub quorum: Rule,
     /// A rule of the protocol that is switched off, for the self-test.
     pub rule_off: Option<Mutation>,
-    /// The kinds of faults that `known-faults.txt` tolerates fail the run too.
+    /// Whether the known protocol defects, which `known-faults.txt` lists as `tolerated`, also fail the run.
     pub strict: bool,
 }
 
@@ -318,7 +319,8 @@ impl Options {
         Options { programs, steady: true, ..options }
     }
 
-    /// A run without faults, with a heavy load of small messages. Other options start from these.
+    /// The base options, from which all others start: no faults, and a heavy load of small messages. "Quiet" refers
+    /// only to the absence of faults, unlike `World::quiet`, which means that the clients have stopped.
     pub fn quiet(seed: u64, profile: Profile, nodes: usize) -> Options {
         Options {
             seed,

@@ -19,7 +19,7 @@ const PROBES: usize = 16;
 const REST: u64 = MILLI;
 /// The minimum time before a token is retransmitted.
 const RESEND: u64 = 2 * MILLI;
-/// The rotation times without traffic after which a token is retransmitted.
+/// A token is retransmitted after this many rotation times without traffic.
 const RESEND_ROTATIONS: u64 = 4;
 
 /// The action of a probe.

@@ -153,7 +153,8 @@ pub fn play(world: &mut World) -> Outcome {
 fn promise_wait(world: &World) -> u64 {
     let is_incomplete = world.hosts.iter().any(|host| host.daemon.is_none());
     let timeouts = Timeouts::of(&world.totem).filter(|_| is_incomplete);
-    // A quorum device raises a shortened failure timeout to 12 s less its `sync_timeout`, up to the default.
+    // corosync-qnetd needs 12 s to drop a silent node. With a quorum device, the daemon therefore raises a shortened
+    // failure timeout to 12 s less `sync_timeout`, but not above the default.
     let sync_ms = world.config_of(0).quorum.device.and_then(|device| device.sync_timeout_ms);
     let needed = sync_ms.map_or(0, |ms| 12_000u64.saturating_sub(ms.into()) * MILLI);
     let failure = |timeouts: Timeouts| timeouts.failure.max(needed.min(timeouts.stall_limit));
@@ -165,8 +166,8 @@ fn last_arrival(world: &World) -> u64 {
     let link = world.options.link;
     // The duplicate of a reordered frame is delayed a second time.
     let held_up = link.held_up * (u64::from(link.reorder > 0) + u64::from(link.duplicate > 0));
-    // A stale knet packet can displace a new one with its number until the next ping, and a link that lost a ping
-    // is suspect until then.
+    // Over knet, faults have effects until the next ping: a stale packet can displace a new one with the same sequence
+    // number, and a link that has lost a ping stays suspect. One token timeout covers that interval.
     let ping = if world.knet.is_some() { world.totem.token.0 } else { 0 };
     world.now + link.delay + 2 * link.jitter + held_up + ping + 1
 }

@@ -57,7 +57,7 @@ impl Scenario {
         options
     }
 
-    /// Starts with these options.
+    /// Starts with these options, but without their random faults.
     pub fn with(options: Options) -> Scenario {
         let mut world = World::new(options, 0);
         world.calm = true;

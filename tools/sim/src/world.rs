@@ -620,6 +620,7 @@ impl World {
                     assert_eq!(own, to == self.clients[self.submitted.sender].id, "only the sender's copy is its own");
                     burst.push((to, node, pid));
                 }
+                // `BurstDeliver` outputs must be the last outputs of a submission, and another kind has followed one.
                 _ if !burst.is_empty() => panic!("the deliveries of a burst end the outputs of its submission"),
                 output => self.carry_out(at, output),
             }
@@ -644,7 +645,7 @@ impl World {
         }
     }
 
-    /// Delivers the submitted burst message by message, as the checkers expect of all deliveries.
+    /// Delivers the submitted burst one message at a time, because the checkers know only single deliveries.
     fn deliver_burst(&mut self, at: usize, recipients: &[(ClientId, NodeId, Option<u32>)]) {
         for payload in self.submitted.payloads() {
             for &(to, node, pid) in recipients {

@@ -17,7 +17,7 @@ fn run_lines(first: usize) {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// Adds the flag, unless the arguments begin with a subcommand.
+/// Runs the simulator with `arguments`. It also passes `flag`, unless the arguments begin with a subcommand.
 fn simulate(flag: &str, arguments: &str) -> Output {
     let mut simulator = Command::new(env!("CARGO_BIN_EXE_evensong-sim"));
     simulator

@@ -52,8 +52,10 @@ fn may_have_old_promises(run: &Run<'_>, node: usize, time: Duration) -> bool {
 
 /// Checks the time for which `node` is missing from the ring of `member`.
 fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> Option<String> {
-    // The contact without any disturbance, and the contact since the last fault of the node itself.
+    // How long `node` has been able to join: `undisturbed` restarts at any interruption, and `total` only at a fault
+    // that involves `node`.
     let (mut undisturbed, mut total) = (Duration::ZERO, Duration::ZERO);
+    // How much of the undisturbed time the ring has spent without quorum.
     let mut is_needed_for = Duration::ZERO;
     for period in periods {
         let ring = run.view_at(member, period.start).filter(|ring| !ring.members.contains(node));

@@ -7,6 +7,7 @@ fn cut() -> Story {
     Story::of("nodes 3; at 0: cut 3 - * for 5; end at 30")
 }
 
+/// All nodes lose quorum for 0.1 s during the cut.
 fn blip() -> Story {
     cut().ring(4.0, &[1, 2, 3], false).ring(4.1, &[1, 2, 3], true)
 }
@@ -58,6 +59,7 @@ fn a_node_may_learn_sooner_than_on_corosync_that_it_is_out() {
     assert_eq!(evensong.beside(&start.ring(11.0, &[1, 2], true).ring(15.0, &[3], false)), []);
 }
 
+/// Node 1 restarts at 21 s. Its quorum may come *F* (8.03 s) plus 3 s later than the 21.1 s of corosync, so by 32.13 s.
 #[test]
 fn a_restarted_daemon_may_wait_for_a_node_that_it_cannot_reach() {
     let back = |at| {

@@ -61,6 +61,7 @@ impl Story {
         self.beside(self)
     }
 
+    /// The violated properties if evensong has this history, and corosync has the other.
     fn beside(&self, corosync: &Story) -> Vec<Property> {
         let play = |engine, _| if engine == Engine::Evensong { &self.history } else { &corosync.history }.clone();
         let mut found = Vec::from_iter(judge(&self.scenario, Repeats::LAB, play).iter().map(|it| it.property));

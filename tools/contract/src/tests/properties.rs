@@ -1,4 +1,8 @@
 //! Tests of the contract's five properties, just inside and just outside each bound.
+//!
+//! With the default timers, the timeouts *F* and *S* are both 6.6 s for two nodes and 8.03 s for three.
+//! `failure_timeout 1` lowers only *F*. The histories have a message every 0.25 s, so gaps differ in steps of that
+//! size.
 
 use super::Story;
 use crate::Property::*;
@@ -98,6 +102,7 @@ fn a_node_is_back_in_three_seconds_or_with_an_empty_budget_in_fifteen() {
     assert_eq!(removed_after(3, 7.0, 15.1).violated(), [NoNeedlessAbsence]);
 }
 
+/// Node 1 loses quorum at 12.6 s. That was avoidable if node 3 had had contact for 3 s by then, so since 9.6 s.
 #[test]
 fn a_ring_admits_a_waiting_node_before_it_loses_quorum() {
     let blip = |start| {
@@ -125,6 +130,7 @@ fn a_false_expectation_fails_only_for_its_engine() {
     assert_eq!(expecting("corosync gap 1 to 2"), []);
 }
 
+/// Node 3 resumes at 9 s, and must lose quorum within *S* + 2 s, so by 19.03 s.
 #[test]
 fn a_node_that_was_removed_during_a_pause_must_notice_it() {
     let resumed = Story::of("nodes 3; at 0: pause 3 for 9; at 1: cut 3 - *; end at 30").ring(8.0, &[1, 2], true);
@@ -139,6 +145,7 @@ fn a_device_may_leave_both_sides_quorate_only_as_long_as_on_corosync() {
     assert_eq!(both.beside(&both.clone().ring(7.0, &[2], false)), [OneQuorateSide]);
 }
 
+/// Cuts that are at most 0.1 s apart count as one split, in which nodes 1 and 2 must stay together.
 #[test]
 fn a_split_may_consist_of_several_cuts() {
     let split = |second| {
@@ -155,6 +162,7 @@ fn a_harmless_second_fault_does_not_hide_a_long_gap() {
     assert_eq!(gap(14.0).beside(&gap(9.0)), [BoundedGap]);
 }
 
+/// The setting of 8 s is just below corosync's 8.03 s, so a fault of *F* / 2 = 4 s or more excuses a removal.
 #[test]
 fn a_shorter_failure_timeout_excuses_only_a_fault_that_comes_near_it() {
     let removed = |lasts: f64| {

@@ -16,6 +16,7 @@ use crate::rng::mix;
 
 /// Marks the key of a group change as a join; see [`super::order`].
 pub const JOIN: u64 = 1 << 61;
+/// Marks the key of a group change as the exit of a process that had not left its group.
 const DIED: u64 = 1 << 60;
 
 /// Reasons of `cpg_reason_t`.

@@ -50,10 +50,11 @@ impl Auditor {
         let nodes = options.ids.len() as u64;
         let on_link = options.shapes.iter().map(|reshape| reshape.shape.time_for(bytes * (nodes - 1))).max();
         let frames = bytes / u64::from(options.frame_size.min(1500));
+        // 17 is corosync's default `max_messages`, the number of frames per token visit.
         let rotations = frames / u64::from(options.totem.max_messages.unwrap_or(17).min(17));
         let on_ring = frames * options.slow + rotations * nodes * (options.link.delay + options.link.jitter);
         // The data sent per token visit is limited so that the ring survives a drop to 10 Mbit/s. On a slower link,
-        // senders also wait until the largest such batch has reached every peer.
+        // senders also wait until the largest visit, by default 1000 frames, has reached every peer.
         let collapses = options.shapes.iter().filter(|reshape| reshape.at > 0 && reshape.shape.mbit < 10);
         let visit = 1000 * u64::from(options.frame_size) * (nodes - 1);
         let draining = collapses.map(|reshape| reshape.shape.time_for(visit)).max();
@@ -143,14 +144,16 @@ fn group_of<'a>(world: &'a World, program: &Program) -> impl Iterator<Item = &'a
     world.workload.programs.iter().filter(move |other| (other.spec.group, other.spec.evs) == group)
 }
 
-/// Whether a node may delay the token, because a reader is near the hard limit and some node ignores holds.
+/// Whether a node may delay the token to slow the senders of a node that ignores holds. The check assumes so once a
+/// reader's backlog exceeds half of the hard limit.
 fn may_hold_token(world: &World) -> bool {
     let near =
         |program: &Program| is_member(world, program) && program.unread.foreign() > world.options.readers.hard / 2;
     world.hosts.iter().any(|host| !host.is_capable()) && world.workload.programs.iter().any(near)
 }
 
-/// No reader blocks a sender that stays far enough below the light rate to catch up after any outage.
+/// Checks that backpressure has never blocked a very light sender. Such a sender uses at most a tenth of the light
+/// rate, counting 300 bytes of overhead per message, so that it can catch up after any outage.
 fn check_light(world: &World, sender: &Program) -> Checked {
     let (size, stats) = (u64::from(sender.spec.size), &sender.stats);
     let light = sender.spec.rate.saturating_mul(size + 300) <= LIGHT_RATE / 10;

@@ -50,6 +50,7 @@ impl Timeouts {
 
     /// The longest silence that must not remove a node, allowing for a clock that runs 0.5 % fast.
     pub fn survived_silence(&self) -> u64 {
+        // The longest time for which the representative holds an idle token; compare `Terms::hold` in the core.
         let hold = (2 * self.tick).min(80 * MILLI).max(self.tick);
         (self.failure - self.guard - 2 * hold - 2 * self.tick) / 201 * 200
     }

@@ -93,7 +93,8 @@ impl Checker {
         let given_in = (life, self.views[host].config);
         let last = Last { ring: *ring, members: members.clone(), quorate: *quorate, given_in };
         let before = verdicts.last.insert(host, last);
-        // Later verdicts in a ring alternate, so it is enough to compare the first and, in `check_quorum`, the last.
+        // A host gives a further verdict in the same ring only when its quorum changes. So it is enough to compare the
+        // members' first verdicts here, and their last ones in `check_quorum`.
         let is_first = members.len() > 1 && before.is_none_or(|before| before.ring != *ring);
         let is_comparable = given_in.1.is_none_or(|config| !verdicts.interrupted.contains(&config));
         if is_first && is_comparable && verdicts.rings.entry((*ring, given_in.1)).or_insert(*quorate) != quorate {

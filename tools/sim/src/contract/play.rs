@@ -116,6 +116,7 @@ fn settle(world: &mut World, engine: Engine) -> Result<(), String> {
     }
     // libknet uses a longer timeout during a link's first ten seconds.
     let rest = if engine == Engine::Corosync { 10 * SECOND } else { SECOND };
+    // The random wait covers one period of the quorum device's heartbeat, which is 8 s.
     let phase = if world.qnetd.is_some() { 8 * SECOND } else { SECOND };
     world.run_until(world.now + rest + Rng::new(world.options.seed, 41).below(phase));
     Ok(())

@@ -178,8 +178,8 @@ impl<'a> Trial<'a> {
     }
 }
 
-/// Whether the fault is a delay that the ring tolerates, as corosync does. Every rotation then takes that long, and a
-/// membership change about twenty rotations.
+/// Whether the fault is a delay that the ring tolerates, as corosync does: a round trip of up to about 1 s, and at most
+/// half the failure timeout. Every rotation then takes that long, and a membership change takes about twenty rotations.
 fn is_long_path(fault: NodeFault, timeouts: &Timeouts) -> bool {
     let NodeFault::Latency(most, direction) = fault else { return false };
     let shortest_round_trip = if direction == Direction::Both { most } else { most / 2 };

@@ -12,7 +12,7 @@ use crate::check::{wrong, Checked, Property};
 use crate::options::Options;
 use crate::rng::Rng;
 
-/// Handles.
+/// The handles under which each program opens its objects.
 const CHANNEL: u64 = 1;
 const RESOURCE: u64 = 2;
 const QUEUE: u64 = 3;

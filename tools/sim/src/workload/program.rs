@@ -211,7 +211,7 @@ impl Program {
         self.offered.take().unwrap_or(now)
     }
 
-    /// How many of its messages are due, up to `most`.
+    /// How many of its messages are due to be sent, up to `most`. This is unrelated to its backlog of unread events.
     pub(super) fn backlog(&self, most: u32, now: u64) -> usize {
         let times = std::iter::successors(self.due(), |due| Some(self.due_after(*due, now)));
         times.take((self.spec.count - self.stats.sent).min(most.into()) as usize).take_while(|due| *due <= now).count()

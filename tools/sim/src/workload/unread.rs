@@ -69,6 +69,7 @@ impl Unread {
             self.level.backlog -= len;
             self.level.own -= if own { len } else { 0 };
         }
+        // A reader falls behind when its event queue is over half full, and has caught up when it is down to a quarter.
         self.level.behind = self.queued_bytes > self.capacity / if self.level.behind { 4 } else { 2 };
     }
 }

@@ -12,7 +12,7 @@ use evensong_sim::world::World;
 const MILLI: u64 = 1_000_000;
 const STEP_MS: u64 = 20;
 
-/// The hosts that run corosync.
+/// The hosts that emulate corosync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Corosync {
     /// No host does. All have `fast_membership: no` instead.
@@ -38,7 +38,7 @@ struct Case {
 #[derive(Clone, Copy, Debug, Default)]
 struct Cost {
     runs: u64,
-    /// The runs in which they did not stay together.
+    /// The runs in which the healthy nodes did not stay in one ring.
     separations: u64,
     /// The time with the fault, and the part of it in which some healthy node had delivered nothing for half a second.
     total_ms: u64,
@@ -222,7 +222,9 @@ fn case_r02_old_frames_do_not_keep_a_node_on_its_ring() {
     }
 }
 
-/// A switch from corosync restarts one node after the other. The last stop must not find the others waiting for it.
+/// A switch from corosync restarts one node after the other. Here hosts 0 and 1 have restarted after a crash, and so
+/// assume that their predecessors promised to wait for host 2, which emulates corosync. The ring of all nodes must have
+/// ended those promises, so that hosts 0 and 1 keep quorum when host 2 stops.
 #[test]
 fn a_classic_ring_of_all_nodes_ends_the_promises_that_a_restarted_daemon_has_inherited() {
     let options = Options { plain_hosts: 1, ..evensong_sim::failover::options(3, None) };

@@ -8,6 +8,7 @@ use evensong_sim::scenario::Scenario;
 use evensong_sim::shaper::{Shape, Side};
 use evensong_sim::workload::{Spec, FLOOD};
 
+/// The size in KiB of a deep queue, which delays frames instead of dropping them.
 const DEEP_KB: u64 = 20_000;
 
 fn all_links(side: Side, mbit: u64, queue_kb: u64) -> Reshape {
@@ -31,7 +32,8 @@ fn a_burst_on_slow_links_keeps_the_ring() {
     }
 }
 
-/// With corosync in the ring, frames may have 64 KiB, and sending 17 of them in one token visit would take 1.8 s.
+/// With corosync in the ring, frames may have 64 KiB. Sending 17 of them to both peers in one token visit would take
+/// 1.8 s at 10 Mbit/s, longer than the token timeout of 1 s.
 #[test]
 fn a_burst_of_large_knet_frames_on_slow_links_keeps_the_ring() {
     let programs = vec![Spec { count: 30, ..Spec::sender(1, 1, FLOOD, 100_000) }, Spec::reader(0, 1)];
@@ -48,6 +50,7 @@ fn beside_corosync(size: u32, links: Reshape) -> Options {
     over_knet(Options { plain_hosts: 1, ..shaped(3, programs, links) }, KnetOptions::new(1))
 }
 
+/// Each run lasts as long as the link needs for 5 MB, and must deliver more than half of that.
 #[test]
 fn knet_frames_beside_corosync_shrink_on_slow_and_lossy_paths() {
     for (size, mbit, queue_kb, loss) in [(1000, 10, 256, 0), (500_000, 10, 64, 0), (60_000, 100, DEEP_KB, 10_000)] {
@@ -127,6 +130,7 @@ fn default_timeouts_survive_a_sudden_drop_to_ten_megabits() {
 }
 
 /// The sender's status frames are queued behind its data, so the other members renew its lease from its data frames.
+/// Each run lasts 0.5 s longer than the stall limit, which is 2.2 times the token timeout.
 #[test]
 fn a_short_failure_timeout_survives_a_sender_whose_link_slows_down_until_the_stall_limit() {
     for (mbit, knet, token, stays) in
@@ -166,7 +170,7 @@ fn a_link_that_suddenly_slows_down_keeps_the_ring() {
     }
 }
 
-/// Pings wait behind the data, so the links time out.
+/// Pings wait behind the data, so the knet links time out. The ring must survive that too.
 #[test]
 fn a_knet_link_that_suddenly_slows_down_keeps_the_ring() {
     for side in [Side::Uplink, Side::Port] {
@@ -232,7 +236,8 @@ fn flooding_clients_and_nodes_share_the_link() {
 
 const MILLI: u64 = 1_000_000;
 
-/// The second of three nodes sends `count` messages of 1 MB from the third second on, over 1 Gbit/s.
+/// The second of three nodes sends `count` messages of 1 MB, `rate` per second, beginning at 3 s. The links have 1
+/// Gbit/s and a one-way delay of `delay_ms`.
 fn bursts(rate: u64, count: u64, delay_ms: u64) -> Options {
     let sender = Spec { count, start: 3 * Spec::START, ..Spec::sender(1, 1, rate, 1_000_000) };
     let mut options = shaped(3, vec![sender, Spec::reader(2, 1)], all_links(Side::Uplink, 1000, DEEP_KB));
@@ -241,14 +246,16 @@ fn bursts(rate: u64, count: u64, delay_ms: u64) -> Options {
     options
 }
 
-/// The mean latency of the sender's messages after the first, in milliseconds.
+/// The mean latency of the sender's messages after the first, in milliseconds. Each message has two latencies, because
+/// the sender and the reader both receive it.
 fn repeated_burst_ms(scenario: &Scenario) -> u64 {
     let sender = scenario.program(0);
     assert_eq!(sender.stats.latencies.len() as u64, 2 * sender.spec.count, "every message arrives");
     sender.stats.latencies[2..].iter().sum::<u64>() / (2 * sender.spec.count - 2) / MILLI
 }
 
-/// With 5 unchanged rotations, the representative holds the token between the bursts.
+/// A burst may take 1.5 times as long as with corosync's window. With a `seqno_unchanged_const` of 5, the
+/// representative holds the token between the bursts.
 #[test]
 fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
     for (unchanged, token) in [(30, 3650), (5, 3650), (30, 1650), (30, 1000)] {

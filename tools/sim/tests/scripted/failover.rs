@@ -15,6 +15,7 @@ const MILLI: u64 = 1_000_000;
 #[derive(Clone, Copy, Debug)]
 struct Case {
     nodes: usize,
+    /// `failure_timeout_ms`.
     setting: Option<u32>,
     bad: usize,
 }
@@ -33,6 +34,7 @@ impl Case {
         options
     }
 
+    /// The failure timeout. Its default is `token` + `consensus`: 2.2 times (3000 ms + 650 ms per node beyond two).
     fn failure_ms(self) -> u64 {
         self.setting.map_or(if self.nodes == 3 { 8030 } else { 26_620 }, u64::from)
     }
@@ -59,6 +61,8 @@ impl Case {
         (percent as u64, stalls / MILLI, world.checker.most_removals() > 0)
     }
 
+    /// Asserts that during a fault of 60 s, at least `least` percent of the messages reach all healthy nodes within 0.5
+    /// s.
     fn assert_service(self, fault: NodeFault, least: u64) {
         let (percent, ..) = self.measure_fault(fault, 60_000);
         assert!(percent >= least, "{self:?}: {percent} % instead of {least} %");
@@ -122,7 +126,7 @@ fn service_continues_while_a_node_flaps() {
     }
 }
 
-/// A ring so large that its members pause between their rounds of status requests.
+/// A ring so large that its members send status requests to all members less often during a stall.
 const LARGE: Case = Case { nodes: 64, setting: None, bad: 1 };
 
 #[test]
@@ -148,6 +152,8 @@ fn a_large_ring_removes_a_node_that_flaps() {
     assert_eq!(scenario.members(0).len(), LARGE.nodes - 1);
 }
 
+/// The outages are the longest silences that `docs/FAILOVER.md` says never remove a node: 0.65 s with a failure timeout
+/// of 1 s, and otherwise 0.99 times the timeout less 1 s.
 #[test]
 fn a_large_ring_survives_the_longest_documented_outage() {
     let hosts = Vec::from_iter(0..LARGE.nodes);
@@ -180,6 +186,8 @@ fn service_continues_while_a_node_loses_30_percent() {
     Case::all().for_each(|case| case.assert_service(NodeFault::Loss(30, Direction::In), 95));
 }
 
+/// Delivery may stop for the failure timeout plus 2 s. The rest of the 60 s is the required percentage, at 600 ms per
+/// percent.
 #[test]
 fn service_continues_while_a_node_receives_nothing() {
     for case in Case::all() {
@@ -299,7 +307,7 @@ fn a_cut_between_a_member_and_a_joining_node_during_installation_keeps_the_other
 #[test]
 fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
     // The guests are nodes that join during the fault. With two, the existing ring of three needs every node for
-    // quorum.
+    // quorum. `passes` is the length in bytes of the longest frame that the bad path lets through.
     for (nodes, guests, passes, within_ms) in [(5, 0, 110, 15_000), (5, 2, 114, 35_000), (16, 0, 160, 31_000)] {
         for (bad, inbound, outbound) in [0, 1].map(|bad| [(bad, true, false), (bad, false, true)]).concat() {
             let mut scenario = Scenario::with(Case { nodes, setting: None, bad }.options());
@@ -324,6 +332,7 @@ fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
     }
 }
 
+/// `passes` is the length in bytes of the longest frame that the bad path lets through.
 #[test]
 fn slow_rotations_do_not_keep_a_node_whose_path_drops_large_frames() {
     for (passes, one_way_ms, outbound) in

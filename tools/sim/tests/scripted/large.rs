@@ -82,7 +82,8 @@ fn datagrams_behind_a_late_token(waiting: usize) -> u64 {
     sent
 }
 
-/// On hosts with busy CPUs, such traffic would delay the token further.
+/// If every waiting member sent its own traffic to all others, that would delay the token further on hosts with busy
+/// CPUs.
 #[test]
 fn members_that_wait_for_a_late_token_add_little_traffic() {
     let [one, all] = [1, 64].map(datagrams_behind_a_late_token);

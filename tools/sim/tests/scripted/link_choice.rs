@@ -22,12 +22,14 @@ fn lane(scenario: &mut Scenario, from: usize, to: usize, link: usize) -> &mut La
     &mut scenario.world.knet.as_mut().expect("knet").fabric.lanes[from][to][link]
 }
 
-/// The counters of a host's links, by peer and link number.
+/// The counters of a host's links, ordered by peer and then by link number. On host 0, entries 2 and 3 are thus the two
+/// links to host 2.
 fn counters(scenario: &mut Scenario, host: usize) -> Vec<LinkCounters> {
     scenario.world.hosts[host].endpoint().expect("knet").engine.stats().links.iter().map(|link| link.2).collect()
 }
 
-/// Runs for some seconds. Returns the successive sets of links that carried most of host 0's data for host 2.
+/// Runs for some seconds, and returns the successive routes of host 0's data for host 2. A route says for each link
+/// whether it carried more than a third of the packets in one second.
 fn routes(scenario: &mut Scenario, seconds: u64) -> Vec<[bool; 2]> {
     let mut routes = Vec::new();
     for _ in 0..seconds {

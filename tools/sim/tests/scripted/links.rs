@@ -57,6 +57,8 @@ fn key_rotation_changes_no_membership_and_loses_no_packet() {
     }
 }
 
+/// Host 0 loads the new key at 5 s and host 1 at 25 s. The ring must last until 30 s after that second reload. Host 2
+/// gets the key only at 75 s.
 #[test]
 fn a_node_without_the_new_key_is_cut_off_after_30_s_and_returns_with_it() {
     for overhead in [Overhead::cbc_hmac(32), Overhead::NONE] {

@@ -81,7 +81,8 @@ fn case_b30_one_broken_path_causes_at_most_three_membership_changes() {
     }
 }
 
-/// B38: the other nodes accept packets from a node that is not in their nodelists, but send it nothing.
+/// B38: a node that was removed from the nodelist disrupted the others, which accepted its packets but sent it nothing.
+/// A one-way cut models that.
 #[test]
 fn case_b38_a_node_that_receives_nothing_causes_at_most_three_membership_changes() {
     let mut scenario = Scenario::new(4);

@@ -91,6 +91,7 @@ fn case_r04_a_slow_member_blocks_only_the_heavy_sender_of_its_group() {
     }
 }
 
+/// At 90 kB/s, the backlog passes the soft limit of 1 MiB after about 12 s, and the hard limit of 4 MiB after 47 s.
 #[test]
 fn a_light_sender_does_not_start_the_reader_timeout_and_sends_up_to_the_hard_limit() {
     let mut scenario = Scenario::loaded(with_small_limits(&[stalled(90_000), Spec::sender(0, 1, 9, 10_000)]), 45_000);
@@ -114,6 +115,8 @@ fn a_slow_reader_does_not_delay_other_groups() {
     }
 }
 
+/// At 10 MB/s, the sender is blocked after about 0.1 s, so the reader's timeout of 1 s expires about 1.1 s into its
+/// stall.
 #[test]
 fn a_blocking_reader_is_disconnected_only_after_the_timeout() {
     for (host, evs) in [(0, false), (1, false), (0, true)] {
@@ -150,6 +153,7 @@ fn many_senders_are_paced_at_lower_rates() {
     }
 }
 
+/// The hard limit of 4 MiB holds about 420 messages of 10 kB.
 #[test]
 fn clients_send_from_their_callbacks_up_to_the_hard_limit() {
     for (senders, count, sent) in [(1, 400, 400..=400), (2, 200, 200..=200), (1, 1000, 420..=430)] {

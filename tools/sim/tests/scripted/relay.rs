@@ -133,6 +133,7 @@ fn a_bad_member_in_the_chain_is_contained() {
             options.programs = vec![Spec::sender(nodes - 1, 1, FLOOD, 20_000), Spec::reader(0, 1)];
             options.totem.failure_timeout = failure_timeout;
             let mut world = World::new(options, 0);
+            // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
             world.network.set_cut(0, 0, true);
             let plan = Plan { after: 1500 * MILLI, ..Plan::new(bad, fault, 20_000 * MILLI) };
             let outcome = Trial::prepare(&mut world, plan).and_then(|mut trial| {

@@ -41,7 +41,9 @@ fn a_pause_during_a_stall_removes_a_node_only_if_its_path_stays_broken() {
         let sender = Spec::sender(if outbound { 2 } else { 0 }, 1, FLOOD, 1000);
         let mut scenario = five(2, vec![Spec { start: 5000 * MILLI, count: 3, ..sender }]);
         let rings = scenario.rings(0);
+        // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
         scenario.world.network.set_cut(0, 0, true);
+        // The paths from or to host 2 drop frames of more than 600 bytes.
         for host in [0, 1, 3, 4] {
             let (from, to) = if outbound { (2, host) } else { (host, 2) };
             scenario.world.network.link_mut(from, to).long_late = Some((600, u64::MAX / 4));

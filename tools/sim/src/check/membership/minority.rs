@@ -131,7 +131,8 @@ impl MinorityFirst {
             config.members.contains(&host.id)
                 && hosts.iter().any(|other| !other.is_capable() && config.members.contains(&other.id))
         };
-        // A daemon that was paused at the installation needs time to read its sockets when it resumes.
+        // A daemon that was paused at the installation needs time to read its sockets when it resumes. It gets one
+        // status interval, the guard time, and a sixteenth of the length of its pause.
         let is_catching_up =
             |until: u64| now < until + self.timeouts.tick + self.timeouts.guard + (until - host.paused_at) / 16;
         let recent_pause = host.paused_until.filter(|until| is_catching_up(*until));

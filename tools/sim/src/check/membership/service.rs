@@ -5,7 +5,8 @@ use std::ops::Range;
 use crate::check::Checker;
 use crate::payload::Content;
 
-/// The messages of one client, which every node delivers in the order of sending.
+/// Measures the service that the healthy nodes get during a fault: the latencies and stalls of one client's messages.
+/// Every node delivers those messages in the order of sending. It is not a service in the sense of cpg or votequorum.
 #[derive(Debug)]
 pub struct Service {
     /// The client.
