@@ -245,7 +245,7 @@ pub unsafe extern "C" fn saMsgQueueGroupTrackStop(
 ///
 /// # Errors
 /// - `SA_AIS_ERR_NOT_EXIST`: there is no such queue or group.
-/// - `SA_AIS_ERR_QUEUE_FULL`: the priority area has no room.
+/// - `SA_AIS_ERR_QUEUE_FULL`: the queue lacks free space for this priority.
 /// - `SA_AIS_ERR_QUEUE_NOT_AVAILABLE`: the group has no members.
 /// - `SA_AIS_ERR_TOO_BIG`: the message exceeds 64 MiB.
 /// - `SA_AIS_ERR_NO_RESOURCES`: the service's memory limit is reached.

@@ -25,8 +25,9 @@ pub enum Error {
     /// The daemon has stopped or restarted, or has disconnected this client because it did not read its events.
     #[error("the connection to the daemon has ended: see its log, and connect again")]
     Disconnected,
-    /// The local daemon has not answered or taken a message in time. Nothing was sent, but a daemon that was frozen may
-    /// still change a key. A replica from [`Replica::join`](crate::Replica::join) also returns it for any [`Wait`].
+    /// The local daemon has not answered or taken a message in time. No message was sent. But if the call was to set or
+    /// remove a key, a frozen daemon may still do that when it resumes. A replica from
+    /// [`Replica::join`](crate::Replica::join) also returns this error for any [`Wait`].
     #[error(
         "timed out waiting for the local daemon or its ring: check `evensong status`; \
          for a replica, Replica::status names what it waits for"

@@ -80,7 +80,7 @@ impl Sender {
         self.offer(message)
     }
 
-    /// Returns whether the message was queued.
+    /// Tries to queue a message without waiting, and returns whether it was queued.
     #[inline]
     pub(crate) fn offer(&self, message: &[u8]) -> Result<bool> {
         match cpg::try_send(&self.connection, Guarantee::Agreed, &[IoSlice::new(message)]) {
@@ -100,7 +100,8 @@ impl Sender {
         self.sleep_and_send(message, true).await
     }
 
-    /// `has_reader`: events can be received meanwhile.
+    /// Repeats `offer` until it succeeds or times out. `has_reader` is true if another thread can receive the group's
+    /// events meanwhile.
     #[cold]
     pub(crate) fn wait_and_send(&self, message: &[u8], has_reader: bool) -> Result<()> {
         let (start, mut pause) = (Instant::now(), FIRST_PAUSE);

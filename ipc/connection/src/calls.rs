@@ -9,7 +9,7 @@ use crate::channel::{Channel, Deadline};
 use crate::mutex::CheckedMutex;
 use crate::requests::{Request, RequestQueue, LIVENESS_INTERVAL};
 
-/// How often a call checks for its reply before it sleeps.
+/// How many times a call checks for its reply before it sleeps.
 const REPLY_SPINS: u32 = 400;
 
 /// Serializes the calls of a connection.
@@ -37,8 +37,8 @@ impl Calls {
         let number = Some(next()).filter(|number| *number != 0).unwrap_or_else(next);
         request.header.b = number;
         // This may be the only thread that dispatches, and the events of earlier requests may not fit into the ring
-        // buffer. The flag makes the daemon queue those events in its backlog instead of waiting for the client to
-        // read.
+        // buffer. The flag `call_waits` makes the daemon queue those events in its backlog instead of waiting for the
+        // client to read.
         let waits = channel.control().call_waits();
         waits.store(1, Ordering::Relaxed);
         let reply = requests.send_blocking(channel, request, deadline).and_then(|()| {

@@ -92,7 +92,7 @@ impl Connection {
         self.channel.memory.layout().max_atomic
     }
 
-    /// Whether flow control blocks the senders of this connection's group.
+    /// Whether flow control blocks this connection's messages.
     #[inline]
     pub fn flow_control(&self) -> bool {
         self.channel.control().flow_state().load(Ordering::Relaxed) != 0

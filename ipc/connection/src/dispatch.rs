@@ -14,7 +14,7 @@ use crate::mutex::CheckedGuard;
 use crate::reassembly::Progress;
 use crate::{readiness, Connection};
 
-/// How often [`Mode::All`] continues because an event arrived just as it was about to end.
+/// The maximum number of times that [`Mode::All`] continues because an event arrived just as it was about to end.
 const EXTENSIONS_MAX: u32 = 64;
 /// Longest wait for the daemon's backlog before a recheck, because another thread may take the events meanwhile.
 const BACKLOG_TIMEOUT: Duration = Duration::from_millis(20);

@@ -68,8 +68,8 @@ impl<T> CheckedMutex<T> {
         if self.is_held_by_this_thread() {
             return false;
         }
-        // An unlock that misses this flag has already issued its store, which the loop below or, at worst, the check
-        // after one `MAX_SLEEP` sees.
+        // An unlock that does not see `contended` wakes no thread, but it has already issued its store to `holder`. The
+        // loop below sees that store or, at worst, the check after one `MAX_SLEEP` does.
         self.contended.store(true, Ordering::SeqCst);
         for attempt in 0..ATTEMPTS {
             for _ in 0..attempt {

@@ -17,8 +17,8 @@ const SPACE_TIMEOUT: Duration = Duration::from_micros(400);
 pub const LIVENESS_INTERVAL: Duration = Duration::from_millis(100);
 /// While the daemon keeps up, only this first part of the ring buffer is used, so that it stays in the cache.
 const WARM: Return = Return::within(256 * 1024);
-/// How often a ping-pong client (one that waits for an event after each message) checks for the next event in memory,
-/// and then on the socket.
+/// How many times a ping-pong client (one that waits for an event after each message) checks for the next event in
+/// memory, and then on the socket.
 const EVENT_SPINS: u32 = 200;
 const EVENT_POLLS: u32 = 40;
 
@@ -209,9 +209,10 @@ impl RequestQueue {
     }
 }
 
-/// Whether waiting for the daemon is futile, because it accepts nothing until this thread has dispatched: a quarter of
-/// the event ring buffer is unread. Clients that send in a loop and dispatch on `CS_ERR_TRY_AGAIN` would lose the whole
-/// timeout each time. If another thread dispatches, waiting is better: an immediate retry would only compete with it.
+/// Whether waiting for free space is probably futile, because the daemon is waiting for this thread to dispatch. That
+/// is assumed if this thread dispatched last, and the unread events fill a quarter of the event ring buffer or wrap
+/// around to its start. Clients that send in a loop and dispatch on `CS_ERR_TRY_AGAIN` would lose the whole timeout
+/// each time. If another thread dispatches, waiting is better: an immediate retry would only compete with it.
 pub fn must_dispatch_first(channel: &Channel) -> bool {
     if !channel.activity.this_thread_dispatches() {
         return false;

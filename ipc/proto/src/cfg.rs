@@ -100,9 +100,10 @@ coded! {
         },
         /// Answers `NodeStatus`.
         3 => NodeStatus {
-            /// Whether it is reachable: over a connected link with knet, and otherwise as a ring member.
+            /// Whether the node is reachable: over a connected link with knet, and otherwise as a ring member.
             reachable: bool,
-            /// The transport's wire format versions: the lowest and highest supported, and the one in use.
+            /// The transport's wire format versions: the lowest and highest supported, and the one in use. The daemon
+            /// reports 0 for all three.
             versions: Vec<u8>,
             /// Its links.
             links: Vec<LinkStatus>,

@@ -1,9 +1,9 @@
 //! Requests, answers and events of the control services: all services except cpg and evs.
 //!
-//! All their requests are synchronous. The number of a request or an event is the kind of its
-//! record, whose high byte is the service's number; the answer to a request starts with its own
-//! number, 16 bits. Each service declares its requests, answers and events in a file beside this
-//! one (see `coded.rs` for the layout).
+//! All their requests are synchronous, except for `saf::Request::Publish`. The number of a request or an event is the
+//! kind of its record, whose high byte is the service's number; the answer to a request starts with its own number, 16
+//! bits. Each service declares its requests, answers and events in a file beside this one (see `coded.rs` for the
+//! layout).
 
 use super::coded::Coded;
 #[cfg(feature = "test-service")]
@@ -12,7 +12,8 @@ use super::layout::{Service, KIND_JUMP};
 use super::{cfg, cmap, pload, quorum, saf, votequorum};
 use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
 
-/// The maximum size of a request's fields, in bytes. It is well above a key plus the largest value.
+/// The maximum size of a request's fields, in bytes. It is well above a cmap key plus the largest value. SA Forum
+/// requests have a higher limit.
 pub const ARGUMENTS_MAX: u32 = 32 * 1024;
 
 /// Declares an enum with one variant for each service.

@@ -7,7 +7,7 @@
 //!
 //! | offset | written by | word |
 //! |---|---|---|
-//! | 0 | daemon, once | magic, version, then offsets and sizes of the three areas |
+//! | 0 | daemon, once | magic, version, then offsets and sizes of the two ring buffers and the reply area |
 //! | 64 | client | requests: tail |
 //! | 128 | daemon | requests: head |
 //! | 192 | both | requests: 1 = the daemon is not polling, so the client must wake it through the socket |
@@ -18,8 +18,8 @@
 //! | 512 | daemon | reply: sequence number of the last answered request (futex) |
 //! | 576 | client | reply: 1 = a client thread sleeps on the word above |
 //! | 580 | client | sequence number of the last synchronous request; the daemon does not read it |
-//! | 584 | client | 1 = a thread waits in a call, and may be the only one that dispatches |
-//! | 640 | daemon | flow control state: 1 = senders of the group are blocked |
+//! | 584 | client | 1 = a thread waits in a synchronous call, so the client may be unable to dispatch |
+//! | 640 | daemon | flow control state: 1 = the daemon blocks this client's messages |
 //! | 704 | daemon | 1 = connection closed by the daemon, see the log |
 //! | 768 | both | events: 1 = the daemon waits for free space, so the client must wake it when half is free |
 //! | 832 | client | CPU from which the client last woke the daemon, plus one; 0: unknown |

@@ -129,6 +129,7 @@ fn limits_at_their_edges() {
     let mut long = request::cpg_join(1, &name(128), 0);
     long[8..12].copy_from_slice(&129u32.to_ne_bytes());
     assert!(decode(kind::CPG_JOIN, 0, 0, &long).is_err());
+    // The low byte of the flags is the guarantee (0 to 3), and the high byte is the part (1 to 3).
     assert!(decode(kind::CPG_MCAST, 4, 0, &[]).is_err(), "no such guarantee");
     assert!(decode(kind::CPG_PARTIAL_MCAST, 0x402, 9, &[]).is_err(), "no such part");
     assert!(decode(kind::CPG_PARTIAL_MCAST, 0x102, 4, &[]).is_err(), "a fragment longer than its message");
@@ -169,6 +170,7 @@ fn events_round_trip() {
     event::encode_cpg_confchg(&change, &mut body);
     assert!(event::decode_cpg_confchg(&body).is_err(), "more than CPG_MEMBERS_MAX members");
     let header = event::cpg_partial_deliver(NodeId(1), 2, Part::Continued, 5);
+    // The body is the prefix of 16 bytes and the fragment of 5.
     assert_eq!(header.len, 21);
     assert_eq!(event::decode_partial(header.flags, &event::partial_prefix(77)), Ok((Part::Continued, 77)));
     assert!(event::decode_partial(header.flags, &[0; 15]).is_err());

@@ -61,7 +61,7 @@ words! {
     call_seq = CALL_SEQ;
     /// 1 while a client thread waits in a call.
     call_waits = CALL_WAITS;
-    /// 1 while flow control blocks the senders of the group.
+    /// 1 while flow control blocks this client's messages.
     flow_state = FLOW_STATE;
     /// CPU from which the client last woke the daemon, plus one; a hint.
     client_cpu = CLIENT_CPU;

@@ -1,7 +1,7 @@
 //! Copies of messages: the routine for each size class, chosen by CPU features.
 //!
-//! The `copy` section of the benchmark compares the candidates. Only AVX2 with prefetching beats libc's memcpy, and
-//! only at medium sizes.
+//! The `copy` section of the benchmark (`tools/bench/src/copy.rs`) compares the candidates. Only AVX2 with prefetching
+//! beats libc's memcpy, and only at medium sizes.
 
 /// Size of a cache line.
 #[cfg(all(target_arch = "x86_64", not(miri)))]

@@ -380,7 +380,8 @@ impl Consumer {
             return None;
         }
         let size = record_size(header.len);
-        // Each header gives the position of the next, so guess that the following records have the same size.
+        // Prefetch the eighth record from here. Its position is unknown until the headers before it are read, so assume
+        // that all these records have the current one's size.
         let ahead = size.saturating_mul(8);
         if ahead < space {
             prefetch(memory.pointer(self.area, self.head, RECORD_HEADER).as_ptr().wrapping_add(ahead as usize), false);

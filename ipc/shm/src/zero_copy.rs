@@ -73,7 +73,8 @@ pub fn allocate(memory: &Memory, len: u32) -> Option<Block> {
     allocate_from(memory, if len <= SMALL_MAX { SMALL } else { LARGE }, len)
 }
 
-/// Allocates large units for a long-lived buffer. Half of them always remain for [`allocate`].
+/// Allocates large units for a long-lived buffer. It uses only the upper half of the large units, so that the lower
+/// half remains for [`allocate`].
 pub fn reserve(memory: &Memory, len: u32) -> Option<Block> {
     allocate_from(memory, RESERVABLE, len)
 }

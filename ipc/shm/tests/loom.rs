@@ -336,6 +336,8 @@ fn descriptor_is_exact_during_a_callback() {
     });
 }
 
+/// The client offers a buffer that holds 7, and overwrites it with 8 as soon as it may. The daemon must read either 7
+/// or nothing.
 #[test]
 fn an_offered_buffer_is_read_or_withdrawn_and_its_sender_is_woken() {
     loom::model(|| {

@@ -13,7 +13,8 @@ use crate::{ask, text};
 pub enum StatusFormat {
     /// Corosync 3: the name is the link number and address. The status is `OK`, or one character per node.
     Links,
-    /// Corosync 2 and earlier: the name is the address. The status is a sentence that says whether the ring is faulty.
+    /// Corosync 2 and earlier, which called links rings: the name is the address. The status is a sentence that says
+    /// whether the link is faulty.
     Rings,
 }
 
@@ -80,7 +81,8 @@ mod tests {
     fn a_link_is_faulty_if_a_node_is_connected_only_on_another() {
         let works = |number: u32| format!("ring {number} active with no faults");
         assert_eq!(converted(&[("0 10.0.0.1", "OK")]), [("10.0.0.1".to_owned(), works(0))]);
-        // Node 3 is down, and node 2 is disconnected only on link 1.
+        // A status has one character per node: `n` for the local node, 3 for connected and 1 for disconnected. So node
+        // 3 is down, and node 2 is disconnected only on link 1.
         let two = converted(&[("0 10.0.0.1", "n31"), ("1 fd00::1", "n11")]);
         assert_eq!(two[0], ("10.0.0.1".to_owned(), works(0)));
         assert_eq!(two[1], ("fd00::1".to_owned(), "Marking ringid 1 interface fd00::1 FAULTY".to_owned()));

@@ -1,5 +1,5 @@
-//! The C entry points of `libcfg.so.4` (corosync 1): ring status and node shutdown. The implementation and the pointer
-//! rules are in `ffi/cfg/shared`.
+//! The C entry points of `libcfg.so.4` (corosync 1): link status ("ring status" in this API) and node shutdown. The
+//! implementation and the pointer rules are in `ffi/cfg/shared`.
 
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cfg/shared")]

@@ -1,5 +1,5 @@
-//! The C entry points of `libcfg.so.6` (corosync 2): ring status, node shutdown and reload. The implementation and the
-//! pointer rules are in `ffi/cfg/shared`.
+//! The C entry points of `libcfg.so.6` (corosync 2): link status ("ring status" in this API), node shutdown and reload.
+//! The implementation and the pointer rules are in `ffi/cfg/shared`.
 //!
 //! This version has a shutdown callback, but no function that subscribes to shutdown requests, so the callback never
 //! runs.

@@ -43,17 +43,18 @@ pub struct corosync_cfg_node_status_v1 {
     pub version: corosync_cfg_node_status_version_t,
     /// Node id.
     pub nodeid: c_uint,
-    /// Nonzero if the node is a member of the ring.
+    /// Nonzero if the node is reachable: for a peer with knet, over any connected link, and
+    /// otherwise as a member of the ring.
     pub reachable: u8,
-    /// Nonzero if the node is reached through another node.
+    /// Nonzero if the node is reached through another node; always 0.
     pub remote: u8,
-    /// Nonzero if the node is outside the cluster.
+    /// Nonzero if the node is outside the cluster; always 0.
     pub external: u8,
-    /// Lowest knet protocol version that the node supports.
+    /// Lowest knet protocol version that the node supports; always 0.
     pub onwire_min: u8,
-    /// Highest knet protocol version that the node supports.
+    /// Highest knet protocol version that the node supports; always 0.
     pub onwire_max: u8,
-    /// The knet protocol version in use.
+    /// The knet protocol version in use; always 0.
     pub onwire_ver: u8,
     /// Link status, indexed by link number.
     pub link_status: [corosync_knet_link_status_v1; CFG_MAX_LINKS],

@@ -255,6 +255,7 @@ mod tests {
         Tracker::Object(Tracked { path: path.into(), recursive, keys, ..Tracked::default() })
     }
 
+    /// The event for a key. `change` is a `confdb_change_type_t`: 0 for created, 1 for replaced and 2 for deleted.
     fn key(object: &str, key: &str, change: u32) -> ObjectEvent {
         ObjectEvent::Key { object: object.into(), key: key.into(), change, value: None }
     }
@@ -315,6 +316,7 @@ mod tests {
                     vec![]
                 }
             };
+            // cpg is service 2 in the statistics map, and had the id 8 in corosync 1.
             let mut created = vec![ObjectEvent::Created(path.into())];
             created.extend(reported("service_id", 0, Value::U32(8)));
             created.extend(reported("client_pid", 0, Value::I32(4711)));
@@ -327,6 +329,7 @@ mod tests {
         }
     }
 
+    /// The reported phases are 0 for start, 1 for end and 2 for failed. The reload status 7 is `CS_ERR_INVALID_PARAM`.
     #[test]
     fn a_reload_reports_success_or_failure() {
         let mut reload = Tracker::Reload(true);

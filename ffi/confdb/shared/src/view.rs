@@ -117,7 +117,8 @@ pub fn parent(path: &str) -> Option<&str> {
     Some(list_of(path).unwrap_or(path).rsplit_once('.').map_or("", |(parent, _)| parent))
 }
 
-/// Returns the name of an object, without the number that distinguishes the paths of siblings with the same name.
+/// Returns the name of an object, without the number that distinguishes the paths of siblings with the same name. The
+/// root object is named `parent`.
 pub fn name(path: &str) -> Cow<'_, str> {
     if path.is_empty() {
         return "parent".into();

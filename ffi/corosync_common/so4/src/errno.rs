@@ -47,8 +47,9 @@ mod tests {
     use super::*;
     use evensong_types::text::text;
 
-    /// The tables were measured with corosync's library for every input from -200 to 200. They omit the default
-    /// results: `CS_OK` for a non-negative libqb result, and otherwise `CS_ERR_LIBRARY`.
+    /// The tables were measured with corosync's library for every input from -200 to 200. Each row is an input and its
+    /// `cs_error_t` value. The tables omit the default results: `CS_OK` for a non-negative libqb result, and otherwise
+    /// `CS_ERR_LIBRARY`.
     #[test]
     fn every_errno_maps_as_in_corosync() {
         let qb = [

@@ -109,7 +109,7 @@ pub fn context_set<G: Generation>(handle: u64, context: *mut c_void) -> Status {
     })
 }
 
-/// Stores the flow control state: enabled while a slow member blocks the senders.
+/// Stores the flow control state: enabled while the handle is under backpressure.
 pub unsafe fn flow_control<G: Generation>(handle: u64, state: *mut cpg_flow_control_state_t) -> Status {
     let current = |instance: &Instance<G>| match instance.connection.flow_control() {
         false => cpg_flow_control_state_t::CPG_FLOW_CONTROL_DISABLED,

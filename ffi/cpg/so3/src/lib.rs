@@ -134,7 +134,7 @@ pub unsafe extern "C" fn cpg_local_get(handle: cpg_handle_t, local_nodeid: *mut 
     cs_error_t::from_status(unsafe { evensong_cpg::local_get::<Callbacks>(handle, local_nodeid) })
 }
 
-/// Gets the flow control state, which is enabled while a slow member blocks the group's senders.
+/// Gets the flow control state, which is enabled while the handle is under backpressure.
 #[no_mangle]
 pub unsafe extern "C" fn cpg_flow_control_state_get(
     handle: cpg_handle_t,

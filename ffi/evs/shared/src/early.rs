@@ -1,4 +1,5 @@
-//! The libevs callbacks of corosync 0.95 to 0.99. They take `size_t` lengths, but no handle or ring id.
+//! The libevs callbacks of corosync 0.95 to 0.99. They take no handle or ring id. Their lengths are declared as
+//! `size_t`, which also serves the clients of 0.95 that read an `int` (see `ffi/evs/so3`).
 
 use std::ffi::{c_uint, c_void};
 use std::thread::LocalKey;

@@ -142,8 +142,8 @@ pub unsafe extern "C" fn pload_fd_get(handle: pload_handle_t, fd: *mut c_int) ->
 /// Makes every node send `msg_count` messages of `msg_size` bytes (at most 1000000), and returns
 /// when the test starts. Each node logs the duration. `code` has no effect on the test.
 ///
-/// Returns `PLOAD_ERR_NOT_SUPPORTED` if a node's daemon would exit after the test, as corosync
-/// does.
+/// Returns `PLOAD_ERR_NOT_SUPPORTED` if the ring includes a corosync node, because corosync's
+/// daemon would exit after the test.
 #[no_mangle]
 pub extern "C" fn pload_start(handle: pload_handle_t, code: c_uint, msg_count: c_uint, msg_size: c_uint) -> c_uint {
     let _ = code;

@@ -7,6 +7,7 @@ use evensong_runtime::arguments::to_result;
 
 use crate::Result;
 
+/// A session's main connection or one of its side connections (see `session.rs`). It is unrelated to network links.
 pub struct Link {
     pub connection: Connection,
     /// Held for a whole request and reply, so that the fragments of different threads do not interleave.

@@ -26,6 +26,7 @@ pub struct Flags {
 }
 
 impl Flags {
+    /// Validates a set of `SA_TRACK_CURRENT` (1), `SA_TRACK_CHANGES` (2) and `SA_TRACK_CHANGES_ONLY` (4).
     pub fn parse(flags: u8, has_buffer: bool, has_callback: bool) -> Result<Flags> {
         let current = flags & 1 != 0;
         let changes = match flags & !1 {

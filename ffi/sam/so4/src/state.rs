@@ -160,7 +160,8 @@ pub fn heartbeat() -> Result<(), Status> {
     channel::send_bare(require_parent()?, Message::Heartbeat)
 }
 
-/// Implements `sam_finalize`. It succeeds even if the supervisor is unreachable.
+/// Implements `sam_finalize`. If health checking runs and the supervisor is unreachable, it reports success but changes
+/// nothing.
 pub fn finalize() -> Result<(), Status> {
     within(ALIVE)?;
     if phase() == Phase::Started && stop().is_err() {

@@ -12,6 +12,7 @@ pub use self::queries::{AsyncDaemon, AsyncMap};
 pub use self::replica::AsyncReplica;
 use crate::{Error, Group, Result, Sender};
 
+/// Runs a blocking call on tokio's blocking thread pool.
 async fn unblock<T: Send + 'static>(call: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
     tokio::task::spawn_blocking(call).await.map_err(refused)?
 }

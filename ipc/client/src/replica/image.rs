@@ -17,7 +17,8 @@ const ROSTER: u64 = 3;
 /// How the version and the entries are encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// For a view with a replica of release 0.3.0: a position, and each entry as a length and a frame.
+    /// For a view with a replica of release 0.3.0: a position, and each entry as a length and an encoded
+    /// `Frame::Entry`.
     Plain,
     /// A version, and each entry as its id, its kind and the fields of that kind.
     Extended,

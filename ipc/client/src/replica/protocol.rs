@@ -45,7 +45,7 @@ const DONOR_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Current<S> {
     pub state: S,
     pub version: Version,
-    /// How often it was replaced by a snapshot, and how often it was changed in any way.
+    /// How many times a snapshot has replaced the state, and how many times the state has changed in any way.
     pub restores: u64,
     pub changes: u64,
 }
@@ -98,7 +98,7 @@ pub struct Protocol<T> {
     /// A report is valid for whichever view delivers it, because its sender's rank cannot change while it is in flight.
     report_in_flight: bool,
     restart_is_due: bool,
-    /// How long it waits for a silent member's report, and for a silent donor.
+    /// How long this replica waits for a silent member's report, and for a silent donor.
     report_timeout: Duration,
     donor_timeout: Duration,
     /// Bytes of its own updates that are sent and not delivered yet.

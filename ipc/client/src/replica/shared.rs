@@ -84,6 +84,8 @@ impl<O> Inbox<O> {
         }
     }
 
+    /// Whether the replica's thread has not called `exchange` for `STALLED_AFTER`. The status then reports
+    /// `Wait::State`.
     fn is_held_up(&self) -> bool {
         !self.is_closed && self.exchanged_at.elapsed() >= STALLED_AFTER
     }

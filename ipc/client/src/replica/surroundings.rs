@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use crate::{Change, Daemon, Error, Group, Map, Quorum, Result, Value, Watch};
 
-/// The replica's thread also fails the calls whose time is up, so it must not wait long for a frozen daemon.
+/// How long `refresh` waits for the daemon. It is short, because the replica's thread must also fail the calls whose
+/// time is up, even if the daemon is frozen.
 const REFRESH_TIMEOUT: Duration = Duration::from_millis(200);
 const REFRESH_RETRY: Duration = Duration::from_secs(1);
 

@@ -27,7 +27,8 @@ const ANCESTORS_MAX: usize = 8;
 const FORMAT: &str = "v1";
 
 /// Orders the views of one history that have had a majority. Any two such views share a node, and a node's ring
-/// sequence numbers only increase.
+/// sequence numbers only increase. `ring` is the highest ring sequence number that the view's members know, and `count`
+/// orders the views with the same `ring`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Epoch {
     pub ring: u64,

@@ -13,6 +13,7 @@ pub const UPDATE_HEADER: usize = 10;
 const NOT_WITNESSED: Rank =
     Rank { epoch: Epoch { ring: u64::MAX, count: u64::MAX }, position: Position { index: u64::MAX, digest: 0 } };
 
+/// One message between replicas, which travels as one cpg message. It is unrelated to the frames of Totem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame<'a> {
     /// Type 1: the number of nodes, the rank, the witnessed rank, and the extension in the order of its fields. A rank

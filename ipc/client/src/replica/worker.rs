@@ -86,7 +86,7 @@ impl<S: StateMachine> Worker<S> {
         let now = Instant::now();
         let is_drained = self.receive(now)?;
         // A ring's quorum event precedes the reports sent on that ring. So reading the quorum while the replica is not
-        // ready ensures that an active view has the current state.
+        // ready ensures that the quorum state is current when a view becomes active.
         let is_due = now.duration_since(self.ticked) >= Duration::from_millis(TICK_MS.into());
         if is_due || self.protocol.readiness().is_err() {
             self.protocol.set_quorate(self.surroundings.is_quorate()?);

@@ -19,7 +19,7 @@ use crate::Connection;
 /// The pause before a join or leave is repeated.
 const BUSY_PAUSE: Duration = Duration::from_micros(200);
 
-/// Joins a group as the calling process. `flags` are those of `cpg_model_v1_data_t`.
+/// Joins a group as the calling process. `flags` are those of `cpg_model_v1_data_t`, and optionally `JOIN_EXPENDABLE`.
 pub fn join(connection: &Connection, group: &GroupName, flags: u32) -> Result<(), Status> {
     call_until_accepted(connection, request::kind::CPG_JOIN, &request::cpg_join(std::process::id(), group, flags))
 }

@@ -24,6 +24,6 @@ coded_struct! {
 }
 
 coded_struct! {
-    /// A membership. Its number is equal on all members, and grows.
+    /// A membership. Its number is equal on all members, and grows with each membership change.
     pub struct View { pub number: u64, pub local: NodeId, pub nodes: Vec<Member> }
 }

@@ -12,7 +12,7 @@ coded! {
     pub enum LockStatus {
         1 => Granted,
         2 => NotQueued,
-        /// Not queued, and an orphan lock is in the way.
+        /// An orphan lock, which has outlived its holder, blocks the request, so the request was withdrawn.
         3 => Orphaned,
         /// The handle already has an exclusive lock.
         4 => DuplicateExclusive,
@@ -23,7 +23,7 @@ coded! {
     /// An operation.
     pub enum Op {
         1 => Open { handle: u64, name: Blob, create: bool },
-        /// Blocks. Answer: `Lock`.
+        /// Requests a lock, and completes when it is granted or rejected. Answer: `Lock`.
         2 => Lock { handle: u64, lock: u64, exclusive: bool, no_queue: bool, orphan: bool, signal: u64, timeout: u64 },
         /// Releases a lock, or cancels a request, which then ends with `Interrupt`.
         3 => Unlock { handle: u64, lock: u64 },

@@ -1,5 +1,5 @@
 //! Typed requests, replies and configuration changes. Every IPC dialect (the native protocol, and the protocols of
-//! corosync's libraries) decodes to and encodes from these.
+//! corosync's and openais's libraries) decodes to and encodes from these.
 
 mod confchg;
 mod reply;

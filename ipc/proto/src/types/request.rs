@@ -197,7 +197,9 @@ impl Request {
         }
     }
 
-    /// Whether executing the request sends a message on the ring. Other requests are answered at any time.
+    /// Whether the request must pass flow control, because executing it sends a message on the ring. Flow control
+    /// admits every other request at once. That includes all requests to control services other than cfg, even those
+    /// that cause a message on the ring.
     pub fn needs_ring(&self) -> bool {
         match self {
             Request::CpgJoin { .. } | Request::CpgLeave { .. } => true,

@@ -61,7 +61,7 @@ pub enum SaClmClusterChangesT {
     SA_CLM_NODE_JOINED = 2,
     /// It left.
     SA_CLM_NODE_LEFT = 3,
-    /// Its attributes changed.
+    /// Its attributes changed; never reported.
     SA_CLM_NODE_RECONFIGURED = 4,
 }
 

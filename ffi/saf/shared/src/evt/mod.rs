@@ -71,8 +71,8 @@ fn deliver(session: &Session, mode: Mode) {
 
 fn fetch(session: &Session, state: &Events, count: u32) -> Result {
     let request = Request::TakeEvents { count };
-    // A publishing session uses a side connection. On the main one, the request would queue behind the events that the
-    // session is publishing.
+    // A publishing session fetches on a side connection (see `session.rs`). On the main one, the request would queue
+    // behind the events that the session is publishing.
     let answer = if state.publisher.is_active() { session.ask_aside(&request) } else { session.ask(&request) };
     let Some(Answer::Events { records }) = answer? else {
         return Err(Status::Library);

@@ -33,13 +33,13 @@ pub const SA_LCK_OPT_DEADLOCK_DETECTION: u32 = 2;
 pub enum SaLckLockStatusT {
     /// The lock is held.
     SA_LCK_LOCK_GRANTED = 1,
-    /// Granting it would cause a deadlock.
+    /// Granting it would cause a deadlock; never reported.
     SA_LCK_LOCK_DEADLOCK = 2,
     /// The lock is busy, and `SA_LCK_LOCK_NO_QUEUE` was set.
     SA_LCK_LOCK_NOT_QUEUED = 3,
     /// An orphan lock blocks the request.
     SA_LCK_LOCK_ORPHANED = 4,
-    /// The limit on locks was reached.
+    /// The limit on locks was reached; never reported. The call fails instead.
     SA_LCK_LOCK_NO_MORE = 5,
     /// The caller already holds the exclusive lock.
     SA_LCK_LOCK_DUPLICATE_EX = 6,

@@ -93,7 +93,7 @@ pub enum SaMsgQueueGroupChangesT {
     SA_MSG_QUEUE_GROUP_ADDED = 2,
     /// It was removed.
     SA_MSG_QUEUE_GROUP_REMOVED = 3,
-    /// Its state changed.
+    /// Its state changed; never reported.
     SA_MSG_QUEUE_GROUP_STATE_CHANGED = 4,
 }
 
@@ -151,11 +151,11 @@ pub struct SaMsgMessageT {
 pub enum SaMsgMessageCapacityStatusT {
     /// A queue is full.
     SA_MSG_QUEUE_CAPACITY_REACHED = 1,
-    /// A queue has room again.
+    /// A queue has free space again.
     SA_MSG_QUEUE_CAPACITY_AVAILABLE = 2,
     /// All queues of a group are full.
     SA_MSG_QUEUE_GROUP_CAPACITY_REACHED = 3,
-    /// A group has room again.
+    /// A group has free space again.
     SA_MSG_QUEUE_GROUP_CAPACITY_AVAILABLE = 4,
 }
 

@@ -1,4 +1,4 @@
-//! Tests in which most replicas restart or stop, including the cases of `docs/CASES.md`.
+//! Tests in which most replicas restart or stop, including the cases API-3 to API-6 of `docs/CASES.md`.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ fn written() -> (World, Vec<u8>) {
     (world, written)
 }
 
-/// The nodes that were told of a selected loss.
+/// The nodes on which the application was told of a loss for which `selected` is true.
 fn told(world: &World, selected: fn(&Loss) -> bool) -> BTreeSet<u32> {
     world.losses.iter().filter(|(_, loss)| selected(loss)).map(|(member, _)| member.node).collect()
 }

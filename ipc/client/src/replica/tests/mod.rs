@@ -163,6 +163,8 @@ fn entries_after_a_gap_do_not_outrank_a_committed_update() {
     assert!(world.process(second).current.state.bytes.starts_with(&[4, 0, 0, 0, 5, 0, 0, 0]));
 }
 
+/// The rank of a log with `index` entries, from a view on the ring with this sequence number. With 0 for `ring`, it is
+/// the rank of a replica that has only its initial state.
 fn rank(ring: u64, index: u64) -> Rank {
     Rank { epoch: Epoch { ring, count: ring.min(1) }, position: Position { index, digest: 0 } }
 }
@@ -185,6 +187,8 @@ fn a_node_counts_with_the_lowest_acknowledgement_of_its_replicas() {
     assert_eq!(committed, [None, None, Some(3)]);
 }
 
+/// Of three nodes, two must vouch for the log. The first has the log up to index 7. The second has no state, so it
+/// vouches only if it has witnessed a view, and that view began no later than the end of this log.
 #[test]
 fn a_replica_without_state_vouches_only_for_a_log_as_late_as_its_last_view() {
     let [first, second] = [1, 2].map(|node| Member { node, pid: 1 });
@@ -244,5 +248,7 @@ fn updates_that_time_out_do_not_fill_the_log() {
             world.deliver(&[member], &Delivery::Message(member, message));
         }
     }
+    // The replica stops sending at 64 MiB of uncommitted updates. Those 64 time out with an unknown outcome, and the
+    // other 36 fail without being sent.
     assert_eq!((sent, world.unknown, world.refused.len()), (64, 64, 36));
 }

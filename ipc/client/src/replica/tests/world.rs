@@ -18,7 +18,8 @@ use crate::{Error, Loss, Member, OnLoss, ReplicaId, ReplicaOptions, Result, Stam
 thread_local!(static TRANSFERS_FAIL: Cell<bool> = const { Cell::new(false) });
 thread_local!(pub static SNAPSHOTS: Cell<usize> = const { Cell::new(0) });
 
-/// The updates so far, and a hash of all senders, stamps and member lists that the state machine received.
+/// The replicated state of the tests: the concatenated updates, and a hash of all senders, stamps and member lists that
+/// the state machine received. In these tests, "history" usually means these bytes, and not a history of `version.rs`.
 #[derive(Clone, Default)]
 pub struct History {
     pub bytes: Vec<u8>,
@@ -67,9 +68,9 @@ pub enum Delivery {
 }
 
 pub enum Call {
-    /// With the number of losses that were reported before.
+    /// An update, with its value and the number of losses that were reported before its submission.
     Update(u32, usize),
-    /// With the number of updates that had succeeded before.
+    /// A read, with the number of updates that had succeeded before its submission.
     Read(usize),
 }
 
@@ -89,18 +90,19 @@ pub struct Process {
 pub struct World {
     pub dice: Dice,
     pub now: Instant,
-    /// Whether updates may be lost: any process may crash, and daemons may lose their ring numbers.
+    /// Whether updates may be lost: any process may crash, and daemons may lose their ring sequence numbers.
     pub allows_loss: bool,
     /// The `wait_for_all` option of the next process that resumes a saved state.
     waits_for_all: bool,
-    /// Each node's partition, and its ring number.
+    /// Each node's partition, and its ring sequence number.
     parts: Vec<u64>,
     numbers: Vec<u64>,
     pub processes: BTreeMap<Member, Process>,
     /// The state that the application on each node has saved.
     saved: BTreeMap<u32, (History, Version)>,
     counter: u32,
-    /// The longest history, while there is only one.
+    /// The longest sequence of updates that any replica has applied. It is kept current only while `allows_loss` is
+    /// false.
     pub applied: Vec<u8>,
     /// The digest of the state at each stamp.
     digests: BTreeMap<Stamp, u64>,
@@ -243,8 +245,9 @@ impl World {
         }
     }
 
-    /// Breaks all rings. Nodes that stay together receive the same last events. Once they have missed one, they receive
-    /// only those of senders that stay with them.
+    /// Breaks all rings, and moves the nodes at random to at most `count` partitions. Nodes that stay together receive
+    /// the same last events of their old ring. Once they have missed one, they receive only the events of senders that
+    /// stay with them.
     pub fn repartition(&mut self, count: usize) {
         let mut last = Vec::new();
         for _ in 0..self.dice.below(12) {
@@ -282,7 +285,8 @@ impl World {
         }
     }
 
-    /// Moves the nodes to these new partitions, with nothing in flight.
+    /// Moves node `n` to the partition `parts[n]`, with no message in flight, and lets the replicas settle. Nodes count
+    /// from 0, so `[1, 1, 2]` cuts off node 2.
     pub fn split(&mut self, parts: &[u64]) {
         self.form_rings(parts.to_vec());
         self.settle();
@@ -305,7 +309,7 @@ impl World {
         self.process(member).protocol.submit(None, deadline, call);
     }
 
-    /// Makes some updates on the first process of a node, and returns whether all have succeeded.
+    /// Makes four updates on the first process of a node, and returns whether all have succeeded.
     pub fn update(&mut self, node: u32) -> bool {
         let before = self.succeeded.len();
         for _ in 0..4 {
