@@ -22,7 +22,8 @@ pub enum AbiSource {
 /// One generation of one library.
 #[derive(Clone, Copy, Debug)]
 pub struct Generation {
-    /// The value of the macro `GENERATION` in the programs of `c/legacy`.
+    /// The value of the macro `GENERATION` in the programs of `c/legacy`. It abbreviates a release (80 is 0.80, 140 is
+    /// 1.4, 233 is 2.3.3) or a date (2005; 904 is April 2009).
     pub number: u32,
     /// The directory of its headers, below `include/evensong/legacy`.
     pub headers: &'static str,
@@ -72,7 +73,7 @@ pub const CFG: [Generation; 3] = [
     generation(240, "corosync-2.4", "libcfg.so.6"),
 ];
 
-/// Both generations of the object database.
+/// Both generations of confdb, the object database. In openais 0.80 it had the soname of libcfg.
 pub const CONFDB: [Generation; 2] =
     [generation(80, "openais-0.80", "libcfg.so.2"), generation(140, "corosync-1.4", "libconfdb.so.4")];
 

@@ -109,7 +109,8 @@ fn command(node: &Node, line: &str) -> Program {
     node.program("sh").args(["-c", line]).env("PATH", path).env("TZ", "UTC")
 }
 
-/// The tracker does not report when it is ready, so the key changes until it prints.
+/// One line of output from `corosync-cmapctl --json -t`. That command does not report when it is ready, so the key is
+/// changed until it prints a line.
 fn tracked_change(node: &Node) -> String {
     let mut tracker = command(node, "corosync-cmapctl --json -t tests.key").spawn();
     let change = (0..200).find_map(|value| {

@@ -3,6 +3,8 @@
 //! The daemon blocks the senders of such a member's group for a bounded time, and then disconnects the member. No other
 //! client loses a message, and other groups continue. The daemon's memory use stays bounded and returns to its earlier
 //! level.
+//!
+//! Members print numbers: in `left PID 5`, 5 is `CPG_REASON_PROCDOWN`, and in `error 2`, 2 is `CS_ERR_LIBRARY`.
 
 mod life;
 
@@ -24,7 +26,7 @@ fn with_small_backlogs(timeout_ms: u32) -> Daemon {
     Setup::default().config(&config(&limits)).start()
 }
 
-/// A daemon that blocks senders after 64 MiB of backlog, and for 4 s.
+/// A daemon that blocks senders after 64 MiB of backlog, and disconnects the reader after 4 s.
 fn with_medium_backlogs() -> Daemon {
     Setup::default().config(&config("reader_timeout_ms: 4000; reader_backlog_soft: 64M")).start()
 }

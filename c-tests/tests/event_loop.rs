@@ -11,7 +11,7 @@ use c_tests::lab::Engine::Evensong;
 use c_tests::lab::{Config, Lab, Node};
 use c_tests::stage;
 
-/// corosync's default.
+/// corosync's default token timeout.
 const TOKEN_MS: u32 = 3000;
 /// The margin for `c_tests::timed`, which repeats a failed test if the host stalled this long. It is a third of the
 /// longest permitted iteration.
@@ -104,7 +104,7 @@ fn heavy_use(before: &str, after: &str) {
     let ring = lab.form(&[Evensong; 2]);
     before.split(' ').for_each(run);
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
-    // The checkpoint is still retained, so the restarted node gets it by state transfer.
+    // A checkpoint that a workload has created is still retained, so the restarted node gets it by state transfer.
     lab.node(2).stop();
     lab.node(2).restart();
     lab.wait_for_ring(&[1, 2]);
@@ -148,7 +148,8 @@ fn case_f12_unrelated_interfaces_start_no_mtu_search() {
     lab.form(&[Evensong; 2]);
     lab.wait_for_links();
     let node = lab.node(1);
-    // The counter includes the replies to the peer's probes.
+    // The probe counter that is compared below includes the replies to the peer's probes, so the MTU search must have
+    // ended on both nodes.
     let mtus = || [node.stat("stats.knet.node2.link0.mtu"), lab.node(2).stat("stats.knet.node1.link0.mtu")];
     lab.wait_until("both searches have ended", || mtus().iter().all(|mtu| *mtu > 1400));
     // Synchronization and the health summaries send large frames, and the first ping after a large frame is accompanied

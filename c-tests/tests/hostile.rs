@@ -1,8 +1,8 @@
 //! Clients that bypass the library and write invalid data into the socket, or into the shared memory while the daemon
 //! reads it. Such a client loses its own connection, and no other client is affected.
 //!
-//! This covers parts of the cases B07 (shared memory truncated under the daemon) and B93 (a crash of the daemon). The
-//! programs print the seed of every round; set `EVENSONG_SEED` to repeat a run.
+//! This covers a part of case B07 (shared memory truncated under the daemon, and memory exhaustion). The invalid data
+//! comes from a fixed seed; set `EVENSONG_SEED` to choose another.
 
 mod life;
 

@@ -184,7 +184,7 @@ fn evensong_as_representative_crashes_amid_large_messages() {
 /// Counts the configurations that node 1 installs during 20 s in which it cannot reach node 3. A mixed ring must
 /// recover afterwards.
 fn configurations_during_a_cut(engines: &[Engine]) -> Option<usize> {
-    // Over udp, corosync can abort when a join arrives during recovery.
+    // This uses udpu, because over udp corosync can abort when a join arrives during recovery.
     let (lab, mut group) = ring("udpu", engines)?;
     let count = || lab.node(1).log().matches("A new membership").count();
     group.talk(&[0, 1], 100, 100);
@@ -201,7 +201,8 @@ fn configurations_during_a_cut(engines: &[Engine]) -> Option<usize> {
     Some(configurations)
 }
 
-/// Corosync's gather phase admits every node from which any member receives joins, so the ring forms and breaks
+/// The ring may change at most twice as often as one of corosync alone, or four times if that is more. Corosync's
+/// gather phase admits every node from which any member receives joins, so any ring with corosync forms and breaks
 /// repeatedly.
 #[test]
 fn case_b30_a_broken_path_to_corosync_changes_the_ring_no_more_often_than_among_corosync_nodes() {

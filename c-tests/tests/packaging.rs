@@ -111,6 +111,7 @@ fn case_vm_9_the_preinst_searches_once_and_renames_what_others_own() {
         for action in install upgrade; do preinst $action; wc -l <calls; rm calls; done
         find usr lib -type f | LC_ALL=C sort"#
     ));
+    // The numbers of dpkg calls in the installation and in the upgrade, followed by the files afterwards.
     let expected = ["6", "2", "lib/systemd/c.distrib.usr-is-merged", "usr/sbin/a", "usr/sbin/ab.distrib"];
     assert_eq!(Vec::from_iter(output.lines()), expected);
 }

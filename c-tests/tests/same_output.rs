@@ -1,7 +1,8 @@
 //! Runs the same binaries of `c/behaviour` on Debian's corosync and on evensong.
 //!
-//! On corosync, each program runs built with the system's headers and libraries and with evensong's, and must print its
-//! recording in `expected/`. On evensong, the system's build must print the same, except for the listed differences.
+//! Each program is built twice: against the system's headers and libraries, and against evensong's. On corosync, with
+//! corosync's libraries, both builds must print the recording in `expected/`. On evensong, the system's build must
+//! print the same, except for the listed differences.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::PathBuf;
@@ -34,7 +35,8 @@ fn every_program_sees_the_same_on_both() {
     let mut observe = |name: &str| {
         // Compile it first, so that the two threads do not both do so.
         program(name, Against::System);
-        // The programs mostly wait, so both daemons run them at once. Corosync's output is recorded first.
+        // The programs mostly wait, so both daemons run them at once. Evensong's output is compared last, because with
+        // `EVENSONG_RECORD=1` the run on corosync rewrites the recording.
         let on_evensong = std::thread::scope(|scope| {
             let on_evensong = scope.spawn(|| run_on_evensong(name));
             check_on_corosync(name, &mut corosync);

@@ -16,7 +16,7 @@ const CRASH_MAX: Duration = Duration::from_millis(500);
 const STALL: Duration = Duration::from_millis(200);
 const RUNNING: &str = "stats.sentinel.running";
 
-/// A failure timeout of 8 s.
+/// A token timeout of 3 s, from which three nodes derive a failure timeout of 8 s.
 fn long_timeout() -> Config {
     Config::default().token(3000)
 }
@@ -198,7 +198,7 @@ fn timed_the_sentinel_shares_no_descriptor_with_the_daemon_and_ends_with_it() {
         let mut shared = descriptors(pid);
         shared.retain(|fd| descriptors(daemon).contains(fd) && fd != "/dev/null");
         assert_eq!(shared, [""; 0]);
-        // The fields rt_priority and policy.
+        // The fields rt_priority and policy of `/proc/PID/stat`.
         let class = |pid| {
             let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("the process runs");
             stat.split(' ').skip(39).take(2).collect::<Vec<_>>().join(" ")

@@ -19,7 +19,7 @@ use serde_json::Value;
 
 /// The time in which a ring must form: the token and consensus timeouts, plus three seconds for everything else.
 const SETTLE: Duration = Duration::from_millis(1000 + 1200 + 3000);
-/// The limit instead of `SETTLE` on a machine that may be busy.
+/// The time limit for forming a ring, instead of `SETTLE`, on a machine that may be busy.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of rounds without `EVENSONG_STORM_SECONDS`.
 const ROUNDS: usize = 4;

@@ -98,6 +98,6 @@ fn memory_returns_when_a_backlog_drains_or_its_reader_exits() {
     drop(exiting);
     reader.run("read 0");
     reader.receives(1000);
-    // The threshold is below the size of the daemon's cache of free chunks, which an idle daemon must release too.
+    // 14 MiB is below the size of the daemon's cache of free chunks, which an idle daemon must release too.
     until(&lab, "the memory returns", || grown_mib() < 14);
 }

@@ -70,8 +70,8 @@ fn a_reader_is_disconnected_at_the_hard_limit() {
 /// A corosync node knows nothing of backpressure, so evensong nodes slow it down by delaying the token.
 #[test]
 fn the_token_is_held_for_a_corosync_sender_near_the_hard_limit() {
-    // With knet's large frames, corosync could send more in one token visit with the larger window than fits between
-    // the soft and the hard limit.
+    // Over knet, keep the default window. With the larger one and knet's large frames, corosync could send more in one
+    // token visit than fits between the soft and the hard limit.
     let window = if is_rerun() { defaults() } else { bulk(&[Corosync]) };
     let config = window.token(3000).section(&limits(2, 8, NEVER));
     let Some(lab) = ring(&[Corosync, Evensong, Evensong], config) else { return };
@@ -111,7 +111,7 @@ fn the_configuration_check_validates_the_soft_limit() {
     for (settings, valid) in [
         ("reader_backlog_soft: 192M", true),
         ("reader_backlog_soft: 1G\nreader_backlog_max: 2G", true),
-        // The default follows a hard limit that is below it.
+        // The default soft limit shrinks to fit a hard limit that is below it.
         ("reader_backlog_max: 2M", true),
         ("reader_backlog_soft: 193M", false),
         ("reader_backlog_soft: 32M\nreader_backlog_max: 32M", false),

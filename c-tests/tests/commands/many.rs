@@ -17,7 +17,8 @@ const RUNNING: usize = NODES / 2 + 1;
 const UNREACHABLE: &str = "ip route replace 10.88.0.128/31 dev eth0 && ip route replace unreachable 10.88.0.128/25 \
     && ip route replace unreachable 10.89.0.0/24";
 
-/// Reads the first node's log, since a client on every node would compete with the daemons.
+/// Waits until node 1 is in a ring of `count` members. It reads that node's log, since a client on every node would
+/// compete with the daemons.
 fn wait_for_members(lab: &Lab, count: usize) {
     let (start, members) = (Instant::now(), format!("Members[{count}]"));
     let is_synchronized = |log: &str| log.rsplit("A new membership").next().is_some_and(|last| last.contains(&members));

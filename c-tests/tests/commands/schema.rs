@@ -40,7 +40,8 @@ fn run(lab: &Lab, line: &str) -> Program {
     lab.node(1).program("sh").args(["-c", line]).env("PATH", path)
 }
 
-/// The schema of this release must describe every field that this release prints.
+/// Makes a schema reject unknown fields. The published schema allows them, but it must describe every field that this
+/// release prints.
 fn forbid_other_fields(schema: &mut Value) {
     match schema {
         Value::Object(fields) => {
@@ -97,7 +98,7 @@ fn case_ops_4_the_schema_allows_new_fields_and_rejects_missing_and_mistyped_ones
     }
 }
 
-/// Case F07.
+/// This F07 is the request of corosync's users for JSON output; docs/CASES.md has another case with that id.
 #[test]
 fn case_f07_the_json_of_all_commands_matches_the_schema() {
     let Some(lab) = Lab::new(2) else { return };

@@ -26,7 +26,8 @@ const GOOD: [(usize, &[&str]); 18] = [
     (2, &["token_warning: 0", "cancel_token_hold_on_retransmit: yes", "block_unlisted_ips: no"]),
 ];
 
-/// Lines of the `totem` section at or near a bound, and whether they are accepted.
+/// Lines of the `totem` section at or near a bound, and whether they are accepted. For a refused line, `-t` exits with
+/// status 8.
 const BOUNDS: [(&str, bool); 37] = [
     ("token: 29", false),
     ("token: 125", false),

@@ -1,7 +1,8 @@
 //! The table of faults that `main.rs` injects one at a time, each with the diagnosis that it expects.
 //!
-//! Unless a row says otherwise, the fault is on node 3 of an encrypted ring with two links. A name that begins with an
-//! id such as `F07` refers to docs/CASES.md.
+//! Unless a row says otherwise, the fault is on node 3 of an encrypted ring with two links. Some names begin with a
+//! case id. docs/CASES.md lists the F and U ids under "Found in evensong", and the OPS and VM ids under "Tools, hosts
+//! and keys".
 
 use std::time::Duration;
 
@@ -56,7 +57,9 @@ const RESTART: Fault = Fault {
     also: &[],
     third: None,
 };
+/// The template for a fault that is repaired by restoring the files, without a reload or restart.
 const FILES: Fault = Fault { repair: |scene| scene.restore_files(), ..RESTART };
+/// The template for a fault that is repaired by restoring the files and reloading.
 const RELOAD: Fault = Fault {
     repair: |scene| {
         scene.restore_files();
@@ -126,6 +129,7 @@ const BLACK_HOLE: Fault = Fault {
     ..NETWORK
 };
 
+/// Selects corosync's membership algorithm instead of evensong's fast membership.
 fn classic(config: Config) -> Config {
     config.section("evensong {\n  fast_membership: no\n}")
 }
@@ -144,7 +148,7 @@ fn repair_name(scene: &mut Scene) {
 
 #[rustfmt::skip]
 pub static FAULTS: &[Fault] = &[
-    // The slow ones come first.
+    // The faults that take longest to test come first.
     Fault {
         name: "crash loop",
         inject: |scene| for _ in 0..3 {

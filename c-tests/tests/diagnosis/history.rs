@@ -76,6 +76,8 @@ fn a_fenced_node_records_its_own_view_and_the_files_merge() {
     );
     let events: Vec<Value> = serde_json::from_str(&merged.stdout).expect("JSON");
     let starts = events.iter().filter(|event| event["event"] == "start").map(|event| event["node"].as_u64());
+    // The sum of the node ids of all starts: node 1 started once and node 3 twice. The start of node 2 is in the
+    // damaged record.
     assert_eq!(Vec::from_iter(starts).iter().flatten().sum::<u64>(), 1 + 3 + 3);
     assert!(events.is_sorted_by_key(|event| event["time"].as_str()));
     let later = history(&["--since", change["time"].as_str().expect("a time")]).stdout;
@@ -96,7 +98,7 @@ fn a_blocked_or_full_disk_delays_no_ring() {
         scene.shell(&format!("cd {STATE}; {damage}"));
         let ring = lab.wait_for_ring(&[1, 2, 3]);
         group.talk(&[0], 100, 100);
-        // Each failure is a record of about 300 bytes.
+        // Break the file. Each reload then fails, which adds a record of about 300 bytes to the history.
         scene.edit("nodelist {", &format!("{}\nnodelist {{", "x".repeat(100)));
         for _ in 0..if repair.is_some() { 1 } else { 400 } {
             lab.node(3).signal(Signal::SIGHUP);

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 pub const FILE: &str = "/etc/corosync/corosync.conf";
 pub const KEY: &str = "/etc/corosync/authkey";
-/// Longer than any problem stays listed after its repair.
+/// The timeout for commands and conditions. It is longer than any problem stays listed after its repair.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub fn udpu() -> Config {
@@ -97,7 +97,8 @@ impl Scene {
         self.lab.node(3).shell(command);
     }
 
-    /// Asserts that `corosync -t` on node 3 succeeds with a warning that contains `words`.
+    /// Asserts that evensong's configuration check, `evensongd -t`, on node 3 succeeds with a warning that contains
+    /// `words`.
     pub fn assert_test_warns(&self, words: &str) {
         let done = self.lab.node(3).program(stage::daemon()).arg("-t").run();
         let is_warning = |line: &str| line.contains("warning: ") && line.contains(words);
@@ -169,7 +170,7 @@ impl Scene {
         self.lab.node(node).client(compile(&source(name), Against::Staged)).timeout(3 * TIMEOUT)
     }
 
-    /// Starts a quorum device on a node.
+    /// Starts a quorum device on a node. `vote` is "1" if the device casts its vote, and "0" if it withholds it.
     pub fn device(&mut self, node: usize, vote: &str) {
         self.running.push(self.client(node, "lab/device.c").arg(vote).spawn());
     }

@@ -152,7 +152,7 @@ fn case_b75_spoofed_nodes_and_links() {
     cluster.wait_for_stat(1, 2, 1, "connected", 0);
     let link_1 = || ["up_count", "rx_total_packets"].map(|name| link_stat(cluster.node(1), 2, 1, name));
     let before = link_1();
-    // Swapped cables look like this.
+    // Send pings and pongs for link 1 from node 2's address on link 0, as if the cables were swapped.
     Sender::on(cluster.node(2)).assert_dropped(&cluster, "unlisted", &[1; 5].map(heartbeats).concat());
     [2, 8, 255].map(heartbeats).concat().iter().for_each(|packet| Sender::on(cluster.node(2)).send(packet));
     let unlisted = Sender::on(cluster.node(3));

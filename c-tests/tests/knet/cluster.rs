@@ -6,8 +6,9 @@ use c_tests::lab::{Config, Engine, Group, Lab, Node, RingId};
 /// without a cipher and gives up its links, among corosync nodes too.
 const ZEROED_HEAP: &str = "glibc.malloc.perturb=255:glibc.malloc.tcache_count=0";
 
-/// aes256/sha256 on these links. Link failures are detected long before the token times out, even on a loaded
-/// machine and during libknet's first ten seconds, when it stretches the ping timeout.
+/// A knet configuration with these links, encrypted with aes256/sha256. Link failures are detected long before the
+/// token times out, even on a loaded machine and during libknet's first ten seconds, when it stretches the ping
+/// timeout.
 pub fn config(links: &[u8]) -> Config {
     let config = Config::default().knet().crypto("aes256", "sha256").links(links).token(10_000);
     let config = config.totem("token_coefficient: 0").totem("token_retransmit: 250").totem("hold: 180");

@@ -1,4 +1,4 @@
-//! Compares what the tools and the log show about knet links with corosync.
+//! The commands and the log show the same about knet links on evensong as on corosync.
 
 use c_tests::lab::Engine::{Corosync, Evensong};
 use c_tests::{stage, text};
@@ -24,7 +24,7 @@ fn without_counts(output: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// corosync appends a scope id even to global IPv6 addresses.
+/// Removes scope ids such as `%2`, which corosync appends even to global IPv6 addresses.
 fn without_scopes(output: &str) -> String {
     let mut parts = output.split('%');
     let first = parts.next();

@@ -23,7 +23,7 @@ fn public(daemon: &Daemon) -> PathBuf {
     copy
 }
 
-/// Copies a program with a child process. If this process wrote the file, a child forked by another test could hold it
+/// Copies a program by running `install`. If this process wrote the file, a child forked by another test could hold it
 /// open for a moment, and running it would fail with `ETXTBSY`.
 fn install(program: &Path, copy: &Path, mode: &str) {
     if !copy.exists() {

@@ -168,7 +168,7 @@ fn case_b87_as_an_ordinary_user_with_directories_of_its_own() {
     daemon.kill();
 }
 
-/// Copies a program with a child process; `install` in `access.rs` explains why.
+/// Copies a program by running `install`. The function of this name in `access.rs` explains why.
 fn install(program: &std::path::Path, copy: &std::path::Path) {
     c_tests::Program::new("install").args(["-m", "0755"]).arg(program).arg(copy).run().expect_success();
 }

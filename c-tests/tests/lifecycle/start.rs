@@ -92,7 +92,7 @@ fn the_log_goes_to_the_configured_targets() {
     let mut message = [0; 1024];
     let count = system_log.recv(&mut message).expect("the start is logged");
     let first = String::from_utf8_lossy(&message[..count]);
-    // Facility 19, severity 5.
+    // The syslog priority 157 is 8 * 19 (local3) + 5 (notice).
     assert!(first.starts_with("<157>") && first.contains("evensongd["), "{first}");
     assert!(first.contains("starting up"), "{first}");
     until("the log file has the messages too", || {
@@ -115,7 +115,7 @@ fn the_reason_for_a_failed_start_is_in_the_system_log() {
     let mut message = [0; 1024];
     let count = system_log.recv(&mut message).expect("the reason is logged");
     let line = String::from_utf8_lossy(&message[..count]);
-    // Facility 3, severity 3.
+    // The syslog priority 27 is 8 * 3 (daemon) + 3 (error).
     assert!(line.starts_with("<27>") && line.contains("totem.version"), "{line}");
 }
 

@@ -69,8 +69,8 @@ impl Cluster {
         });
     }
 
-    /// Asserts that all members saw one message order, that the first ring still stands, and that no node logged an MTU
-    /// warning.
+    /// Asserts that all members saw one message order, that the membership has not changed since the ring formed, and
+    /// that no node logged an MTU warning.
     fn assert_undisturbed(&mut self) {
         self.group.check();
         assert_eq!(self.lab.wait_for_ring(&self.nodes()), self.ring, "{}", self.logs());

@@ -28,7 +28,8 @@ fn drop_large_packets(cluster: &mut Cluster, victims: &[usize], mtu: u32) -> usi
 /// Tests an MTU black hole, and the recovery once the path heals.
 ///
 /// A ring of only evensong nodes, which uses leases for membership, does not merge again over such a path. A ring with
-/// corosync does, but must not fail more often than one of corosync alone.
+/// corosync does, and fails again each time. The limit is two failed rings, plus, in a mixed ring, as many as fail with
+/// corosync alone.
 fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) {
     let mut most_failures = 2;
     if engines.contains(&Corosync) {

@@ -86,7 +86,7 @@ fn udp_counter(node: &Node, name: &str) -> u64 {
     found.expect("the counter").1.parse().expect("a number")
 }
 
-/// Only the receivers' buffers are capped, so the sender has to learn of them.
+/// Only the receivers' buffers are capped, so the sender cannot infer that limit from its own buffer.
 #[test]
 fn case_a06c_capped_socket_buffers() {
     let Some(lab) = Lab::new(3) else { return };

@@ -1,4 +1,5 @@
-//! A minimal client for the socket protocol of openais 0.80.5, which a test drives frame by frame.
+//! A minimal client for the socket protocol of openais 0.80.5, which a test drives one message at a time. "Frame" here
+//! means such an IPC message, not a Totem frame.
 //!
 //! A connection is a pair of sockets: one for calls and one for events. The daemon answers the handshake of the first
 //! with a cookie, which the second presents.
@@ -19,7 +20,8 @@ pub fn address() -> SocketAddr {
     SocketAddr::from_abstract_name(format!("{:\0<107}", "libais.socket")).expect("the name fits")
 }
 
-/// A zeroed frame with its size, its id and these (offset, value) fields.
+/// A request of `size` bytes, with its size at offset 0, its id at offset 8, and these 32-bit (offset, value) fields.
+/// All other bytes are zero.
 pub fn frame(size: usize, id: u32, fields: &[(usize, u32)]) -> Vec<u8> {
     let mut bytes = vec![0; size];
     for (at, value) in [(0, size as u32), (8, id)].iter().chain(fields) {
@@ -84,6 +86,7 @@ impl Socket {
             }
             let size = word(&header, 0) as usize;
             self.read(size - 24);
+            // Event 5 is a cpg delivery, whose message follows 192 bytes of headers.
             if word(&header, 8) == 5 {
                 return Some(size - 192);
             }

@@ -24,7 +24,7 @@ impl Host {
                 .expect("a writable directory");
         }
         for file in ["bin/evensong", "sbin/evensongd", "sbin/evensong-sentinel"] {
-            // Copy with a child process. If this process wrote the file, a concurrent fork could keep it open, and
+            // Let `cp` write the copy. If this process wrote the file, a concurrent fork could keep it open, and
             // running it would fail with `ETXTBSY`.
             Program::new("cp").arg(stage::usr().join(file)).arg(host.0.path().join(file)).run().expect_success();
         }

@@ -80,7 +80,7 @@ fn case_a04_corosync_inherits_no_stale_expected_votes() {
     }
     let Some(lab) = Lab::new(5) else { return };
     lab.configure(config("expected_votes_tracking: 1").members(&[1, 2, 3]));
-    // Node 1 ran release 0.1.0 before.
+    // Imitate a node that ran release 0.1.0, which stored its 3 expected votes in corosync's file.
     lab.node(1).write("/var/lib/corosync/ev_tracking", 3_u32.to_ne_bytes());
     lab.start(&[1, 2], Evensong);
     expect(&lab, &[1, 2], "quorate 1, expected 3");

@@ -1,5 +1,6 @@
 //! Runs votequorum's options through scripted partitions and restarts. Evensong, corosync and mixed clusters must reach
-//! the same verdicts (quorate or not), and two partitions must never both be quorate, except with `two_node`.
+//! the same verdicts (quorate or not), and two partitions must never both be quorate, except with `two_node`, or on
+//! corosync nodes when the losing half of a tie re-forms under a tie-breaker list.
 //!
 //! Verdicts depend on the sequence of rings, so only runs that followed the script are compared. Each step is first
 //! checked for two quorate partitions. An unplanned ring of evensong nodes then fails the test, unless the host

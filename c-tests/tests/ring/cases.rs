@@ -33,7 +33,7 @@ fn case_b38_a_removed_node_does_not_disturb_the_ring() {
     assert!(!line.contains("dropped 0 from unlisted"), "{line}");
 }
 
-/// Puts various kinds of damage in place of the file that stores the last ring sequence number.
+/// Damages the file that stores the last ring sequence number, or its file system, in various ways.
 #[test]
 fn case_b40_a_broken_state_file_neither_prevents_a_start_nor_repeats_a_ring_id() {
     let Some(lab) = Lab::new(2) else { return };

@@ -1,7 +1,8 @@
 //! Rings of several real daemons under network faults and crashes.
 //!
-//! Group members send throughout each test. Afterwards their deliveries are checked for corruption, order and gaps, and
-//! for virtual synchrony: members that move from one ring to the next together have received the same messages.
+//! In most tests, group members send throughout. Afterwards their deliveries are checked for corruption, order and
+//! gaps, and for virtual synchrony: members that move from one ring to the next together have received the same
+//! messages.
 
 mod addresses;
 mod bad_node;

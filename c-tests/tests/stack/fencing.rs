@@ -124,7 +124,8 @@ fn run(case: Case) -> Option<Times> {
     for node in lab.nodes() {
         confine(node);
         install_agent(node, records.path());
-        // -T: the file has no timeout to set, so sbd resets the node itself. -R: no real-time priority.
+        // -T: the watchdog is a plain file, which has no timeout to set, so sbd resets the node itself. -R: no
+        // real-time priority.
         running.push(serve(
             &lab,
             node.number(),

@@ -56,7 +56,7 @@ impl Against {
 /// The C compiler, with the options that the cc crate gives it for this target. It finds no file of an installed
 /// corosync.
 pub fn compiler(cpp: bool) -> Command {
-    // Detecting it takes six processes, which is more work than most compilations here.
+    // Detecting the compiler takes six processes, which is more work than most compilations here.
     static TOOLS: [OnceLock<cc::Tool>; 2] = [OnceLock::new(), OnceLock::new()];
     let for_tests = || detect(cc::Build::new().opt_level(1).debug(true).cpp(cpp)).unwrap_or_else(|why| panic!("{why}"));
     guarded(TOOLS[usize::from(cpp)].get_or_init(for_tests))

@@ -1,4 +1,5 @@
-//! A client that records when its node's membership and quorum change, and how late messages arrive.
+//! A client that records when its node's membership and quorum change, and how late messages arrive. For that it sends
+//! *probes*: numbered, timestamped cpg messages to all observers.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -13,11 +13,12 @@ use crate::process::Running;
 
 /// How far the times of clients on different nodes may be off.
 const RESOLUTION: Duration = Duration::from_millis(100);
-/// A step that ends later than this changes the scenario.
+/// How long after its scheduled time a step may finish. A longer delay would change the scenario, so the run starts
+/// again.
 const TOO_LATE: Duration = Duration::from_millis(400);
-/// How often a scenario is played before a host that cannot keep its schedule counts as a failure.
+/// How many times a scenario is tried before the test fails, if a step is too late or corosync crashes at the start.
 const ATTEMPTS: usize = 3;
-/// libknet uses a longer ping timeout for a link during its first ten seconds.
+/// The wait before the first step, because libknet uses a longer ping timeout for a link during its first ten seconds.
 const WARM_UP: Duration = Duration::from_secs(10);
 /// How often a new daemon is checked for being ready.
 const POLL: Duration = Duration::from_millis(5);
@@ -75,7 +76,7 @@ struct Playback<'a> {
     scenario: &'a Scenario,
     engine: Engine,
     state: State,
-    /// By node: one for each of its daemons so far.
+    /// For each node, one observer for every start of its daemon so far.
     observers: Vec<Vec<Observer>>,
     /// The nodes whose daemon has no clients yet.
     starting: Nodes,

@@ -12,7 +12,7 @@ use nix::sched::{sched_getaffinity, sched_setaffinity, CpuSet};
 use nix::unistd::Pid;
 
 const SLEEP: Duration = Duration::from_millis(10);
-/// How often [`timed`] measures on a host that stalls.
+/// How many times [`timed`] runs a test at most, on a host that keeps stalling.
 const MEASUREMENTS: usize = 3;
 const THIS_THREAD: Pid = Pid::from_raw(0);
 

@@ -28,7 +28,7 @@ pub fn owners(paths: &BTreeSet<PathBuf>, directories: &Directories) -> BTreeMap<
     String::from_utf8_lossy(&output).lines().filter_map(owner).collect()
 }
 
-/// Backups are kept out of the library directory, where ldconfig would link to them.
+/// The directory for backups. It is outside the library directory, where ldconfig would link to them.
 fn backups(directories: &Directories) -> PathBuf {
     put::on_disk(directories, &put::place(directories, Place::Data).join("evensong/replaced"))
 }
@@ -62,7 +62,7 @@ pub fn restore(path: &Path, directories: &Directories) -> Result<(), String> {
     Ok(())
 }
 
-/// Preserves links, owner, mode and extended attributes.
+/// Copies a file, and preserves links, owner, mode and extended attributes.
 fn copy(from: &Path, to: &Path) -> Result<(), String> {
     match Command::new("cp").args(["-aT", "--remove-destination", "--"]).args([from, to]).status() {
         Ok(status) if status.success() => Ok(()),

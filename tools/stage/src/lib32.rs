@@ -14,7 +14,7 @@ pub fn libraries(root: &Path, generations: Generations) -> Result<Vec<Library>, 
     Ok(plan::libraries(root, generations)?.into_iter().map(|library| Library { archive: None, ..library }).collect())
 }
 
-/// Builds them in a directory of their own.
+/// Builds the libraries in a target directory of their own, `target/i686`.
 pub fn build(root: &Path, libraries: &[Library]) -> Result<Built, String> {
     if !cfg!(target_arch = "x86_64") {
         return Err("the 32-bit libraries need an x86-64 host; on a 32-bit host, run make".to_owned());

@@ -1,8 +1,8 @@
 //! Builds evensong and installs it: `make stage`, `make install` and `make uninstall`.
 //!
 //! `stage` builds with cargo and installs into `target/stage/usr`, so that tests use the same files as a user's
-//! installation. `install` copies from there to the real place, so that it needs neither cargo nor a build directory of
-//! root's. `plan` lists every file and its destination.
+//! installation. `install` copies from there to the destination, so root can run it without cargo and without a build
+//! directory of its own. `plan` lists every file and its destination.
 
 mod archive;
 mod build;

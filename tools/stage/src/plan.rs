@@ -19,11 +19,11 @@ pub struct Library {
     pub full_name: String,
     /// `libcpg.so.4`
     pub soname: String,
-    /// `libcpg.so`; `None` for the ABIs of older releases, because new programs link with the latest
+    /// `libcpg.so`; `None` for the ABIs of older releases, because new programs link with the latest by default
     pub development_link: Option<String>,
     /// `libcpg.a`
     pub archive: Option<String>,
-    /// an older ABI, installed only for programs that are already linked with it
+    /// whether this is an older ABI, which `GENERATIONS=current` leaves out
     pub is_old: bool,
 }
 

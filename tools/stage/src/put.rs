@@ -69,7 +69,8 @@ pub fn is_installed(directories: &Directories) -> bool {
     on_disk(directories, &list_path(directories)).exists()
 }
 
-/// Removes the listed files and the list, and then the listed directories that are empty.
+/// Removes the listed files and the list, and then the listed directories that are empty. Files for which `keep` is
+/// true stay. Returns the number of removed files.
 pub fn uninstall(directories: &Directories, keep: impl Fn(&Path) -> bool) -> Result<usize, String> {
     let list = on_disk(directories, &list_path(directories));
     let installed = read_list(&list, directories);
@@ -94,7 +95,7 @@ pub fn replace_file(target: &Path, source: &Path, mode: u32) -> Result<bool, Str
     write_over(target, &bytes, mode)
 }
 
-/// True when the target changed.
+/// Installs one item at `target`; true when that changed the target.
 fn put(item: &Item, target: &Path, directories: &Directories) -> Result<bool, String> {
     match &item.source {
         Source::File(source) => replace_file(target, source, item.mode),
@@ -156,7 +157,7 @@ pub fn make_dir(dir: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// True when there was something to remove.
+/// Removes a file or link; true when it existed.
 pub fn remove(path: &Path) -> Result<bool, String> {
     match fs::remove_file(path) {
         Ok(()) => Ok(true),

@@ -41,7 +41,7 @@ fn links(directories: &Directories) -> Vec<Link> {
 }
 
 /// Whether `evensongd.service` runs as a separate unit. The installation makes it an alias of `corosync.service`, and
-/// when a reload merges two units, systemd may keep the state of either.
+/// when `systemctl daemon-reload` merges two units, systemd may keep the state of either.
 pub fn is_alias_running_alone() -> bool {
     let query = |unit| Command::new("systemctl").args(["is-active", unit]).output();
     let is_active = |unit| query(unit).is_ok_and(|output| output.status.success());

@@ -1,6 +1,6 @@
-//! Checks on the tree itself: every source file starts with a note on its purpose, and no file
-//! contains a path of one machine or an unfinished thought.
-//! `crates` and `modules` enforce the architecture's layers, and `wording` the vocabulary.
+//! Checks on the tree itself: every source file starts with a comment on its purpose. No file contains trailing blanks,
+//! a path from a developer's machine, or a marker of unfinished work without an issue number. `crates` and `modules`
+//! enforce the architecture's layers, and `wording` the vocabulary.
 //!
 //! Runs as a test of its own package and as a command (`cargo run -p evensong-tidy`).
 
@@ -13,7 +13,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-/// Parts of text that have no place in the tree, in two halves so that this file passes itself.
+/// Strings that no file may contain, each with the reason. Each is split in two, so that this file passes its own
+/// check.
 const BANNED: [(&str, &str, &str); 6] = [
     ("/wo", "rk/", "a path of one machine"),
     ("/ro", "ot/", "a path of one machine"),
@@ -39,7 +40,7 @@ fn root() -> PathBuf {
 fn tree(root: &Path) -> Vec<String> {
     let mut problems = crates::check(root);
     for name in names(root) {
-        // a file that was removed and not yet committed, or is not text
+        // Skip a file that is not text, or whose removal is not yet committed.
         let Ok(text) = fs::read_to_string(root.join(&name)) else { continue };
         problems.extend(file(&name, &text));
         problems.extend(modules::check(&name, &text));
@@ -48,7 +49,7 @@ fn tree(root: &Path) -> Vec<String> {
     problems
 }
 
-/// The files that git knows; below a plain copy of the tree, all source files.
+/// The files that git tracks. In a tree without git, all files outside `target` and `vendor`.
 fn names(root: &Path) -> Vec<String> {
     let output = Command::new("git").arg("-C").arg(root).args(["ls-files", "-z"]).output();
     match output {
@@ -109,9 +110,9 @@ fn file(name: &str, text: &str) -> Vec<String> {
 
 fn has_head(name: &str, text: &str) -> bool {
     if name.ends_with(".rs") {
-        // attributes may stand before it, as may the first line of a script
+        // Inner attributes or a shebang line may precede the opening comment.
         let first = text.lines().find(|line| !line.starts_with("#!") && !line.trim().is_empty());
-        // a file that others include cannot have inner documentation
+        // A plain comment counts too, because a file that is used with `include!` cannot have `//!` comments.
         return first.is_some_and(|line| line.starts_with("//!") || line.starts_with("// "));
     }
     text.starts_with("/*") || text.starts_with("//")

@@ -3,8 +3,8 @@
 
 use crate::references::References;
 
-/// Top-level modules by layer, lowest first. A module imports only from lower layers and, where the modules of its
-/// layer are joined by `+`, from those.
+/// Top-level modules, with one string for each layer, lowest first. A module may import from lower layers. Within a
+/// layer, modules that are joined by `+` may import each other, and those separated by a space may not.
 const CORE: &[&str] = &[
     "time+seq+run+flight",
     "wire",

@@ -36,7 +36,7 @@ pub fn check(streams: &[&Stream]) -> Result<(), String> {
     Ok(())
 }
 
-/// The members that came to a ring from the same one as a member on corosync.
+/// The members whose previous ring, before `ring`, was also that of a member on a corosync node.
 fn came_with_corosync(streams: &[&Stream], ring: RingId) -> BTreeSet<Address> {
     let previous = |stream: &Stream| {
         let mut rings = stream.events.iter().rev().filter_map(|event| match event {
@@ -57,8 +57,8 @@ const NODE_DOWN: u32 = 3;
 /// The difference between the sequence numbers of successive rings.
 const RING_STEP: u64 = 4;
 
-/// Whether two cpg members were on different rings in between. cpg does not report a ring that ends before its
-/// synchronization does. Such a ring uses up a sequence number and carries no messages, and each member sees the
+/// Whether two cpg members were on different rings between `from` and `to`. cpg does not report a ring that ends before
+/// its synchronization does. Such a ring uses up a sequence number and carries no messages, and each member sees the
 /// other's node go down just before the next ring. evs members (pid 0) are notified of every ring.
 fn were_partitioned((from, to): (RingId, RingId), one: &Stream, other: &Stream) -> bool {
     let lost = |stream: &Stream, peer: &Stream| {
@@ -213,6 +213,9 @@ fn from_number(events: Vec<Event>, from: &BTreeMap<Address, u64>) -> Vec<Event> 
 mod tests {
     use super::*;
 
+    /// A stream from output lines of `lab/member.c`: `r REP SEQ NODE...` is a ring, `m NODE PID FIRST COUNT` a row of
+    /// messages, and `v` a group change with its members, `+NODE:PID:REASON` for a join and `-NODE:PID:REASON` for a
+    /// departure.
     fn stream(own: Address, lines: &[&str]) -> Stream {
         let mut stream = Stream { own, ..Stream::default() };
         lines.iter().for_each(|line| stream.take(line));

@@ -1,4 +1,5 @@
-//! Adds network latency to a node. Many kernels lack `netem`, so a thread carries the frames between two TAP devices.
+//! Adds network latency to a node. Many kernels lack `netem`, so a thread carries the Ethernet frames between two TAP
+//! devices.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -14,10 +15,10 @@ use nix::poll::{ppoll, PollFd, PollFlags};
 
 /// How often the thread checks whether it should end.
 const IDLE: Duration = Duration::from_millis(100);
-/// Further frames in transit are lost.
+/// The most Ethernet frames that can be in transit. Further ones are dropped.
 const CAPACITY: usize = 10_000;
 
-/// Carries frames until it is dropped. The node is cut off then.
+/// Keeps the forwarding thread running. Dropping it ends the thread, which cuts the node off.
 #[must_use]
 pub struct Delay {
     is_dropped: Arc<AtomicBool>,

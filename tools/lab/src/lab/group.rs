@@ -53,7 +53,7 @@ impl Group {
         group
     }
 
-    /// One more member; it joins as soon as the node's daemon lets it. Returns its number.
+    /// Starts one more member, which joins as soon as the node's daemon accepts it. Returns its number.
     pub fn add(&mut self, node: &Node) -> usize {
         self.add_executable(node, &compile(&source(self.program), Against::Staged))
     }

@@ -32,9 +32,10 @@
 //! group.check(); // one order, no gap, no corruption, virtual synchrony
 //! ```
 //!
-//! Nodes are counted from 1. `node.program(…)` runs anything on a node, `node.client(…)` with the libraries of its
-//! daemon, `node.shell(…)` a line of shell; `node.path(…)` is where the test finds a file of the node. A test starts
-//! other daemons, such as pacemaker, with `program(…)` or `client(…)`, and keeps each as a `Running`.
+//! Nodes are counted from 1, and the members of a group from 0. `node.program(…)` runs anything on a node,
+//! `node.client(…)` with the libraries of its daemon, `node.shell(…)` a line of shell; `node.path(…)` is where the test
+//! finds a file of the node. A test starts other daemons, such as pacemaker, with `program(…)` or `client(…)`, and
+//! keeps each as a `Running`.
 //!
 //! A lab creates nothing that is visible on the host. Its networks, mounts and files exist only as long as the nodes'
 //! processes, which are killed with the lab, even if the test panics or is killed. So nothing needs cleaning up, and
@@ -168,7 +169,8 @@ impl Lab {
         self.wait_longer_until(Duration::ZERO, what, holds);
     }
 
-    /// The same for something that may take this much time even on an idle machine.
+    /// As `wait_until`, with the timeout extended by `takes`: the time that the condition may need even on an idle
+    /// machine.
     #[track_caller]
     pub fn wait_longer_until(&self, takes: Duration, what: &str, mut holds: impl FnMut() -> bool) {
         let deadline = Instant::now() + takes + TIMEOUT;

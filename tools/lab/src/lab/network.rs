@@ -4,8 +4,8 @@
 //! busy the machine is, so that no ring forms in an unintended partition. Random loss is a rule on the receiving node.
 //! Loss and traffic shaping apply only to link 0.
 //!
-//! The kernel passes a GSO batch of datagrams through this network as one packet, and drops it as a whole. `single`
-//! makes it segment each batch first, as a real network would carry it.
+//! The kernel passes a GSO batch of datagrams through this network as one packet, and drops it as a whole.
+//! `Lab::disable_gso` makes it segment each batch first, as a real network would carry it.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -168,8 +168,9 @@ impl Lab {
         self.network.cut(BTreeSet::clear);
     }
 
-    /// A node loses that many percent of its incoming packets; 0 ends it. Call `single` first, or whole GSO batches are
-    /// lost at once.
+    /// Makes a node lose this percentage of its incoming packets. 0 ends the loss, and also removes the rules of
+    /// `drop_above` and any others in the chain `loss`. Call `disable_gso` first, or whole GSO batches are lost at
+    /// once.
     pub fn loss(&self, number: usize, percent: u32) {
         let mut text = "flush chain netdev lab loss\n".to_owned();
         if percent > 0 {
@@ -178,7 +179,8 @@ impl Lab {
         self.rules(number, &text);
     }
 
-    /// Replaces, in one step, the percentages that link 0 loses from a sender to a receiver. Call `single` first.
+    /// Replaces all per-path packet loss on link 0 in one step. Each entry is a sender, a receiver, and the percentage
+    /// of packets lost in that direction. Call `disable_gso` first.
     pub fn set_path_losses(&self, losses: &[(usize, usize, u8)]) {
         let mut text = "flush chain bridge lab paths\n".to_owned();
         for (from, to, percent) in losses {
@@ -189,7 +191,8 @@ impl Lab {
         self.network.nft(&text).unwrap_or_else(|why| panic!("{why}"));
     }
 
-    /// Delays everything that a node sends and receives on link 0. Only `set_path_losses` can cut it off afterwards.
+    /// Delays everything that a node sends and receives on link 0. This moves the node's port to a bridge of its own,
+    /// so `cut` and `split` no longer affect it; use `set_path_losses` instead.
     pub fn delay(&self, number: usize, delay: Duration) -> Delay {
         let [near, far] = ["near", "far"].map(|end| format!("{end}{number}"));
         let taps = [near.clone(), far.clone()]
@@ -203,18 +206,18 @@ impl Lab {
         Delay::between(taps, delay)
     }
 
-    /// A node silently loses IP packets above this size, as behind a tunnel that sends no ICMP. Call `single`
+    /// A node silently loses IP packets above this size, as behind a tunnel that sends no ICMP. Call `disable_gso`
     /// first; `loss(number, 0)` ends it.
     pub fn drop_above(&self, number: usize, bytes: u32) {
         self.rules(number, &format!("add rule netdev lab loss meta length gt {bytes} drop\n"));
     }
 
-    /// The link from a node to the switch.
+    /// The cable from a node to the switch of link 0, in that direction, for traffic shaping.
     pub fn uplink(&self, number: usize) -> Link {
         Link { tc: self.node(number).program("tc"), device: "eth0".to_owned() }
     }
 
-    /// The link from the switch to a node.
+    /// The cable from the switch of link 0 to a node, in that direction, for traffic shaping.
     pub fn switch_port(&self, number: usize) -> Link {
         Link { tc: Program::new("tc").at(&self.network.place), device: port(number, 0) }
     }
@@ -239,10 +242,10 @@ impl Lab {
     /// Makes the CPU cost of link 0 resemble that of real hosts, whose cards merge the packets of a flow on arrival
     /// (GRO).
     ///
-    /// In a lab, a sender's system call also runs the switch and the receivers' network stacks. After [`Lab::disable_gso`]
-    /// it does so for each packet, which takes three times as long as its own work. Here the sender still segments
-    /// every batch, but its switch port merges the packets again, and the bridge skips the IP firewall. A loss then
-    /// hits a whole batch. This needs ethtool.
+    /// In a lab, a sender's system call also runs the switch and the receivers' network stacks. After
+    /// [`Lab::disable_gso`] it does so for each packet, which takes three times as long as the sender's own work. Here
+    /// the sender still segments every batch, but its switch port merges the packets again, and the bridge skips the IP
+    /// firewall. A loss then hits a whole batch. This needs ethtool.
     pub fn merge_on_arrival(&self) {
         self.disable_gso();
         let on_switch = |program: Program| _ = program.at(&self.network.place).run().expect_success();
@@ -260,7 +263,7 @@ impl Lab {
         self.node(number).shell("ip link set eth0 down");
     }
 
-    /// Takes it up again.
+    /// Brings a node's interface up again, after `unplug`.
     pub fn plug(&self, number: usize) {
         self.node(number).shell("ip link set eth0 up");
     }

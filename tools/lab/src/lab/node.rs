@@ -35,7 +35,8 @@ pub enum Engine {
 }
 
 impl Engine {
-    /// Whether it is installed. If corosync is missing, this reports a skip, or panics if corosync is required.
+    /// Whether this daemon is installed. If corosync is missing, this reports a skip, or panics if corosync is
+    /// required.
     pub fn is_available(self) -> bool {
         let here = self.is_installed();
         if !here {

@@ -34,9 +34,9 @@ pub enum Event {
         /// The members that left, and the reason.
         left: Vec<(Address, u32)>,
     },
-    /// A configuration of the ring.
+    /// A new ring: its id, and the node ids of its members.
     Ring(RingId, Vec<u32>),
-    /// A message with a text.
+    /// A marker message (see `Group::settle`): its sender and its text.
     Mark(Address, String),
 }
 
@@ -55,7 +55,7 @@ pub struct Stream {
     pub sent: Option<u64>,
     /// The longest time that the daemon refused one message; known when it has ended.
     pub longest_wait_ms: Option<u64>,
-    /// The call that ended it, and its code.
+    /// The library call whose failure ended the member, and its error code.
     pub gone: Option<String>,
 }
 
