@@ -14,6 +14,7 @@ use harness::{address, answer, connected, encoded};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
+/// A packet captured from libknet, in clear text.
 fn golden(name: &str) -> Vec<u8> {
     let file = if name == "token" { "clear-token".to_owned() } else { format!("{name}.plain") };
     let path = format!("{}/tests/knet-frames/{file}.hex", env!("CARGO_MANIFEST_DIR"));
@@ -111,11 +112,13 @@ fn captured_fragments_are_reassembled_once_in_any_order() {
 fn a_compressed_frame_comes_with_its_model() {
     let (Node { mut engine, now }, packet) = (Node::new(2), golden("zstd"));
     let frame = engine.receive(LinkId(0), address(1, 0), &packet, now).expect("valid").expect("a frame");
+    // 7 is libknet's number for zstd.
     assert_eq!((frame.compression, frame.bytes), (7, &packet[DATA_HEADER..]));
 }
 
 #[test]
 fn the_version_hint_of_newer_libknet_and_nozzle_frames_are_ignored() {
+    // Byte 4 is the version hint. Byte 13 is the channel, and channel 1 is nozzle's.
     for (offset, delivered) in [(4, true), (13, false)] {
         let mut packet = golden("token");
         packet[offset] = 1;
@@ -130,6 +133,7 @@ fn b81_truncated_packets_are_dropped() {
         let packet = golden(name);
         (0..shortest).for_each(|len| assert_eq!(node.receive(&packet[..len]), Err(Rejected::Truncated), "{name}"));
     }
+    // Each length below the shortest valid one has counted once: 15 + 26 + 26 + 9 + 9.
     assert_eq!(node.engine.stats().dropped.malformed, 85);
     // Packets have no length field, so only Totem can notice a short last fragment.
     for (short, cut) in (1..=3).flat_map(|short| [1, 16, 100].map(|cut| (short, cut))) {

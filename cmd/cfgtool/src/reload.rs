@@ -135,6 +135,8 @@ mod tests {
             let daemon = Some(Daemon { implementation: implementation.to_owned(), version: None, reports, reload });
             NodeRecord { listed: true, member_since: since, daemon, ..NodeRecord::default() }
         };
+        // The request is the second on the ring with sequence number 8. Each row gives the number of failed and of
+        // unknown results, and whether the command keeps waiting.
         for (record, expected) in [
             (record("evensong", true, Some(4), Some(([8, 2], None))), (0, 0, false)),
             (record("evensong", true, None, Some(([12, 1], Some("error")))), (1, 0, false)),

@@ -17,7 +17,8 @@ pub struct Member {
     pub pid: u32,
 }
 
-/// All members of all groups, ordered by group. `session` must be connected to the CPG service.
+/// All members of all groups, ordered by group. `session` must be connected to the CPG service. With `NameOnly`, there
+/// is one entry per group instead, whose node and pid are 0.
 pub fn members(session: &Session, kind: IterationKind) -> Result<Vec<Member>, Status> {
     use request::kind::{CPG_ITERATION_END, CPG_ITERATION_NEXT, CPG_ITERATION_START};
     let library = |_| Status::Library;

@@ -78,6 +78,7 @@ fn summary(snapshot: &Snapshot, statistics: &Keys) -> Summary {
             add(Finding::new(Kind::LinkDown, ""), Some(link.link));
         }
     }
+    // The latest scheduling pause of the daemon counts as a finding for ten minutes.
     let pause = statistics.get("stats.schedmiss.0.timestamp").and_then(Value::as_u64);
     let is_recent = pause.is_some_and(|at| chrono::Utc::now().timestamp_millis().abs_diff(at as i64) < 600_000);
     if let Some(Value::Float(bits)) = statistics.get("stats.schedmiss.0.delay").filter(|_| is_recent) {

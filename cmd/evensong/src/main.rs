@@ -4,8 +4,8 @@
 //!
 //! The module `source` queries the daemon through the ordinary client interfaces and builds a `Snapshot`, which
 //! includes the problems that the daemon has diagnosed. `table` lays a snapshot out. The modules `report`, `support`
-//! and `top` print it for the subcommands `status`, `report` and `top` respectively. The remaining subcommands each
-//! have a module of the same name.
+//! and `top` print it for the subcommands `status`, `report` and `top` respectively. `history`, `metrics`, `config` and
+//! `sandbox` each have a module of the same name.
 
 mod config;
 mod earlier;

@@ -1,4 +1,4 @@
-//! Formats the text output of `evensong status`.
+//! Formats the text output of `evensong status`. The subcommand `evensong report` is in the module `support`.
 
 use std::fmt::Write;
 use std::io::IsTerminal;
@@ -38,7 +38,7 @@ impl Colours {
     }
 }
 
-/// The whole report.
+/// The complete status text.
 pub fn text(snapshot: &Snapshot, colours: Colours) -> String {
     let mut text = headline(snapshot, colours);
     for problem in &snapshot.problems {

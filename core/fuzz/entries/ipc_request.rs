@@ -1,8 +1,8 @@
 //! Fuzzes a node with the requests of cpg and evs clients.
 //!
 //! The input is read as a script of connects, disconnects and request records. Each record is handled as in
-//! `daemon/src/ipc/serve.rs`: its header is checked, and it is decoded and submitted to the node. A client that sends
-//! an invalid record is disconnected.
+//! `daemon/src/ipc/native/requests.rs`: its header is checked, and it is decoded and submitted to the node. A client
+//! that sends an invalid record is disconnected.
 //!
 //! The target fails on:
 //!

@@ -1,4 +1,4 @@
-//! Fuzzes every decoder of the Totem frames and service messages that a peer can send.
+//! Fuzzes the decoders of the Totem frames that a peer can send, and of the cpg and evs messages in them.
 //!
 //! The target fails on a panic, if a value changes when it is encoded and decoded again, or if a message lies outside
 //! its frame or exceeds the reassembly limit.

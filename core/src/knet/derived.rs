@@ -124,8 +124,10 @@ mod tests {
     #[test]
     fn case_key_5_forged_and_replayed_packets_cost_few_derivations() {
         let mut receiver = Receiver::default();
+        // The keys of phases 0 and 1 are cached even for forged packets. Distant phases get `TRIES` (16) derivations.
         assert_eq!(receiver.offer(&[0, 1].repeat(1000), false), (0, 2));
         assert_eq!(receiver.offer(&Vec::from_iter(10..10_010), false), (0, 16));
+        // Only the keys of phases 2 and 3 are new.
         assert_eq!(receiver.offer(&[0, 1, 2, 3], true), (4, 2));
         assert_eq!(receiver.offer(&[50; 100], false), (0, 0), "an authentic packet must not refill the rate limit");
         assert_eq!(receiver.offer(&[0; 100], true), (0, 0));

@@ -49,7 +49,7 @@ pub struct Frame<'a> {
 #[derive(Debug)]
 pub struct Engine {
     local: Local,
-    /// Sorted by node id.
+    /// The peers ("hosts" in libknet), sorted by node id.
     hosts: Vec<Host>,
     deadline: Option<Instant>,
     data_mtu: u32,
@@ -157,7 +157,7 @@ impl Engine {
         }
         let (broadcast, before) = (to.0 == 0, self.local.seq);
         let status = compression == 0 && is_status(frames.frame(0));
-        // A retransmitted token is the first sign of a failed link.
+        // A retransmitted token is the first sign of a failed link, so it is sent on all links.
         let urgent =
             !broadcast && !status && is_token(frames.frame(0), compression) && self.repeats(to, frames.bytes());
         let first = Data { seq: advance(before, 1), compression, broadcast, ..Data::default() };

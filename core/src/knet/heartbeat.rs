@@ -100,6 +100,7 @@ pub(super) struct Heartbeat {
     loss_score: u32,
     /// The link is down because it loses most pings.
     failing: bool,
+    /// The link gets repeated pings that measure its quality.
     watched: bool,
     throttle: PingThrottle,
     /// No further early ping is sent before this time. A pong on a link that is down lifts the restriction.
@@ -207,7 +208,7 @@ impl Heartbeat {
     /// Handles the pong to `ping`. Returns `None` if it is replayed, or older than a pong that has already arrived.
     pub fn on_pong(&mut self, ping: Stamp, loaded: bool, settings: &LinkSettings, now: Instant) -> Option<Answer> {
         let Stamp { number, sent } = ping;
-        // Path MTU discovery sends several pings at one instant.
+        // An equal send time does not mean a replay, because path MTU discovery sends several pings at one instant.
         let is_new = Some(sent) >= self.answered && number > self.answered_number;
         if !is_new || Some(sent) > self.last_ping || number > self.last_number {
             return None;
@@ -306,6 +307,7 @@ mod tests {
         // The default token timeout of 256 nodes.
         let times = pings_to_a_dead_peer(Span::from_millis(168_100));
         let count = |from: u64, to: u64| times.iter().filter(|time| (from..to).contains(time)).count();
+        // At first there is one ping in 50 ms. Later, the interval is 1/64 of the time without a pong.
         assert_eq!(count(0, 3000), 60);
         assert!((30..=90).contains(&count(10_000, 40_000)), "{times:?}");
     }

@@ -193,10 +193,10 @@ impl Host {
 
     /// Chooses the links that carry data.
     ///
-    /// If the best link is suspect, a second link is added at once, because waiting for the ping timeout would use up
-    /// most of the token timeout. If all links are impaired, passive mode uses two, which masks loss and avoids
-    /// flapping between them. A lossy link also stays in use beside a much slower good one, because the receiver
-    /// delivers the copy that arrives first.
+    /// If the best link is suspect (a pong is overdue, or MTU probes are lost), a second link is added at once, because
+    /// waiting for the ping timeout would use up most of the token timeout. If all links are impaired, passive mode
+    /// uses two, which masks loss and avoids flapping between them. A lossy link also stays in use beside a much slower
+    /// good one, because the receiver delivers the copy that arrives first.
     fn choose(&self, policy: Policy, now: Instant) -> LinkSet {
         if !self.is_reachable() {
             return LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link) && self.is_in_grace(link, now)));
@@ -252,7 +252,8 @@ impl Host {
         !std::mem::replace(&mut self.sent_data, true)
     }
 
-    /// Checks a packet against the access list, and returns the link it arrived on.
+    /// Checks a packet against the access list, and returns the link it arrived on. `strict` is the option
+    /// `block_unlisted_ips`.
     pub fn admit(&mut self, on: LinkId, from: IpAddr, body: &Body<'_>, strict: bool) -> Result<&mut Link, Rejected> {
         let named = match body {
             Body::Data(..) => None,

@@ -80,8 +80,9 @@ impl<K: PartialEq> Keyring<K> {
         self.next.is_some()
     }
 
-    /// The members have reached `phase`. A valid packet with the [next key](super::OpenedPacket::has_next_key) counts
-    /// as [`CryptoPhase::Loaded`].
+    /// Reports that all members have loaded or activated the new key. `Loading` means that one more member has loaded
+    /// it, which restarts the wait for the others. A valid packet with the
+    /// [next key](super::OpenedPacket::has_next_key) counts as [`CryptoPhase::Loaded`].
     pub fn confirm(&mut self, phase: CryptoPhase, now: Instant) {
         match (phase, &mut self.next, &mut self.previous) {
             (CryptoPhase::Loading, Some(Next { due, activation: Activation::TimedOut, .. }), _) => {

@@ -12,12 +12,13 @@ use super::wire::{Body, Packet, Ping, Probe, HEADER_MAX, PROBE_HEADER};
 use crate::stats::knet::{LinkCounters, PacketCounters};
 use crate::time::{Instant, Span};
 
-/// `knet_pmtud_interval` is multiplied by the number of peers divided by this, to limit the probe traffic of a node.
+/// A node with n times this many peers probes each link n times less often than `knet_pmtud_interval` says. That limits
+/// its probe traffic.
 const PEERS_PER_MTU_INTERVAL: usize = 64;
 /// The grace period, in ping timeouts. Data is still exchanged with a peer without a usable link for this long after
 /// its last data or pong. Pings share their queues with data, and load alone must not cut a peer off.
 const GRACE_TIMEOUTS: u64 = 8;
-/// A link counts as loaded if it carries more than one byte of the ring's data per this time, which is 4 Mbit/s.
+/// A link counts as loaded if it carries more than one byte of the ring's data in this time (2 µs), which is 4 Mbit/s.
 const LOADED: Span = Span(2000);
 
 /// The state last reported as events.
@@ -125,6 +126,7 @@ impl Link {
 
     fn ping(&mut self, seq: u16, local: &mut Local, now: Instant) {
         let Stamp { number, sent } = self.heartbeat.on_ping_sent(now);
+        // The pong echoes these bytes, from which `on_pong` recovers the ping's number and send time.
         let time = (u128::from(local.nonce.wrapping_add(number)) << 64 | u128::from(sent.0)).to_le_bytes();
         self.send(Kind::Ping, Body::Ping(Ping { link: self.path.link, time, seq, timed: true }), local);
     }

@@ -1,4 +1,5 @@
-//! The knet (kronosnet) protocol of libknet 1.x: Totem frames over up to eight monitored links per peer.
+//! The knet (kronosnet) protocol of libknet 1.x: Totem frames over up to eight monitored links per peer. A frame that
+//! does not fit into one packet is sent in fragments. The *data MTU* is the path MTU less all headers.
 //!
 //! The [`Engine`] sees packets in clear text. To *seal* a packet is to encrypt and authenticate it, and to *open* a
 //! datagram is the reverse. The [`Keyring`] rotates keys, and the [`Opener`] selects the key of each datagram. The

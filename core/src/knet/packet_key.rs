@@ -88,6 +88,7 @@ impl Overhead {
 
     /// The payload of one packet at this IP MTU. Like libknet, it reserves space for the largest knet header.
     pub fn data_mtu(self, ip_mtu: u32, ipv6: bool) -> u32 {
+        // The IP and UDP headers take 48 bytes with IPv6, and 28 with IPv4.
         let body = (ip_mtu as usize).saturating_sub(if ipv6 { 48 } else { 28 } + self.header + self.tag);
         let plain = body.checked_rem(self.block).map_or(body, |partial| (body - partial).saturating_sub(1));
         plain.saturating_sub(HEADER_MAX) as u32

@@ -42,6 +42,7 @@ impl Search {
 pub(super) struct Pmtu {
     minimum: u32,
     mtu: u32,
+    /// False if even the probes of the minimum MTU were lost, until a probe arrives again.
     valid: bool,
     measured: bool,
     /// The route's MTU, if the last search ended below it.

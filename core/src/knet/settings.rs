@@ -10,12 +10,12 @@ use crate::time::Span;
 /// Which links carry data (`totem.link_mode`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Policy {
-    /// The usable link with the highest priority; among equals, the lowest number.
+    /// The usable link with the highest priority; among equals, the lowest number. Slow and lossy links are avoided.
     #[default]
     Passive,
     /// All usable links at once.
     Active,
-    /// The usable links in turn.
+    /// The usable links in turn. Slow and lossy links are avoided.
     RoundRobin,
 }
 

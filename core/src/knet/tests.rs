@@ -24,6 +24,8 @@ fn path(link: u8) -> Path {
     Path { node: NodeId(2), link: LinkId(link) }
 }
 
+/// The engine of node 1 (side 0) or node 2 (side 1). The token timeout of 3 s gives a ping interval of 750 ms, a ping
+/// timeout of 1.5 s, and a grace period of 12 s in which data is still sent to a peer whose links have timed out.
 fn engine(side: usize, policy: Policy, now: Instant) -> Engine {
     let links = [0, 1].map(|link| LinkSettings::new(LinkId(link), Span::from_millis(3000))).to_vec();
     let addresses = std::array::from_fn(|link| Some(address(1 - side, link as u8)));
@@ -36,7 +38,8 @@ type Queue = VecDeque<(Instant, Vec<u8>)>;
 
 struct Pair {
     engines: [Engine; 2],
-    /// The largest IP packet that each link carries; the interfaces have an MTU of 1500.
+    /// The largest IP packet that each link carries; the interfaces have an MTU of 1500. A value of 0 cuts the link.
+    /// The data MTU is 54 bytes less than the path MTU: 28 for IP and UDP, and 26 for the largest knet header.
     path_mtu: [usize; 2],
     /// The delay in nanoseconds, by link and sending side. `loss` is in percent, and indexed likewise.
     delay: [[u64; 2]; 2],
@@ -124,6 +127,7 @@ impl Pair {
 
 #[test]
 fn each_policy_delivers_every_frame_once() {
+    // 1458 bytes just fit into one packet: 1500, less 28 for IP and UDP and 14 for the header of a data packet.
     let frames = [1, 1458, 1459, FRAME_MAX].map(|len| (0..len).map(|at| (at % 251) as u8).collect::<Vec<_>>());
     for (policy, links) in
         [(Policy::Passive, [0].repeat(4)), (Policy::Active, [0, 1].repeat(4)), (Policy::RoundRobin, [1, 0].repeat(2))]
@@ -224,6 +228,7 @@ fn data_is_sent_to_a_silent_peer_during_the_grace_period() {
     pair.path_mtu = [0; 2];
     pair.run(2000);
     assert!(!pair.engines[0].is_reachable(NodeId(2)));
+    // The data packet (18 bytes) passes, but pings (26 bytes) do not.
     pair.path_mtu = [20 + 28; 2];
     pair.send(0, b"data");
     assert_eq!(pair.delivered, [b"data"]);
@@ -262,6 +267,8 @@ fn a_link_that_carries_only_pings_gets_a_backup_before_it_is_marked_unusable() {
 #[test]
 fn a_path_that_shrinks_during_a_search_is_noticed() {
     let mut pair = Pair::new(Policy::Passive);
+    // When the path grows to 1400 bytes, the MTU stays at 1000 during the search. When it shrinks to 800 before the
+    // search has ended, the MTU falls to the minimum of 576.
     for (path_mtu, ms, fits) in [(1000, 4000, 946), (1400, 100, 946), (800, 500, 522)] {
         pair.path_mtu[0] = path_mtu;
         pair.engines[0].recheck(pair.now);

@@ -30,9 +30,9 @@ pub const ANNOUNCE: u32 = 1;
 /// Flag: the node has congestion control. Its `window` is an upper bound, and its `max_messages` is 0, which keeps
 /// nodes of release 0.1.0 at corosync's window instead of a fixed large one.
 ///
-/// Release 0.2.0 announces congestion control as flag 2, which must not be sent. If all members set that flag, a 0.2.0
-/// node postpones its token timeout while old frames arrive, and so keeps quorum when it is cut off. Without the flag
-/// it uses corosync's window and timeout.
+/// Release 0.2.0 announces congestion control with the flag of value 2, which must not be sent. If all members set that
+/// flag, a 0.2.0 node postpones its token timeout while old frames arrive, and so keeps quorum when it is cut off.
+/// Without the flag it uses corosync's window and timeout.
 pub const CONGESTION_CONTROL: u64 = 1 << 8;
 /// The node decodes [compact](super::cpg::compact) cpg messages.
 pub const COMPACT_CPG: u64 = 1 << 3;
@@ -67,7 +67,8 @@ pub struct Capability {
     pub ring: RingId,
     /// The window that the node supports, in frames per token rotation.
     pub window: u32,
-    /// The frames that the node could send each time it holds the token.
+    /// The frames that the node could send each time it holds the token. This build announces 0; `CONGESTION_CONTROL`
+    /// explains why.
     pub max_messages: u32,
 }
 

@@ -36,7 +36,8 @@ pub struct Entry {
     pub wire_id: u32,
     /// The function ids of its ring messages.
     pub functions: Range<u32>,
-    /// How many of the functions have counters under `runtime.services`. Only those that corosync 3.1 has are listed.
+    /// How many of the functions have counters under `runtime.services`. Functions that evensong has added to a service
+    /// of corosync 3.1 have none.
     pub listed: u32,
     /// Whether clients may use it in this configuration.
     pub enabled: fn(&NodeConfig) -> bool,
@@ -73,7 +74,8 @@ pub const ENTRIES: &[Entry] = &[
     // One instance does the work of corosync's mon and wd.
     Entry { create: Some(|_| Box::<resources::Resources>::default()), ..Entry::without_instance("mon", 6, 0..0) },
     Entry::without_instance("wd", 7, 0..0),
-    // Function 1 is the capability announcement. Flow control uses function 4, and session key salts use 6 and 7.
+    // Function 1 is the capability announcement. Flow control uses function 4, and session key salts use 7 (6 in
+    // release 0.3.0).
     Entry { name: None, ..Entry::without_instance("evs", Service::Evs as u16, 0..2) },
     Entry { name: None, ..Entry::new("saf", Service::Saf, 0..1, |config| Box::new(Saf::new(config))) },
     Entry {

@@ -109,6 +109,7 @@ impl Golden {
         let value = Value::parse(field, value.trim());
         if field == "header.id" {
             let Value::Number(id) = value else { panic!("an id is a number") };
+            // The decoded services are cmap (0), cfg (1), cpg (2) and votequorum (5).
             place.unknown = ![0, 1, 2, 5].contains(&(id >> 16));
         }
         let line = Line { offset, size, field: field.to_owned(), value };

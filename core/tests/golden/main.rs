@@ -198,7 +198,8 @@ fn b79_every_truncation_of_every_frame() {
     }
 }
 
-/// Case B79: joins are rejected if their list counts overflow when added, or exceed the limit.
+/// Case B79: joins are rejected if their list counts overflow when added, or exceed the limit of 384 nodes. The counts
+/// are at offsets 17 and 21.
 #[test]
 fn b79_joins_with_invalid_counts() {
     let all = annotation::all();
@@ -216,7 +217,8 @@ fn b79_joins_with_invalid_counts() {
     }
 }
 
-/// Case B79: commit tokens of any length are rejected if their member count or index is invalid.
+/// Case B79: commit tokens of any length are rejected if their member count (offset 37, at most 384) or index (offset
+/// 33) is invalid.
 #[test]
 fn b79_commit_tokens_of_every_length() {
     let all = annotation::all();

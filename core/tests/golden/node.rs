@@ -58,6 +58,8 @@ fn b79_a_node_ignores_invalid_counts() {
     let mut node = alone();
     let half = 0x8000_0000u32;
     for golden in annotation::all().values() {
+        // A join has the lengths of its two node lists at offset 17. A commit token has its member index and count at
+        // offset 33. The limit is 384 nodes.
         let (at, counts) = match golden.bytes[3] {
             kind if kind == FrameType::Join as u8 => {
                 (17, vec![(half, half), (u32::MAX, 1), (1, u32::MAX), (385, 0), (0, 385)])

@@ -88,6 +88,7 @@ fn subscribing_compares_a_bounded_amount_of_retained_events() {
     let mut rig = Rig::new(1);
     let retain = |id| evt::Op::Publish { handle: CHANNEL, event: event(id, 0, FOREVER, b"") }.into();
     succeed(&mut rig, 0, &[open_channel()]);
+    // 4096 retained events times two subscriptions of 64 KiB reach the limit of 512 MiB.
     (2000..2000 + 4096).for_each(|id| succeed(&mut rig, 0, &[retain(id)]));
     succeed(&mut rig, 0, &[costly(2, 1 << 16), costly(3, 1 << 16)]);
     assert_eq!(call(&mut rig, 0, subscribe()), Err(Status::NoResources));
@@ -102,6 +103,7 @@ fn unsubscribing_passes_on_a_bounded_amount_of_events_and_reports_the_rest_as_lo
     publish(&mut rig, 2000..11_000, b"");
     rig.run(0);
     succeed(&mut rig, 0, &[evt::Op::Unsubscribe { handle: CHANNEL, subscription: 1 }.into()]);
+    // The remaining subscriptions count as 64 KiB, so the limit of 512 MiB allows 8192 events.
     assert_eq!(take_events(&mut rig, 0), Vec::from_iter([evt::LOST_ID].into_iter().chain(2000..2000 + 8192)));
 }
 

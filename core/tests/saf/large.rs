@@ -75,6 +75,7 @@ fn stalled_readers_keep_a_bounded_amount_of_replaced_data() {
         assert!(request(&mut rig, CLIENT, Request::Call { op: overwrite("s", vec![0; LARGE]) }) == Ok(None));
         results.push(start_reading(&mut rig, client).1.err());
     }
+    // Each reader keeps its own version of 60 MB alive, and four of those fit into the limit of 256 MiB.
     assert_eq!(results, [None, None, None, None, Some(Status::TryAgain)]);
     rig.with(0, |saf, context| saf.disconnect(ClientId(2), context));
     assert!(start_reading(&mut rig, 7).1.is_ok());

@@ -1,5 +1,5 @@
 //! Tests of the SA Forum services: the merging of partitions ("sides"), limits, timers, state transfer and the
-//! decoders.
+//! decoders. Nodes are numbered by their index in the rig, from 0; their node ids start at 1.
 
 mod callers;
 mod event_limits;
@@ -263,6 +263,7 @@ fn a_receiver_that_disconnects_consumes_nothing() {
 fn a_write_beyond_a_limit_changes_nothing() {
     let mut rig = Rig::new(2);
     (0..2).for_each(|at| succeed(&mut rig, at, &[open_checkpoint("c", Some(0))]));
+    // The first write grows each section to 64 MiB, so its last element exceeds the limit of 256 MiB.
     let ids = ["a", "b", "c", "d"];
     succeed(&mut rig, 0, &ids.map(|id| create(id, blob("old"), FOREVER)));
     for at in 0..2 {
@@ -312,6 +313,8 @@ fn a_stalled_subscriber_pauses_publishers_briefly_and_loses_low_priorities() {
         rig.run(ms);
         assert_eq!(rig.nodes[0].saf.demand().congested, congested);
     }
+    // 255 events fit into 16 MiB. The event of high priority then displaces the newest three, which are stored
+    // together.
     let expected: Vec<u64> = [evt::LOST_ID, 2300].into_iter().chain(2000..2252).collect();
     assert_eq!(take_events(&mut rig, 1), expected);
 }
@@ -328,6 +331,7 @@ fn version_1_has_a_fixed_layout_and_others_are_ignored() {
             28000000 0400 01000000 0000000004000000 0200000000000000 0100000000000000 0100 0900000000000000";
         let bytes: Vec<String> = message.bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(bytes.concat(), expected.replace(' ', ""));
+        // This is the version field, after the group header (5 bytes) and the service header (16).
         message.bytes[21] = 2;
     }));
     assert!(rig.nodes[0].replies.is_empty());

@@ -11,7 +11,8 @@ use crate::fuzz::ops::*;
 use crate::fuzz::rig::{Reply, Rig};
 use crate::{ask, bad, call, data, locked, succeed, LockStatus};
 
-/// With this much memory, checkpoints may have 2 MiB.
+/// With this much memory, the limits are 1/128 of the full ones, so checkpoints may have 2 MiB. The node withdraws if
+/// its replica exceeds 12 MiB, three quarters of its memory.
 const SMALL: Option<u64> = Some(16 << 20);
 
 /// Opens a checkpoint on `nodes`, and creates the sections `s` and `t`.
@@ -20,6 +21,7 @@ fn prepare(rig: &mut Rig, nodes: &[usize]) {
     succeed(rig, nodes[0], &[create("s", blob(""), FOREVER), create("t", blob("text"), FOREVER)]);
 }
 
+/// Grows the section `s` to one byte more than `mebibytes`.
 fn grow(rig: &mut Rig, at: usize, mebibytes: u64) -> Reply {
     call(rig, at, write(&[("s", mebibytes << 20, "x")]))
 }
@@ -102,6 +104,7 @@ fn a_node_with_the_services_off_refuses_clients_and_limits_nobody() {
 fn the_calls_of_all_members_together_fit_the_smallest() {
     let mut rig = Rig::with_memory(&[SMALL, None, None, None, None, None, None]);
     prepare(&mut rig, &[1]);
+    // With seven nodes, the largest request is 768 MiB / 128 / (7 + 1) = 768 KiB (docs/SAF.md).
     let mut overwrite = |size| call(&mut rig, 1, write(&[("s", 0, &"x".repeat(size))]));
     assert_eq!(overwrite(700 << 10), Ok(None));
     assert_eq!(overwrite(1 << 20), Err(Status::NoResources));

@@ -44,6 +44,7 @@ pub fn subscribe() -> Op {
     evt::Op::Subscribe { handle: CHANNEL, subscription: 1, filters }.into()
 }
 
+/// An encoded event with the pattern `pq`, which matches the filter of `subscribe`.
 pub fn event(id: u64, priority: u8, retention: u64, data: &[u8]) -> Blob {
     let mut event = Blob::default();
     evt::EventRef { id, priority, retention, data, patterns: b"\x02\0\0\0pq", ..Default::default() }
@@ -65,6 +66,7 @@ pub fn unlock() -> Op {
     lck::Op::Unlock { handle: RESOURCE, lock: 1 }.into()
 }
 
+/// Opens the queue `q`, which holds 10 bytes for each priority.
 pub fn open_queue() -> Op {
     let create = Some(msg::Attributes { persistent: true, sizes: vec![10; 4], retention: 0 });
     msg::Op::Open { handle: QUEUE, name: blob("q"), create, notify: true, empty: false }.into()

@@ -1,5 +1,5 @@
 //! A test rig that runs the SA Forum services of several nodes on a simulated ring without loss or delay. Each node
-//! starts with one client.
+//! starts with one client. Nodes are given by their index `at`, so "node 0" in the tests has the node id 1.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

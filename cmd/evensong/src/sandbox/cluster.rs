@@ -51,7 +51,8 @@ pub struct Cluster<'a> {
     directory: &'a Directory,
     installation: &'a Installation,
     interrupt: Interrupt,
-    /// The first three bytes of the nodes' addresses. The last byte is the node id.
+    /// The first three bytes of the nodes' loopback addresses, derived from the sandbox's process id. The last byte is
+    /// the node id.
     network: [u8; 3],
     processes: Vec<Option<Process>>,
     /// The nodes that are split from the others.

@@ -1,7 +1,7 @@
 //! `evensong sandbox`: a cluster of real daemons on loopback addresses.
 //!
 //! The process that starts it owns the daemons (`cluster`) and their files (`directory`). The other subcommands send it
-//! one line over a socket, and print its answer.
+//! one line over a socket, and print its answer, which starts with `+` for success or `-` for an error.
 
 mod cluster;
 mod directory;

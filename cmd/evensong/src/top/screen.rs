@@ -51,6 +51,7 @@ pub enum Action {
 /// Which list is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum List {
+    /// The local clients.
     Programs,
     Groups,
     Links,
@@ -64,6 +65,7 @@ pub struct Screen {
     /// When the last query finished.
     updated: Instant,
     interval: Duration,
+    /// The space key has frozen the display. This is unrelated to `Action::Pause`.
     paused: bool,
     help: bool,
     list: List,

@@ -183,6 +183,7 @@ fn outages_and_pauses_of_the_peer_impair_no_link() {
 #[test]
 fn data_returns_after_a_probation_that_doubles_with_each_relapse() {
     let mut pair = Pair::new(Policy::Passive);
+    // The first probation is 128 pongs at intervals of 50 ms. After 10 minutes without a fault, it is that short again.
     for (calm_ms, probation_ms) in [(0, 6400), (0, 12_800), (0, 25_600), (600_000, 6400)] {
         pair.run(calm_ms);
         pair.delay[0][0] = 150 * MS;
@@ -296,6 +297,7 @@ fn data_renews_the_grace_but_joins_do_not() {
     for (kind, renews) in [(FrameType::Mcast, true), (FrameType::Join, false), (FrameType::MergeDetect, false)] {
         let frame = frame(kind, 2);
         let mut pair = lossy_pair([100, 0], 1);
+        // Unless it is renewed, the grace period ends about 12 s (eight ping timeouts) after the last pong.
         for second in 1..30 {
             pair.run(1000);
             if !(12..15).contains(&second) {
@@ -340,6 +342,7 @@ fn pings_per_second(peers: u8, silent: bool) -> usize {
 
 #[test]
 fn extra_pings_do_not_add_to_an_overload_of_many_peers() {
+    // Up to 16 peers, each silent peer gets a ping every 50 ms.
     assert_eq!([1, 16].map(|peers| pings_per_second(peers, true)), [20, 320]);
     assert!(pings_per_second(16, false) >= 1500);
     assert!((63..=126).contains(&pings_per_second(63, true)));

@@ -54,7 +54,7 @@ pub struct Cfg {
     current_reload: Option<Vec<u64>>,
     /// A reload that was requested during the current one. It runs afterwards, because the file may have changed since.
     next: Option<Vec<u64>>,
-    /// The members that have announced each phase of the current key rotation.
+    /// The members that have announced that they have loaded the new key, and those that have activated it.
     crypto_phases: [BTreeSet<NodeId>; 2],
 }
 
@@ -215,7 +215,7 @@ impl Cfg {
 }
 
 fn send(message: &CfgExec, context: &mut Context<'_>) {
-    // A node that has shut down cannot retransmit.
+    // The shutdown message needs safe delivery, because its sender exits on delivery and cannot retransmit it then.
     let safe = matches!(message, CfgExec::Shutdown);
     context.sends.push(Outgoing { safe, ..Outgoing::new(|out| message.encode(out)) });
 }

@@ -1,7 +1,6 @@
 //! The cmap service, which gives clients access to the configuration map and the statistics map.
 //!
-//! Clients read, write, iterate over and track the keys of the map that their connection has selected. In identifiers,
-//! a "figure" is an entry of the statistics map.
+//! Clients read, write, iterate over and track the keys of the map that their connection has selected.
 //!
 //! On the ring (service 0), nodes exchange their `totem.config_version`. A node that joins a cluster with a higher
 //! version than its own has an outdated file, and exits.
@@ -153,7 +152,7 @@ impl Cmap {
         }
     }
 
-    /// Lets a client read the secret key.
+    /// Lets a client read `totem.key`, which holds the cluster's secret.
     pub fn privilege(&mut self, client: ClientId) {
         if let Some(state) = self.clients.get_mut(client) {
             state.privileged = true;

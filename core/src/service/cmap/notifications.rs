@@ -21,6 +21,7 @@ const OVERHEAD: usize = 512;
 #[derive(Debug)]
 pub struct Notification {
     pub client: ClientId,
+    /// The id by which the client library identifies the tracker.
     pub mark: u64,
     pub event: u32,
     pub change: Arc<Change>,

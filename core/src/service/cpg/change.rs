@@ -75,7 +75,7 @@ impl Cpg {
         downlist
     }
 
-    /// The messages that list this node's processes.
+    /// The messages that together list this node's processes; none if it has no process in a group.
     pub fn joinlists(&self) -> Vec<Vec<u8>> {
         let own: Vec<(u32, GroupName)> = self
             .groups

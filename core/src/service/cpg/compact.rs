@@ -1,6 +1,7 @@
 //! A shorter wire format for cpg messages. It is used only if all members of the ring have announced support for it.
 //!
-//! corosync's headers take 189 bytes, three times a typical small message. This form takes 8 and the group's name:
+//! corosync's headers take 189 bytes, three times a typical small message. This form takes 8 bytes plus the length of
+//! the group's name:
 //!
 //! | offset | size | field |
 //! |---|---|---|

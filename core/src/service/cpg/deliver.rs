@@ -172,9 +172,10 @@ impl Cpg {
         outputs.push_back(Output::Log(Box::new(LogEvent { level: LogLevel::Warning, subsystem: "CPG", text })));
     }
 
-    /// Sends the initial totem configuration to the clients that asked for it and whose join has completed. It follows
-    /// the first membership event of any group after that. corosync does not wait for the client's own join, so there
-    /// it may arrive before or after the join event.
+    /// Sends the initial totem configuration to the clients that asked for it and whose join has completed. This runs
+    /// after each membership event of any group, so a client gets the configuration right after its own join event.
+    /// corosync does not wait for the client's own join, so there the configuration may arrive before or after the join
+    /// event.
     fn deliver_initial(&mut self, outputs: &mut VecDeque<Output>) {
         if self.initial_due == 0 {
             return;

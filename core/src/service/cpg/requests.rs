@@ -6,7 +6,7 @@ use evensong_proto::{Guarantee, ReplyBody, Request, Status};
 use super::Cpg;
 use crate::service::Message;
 
-/// Whether the request sends a ring message, and so goes to [`message`] instead of [`answer`].
+/// Whether a synchronous request sends a ring message, and so goes to [`message`] instead of [`answer`].
 pub fn sends(request: &Request) -> bool {
     matches!(request, Request::CpgJoin { .. } | Request::CpgLeave { .. } | Request::CpgPartialMcast { .. })
 }

@@ -81,8 +81,8 @@ pub enum Exec {
         /// The position of the payload.
         data: Range<usize>,
     },
-    /// All processes of the sender's node that are in a group: pid and group. A node may send
-    /// several such lists in one synchronization.
+    /// Processes of the sender's node, each with its pid and group. A long list is split into several messages, so only
+    /// all of a node's joinlists in one synchronization together name all its processes.
     Joinlist(Vec<(u32, GroupName)>),
     /// The sender's view of the membership change.
     Downlist(Downlist),

@@ -1,8 +1,8 @@
 //! The pload service, a load test: every node multicasts a given number of messages, and logs how long it took to
 //! receive that many.
 //!
-//! The test runs only on rings of evensong nodes. It has its own messages, which corosync would ignore, because
-//! corosync's pload messages make its daemon exit at the end of the test.
+//! The test runs only on rings of evensong nodes. It does not use corosync's pload messages, because those make a
+//! corosync daemon exit at the end of the test. corosync would ignore evensong's own pload messages.
 
 pub mod wire;
 
@@ -53,7 +53,7 @@ struct LoadTest {
 }
 
 impl Pload {
-    /// Handles a client's request. The reply is sent when the test begins, not when it ends.
+    /// Handles a client's request. The reply is sent at once, and does not wait for the test.
     fn request(&mut self, request: Request, context: &mut Context<'_>) -> Outcome<ControlAnswer> {
         let Request::Start { count, size } = request;
         if count == 0 || size > SIZE_MAX {

@@ -10,7 +10,8 @@ use crate::output::Output;
 use crate::service::context::Maps;
 use crate::time::Instant;
 
-/// Two tracking clients: `OLD` uses model 0, and `NEW` model 1.
+/// Two tracking clients: `OLD` uses model 0, and `NEW` model 1. The tracking flags in these tests are
+/// `CS_TRACK_CURRENT` (1), `CS_TRACK_CHANGES` (2) and `CS_TRACK_CHANGES_ONLY` (4).
 const OLD: ClientId = ClientId(0);
 const NEW: ClientId = ClientId(1);
 

@@ -97,7 +97,7 @@ impl Watch {
 }
 
 impl Resource {
-    /// The reason why the resource counts as failed, if it does.
+    /// The reason why the resource counts as failed, if it does. An update is late after 1.5 poll periods.
     fn fault(&self, prefix: &str, context: &Context<'_>) -> Option<&'static str> {
         let get = |field: &str| context.maps.config.get(&format!("{prefix}{field}"));
         let silent = context.now.since(self.updated) > Span(self.period.0 * 3 / 2);

@@ -14,6 +14,7 @@ use crate::time::{Instant, Span};
 /// How the result of a call reaches the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recipient {
+    /// As the reply to this client, for a synchronous call.
     Reply(ClientId),
     /// As an event with this tag, for an asynchronous call.
     Event(u64),

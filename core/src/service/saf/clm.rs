@@ -12,6 +12,7 @@ use crate::time::Instant;
 
 #[derive(Debug, Default)]
 pub struct Membership {
+    /// The view number, which is the ring sequence number.
     number: u64,
     /// When and in which view each member joined.
     members: BTreeMap<NodeId, (Instant, u64)>,

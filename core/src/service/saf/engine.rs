@@ -41,12 +41,16 @@ const PUBLISH_EVENTS: usize = 4096;
 
 #[derive(Debug, Default)]
 enum Phase {
+    /// Service synchronization has not ended yet.
     #[default]
     Synchronizing,
+    /// The participants announce their replicas' versions. These have arrived so far.
     Comparing(BTreeMap<NodeId, Version>),
+    /// The replicas that differ are multicast.
     Transferring(Box<Transfer>),
     /// The ring's deliveries are held back during the merge. If one arrives anyway, the merge is completed at once.
     Merging(Merge),
+    /// The replicas are equal, and the clients' records are applied.
     Serving,
 }
 
@@ -56,7 +60,8 @@ struct Epoch {
     ring: RingId,
     phase: Phase,
     participants: BTreeMap<NodeId, RecordAssembler>,
-    /// The memory share of each participant that has announced one.
+    /// The memory share (the fraction of the memory limits that it can hold) of each participant that has announced
+    /// one.
     shares: BTreeMap<NodeId, Share>,
     unsent: Records,
     /// Whether the transitional configuration that ends this ring has been delivered.
@@ -355,7 +360,7 @@ impl Engine {
         }
     }
 
-    /// When this node must announce that timers have expired. Only the lowest participant does so.
+    /// When this node must announce that timers have expired. Only the participant with the lowest node id does so.
     pub fn deadline(&self) -> Option<Instant> {
         let at = self.replica.store.deadline()?;
         let is_lowest = self.epoch.participants.keys().next() == Some(&self.local.node);

@@ -29,8 +29,10 @@ coded_struct! {
         pub owner: Option<Handle>,
         /// The owner's id for the lock.
         pub number: u64,
+        /// The requester's `waiterSignal`, which is passed to the holders that block it.
         pub signal: u64,
         pub exclusive: bool,
+        /// The request fails instead of waiting.
         pub no_queue: bool,
         pub may_orphan: bool,
         pub granted: bool,
@@ -118,7 +120,8 @@ pub fn enqueue(locks: &mut Vec<Lock>, new: Lock, local: &mut Local) {
 /// Grants or rejects the waiting requests where possible. A request keeps waiting while its node's quorum state is
 /// unknown.
 pub fn grant(locks: &mut Vec<Lock>, quorate: &BTreeMap<NodeId, bool>, local: &mut Local) {
-    // The strongest mode (true for exclusive) among the orphans, and among the holders and earlier requests.
+    // `orphans` is the strongest mode among the orphans, and `ahead` that among the holders and earlier requests. A
+    // mode is true for exclusive, and false for shared.
     let orphans = locks.iter().filter(|lock| lock.owner.is_none()).map(|lock| lock.exclusive).max();
     let mut ahead = locks.iter().filter(|lock| lock.granted).map(|lock| lock.exclusive).max();
     let (mut granted, mut withdrawals) = (Vec::new(), 0);

@@ -54,8 +54,9 @@ impl Share {
         full / STEPS as usize * self.0 as usize
     }
 
-    /// The largest request. Each of the `participants` may have one in flight, and decoding copies it once more.
-    /// With the full share, the limit is [`REQUEST_MAX`] for any number of participants.
+    /// The largest request. Each of the `participants` may have one in flight, and decoding copies it once more. With
+    /// the full share, the limit is [`REQUEST_MAX`] for any number of participants. docs/SAF.md gives the formula and
+    /// an example under "Memory".
     pub fn request_max(self, participants: usize) -> usize {
         let each = if self == Share::default() { REQUEST_MAX } else { self.of(768 << 20) / (participants + 1) };
         self.of(256 << 20).min(each).min(REQUEST_MAX)

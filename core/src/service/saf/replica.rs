@@ -23,7 +23,7 @@ coded_struct! {
     pub struct Version {
         /// A hash of all applied records, so replicas with the same history are equal. It is 0 before the first use.
         pub history: u64,
-        /// The last ring on which a quorum provider reported quorum.
+        /// The sequence number of the last ring on which a quorum provider reported quorum.
         pub quorate_ring: u64,
         /// The number of calls applied, without checkpoint reads.
         pub calls: u64,
@@ -145,7 +145,8 @@ impl Replica {
     }
 
     /// The ring is ending. Messages may be missing and quorum may be lost, so no lock is granted until the next ring.
-    /// Another partition may also activate a collocated checkpoint from now on, so their state is forgotten.
+    /// Another partition may also activate a collocated checkpoint from now on, so this node forgets which checkpoints
+    /// have no active replica.
     pub fn suspend_grants(&mut self, local: &mut Local) {
         local.inactive = Inactive::default();
         if !std::mem::take(&mut self.store.quorate).is_empty() {

@@ -1,7 +1,8 @@
 //! Holds the objects of all SA Forum services, and manages their names, handles, retention and memory limits.
 //!
-//! Every change goes through [`Store::change`], which keeps the indexes and totals consistent. Memory is accounted with
-//! fixed costs, and the members agree on the limits, so a call succeeds or fails equally on all nodes.
+//! Every change to a stored object goes through [`Store::change`], or through `amend` during a merge. Both keep the
+//! timer index and the totals consistent. Memory is accounted with fixed costs, and the members agree on the limits, so
+//! a call succeeds or fails equally on all nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -119,7 +120,8 @@ impl Store {
         (self.share.of(limits(kind).0) as u64).saturating_sub(self.usage(kind).bytes)
     }
 
-    /// Changes an object, but not its name or the set of its handles.
+    /// Changes an object. A caller that changes its name or the set of its handles must itself update the index `names`
+    /// or `handles`.
     pub fn change<T>(&mut self, id: Id, local: &mut Local, change: impl FnOnce(&mut Object, &mut Local) -> T) -> T {
         let result = change(self.uncount(id), local);
         self.settle(id, local);

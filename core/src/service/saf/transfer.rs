@@ -1,8 +1,9 @@
 //! Transfers the SA Forum replicas after a membership change.
 //!
 //! A *side* is a set of members with equal replicas, usually a former partition. The sides send their replicas in order
-//! of rank (see `docs/SAF.md`), each through its lowest node, which encodes data only as fast as the ring accepts it.
-//! No replica changes before the transfer is complete, so another membership change simply discards it.
+//! of rank (see `docs/SAF.md`), and each side's sender is its node with the lowest id. That node encodes data only as
+//! fast as the ring accepts it. No replica changes before the transfer is complete, so another membership change simply
+//! discards it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

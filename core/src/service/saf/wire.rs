@@ -52,11 +52,13 @@ coded! {
 coded! {
     /// An operation or report that a node sends to all participating nodes.
     pub enum Record {
+        /// The version of the sender's replica. The participants compare these after a membership change.
         1 => Hello { version: Version },
         2 => State { state: State },
         /// The sender's quorum state, or `None` without a quorum provider. It precedes the node's first call on a ring.
         3 => Quorum { quorate: Option<bool> },
         4 => Call { call: Call, op: Op },
+        /// Ends a call if it is still blocked: on `handle`, or without one, waiting for a message reply.
         5 => Timeout { call: Call, handle: Option<u64> },
         /// The tail is a list of events without retention.
         6 => Events { session: u64, handle: u64 },

@@ -346,8 +346,9 @@ impl<'a> Count<'a> {
             return if decision.quorate || strictest.quorate { decision } else { strictest };
         }
         let is_current = |entry: &Entry| self.latest > Epoch::START && entry.report.epoch == self.latest;
-        // Once a threshold has been lowered, only the threshold of the latest primary may be inherited, because a
-        // member that misses the end of this synchronization keeps using it.
+        // The ring may inherit the threshold of members that are already quorate. Once a threshold has been lowered, it
+        // may inherit only that of the latest primary, because a member that misses the end of this synchronization
+        // keeps using that threshold.
         let has_lapsed = |entry: &Entry| !is_current(entry) && (self.lowered || entry.report.claims(claim::LOWERED));
         let inherited = [
             ballot.highest(|entry| entry.quorate && !has_lapsed(entry)),
@@ -376,12 +377,13 @@ impl<'a> Count<'a> {
         let needed = votes.needed(0, ballot.all_claim(claim::TWO_NODE));
 
         let ties = ballot.all_claim(claim::TIE_BREAKER);
+        // With an odd basis, half is rounded down: a ring with 2 of 5 votes can win a tie.
         let odd_ties = ties && !basis.is_multiple_of(2) && ballot.all_claim(claim::ODD_TIES);
         let may_tie = ties && basis.is_multiple_of(2) || odd_ties && !self.minority;
         let wins_tie = may_tie && self.has_holder && support == basis / 2;
 
-        // The absent part of the latest primary may be quorate without a majority of the cluster. In that case
-        // `wait_for_all` applies again.
+        // The absent part of the latest primary may be quorate without a majority of the cluster: through a lowered
+        // threshold, or by winning a tie with an odd basis. In that case `wait_for_all` applies again.
         let contested = self.rival && (self.lowered || odd_ties && !self.has_holder && total <= needed);
         let waits = |entry: &Entry| entry.waiting || contested && entry.report.claims(claim::WAIT_FOR_ALL);
         let awaited = if contested { basis } else { expected };

@@ -81,8 +81,8 @@ impl Counter {
     fn wins_tie(&self, state: &LocalState, total: u32, with_corosync: bool) -> bool {
         let Some(tie_breaker) = &state.settings.tie_breaker else { return false };
         let (nodes, members, expected) = (&state.nodes, &state.view.members, state.nodes.me().expected);
-        // With an odd total, the absent nodes may be a majority. corosync checks only their number, and this also
-        // checks their votes.
+        // With an odd total, half is rounded down, so the members of the previous ring that are now absent may be a
+        // majority. corosync checks only how many they are; evensong also checks their votes.
         let absent = self.previous.iter().filter(|node| !members.contains(node)).filter_map(|node| nodes.get(*node));
         let absent = absent.fold(0_u32, |votes, voter| votes.saturating_add(voter.votes));
         let absent = absent.max(self.previous.len().saturating_sub(members.len()) as u32);
@@ -90,15 +90,16 @@ impl Counter {
             return false;
         }
         let votes = |node| nodes.members().any(|voter| voter.node == node);
-        // corosync checks the previous ring, quorate or not. If it would deny this half quorum, this node must too.
+        // A listed node may be running elsewhere if it was in the last quorate ring. corosync looks at the previous
+        // ring instead, quorate or not. In a ring with corosync, this node must deny quorum whenever corosync does.
         let may_run = |node| self.last_quorate.contains(node) || with_corosync && self.previous.contains(node);
         match tie_breaker {
             TieBreaker::Lowest => state.id_range.is_some_and(|(lowest, _)| votes(lowest)),
             TieBreaker::Highest => state.id_range.is_some_and(|(_, highest)| votes(highest)),
             TieBreaker::Nodes(list) => match list.iter().position(|node| members.contains(node)) {
-                // After a restart, only an exact half with the first listed node rules out another quorate ring.
-                // corosync does not check this, so in a ring with corosync the check is skipped to reach the same
-                // verdict.
+                // After a restart, this node remembers no quorate ring. It can then rule out another one only if its
+                // own ring has exactly half of the votes and the first listed node. corosync does not check this, so in
+                // a ring with corosync the check is skipped to reach the same verdict.
                 Some(first) if state.id_range.is_none() && !with_corosync => first == 0 && expected.is_multiple_of(2),
                 // The first listed member decides, unless an earlier node may be running elsewhere.
                 Some(first) => !list[..first].iter().any(may_run),
@@ -127,7 +128,8 @@ impl Counter {
         let expected = if trusted && !(own && synchronizing) { expected } else { state.nodes.me().expected };
         if state.nodes.update(node, votes, Some(expected), flags) {
             let recount = match (leaving, adopts) {
-                // Not during synchronization, because members whose nodeinfo has not arrived would be dropped too.
+                // Absent nodes are not dropped during synchronization, because members whose nodeinfo has not arrived
+                // would be dropped too.
                 (true, _) if !synchronizing => Recount::DropAbsent,
                 (false, true) => Recount::Exact,
                 _ => Recount::RaiseOnly,
@@ -208,6 +210,7 @@ mod tests {
         state.settings.tie_breaker = Some(TieBreaker::Nodes(vec![NodeId(5), NodeId(2)]));
         state.view.members = [1, 2, 3].map(NodeId).to_vec();
         (state.nodes.me_mut().expected, state.threshold.needed) = (6, 4);
+        // Each remembered ring consists of node 2 and the node given here. Node 5 is listed before node 2.
         for (previous, last_quorate, wins) in [(4, 4, true), (5, 4, false), (4, 5, false)] {
             let [previous, last_quorate] = [previous, last_quorate].map(|other| vec![NodeId(2), NodeId(other)]);
             let counter = Counter { previous, last_quorate, ..Counter::default() };

@@ -14,7 +14,7 @@ use super::settings::TieBreaker;
 /// How many interrupted rings are remembered. If an older one is dropped, it is assumed to raise every objection.
 const INTERRUPTED_MAX: usize = 32;
 
-/// The age of a primary: a later one has a higher epoch. The default precedes all others and means "none".
+/// Orders primaries in time: a later one has a higher epoch. The default precedes all others and means "none".
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch(pub u64);
 
@@ -22,7 +22,7 @@ impl Epoch {
     /// The node has not been quorate since it started.
     pub const START: Epoch = Epoch(1);
 
-    /// The epoch of a ring.
+    /// The epoch of a ring: its sequence number plus 2, so that it follows the default and `START`.
     pub fn of(ring: RingId) -> Epoch {
         Epoch(ring.seq.saturating_add(2))
     }
@@ -117,7 +117,7 @@ impl History {
         self.candidates().filter_map(|primary| primary.holder(tie_breaker)).any(|node| ring.contains(&node))
     }
 
-    /// Whether `ring` has a majority of any candidate.
+    /// Whether `ring` has a majority of any candidate, and so may be the successor of the latest primary.
     pub fn may_succeed(&self, ring: &[NodeId], tie_breaker: Option<&TieBreaker>) -> bool {
         self.candidates().any(|primary| primary.is_majority(primary.holder(tie_breaker), |node| ring.contains(&node)))
     }
@@ -154,6 +154,7 @@ mod tests {
         let objection = |history: &History| history.objections(&[NodeId(1)], Some(&TieBreaker::Lowest)).tie;
         (0..100).for_each(|_| history.interrupt(ring(3)));
         assert_eq!((history.interrupted.len(), objection(&history)), (1, Epoch(0)));
+        // The last 32 rings (69 to 100) are remembered, so ring 68 is the newest that was dropped.
         (4..=100).for_each(|other| history.interrupt(ring(other)));
         assert_eq!((history.interrupted.len(), objection(&history)), (INTERRUPTED_MAX, Epoch(68)));
     }

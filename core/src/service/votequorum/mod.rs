@@ -201,8 +201,9 @@ impl Votequorum {
         policy.deliver(state, origin, message, context);
     }
 
-    /// Whether other members may have found the ring quorate whose synchronization was interrupted here. This matters
-    /// only with a tie-breaker or `last_man_standing`.
+    /// The ring's synchronization was interrupted on this node. Returns whether other members may have completed it and
+    /// become quorate, which would make the ring a *primary* (see `history`). This matters only with a tie-breaker or
+    /// `last_man_standing`.
     fn may_be_primary(&mut self) -> bool {
         if self.state.settings.tie_breaker.is_none() && !self.state.settings.last_man_standing {
             return false;

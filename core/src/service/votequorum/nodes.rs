@@ -26,7 +26,7 @@ pub mod flag {
 
 /// The node id that denotes the quorum device in messages and requests.
 pub const DEVICE_ID: NodeId = NodeId(0);
-/// The size of the table. When it is full, a new node replaces a dead one.
+/// The size of the table, two more than the largest ring. When it is full, a new node replaces a dead one.
 const NODES_MAX: usize = 386;
 
 /// `VOTEQUORUM_NODESTATE_*`.
@@ -65,8 +65,8 @@ impl Votes {
         Votes { expected: if votes > 0 { votes } else { self.expected }, ..self }
     }
 
-    /// The votes needed for quorum. With `two_node` that is 1. Otherwise it is a majority of both the expected and the
-    /// present votes, but at least `least`.
+    /// The votes needed for quorum. With `two_node` and at most two voters, that is 1. Otherwise it is a majority of
+    /// both the expected and the present votes, but at least `least`.
     pub fn needed(self, least: u32, two_node: bool) -> u32 {
         if two_node && self.voters <= 2 {
             return 1;

@@ -306,7 +306,9 @@ impl Settings {
             remarks.push(Remark::TwoNodeOff);
         }
         if !inputs.listed.is_multiple_of(2) && !self.wait_for_all {
-            // After a restart, the larger part could become quorate beside the part that has won the tie.
+            // With an odd total, the losers of a tie and the absent nodes can together be a majority. For example, node
+            // 5 of five is down, and nodes 1 and 2 win the tie against nodes 3 and 4. If node 5 then starts and joins
+            // nodes 3 and 4, both rings are quorate.
             self.tie_breaker = None;
             remarks.push(match self.last_man_standing {
                 true => Remark::Conflict(Conflict::LastManAndTieBreaker),
@@ -348,8 +350,9 @@ impl Settings {
             may_vote: found.iter().all(harmless),
         };
         remarks.extend(found.into_iter().map(Remark::Conflict));
-        // Corosync adds configured votes only as nodes join. If they raise the threshold, a majority of the nodes
-        // and a minority with the device could both be quorate until then.
+        // Corosync adds a configured `device.votes` to the expected votes only once enough nodes have joined that the
+        // ring's total exceeds them. If the device's votes raise the threshold, a majority of the nodes and a minority
+        // with the device could both be quorate until then, so such votes are expected from the start.
         derived.or(device.votes.filter(|votes| listed.saturating_add(*votes) / 2 > listed / 2)).unwrap_or(0)
     }
 }

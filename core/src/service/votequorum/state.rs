@@ -87,8 +87,8 @@ pub struct LocalState {
     pub id_range: Option<(NodeId, NodeId)>,
     /// Whether `two_node` is suspended because a ring had more than two members.
     pub outgrown: bool,
-    /// Holds back the verdict until the node has bound a local address. Before that its peers may be running without
-    /// any way to reach it, so it must not be quorate.
+    /// The verdict that is held back until the node has bound a local address; `None` from then on. Without an address
+    /// the node must not be quorate, because its peers may be running without any way to reach it.
     pub withheld: Option<bool>,
 }
 
@@ -383,8 +383,8 @@ impl LocalState {
         let settings = &self.settings;
         let tie_breaker = settings.tie_breaker.as_ref();
         let holder = tie_breaker.and_then(|_| self.as_primary().holder(tie_breaker));
-        // `Settings` disables a tie-breaker for an odd total only if there is a nodelist. Without one, an odd tie needs
-        // `wait_for_all` or a lowered threshold.
+        // `Settings` disables a tie-breaker for an odd total only if there is a nodelist. Without a nodelist, a tie
+        // with an odd total is therefore allowed here only with `wait_for_all` or a lowered threshold.
         let odd_ties = settings.wait_for_all || self.is_lowered() || !self.options.nodes.is_empty();
         let flags = [
             (self.two_node(), claim::TWO_NODE),

@@ -144,6 +144,7 @@ impl Cluster {
             for (origin, ring, exec) in sent {
                 let mut message = exec.as_incoming().expect("valid headers");
                 if self.mixed && message.function == 0 {
+                    // Function 0 is nodeinfo, which has 32 bytes without the report.
                     message.bytes = &message.bytes[..32];
                 }
                 for one in self.nodes.values_mut().filter(|one| one.service.state.view.ring == ring) {
@@ -154,6 +155,7 @@ impl Cluster {
         }
     }
 
+    /// Advances the time by `ms`, and runs the timers of all nodes.
     fn pass(&mut self, ms: u64) {
         self.now = self.now.after(Span::from_millis(ms));
         for one in self.nodes.values_mut() {
@@ -171,6 +173,7 @@ impl Cluster {
             Outcome::Done(answer) => Ok(answer),
             Outcome::Refused(status) => Err(status),
             Outcome::Later => match self.reply(node) {
+                // 1 is `CS_OK`, and 14 is `CS_ERR_EXIST`.
                 Some(Reply { error: 1, body: ReplyBody::None }) => Ok(None),
                 Some(Reply { error: 14, .. }) => Err(Status::Exist),
                 other => panic!("missing or unexpected reply: {other:?}"),

@@ -163,8 +163,8 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     /// In any history, no two partitions are quorate, and the members of a partition agree. With a tie-breaker, the
-    /// cluster merges after each split. Otherwise halves that remember different memberships could each contain the
-    /// tie-breaker node that they remember.
+    /// test merges the cluster after each split. Without that merge, halves that remember different memberships could
+    /// each contain the tie-breaker node that they remember.
     #[test]
     fn never_two_with_quorum((count, which, random_history) in (2..=6_u32, 0..10_usize).prop_flat_map(|(count, which)| {
         (Just(count), Just(which), random_history(count))

@@ -11,6 +11,8 @@ fn votes(cluster: &mut Cluster, node: u32) -> (u32, u32, u32) {
     (info.highest_expected, info.total, info.quorum)
 }
 
+/// The `VOTEQUORUM_INFO_*` bits: 1 `two_node`, 2 quorate, 4 `wait_for_all`, 8 `last_man_standing`; for the device, 64
+/// registered, 128 alive, 256 casts its vote, 512 `master_wins`.
 fn flags(cluster: &mut Cluster, node: u32) -> u32 {
     cluster.info(node, 0).flags
 }
@@ -231,6 +233,7 @@ fn tracking_clients_receive_events() {
     let members = vec![NodeId(1), NodeId(2)];
     assert_eq!(cluster.events(1), [Event::Nodes { context: 7, ring, members }], "the node list event comes first");
     cluster.finish(&[1, 2]);
+    // State 1 is a member, and state 2 a dead node.
     let state = |node, state| NodeState { node: NodeId(node), state };
     // The nodes are in corosync's order, which inserts a new highest id before the last entry.
     let nodes = vec![state(2, 1), state(1, 1)];

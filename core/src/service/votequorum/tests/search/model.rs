@@ -30,26 +30,30 @@ pub enum Action {
     /// All members send their reports, but only these receive them and complete synchronization.
     CompleteOn(Set),
     Restart,
-    /// A node reloads one of the setup's configuration files.
+    /// A node reloads one of the setup's configuration files. The fields are the indexes of the node and the file.
     Reload(u8, u8),
     /// `last_man_standing_window` or the device timeout expires on one node.
     Timeout(u8),
     CastVote(u8),
     /// A clean shutdown and a restart.
     Leave(u8),
+    /// An operator sets the expected votes to the number of members in the node's ring.
     ExpectPresent(u8),
+    /// An operator gives the node two votes.
     DoubleVotes(u8),
     CancelWait(u8),
 }
 
-/// The rows of "When two partitions can be quorate" in docs/QUORUM.md. None allows the members of a ring to disagree.
+/// The cases in "When two partitions can be quorate" in docs/QUORUM.md. None allows the members of a ring to disagree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Exception {
     TwoNode,
     MasterWins,
     LastManWithoutWait,
     WindowDuringSplit,
+    /// A restart has erased the latest primary. This includes the restart of a half with a tie-breaker list.
     ForgottenPrimary,
+    /// Running nodes are missing from the expected votes of others.
     UncountedNodes,
     Operator,
 }
@@ -72,9 +76,11 @@ impl Side {
     }
 }
 
+/// One node of the model: its votequorum service, and what the search records about it.
 #[derive(Clone)]
 pub struct Host {
     service: Votequorum,
+    /// The index of its configuration in the setup's `files`.
     file: u8,
     /// Messages that wait for a working ring.
     queue: Vec<Outgoing>,
