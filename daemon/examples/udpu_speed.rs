@@ -45,6 +45,7 @@ fn until_token(net: &mut dyn Transport) -> usize {
         net.receive(&mut frames);
         let count: usize = frames.iter().map(|run| run.len()).sum();
         match frames.last() {
+            // A token without retransmit requests has 57 bytes.
             Some(last) if last.frame(last.len() - 1).len() == 57 => return count - 1,
             _ => {
                 let mut fds = [PollFd::new(net.as_fd(), PollFlags::POLLIN)];
@@ -56,6 +57,7 @@ fn until_token(net: &mut dyn Transport) -> usize {
     }
 }
 
+/// Sends batches of `run` frames for `time`, and prints one line of results.
 fn measure(offload: bool, run: usize, time: Duration) {
     let (mut one, mut two) = (net(1, 2, offload), net(2, 1, offload));
     let memory = bytes::Bytes::from(vec![7; FRAME]);

@@ -89,7 +89,8 @@ const SERVE_BUDGET: Duration = Duration::from_millis(5);
 const EVENTS_MAX: usize = 64;
 /// How often a spinning loop polls its descriptors.
 const SPIN_POLL: Duration = Duration::from_micros(2);
-/// Least time between two polls of a flooding client, each of which takes cache lines away from it.
+/// Least time between two polls of the request queue of a client that sends without a pause. Each poll takes the
+/// queue's cache lines away from the client's CPU.
 const STREAM_POLL: Duration = Duration::from_micros(2);
 /// Least time that the loop spins for the next request.
 const SPIN_MIN: Duration = Duration::from_micros(1);
@@ -146,7 +147,8 @@ pub struct EventLoop<S: Environment> {
     epoll: Epoll,
     /// The active clients, each with its number of iterations since its last request.
     active: Vec<(ClientId, u32)>,
-    /// Where in `active` the next iteration continues a pass that exceeded [`SERVE_BUDGET`].
+    /// Where in `active` the next iteration continues a pass (one round of serving the active clients) that exceeded
+    /// [`SERVE_BUDGET`].
     resume_at: Option<usize>,
     /// Clients have sent something since the loop last slept.
     had_requests: bool,
@@ -155,6 +157,7 @@ pub struct EventLoop<S: Environment> {
     requests: Requests,
     outputs: Outputs,
     tasks: Tasks,
+    /// Whether a background task is reading the configuration for a reload.
     reading: ReloadState,
     delays: Delays,
     env: S,
@@ -349,8 +352,9 @@ impl<S: Environment> EventLoop<S> {
         }
     }
 
-    /// Serves every active client once, then processes received frames. Returns whether there was any work. Clients
-    /// come first, so that their messages can leave with a token that is already waiting in the socket.
+    /// The work of one iteration: serves every active client once, then processes received frames. Returns whether
+    /// there was any work. Clients come first, so that their messages can leave with a token that is already waiting in
+    /// the socket.
     fn turn(&mut self, now: Now) -> bool {
         self.served = [0, self.served[0]];
         self.detect_pause(now.system);
@@ -375,7 +379,7 @@ impl<S: Environment> EventLoop<S> {
             self.outputs.router(&mut self.network).review(&mut self.node, &mut self.ipc, (now.system, now.core));
             self.apply_effects();
         }
-        // The clients before `first` have not been served since the network was.
+        // A resumed pass counts as work, because it skipped the clients before `first`, which may have requests.
         worked || first > 0 || self.resume_at.is_some()
     }
 
@@ -465,7 +469,7 @@ impl<S: Environment> EventLoop<S> {
                 if limit == self.ipc.limits().spin_max && self.calls.on_spin_failed() {
                     self.neighbour.move_to_other_cpu();
                 }
-                // An event may leave work that only a full iteration does, such as closing a faulty connection.
+                // An epoll event may leave work that only a full iteration does, such as closing a faulty connection.
                 return Ok(self.events_handled != handled);
             }
             // A client may be waiting for the response to a wake-up that it sent through its socket.
@@ -568,7 +572,8 @@ impl<S: Environment> EventLoop<S> {
                 TOKEN_SENTINEL => self.sentinel.iter_mut().for_each(Sentinel::on_hangup),
                 TOKEN_RUN_DIR => self.tasks.begin(Task::RestoreRunDir(Arc::clone(self.env.run_dir()))),
                 TOKEN_CLOCK => self.clock.acknowledge(),
-                // Closing a connection frees megabytes. The next poll reports the remaining ones again.
+                // Closing a connection frees megabytes. After `CLOSES_MAX` of them, further client events are skipped,
+                // and the next poll reports them again.
                 _ if self.ipc.clients.stats().closed >= closed + CLOSES_MAX => {}
                 token => self.on_client_ready(ClientId(token as u32)),
             }

@@ -38,7 +38,7 @@ pub fn normalize(bytes: &[u8], file: &Place, problems: &mut Problems) -> Option<
     }
     let mut text = Zeroizing::new(Vec::with_capacity(bytes.len() + 1));
     for mut line in bytes.strip_suffix(b"\n").unwrap_or(bytes).split(|byte| *byte == b'\n') {
-        // Concatenated files have a mark at the start of each part.
+        // Concatenated files have a byte order mark at the start of each part.
         while let Some(rest) = line.strip_prefix(UTF8_BOM).or_else(|| line.strip_suffix(b"\r")) {
             line = rest;
         }

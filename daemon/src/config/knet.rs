@@ -143,7 +143,8 @@ fn check_pings(root: &Section, config: &KnetConfig, problems: &mut Problems) {
     }
 }
 
-/// Refuses sctp and nozzle. They only cause a warning where knet carries no traffic.
+/// Refuses sctp links and nozzle devices. If knet carries no traffic (with another transport or a single node), they
+/// only cause a warning.
 pub fn check_unsupported(root: &Section, nodes: &[Node], problems: &mut Problems) {
     let in_use = nodes.len() > 1 && totem::transport(root) == TransportKind::Knet;
     let (severity, effect) = if in_use { (Severity::Error, "") } else { (Severity::Warning, " and are ignored") };

@@ -38,7 +38,7 @@ pub fn members(section: &Section) -> Vec<&Entry> {
     entries.filter(|entry| entry.key == "memberaddr" && is_address(&entry.value)).collect()
 }
 
-/// The ring that an `interface` section configures.
+/// The number of the redundant ring (with knet, the link) that an `interface` section configures.
 pub fn ring_number(section: &Section) -> u8 {
     let entry = section.get("linknumber").or_else(|| section.get("ringnumber"));
     entry.and_then(|entry| entry.value.parse().ok()).unwrap_or(0)
@@ -111,8 +111,8 @@ pub fn read(root: &Section, host: &Host, problems: &mut Problems) -> Option<(Nod
     Some((id, NetConfig { peers, discovery: true, ..net }))
 }
 
-/// Reports a file that may rely on encryption, which was the default before corosync 3 but needs knet today. Those
-/// daemons did not start without a key, so an unset `secauth` is an error only if a key exists.
+/// Reports a file that may rely on encryption, which was the default before corosync 3 but needs knet today. With
+/// encryption, those releases did not start without a key, so an unset `secauth` is an error only if a key exists.
 fn check_default_secauth(root: &Section, host: &Host, problems: &mut Problems) {
     let hint = format!("{UPGRADE_HINT}; secauth: off accepts unprotected traffic");
     let is_unclear = |entry: &&Entry| entry.value != "on" && !entry.value.starts_with("off");

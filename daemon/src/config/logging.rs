@@ -13,7 +13,7 @@ use super::problem::{Place, Problem, Problems, Severity};
 use super::settings::from_start;
 use crate::log::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
 
-/// Builds the settings. `check` has already reported invalid values, which count as unset here.
+/// Builds the settings. The `check` module has already reported invalid values, which count as unset here.
 pub fn build(root: &Section, ident: &str, problems: &mut Problems) -> LogConfig {
     let mut config = LogConfig { ident: ident.to_owned(), ..LogConfig::default() };
     // A `logging_daemon` section with `name: corosync` applies to this daemon. It acts like `logging`, or like

@@ -429,7 +429,7 @@ fn membership(
     id
 }
 
-/// The ids of all nodes, in the order of the list.
+/// The node ids that the nodes have in the ring (not Totem ring ids), in the order of the nodelist.
 fn ring_ids(nodes: &[Node], root: &Section) -> Vec<NodeId> {
     let clear = totem::clears_high_bit(root);
     // A node without an id has already been reported. It gets a placeholder, so that it still counts as a node.

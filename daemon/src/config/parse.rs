@@ -163,7 +163,8 @@ pub fn parse(text: &[u8], file: &Arc<Path>, problems: &mut Problems) -> Tree {
     read(text, file, true, problems).0
 }
 
-/// One pass. Also returns the first trailing comment that corosync would refuse.
+/// Parses the text once. With `cuts_text`, trailing comments are also removed from free-text values. Also returns the
+/// first trailing comment that corosync would refuse.
 fn read(text: &[u8], file: &Arc<Path>, cuts_text: bool, problems: &mut Problems) -> (Tree, Option<Place>) {
     let root = Section::new("", &Place { file: file.clone(), line: 0 });
     let mut reader = Reader {
@@ -445,7 +446,7 @@ pub fn raw_value<'a>(text: &'a [u8], entry: &Entry) -> &'a [u8] {
     trim_bytes(line.splitn(2, |byte| *byte == b':').nth(1).unwrap_or_default())
 }
 
-/// Whether `text` is valid as a cmap key.
+/// Whether `text` is valid as the name of a key or section.
 fn is_name(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-/".contains(&byte))
 }

@@ -48,7 +48,7 @@ fn off(value: &str) -> bool {
 }
 
 fn range(entry: &Entry, key: &str, (least, most): (u64, u64), rest: &str, problems: &mut Problems) {
-    // `check` has already reported a value that is not a number.
+    // The `check` module has already reported a value that is not a number.
     if entry.value.parse::<u64>().is_ok_and(|number| !(least..=most).contains(&number)) {
         let text = format!("is {}; it must be between {least} and {most} {rest}", entry.value);
         problems.add(Severity::Flaw, Some(&entry.at), key, text);

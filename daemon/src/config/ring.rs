@@ -39,7 +39,7 @@ fn number(entry: &Entry) -> Option<u32> {
 
 /// Checks the effective timers for a nodelist of `nodes` nodes.
 pub fn check(root: &Section, nodes: usize, problems: &mut Problems) {
-    // `check` has already checked the range of `failure_timeout_ms`.
+    // `failure_timeout_ms` is left out, because the `check` module has already checked its range.
     let options = TotemOptions { failure_timeout: None, ..options(root) };
     if let Some(entry) = root.last("evensong", "failure_timeout_ms").filter(|_| options.fast_membership == Some(false))
     {

@@ -167,7 +167,7 @@ pub fn check_system(root: &Section, system: &SystemConfig, problems: &mut Proble
     }
 }
 
-/// Reads the keys of `evensong` about the node.
+/// Reads the keys of evensong's own section, `evensong`, that `EvensongSection` holds.
 pub fn own(root: &Section) -> EvensongSection {
     let defaults = EvensongSection::default();
     let last = |key: &str| root.last("evensong", key).map(|entry| entry.value.as_str());

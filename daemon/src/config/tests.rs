@@ -221,6 +221,7 @@ fn timers_are_derived_by_the_core() {
         .replace("logging {", "evensong {\n    fail_recv_timeout_ms: 5000\n    accelerated_frames: 20\n}\nlogging {");
     let totem = load_here(&text).for_start().expect("a valid file").node.totem;
     let ms = |span: evensong_core::time::Span| span.0 / 1_000_000;
+    // As in corosync, token_retransmit is token / 4.2 and consensus is 1.2 * token.
     assert_eq!((ms(totem.token), ms(totem.token_retransmit), ms(totem.consensus)), (1000, 238, 1200));
     assert_eq!((ms(totem.fail_recv_time), totem.window_size), (5000, 300));
     assert_eq!(totem.adaptive_max.0, 300);

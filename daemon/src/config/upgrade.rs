@@ -22,7 +22,7 @@ use crate::net::TransportKind;
 #[derive(Clone, Debug, Default)]
 pub struct NewNode {
     name: Option<String>,
-    /// One address per ring.
+    /// One address for each redundant ring of the old file, which becomes a knet link.
     addresses: Vec<String>,
 }
 

@@ -5,14 +5,14 @@
 //! nothing only if the client has paused or if the spin itself keeps the client off the CPU. After such failures, the
 //! loop skips the spin for an exponentially growing number of calls.
 
-/// The fewest and the most calls without a spin after one has failed.
+/// The fewest and the most calls for which the loop skips the spin after spins have failed repeatedly.
 const BACKOFF_MIN: u32 = 4;
 const BACKOFF_MAX: u32 = 256;
 
 /// The backoff state for spinning after calls.
 #[derive(Debug, Default)]
 pub struct Calls {
-    /// The last request was such a call.
+    /// The last request was a call, so its client is due to send the next one.
     due: bool,
     /// Remaining calls without a spin. The next failure sets this to `backoff`.
     skip: u32,
@@ -50,6 +50,7 @@ mod tests {
 
     #[test]
     fn case_l01_the_loop_hardly_spins_on_the_cpu_of_a_caller() {
+        // Every spin fails. The backoff reaches 256 calls after a few spins, and 10,000 / 256 = 39 more follow.
         for (is_call, expected) in [(true, 40..50), (false, 10_000..10_001)] {
             let mut calls = Calls::default();
             let spins = (0..10_000).filter(|_| {

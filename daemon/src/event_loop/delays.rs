@@ -1,8 +1,8 @@
 //! Detects scheduling pauses: the process was stopped, or starved of CPU.
 //!
-//! Peers declare a node failed once it pauses for the token timeout. As in corosync, the loop runs at least every third
-//! of that timeout, and a gap of more than 80 % of it counts as a pause. Measuring how late timers fire would miss
-//! pauses, because a node that waits for the token may have no timer other than the token timeout itself.
+//! A node that pauses for the token timeout makes the ring lose its token. As in corosync, the loop runs at least every
+//! third of that timeout, and a gap of more than 80 % of it counts as a pause. Measuring how late timers fire would
+//! miss pauses, because a node that waits for the token may have no timer other than the token timeout itself.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -60,7 +60,7 @@ impl<S: Environment> EventLoop<S> {
     pub(super) fn longest_sleep(&mut self) -> Option<Duration> {
         let (previous, _) = self.delays.previous?;
         let longest = self.token_timeout()? / 3;
-        // A reload may shorten the token timeout before the next iteration.
+        // The planned length is stored, because a reload may shorten the token timeout before the next iteration.
         self.delays.previous = Some((previous, longest));
         Some(longest)
     }
@@ -86,7 +86,7 @@ impl<S: Environment> EventLoop<S> {
             limit.as_secs_f64() * 1000.0
         );
         self.env.log(LogLevel::Warning, "MAIN", &text);
-        // crm_report matches this one.
+        // crm_report matches the wording of this second message.
         self.env.log(LogLevel::Notice, "TOTEM", &format!("Process pause detected for {} ms", length.as_millis()));
         self.input(Input::Map(stats::pauses(&self.delays.pauses)));
     }

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 /// The share of a CPU that the loop may use, in percent.
 const SHARE: u32 = 94;
-/// The excess that is tolerated, so that a burst of up to 80 ms is not interrupted.
+/// The CPU time above `SHARE` that may accumulate before the loop pauses. A saturated loop exceeds its share by 6 %, so
+/// it runs for about 80 ms without a pause.
 const TOLERANCE: Duration = Duration::from_millis(5);
 /// Time between two checks.
 const INTERVAL: Duration = Duration::from_millis(4);

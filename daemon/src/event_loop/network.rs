@@ -89,7 +89,8 @@ impl<S: Environment> EventLoop<S> {
     pub(super) fn receive_frames(&mut self) -> bool {
         let (mut received_any, mut start, mut late) = (false, None, false);
         for read in 0..READS_PER_TURN {
-            // Reads again only if the last read left datagrams behind. Later ones wait for the next iteration.
+            // Reads again only if the last read left datagrams behind. Datagrams that arrive later wait for the next
+            // iteration.
             let more = read == 0 || self.network.as_ref().is_some_and(|network| network.more);
             if late || !more || !self.has_frames() {
                 break;

@@ -41,8 +41,8 @@ impl Outputs {
         Outputs { effects, ipc_keys, iterations, health, health_keys, report: None }
     }
 
-    /// Drains the node. `send` is called for pending frames before a message is copied to a client, because other
-    /// nodes wait for the token among them.
+    /// Drains the node's outputs. Before a cpg message is copied to a client, `send` is called for the pending frames,
+    /// because these may include the token, which the other nodes wait for.
     #[inline]
     pub fn route_sending(
         &mut self,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 #[derive(Debug)]
 pub struct Throttle {
     per_second: u64,
-    /// Completes "N further ".
+    /// The end of the summary of suppressed lines, which starts with "N further".
     subject: &'static str,
     /// Start of the current second, and the lines offered in it.
     since: Option<Instant>,

@@ -106,7 +106,7 @@ fn resolve(problem: &Problem, duration: Duration) -> Record {
     record(event::RESOLVED, problem).lasting(duration)
 }
 
-/// The core logs the other kinds itself, with reminders.
+/// Whether this module logs the problem. The core logs the three excluded kinds itself, with reminders.
 fn is_logged_here(problem: &Problem) -> bool {
     !matches!(problem.kind, Kind::Delivery | Kind::Unstable | Kind::BlockedGroup)
 }
@@ -139,6 +139,8 @@ mod tests {
     fn case_vm_7_a_stall_has_one_begin_and_one_end_with_its_whole_duration() {
         let waits_for: [&[u32]; 3] = [&[], &[3], &[2, 3]];
         let recorded = play(|at| ((2..17).contains(&at).then(|| (Kind::Delivery, waits_for[at as usize / 6])), &[]));
+        // The stall is noticed at second 2 and recorded at the next update. Its duration counts from the last delivery,
+        // at second 0.
         assert_eq!(recorded, ["3 problem delivery 0", "17 resolved delivery 17000"]);
     }
 

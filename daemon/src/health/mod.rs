@@ -59,8 +59,8 @@ use crate::net::{Transport, TransportKind};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The delay of a review after an event, and the minimum time between two reviews.
 const SOON: Duration = Duration::from_millis(100);
-/// Large clusters wait one `SOON` for this many pairs of nodes, because the cost of a review and of an exchange of
-/// summaries grows with the number of pairs.
+/// The number of node pairs (the square of the node count) that delays a review by one `SOON`. Large clusters wait
+/// longer, because the cost of a review and of an exchange of summaries grows with the number of pairs.
 const PAIRS_PER_SOON: usize = 1024;
 /// A summary in which only measurements have changed is sent at most this often.
 const REFRESH: Duration = Duration::from_secs(5);

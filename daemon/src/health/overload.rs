@@ -64,6 +64,8 @@ mod tests {
             watch.on_wakeup(Duration::from_millis(if *second < 60 { 50 } else { 1 }), now);
             watch.finding(if second % 10 == 0 { &slow } else { &[] }, now).is_some()
         });
+        // Second 20 has the first slow link after 16 late wake-ups. The last four late wake-ups are at seconds 56 to
+        // 59, and the first of them leaves the window at second 76.
         assert_eq!(Vec::from_iter(reported), Vec::from_iter(20..76));
     }
 

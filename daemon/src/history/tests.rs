@@ -70,6 +70,7 @@ fn the_writer_continues_a_torn_file_and_bounds_its_size() {
     });
     let sizes = fs::read_dir(dir.path()).expect("a directory").map(|entry| entry.and_then(|entry| entry.metadata()));
     assert!(sizes.map(|data| data.expect("a file").len() <= FILE_MAX).eq([true; 2]));
+    // Ten of these records fill a file, and only the current and the rotated file remain.
     assert_eq!(read(dir.path()).records.len(), 20);
 }
 

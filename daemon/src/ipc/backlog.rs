@@ -18,7 +18,7 @@ use super::reassembly::{Fragment, Stored};
 
 /// The client's own messages are counted per stretch of this many backlog bytes, instead of one by one.
 const STRETCH: u64 = 64 * 1024;
-/// Chunks grow from this size.
+/// Records are stored in chunks of memory. The first chunk has this size, and later ones grow up to `CHUNK`.
 const FIRST_CHUNK: usize = 4096;
 /// Size of the length field that precedes each record.
 const LENGTH: usize = size_of::<u32>();
@@ -113,14 +113,17 @@ impl Backlog {
     /// Appends one record that consists of `head` and `body`.
     pub fn push(&mut self, head: &[u8], body: &[Body<'_>]) -> Result<(), Fault> {
         let len = head.len() + body.iter().map(|part| part.len() as usize).sum::<usize>();
-        // The record for a zero-copy buffer holds only its offset.
+        // The shared copy is used only if it is the body of this record. That is not so for a message in a zero-copy
+        // buffer, whose record holds only the offset of the buffer.
         let shared = self.next_body.take().filter(|shared| head.len() + shared.len() == len);
         let (stored, flag, body) = if shared.is_some() { (head.len(), SHARED, &[][..]) } else { (len, 0, body) };
         let size = LENGTH + stored;
         if !matches!(self.entries.back(), Some(Entry::Records(chunk, _)) if chunk.free() >= size) {
-            // Standard chunks are cached, but large records would leave too much of a long backlog unused.
+            // Chunks of the standard size come from a cache, but a large record can leave much of one unused. In a long
+            // backlog that adds up, so there such a record gets a chunk of its own size.
             let exact = size > CHUNK / 8 && self.bytes() > 8 * CHUNK as u64;
-            // New pages are expensive, and a thousand backlogs may start at once.
+            // Without a cached chunk, a backlog starts small, because new pages are expensive and a thousand backlogs
+            // may start at once.
             let usual = match self.entries.back() {
                 _ if self.pool.has_cache() => CHUNK,
                 Some(Entry::Records(last, _)) => (4 * last.len()).clamp(FIRST_CHUNK, CHUNK),

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use evensong_proto::Payload;
 
-/// Longer than any pass over the clients, so only a large fan-out reaches it.
+/// Counted from the start of the iteration. It is longer than the event loop's budget for serving requests, so only
+/// deliveries to many clients reach it.
 const BUDGET: Duration = Duration::from_millis(20);
 /// Bytes between two readings of the clock.
 const CHECK_EVERY: u64 = 4 << 20;

@@ -89,7 +89,7 @@ pub struct QueueLevel {
 /// Whether the client is still connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liveness {
-    /// It is.
+    /// It is connected.
     Open,
     /// It closed the connection or died. Requests that it left behind are still served.
     HungUp,

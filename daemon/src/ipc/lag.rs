@@ -53,7 +53,8 @@ impl Lag {
     /// Takes a measurement. `full`: the event queue has no space for further events.
     pub fn measure(&mut self, level: QueueLevel, full: bool, multi_node: bool) {
         self.unmeasured = 0;
-        // A full queue must drain to half: refilling it message by message would cost a wake-up each.
+        // A reader stays behind until its queue has drained to half, because refilling a full queue message by message
+        // would cost a wake-up for each message.
         self.behind = full
             || match (multi_node, self.behind) {
                 (false, behind) => behind && level.occupied > level.quota / 2,
@@ -66,6 +67,7 @@ impl Lag {
     #[inline]
     pub fn sent(&mut self, origin: NodeId, len: u32) {
         self.origin = origin;
+        // The extra byte lets `claim` recognize empty messages too.
         self.in_flight += u64::from(len) + 1;
     }
 

@@ -1,8 +1,8 @@
 //! The inbound path: submits a bounded batch of one client's requests to the node.
 //!
-//! A message stays in the sender's buffer and is copied once, into frames or into the recipient's event queue. With
-//! several local recipients besides the sender, it is first copied to private memory; otherwise the sender could modify
-//! it during delivery, and the recipients would get different bytes.
+//! A message stays in the sender's buffer and is copied once, into Totem frames or into the recipient's event queue.
+//! With several local recipients besides the sender, it is first copied to private memory; otherwise the sender could
+//! modify it during delivery, and the recipients would get different bytes.
 
 use std::time::Instant;
 
@@ -121,7 +121,8 @@ impl Requests {
                 }
                 continue;
             }
-            // Used in place: copying a value that was just written field by field stalls the CPU.
+            // `peeked` is used through a reference, because moving a value that was just written field by field stalls
+            // the CPU.
             let mut peeked = client.connection.peek();
             let Ok(Some(incoming)) = &mut peeked else { return peeked.map(drop) };
             let size = incoming.size;
@@ -183,7 +184,7 @@ impl Requests {
         let body = payload.map_or(Body::of_slice(&[]), |payload| buffer.body(*at, payload.len()));
         let part = if let Request::CpgPartialMcast { part, total, .. } = *request { Some((part, total)) } else { None };
         let mut source = RequestSource { id, server, origin, payload, part, body, recipients: Recipients::default() };
-        // The `Incoming` is not used again.
+        // `CpgLocalGet` is only a placeholder, because the `Incoming` is not used again.
         let request = std::mem::replace(request, Request::CpgLocalGet);
         match node.submit(id, Submission::Request(request, &mut source), now).decision {
             Decision::Accept => {

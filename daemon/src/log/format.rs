@@ -137,6 +137,7 @@ mod tests {
         assert!(file.starts_with(&format!("[{}] ", std::process::id())), "{file}");
         assert!(file.ends_with(" evensongd notice  [MAIN  ] hello\n"), "{file}");
         let syslog = format.for_syslog(&record("hello"), 3);
+        // The priority is 8 times the facility (3, daemon) plus the level (5, notice).
         assert!(syslog.starts_with("<29>Nov 1"), "{syslog}");
         assert!(syslog.ends_with(&format!("evensongd[{}]:   [MAIN  ] hello", std::process::id())), "{syslog}");
     }

@@ -1,8 +1,8 @@
 //! Finds the interfaces that have this node's addresses, without waiting for the kernel.
 //!
 //! Listing interfaces needs the kernel's RTNL lock, which a card reset or the deletion of many interfaces holds for
-//! seconds. The event loop therefore keeps a copy of the tables and applies notifications to it. If notifications are
-//! lost, a thread lists the interfaces again.
+//! seconds. The event loop therefore keeps a copy of the kernel's tables of interfaces and addresses, and applies
+//! netlink notifications to it. If notifications are lost, a thread lists the interfaces again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -29,12 +29,13 @@ type Listing = (Table, Option<Subscription>);
 /// A copy of the kernel's tables.
 #[derive(Debug, Default)]
 struct Table {
+    /// The network interfaces by index. netlink calls them links; they are not knet links.
     links: BTreeMap<u32, LinkState>,
     addresses: BTreeSet<Address>,
 }
 
 impl Table {
-    /// May block.
+    /// Lists the interfaces and addresses, which may block.
     fn load() -> nix::Result<Listing> {
         // Subscribed first, so that no change is missed. Applying one that the tables already show does no harm.
         let (subscription, mut table) = (Subscription::new().ok(), Table::default());

@@ -77,7 +77,7 @@ struct Tracker {
     ring: RingId,
     /// The highest sequence number assigned so far. Frames up to it are retransmissions.
     highest: Option<Seq>,
-    /// The hop count and aru of the last token received.
+    /// The `token_seq` (which counts hops) and aru of the last token received.
     token: Option<(Seq, Seq)>,
     samples: VecDeque<Sample>,
 }

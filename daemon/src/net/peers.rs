@@ -18,7 +18,7 @@ use crate::net::reports::Reports;
 /// A node of the nodelist: the local node or a peer.
 #[derive(Debug)]
 pub struct Listed {
-    /// Its id; 0 for this node.
+    /// Its id; 0 for the local node, and for a peer whose id has not been discovered yet.
     pub node: NodeId,
     /// Its address or name.
     pub host: String,

@@ -53,12 +53,12 @@ impl Reports {
         self.symptoms.insert((node, link, symptom.rank()), symptom);
     }
 
-    /// Why no socket is bound.
+    /// Why no link works, for example because no socket is bound.
     pub fn current_fault(&self) -> Option<&String> {
         self.fault.as_ref()
     }
 
-    /// Reports why no socket is bound, unless the reason is unchanged.
+    /// Reports why no link works, unless the reason is unchanged.
     pub fn fault(&mut self, reason: String) {
         if self.fault.as_ref() != Some(&reason) {
             self.log(LogLevel::Error, format!("{reason}; retrying"));

@@ -82,7 +82,8 @@ fn lock_memory() {
             return;
         }
     }
-    // The rest is locked on first use, which reads no disk: client rings and stacks are large and mostly untouched.
+    // The rest is locked on first use, which reads no disk: the clients' ring buffers and the threads' stacks are large
+    // and mostly untouched.
     let how =
         MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
     if let Err(error) = mlockall(how) {

@@ -97,7 +97,8 @@ mod tests {
     }
 
     fn assumes_crash(inherited: Inherited) -> bool {
-        // The default failure timeout is 3 s, and a promise ends a little earlier.
+        // After a crash, the holders are unknown and a whole promise remains. That is a little more than the failure
+        // timeout of 8 s (with three nodes), and so well above this bound.
         inherited.holders.is_none() && inherited.left > Span::from_millis(2500)
     }
 

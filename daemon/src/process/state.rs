@@ -56,7 +56,7 @@ impl State {
         }
     }
 
-    /// Whether the file with that number exists, whatever it contains.
+    /// Whether the file for the ring sequence number exists, whatever it contains.
     pub fn has_ring_seq(&self) -> bool {
         self.ring.symlink_metadata().is_ok()
     }

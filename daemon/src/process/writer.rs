@@ -17,7 +17,7 @@ use crate::log::{self, Subsystem};
 
 /// How long frames wait for the disk: less than the default token timeout.
 const WAIT_MAX: Duration = Duration::from_millis(500);
-/// How far stored numbers are ahead of used ones: 64 rings.
+/// How far the stored ring sequence number is ahead of the one in use. Each new ring adds 4, so this covers 64 rings.
 const AHEAD: u64 = 256;
 
 /// The event loop's handle of the writer thread.

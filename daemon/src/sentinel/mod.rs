@@ -1,8 +1,9 @@
 //! The sentinel: a child process that tells the other members when the daemon has exited or stalls.
 //!
-//! It is a program of its own, so it shares neither memory, keys nor descriptors with the daemon, and tools that find
-//! the daemon by name or executable miss it. Its standard input is a socket that carries each [`Briefing`], and its
-//! standard output is the file of the [`Heartbeat`]. This module is the daemon's side; `watch` is the program.
+//! It is a program of its own, so it inherits neither the daemon's memory and keys nor its network and client sockets,
+//! and tools that find the daemon by name or executable miss it. Its standard input is a socket that carries each
+//! [`Briefing`], and its standard output is the file of the [`Heartbeat`]. This module is the daemon's side; `watch` is
+//! the program.
 
 mod briefing;
 mod heartbeat;
@@ -70,6 +71,7 @@ impl Sentinel {
 
     /// How long the event loop may sleep without being taken for stalled.
     pub fn longest_sleep(&self) -> Option<Duration> {
+        // Half of the eight ticks after which the sentinel reports a stall.
         let watched = (!self.orders.peers.is_empty()).then(|| 4 * Duration::from_nanos(self.orders.tick.0));
         self.hung_up.then_some(REAP_POLL).or(watched)
     }

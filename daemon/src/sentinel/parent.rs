@@ -20,7 +20,7 @@ pub struct Parent {
 
 impl Parent {
     pub fn new(pid: Pid) -> Parent {
-        // If it is still the parent afterwards, its id has not been reused.
+        // If `pid` is still the parent after the pidfd was opened, no other process has reused that id.
         Parent { pid, pidfd: pidfd(pid).ok().filter(|_| getppid() == pid) }
     }
 
@@ -33,7 +33,8 @@ impl Parent {
     pub fn has_exited(&self) -> bool {
         match self.fd() {
             Some(fd) => poll(&mut [PollFd::new(fd, PollFlags::POLLIN)], PollTimeout::ZERO) == Ok(1),
-            // The new parent is assigned when the last thread begins to exit. The main thread stays until it is reaped.
+            // The sentinel gets a new parent when the daemon's last thread begins to exit. The daemon's main thread
+            // stays listed until the daemon is reaped.
             None => getppid() != self.pid && threads(self.pid) <= 1,
         }
     }

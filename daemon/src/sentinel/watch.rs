@@ -33,7 +33,8 @@ use crate::sys::resident::lock_program;
 /// The event loop counts as stalled after this many ticks (`Briefing::tick`) without an iteration. The other members
 /// wait for 25 ticks or more.
 const STALL_TICKS: u32 = 8;
-/// The pauses before the further copies of "ended". systemd starts the next daemon only after the last.
+/// The pauses before the further copies of the "ended" datagram. systemd starts the next daemon only after the last
+/// copy is sent.
 const ENDED_PAUSES_MS: [u64; 3] = [2, 6, 12];
 /// How long writing the crash record may take. A crash keeps the host busy, and the fencing that follows loses anything
 /// that is not on disk. A hung disk delays the next daemon by this much.

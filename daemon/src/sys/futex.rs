@@ -11,7 +11,8 @@ use std::thread::JoinHandle;
 
 use nix::sys::signal::{sigaction, SaFlags, SigAction, SigHandler, SigSet, Signal};
 
-/// Ignored by default, so the handler changes nothing for other senders.
+/// The signal that interrupts a wait. It is ignored by default, so the empty handler changes nothing if another process
+/// sends it.
 const INTERRUPT: Signal = Signal::SIGURG;
 
 /// A `timespec` that can be zeroed while it is in use.

@@ -51,6 +51,8 @@ fn a_hash_sign_stays_where_corosync_accepts_it() {
 fn an_error_is_not_hidden_by_many_warnings() {
     let unknown: String = (0..500).map(|index| format!("k{index}: 1\n")).collect();
     let outcome = with("    nodeid: 1", &(unknown + "nodeid: x"));
+    // The 500 unknown keys move `nodeid` from line 9 to line 509. The list has 50 of their warnings, the error, and the
+    // count of the other warnings.
     rejected(&outcome, &["509: error"]);
     has(&outcome, &["warning: 450 more problems"]);
     assert_eq!(outcome.problems.len(), 52);

@@ -46,6 +46,8 @@ fn defaults_are_corosyncs() {
     assert_eq!((knet.crypto, knet.compression, knet.threads), (None, None, None));
     assert_eq!(knet.links.iter().map(|link| (link.number, link.port)).collect::<Vec<_>>(), [(1, 5406), (7, 5412)]);
     let link = &knet.links[1];
+    // With three nodes, the token timeout is 3000 + 650 ms. The ping timeout is that divided by the pong count of 2,
+    // and the ping interval is half of the ping timeout.
     assert_eq!((link.ping_interval.as_millis(), link.ping_timeout.as_millis()), (912, 1825));
     assert_eq!((link.priority, link.pong_count, link.ping_precision), (1, 2, 2048));
     let peers: Vec<_> = link.peers.iter().map(|peer| (peer.node.0, peer.host.as_str())).collect();
@@ -65,6 +67,8 @@ fn every_option_reaches_the_transport() {
     let links = knet.links.iter().map(|link| {
         (link.port, link.priority, link.ping_interval.as_millis(), link.ping_timeout.as_millis(), link.ping_precision)
     });
+    // Link 0 derives its ping timeout from the token timeout of 3650 ms and 5 pongs. Its priority 0 selects the
+    // default.
     assert_eq!(links.collect::<Vec<_>>(), [(6000, 1, 365, 730, 2048), (5406, 9, 100, 700, 8)]);
 }
 

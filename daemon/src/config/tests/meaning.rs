@@ -3,12 +3,13 @@
 
 use super::*;
 
-/// Three nodes. Each marker is a line that a case can replace; `;` separates lines.
+/// A file with three nodes, whose token timeout is 3650 ms. Each comment, such as `#totem`, is a line that a case can
+/// replace; `;` separates lines.
 const FILE: &str = "totem {;version: 2;cluster_name: lab;transport: udpu;#totem;interface {;#interface;};};\
     nodelist {;node {;name: a;nodeid: 1;ring0_addr: 10.0.0.1;#node;};node {;name: b;nodeid: 2;ring0_addr: 10.0.0.2;#node;};\
     node {;name: c;nodeid: 3;ring0_addr: 10.0.0.3;#node;};};quorum {;provider: corosync_votequorum;#quorum;};#top;";
 
-/// Old text, its replacement, then the parts of the expected message.
+/// One case per line: a text of `FILE`, its replacement, and then the parts of the expected message.
 const CASES: &str = r#"
 10.0.0.3 | 10.0.0.2 | error: nodelist.node.ring0_addr | node "c" and node "b" (line 20)
 10.0.0.3 | two.test | error: | two.test (10.0.0.2) is the address of both

@@ -107,8 +107,8 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     for (node, evidence) in &absent {
         let (kind, shown) = evidence.choose_cause(cluster, &broken);
         let first = shown.iter().find_map(|(_, finding)| *finding).unwrap_or(&none);
-        // The detail of a link fault is only an example, so it does not split a group. That of a departure is part of
-        // the cause.
+        // The `detail` of a link fault is only an example, so nodes with different ones share a group. The `detail` of
+        // a departure is part of the cause, so each has its own group.
         let detail = if ONE_SIDED.contains(&kind) { "" } else { &first.detail };
         let group =
             groups.entry((kind, detail)).or_insert_with(|| Group { nodes: Vec::new(), reports: Reports::new(first) });

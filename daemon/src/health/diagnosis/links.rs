@@ -169,7 +169,8 @@ pub fn one_way(layout: &Layout, link: Option<u8>, reports: &Reports<'_>) -> Prob
 }
 
 /// Locates a fault between these pairs: at a node that is in all of them, between all members, or else between the
-/// pairs themselves. Returns the nodes to check, and the text for the location.
+/// pairs themselves. `members` is the size of the ring; 0 rules out "between all members". Returns the nodes to check,
+/// and the text for the location.
 pub fn locate(layout: &Layout, pairs: &[(u32, u32)], members: usize) -> (Vec<u32>, String) {
     let pairs = distinct(pairs.iter().copied().map(unordered));
     let is_shared = |node: &u32| pairs.len() > 1 && pairs.iter().all(|pair| pair.0 == *node || pair.1 == *node);

@@ -103,6 +103,7 @@ mod tests {
                 coalescing.is_due(start + Duration::from_micros(5 * poll))
             })
         };
+        // The second poll shows a pause, four messages of 100 KiB reach `HOLD_BYTES`, and 200 polls reach `HOLD_TIME`.
         assert_eq!([(0, 0), (1, 100 * 1024), (1, 1)].map(polls), [Some(2), Some(4), Some(200)]);
     }
 }

@@ -17,7 +17,8 @@ use crate::ipc::reassembly::Fragment;
 const WARM: u32 = 256 * 1024;
 /// The reused part while wake-ups are coalesced, which lets more events accumulate.
 const WARM_STREAM: u32 = 1 << 20;
-/// The reused part with several nodes: further token visits arrive before pacing takes effect, and must still fit.
+/// With several nodes, writing returns to the start of the ring buffer only if this much is free there. After flow
+/// control begins to slow down the senders, the messages of further token visits still arrive, and must fit.
 const WARM_MULTI_NODE: Return = Return { free: 6_000_000, unread: 2_000_000 };
 
 /// Events of one client.

@@ -1,7 +1,8 @@
 //! The native IPC protocol of evensong's libraries: two ring buffers and a reply area in a sealed memfd, and a socket
 //! for wake-ups.
 //!
-//! The layout is in `evensong_proto`. No other part of the daemon knows about ring buffers or zero-copy buffers.
+//! The layout is in `evensong_proto`. The rest of the daemon does not access this protocol's ring buffers or zero-copy
+//! buffers, except through the `Connection` trait.
 
 mod coalescing;
 mod connection;

@@ -84,7 +84,7 @@ impl RequestQueue {
             }
             Some(_) => return Err(request::outside_zero_copy_area().into()),
         };
-        // A withdrawn offer should not be charged for its payload.
+        // A withdrawn offer is not sent, so it counts as an empty message.
         let len = if self.is_offer() && Offer(control.offer_state()).is_withdrawn() { 0 } else { len };
         self.scratch.clear();
         if arguments > 0 {

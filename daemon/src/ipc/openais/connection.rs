@@ -133,7 +133,8 @@ impl Connection for Pair {
     }
 
     fn has_request(&mut self) -> bool {
-        // The spin loop does not poll descriptors.
+        // The event loop also calls this while it spins between two polls of its descriptors, so the socket is read
+        // without a report from epoll.
         self.channels[self.call_channel()].readable = true;
         !self.prepare_to_sleep()
     }
@@ -183,7 +184,7 @@ impl Connection for Pair {
     fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
         self.scratch.clear();
         match entry {
-            // The fragments of a message form one frame, which nothing may interrupt.
+            // The fragments of a message form one event, which nothing may interrupt.
             Queued::Fragment(fragment, _) if fragment.part != Part::First => {}
             _ if !self.has_space() => return Ok(false),
             Queued::Fragment(first, _) => self.session.reassembled(&mut self.scratch, first)?,
@@ -266,6 +267,8 @@ mod tests {
         drop(pair);
         let mut bytes = Vec::new();
         events.read_to_end(&mut bytes)?;
+        // The first configuration change takes 184 bytes. The delivery has its size at offset 0, the group name at 32,
+        // and the message at 192.
         let delivery = &bytes[184..];
         assert_eq!(
             [&delivery[..4], &delivery[32..35], &delivery[192..]],

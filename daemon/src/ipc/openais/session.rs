@@ -1,4 +1,5 @@
-//! The protocol state of one openais client: translates between its frames and the node's requests, replies and events.
+//! The protocol state of one openais client: translates between its IPC messages ("frames") and the node's requests,
+//! replies and events.
 //!
 //! The node drops an invalid multicast without a reply, because native libraries never send one. The old libraries
 //! leave those checks to the daemon, so the session tracks what the client has joined.

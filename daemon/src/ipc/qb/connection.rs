@@ -59,11 +59,13 @@ impl QbConnection {
     }
 }
 
-/// libqb resizes the files to its own layout. With another word size, its calls would never return. With another data
-/// size, every message that wraps around would be corrupted.
+/// Fails if the client's libqb has another layout than the daemon. The file sizes show that, because libqb resizes the
+/// files to its own layout. With another word size, its calls would never return. With another data size, every message
+/// that wraps around would be corrupted.
 #[cold]
 fn check_layout(directory: &Directory) -> Result<(), Fault> {
     let size = |name: &str| std::fs::symlink_metadata(directory.path(name)).ok().map(|file| file.len());
+    // The header contains a `sem_t`, which has 16 bytes in a 32-bit process and 32 in a 64-bit one.
     if size("request-header").is_some_and(|size| size.abs_diff(ring::HEADER_SIZE.into()) == 16) {
         return Err(Fault::invalid("its libqb has a different word size than the daemon; use evensong's libraries"));
     }

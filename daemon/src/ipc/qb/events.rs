@@ -17,8 +17,9 @@ pub struct EventQueue {
     pub ring: Producer,
     /// Size of the buffer into which the library copies an event.
     event_max: u32,
-    /// The group of the latest configuration change, and that of the latest one in the ring. They differ while a change
-    /// is in the backlog, whose fragments are encoded only when they leave it.
+    /// The group of the latest configuration change, and (`ring_group`) that of the latest change that has entered the
+    /// event ring buffer. They differ while a change is in the backlog. Fragments need the second, because they are
+    /// encoded only when they leave the backlog.
     latest_group: cpg::Group,
     ring_group: cpg::Group,
     message: Message,
@@ -77,7 +78,8 @@ impl EventQueue {
         }
     }
 
-    /// The library could neither read nor skip a larger event.
+    /// Fails if the encoded event and its `body` exceed `event_max`. The library could neither read nor skip such an
+    /// event.
     #[inline]
     fn check_size(&self, body: &[Body<'_>]) -> Result<(), Fault> {
         let (len, max) = (self.message.len() as u32 + body.iter().map(|part| part.len()).sum::<u32>(), self.event_max);

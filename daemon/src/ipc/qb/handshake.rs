@@ -44,7 +44,8 @@ fn accept(peer: &Peer, service: Service, buffer: u32) -> io::Result<Answer> {
     let directory = Directory::create(peer.credentials.uid(), peer.credentials.gid(), QbConnection::memory())?;
     let response = setup::accept(&RINGS.map(|ring| directory.path(ring)));
     let connection = QbConnection::new(peer, directory, service, buffer)?;
-    // libqb needs it in one piece. The socket is empty, so this fails only if the peer is gone, which polling reports.
+    // libqb needs the response in a single write. The socket is empty, so this fails only if the peer is gone, which
+    // polling reports.
     let _sent = send(&peer.stream, &response);
     Ok(peer.accept(connection, service, None))
 }

@@ -137,7 +137,8 @@ impl RequestQueue {
         self.answered.then_some(()).ok_or_else(|| Fault::invalid("it does not read its responses"))
     }
 
-    /// Whether a response can be published. Its request must be consumed, because the next may need the whole ring.
+    /// Whether a response can be published. Its request must be consumed, because the client's next request may need
+    /// the whole request ring buffer.
     #[inline]
     pub fn has_response(&self) -> bool {
         self.answered && !self.current.is_some_and(|current| current.executing)

@@ -24,7 +24,7 @@ const DATA_PATH: u32 = 4108;
 const REFERENCES: u32 = 8204;
 const CHUNKS: Semaphore = Semaphore { at: 8208, wide: cfg!(target_pointer_width = "64") };
 const FLOW_CONTROL: u32 = CHUNKS.at + size_of::<libc::sem_t>() as u32;
-/// Size of the request ring's header file.
+/// Size of the header file of the request ring buffer.
 pub const HEADER_SIZE: u32 = FLOW_CONTROL + 12;
 
 const CHUNK_HEADER: u32 = 8;
@@ -79,7 +79,7 @@ impl RingBuffer {
 }
 
 impl Drop for RingBuffer {
-    /// The client sends only while there are two references.
+    /// Drops the daemon's reference. That stops the client, which sends only while the header counts two references.
     fn drop(&mut self) {
         self.header.word(REFERENCES).fetch_sub(1, Release);
     }
@@ -296,6 +296,7 @@ mod tests {
             consumer.data().word(0).store(word, Relaxed);
             prop_assert_eq!(consumer.peek().is_ok(), (16..=MESSAGE_MAX).contains(&word));
             consumer.ring.header.word(READ).store(word, Relaxed);
+            // The only chunk ends at word 6, after its 8 bytes of header and 16 of data.
             prop_assert_eq!(producer.unread().is_ok(), word <= 6);
         }
     }

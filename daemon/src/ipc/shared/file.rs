@@ -40,7 +40,7 @@ fn open(path: &[u8], prefix: &str, uid: u32, len: u64) -> io::Result<File> {
     let path = OsStr::from_bytes(path);
     // Opening a device can have side effects, and the name can be replaced in between, so both are checked.
     check(&fs::symlink_metadata(path)?, uid, len)?;
-    // A lease would block the event loop without O_NONBLOCK.
+    // Without O_NONBLOCK, a file lease (F_SETLEASE in fcntl(2)) would block the event loop.
     let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK | libc::O_NOCTTY;
     let file = File::options().read(true).write(true).custom_flags(flags).open(path)?;
     check(&file.metadata()?, uid, len)?;

@@ -56,6 +56,7 @@ struct Flight {
     on: bool,
     records: VecDeque<(SystemTime, Level, Subsystem, String)>,
     texts: usize,
+    /// The descriptions of all frames that are neither regular tokens nor data messages ("membership frames").
     changes: VecDeque<(SystemTime, String)>,
     tokens: VecDeque<(SystemTime, Direction, Token, Traffic)>,
 }

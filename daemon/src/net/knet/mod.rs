@@ -1,4 +1,4 @@
-//! The knet transport: sockets, keys and compression around the protocol engine of the core.
+//! The knet transport: sockets, keys and compression around the *engine*, the knet state machine of the core.
 //!
 //! Outgoing frames pass `transport`, the engine and `transmit`; incoming datagrams pass `receive` and the engine.
 //! `sockets` binds the links, `crypto` implements the keys, `settings` translates the configuration, and `messages`

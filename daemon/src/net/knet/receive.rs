@@ -21,7 +21,8 @@ use crate::net::foreign;
 
 /// Most datagrams, and most bytes, kept during a reload: more than one token rotation of corosync.
 const DEFERRED_MAX: (usize, usize) = (4096, 4 << 20);
-/// Time for decompression in one read. A datagram of 100 bytes can cost a millisecond, and a read has thousands.
+/// Time for decompression in one *read*, which takes a batch of datagrams from each link. A datagram of 100 bytes can
+/// cost a millisecond, and a read has thousands.
 const DECOMPRESSION_BUDGET: Duration = Duration::from_millis(5);
 
 /// Where a datagram came from.
@@ -93,8 +94,8 @@ pub struct Receiver {
     opener: Opener<EnvelopeKey>,
     decompressor: Decompressor,
     collector: Collector,
-    /// corosync reloads synchronously, and may use a new key before this node has read it.
-    /// Unreadable datagrams are therefore kept until the reload ends.
+    /// Whether this node is reloading its configuration. A corosync peer reloads synchronously, and may use a new key
+    /// before this node has read it. Unreadable datagrams are therefore kept until the reload ends.
     pub reloading: bool,
     deferred: Vec<(Origin, Vec<u8>)>,
     deferred_bytes: usize,
@@ -104,7 +105,7 @@ pub struct Receiver {
     backlog: VecDeque<(Origin, Vec<u8>)>,
     /// Drops that the engine does not see.
     pub dropped: DropCounters,
-    /// At most one for each read; the caller drains them.
+    /// The dropped datagrams, of which consecutive ones from one origin are listed once. The caller drains them.
     pub rejections: Vec<Rejection>,
     /// A peer has used the key that is loaded but not yet active; the caller resets this.
     pub saw_next_key: bool,
@@ -134,7 +135,7 @@ impl Receiver {
         !self.backlog.is_empty()
     }
 
-    /// Processes one read: datagrams of `stride` bytes each.
+    /// Processes one receive buffer, which holds datagrams of `stride` bytes each.
     pub fn process(&mut self, origin: Origin, bytes: &[u8], stride: usize, reception: &mut Reception<'_>) {
         let stride = stride.max(1);
         if reception.keys.accepted().all(PacketKey::is_clear) {
@@ -186,7 +187,8 @@ impl Receiver {
             bytes = result.map_err(Cause::Compression)?;
             handle.rx_compressed.record(bytes.len(), frame.bytes.len(), elapsed.as_nanos() as u64);
         }
-        // A captured token is authentic for every node, so a replay could otherwise duplicate it.
+        // Frames for another node are dropped. A captured token passes authentication on every node, so replaying it to
+        // this node would otherwise put a second token into the ring.
         if is_addressed_to(bytes, self.node) {
             stats.received += 1;
             self.collector.push(bytes, reception.frames);

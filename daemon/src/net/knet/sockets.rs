@@ -22,7 +22,7 @@ use crate::net::reports::Reports;
 use crate::net::{links, path_mtu, Route};
 use crate::sys::socket::set_option;
 
-/// The epoll token of all sockets.
+/// The epoll key that all sockets share.
 pub const SOCKET: u64 = 0;
 /// libknet's buffer size, which holds corosync's default window of 64 KiB frames.
 const SOCKET_BUFFER: usize = 8 << 20;
@@ -37,6 +37,7 @@ fn dscp(config: &NetConfig) -> u8 {
     }
 }
 
+/// The local end of one link: its socket, and the addresses of all nodes on it.
 #[derive(Debug)]
 struct Endpoint {
     number: LinkId,

@@ -106,6 +106,7 @@ fn frames_of_all_sizes_arrive_in_order() {
         let mut sides = connected(suite);
         sides[0].reload(|knet| knet.compression = model.map(|model| Compression { model, threshold: 0, level: 0 }));
         let mut misdirected = frame(57);
+        // The target node id starts at offset 9. A frame for another node must not be passed on.
         misdirected[9] = 7;
         sides[0].send(&[misdirected]);
         sides[0].send(&frames);
@@ -126,6 +127,7 @@ fn send_workers_keep_the_order_of_data_and_token_across_a_key_change() {
     let sizes = [1400; 60].into_iter().chain([60_000, 30, 55_000]);
     let data: Vec<_> = sizes.enumerate().map(|(number, len)| [frame(len), vec![number as u8]].concat()).collect();
     let mut token = frame(57);
+    // A frame whose target is node 2 stands in for the token.
     token[9..13].copy_from_slice(&2u32.to_ne_bytes());
     for key in 1..=5 {
         let mut outbox = Outbox::default();

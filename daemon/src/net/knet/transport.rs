@@ -34,6 +34,7 @@ use crate::net::names::Names;
 use crate::net::reports::Reports;
 use crate::net::{Event, LinkConfig, NetConfig, Outbox, Route, SocketBuffers, Stats, Symptom, Symptoms, Transport};
 
+/// Epoll keys for interface changes, for answers of the resolver, and for sockets that have send space again.
 const WATCH: u64 = SOCKET + 1;
 const NAMES: u64 = SOCKET + 2;
 const WRITABLE: u64 = SOCKET + 3;
@@ -215,6 +216,8 @@ impl Knet {
         }
     }
 
+    /// Advances a key rotation: switches to the loaded key if it is due, because the members have confirmed it or the
+    /// wait for them has timed out.
     fn rotate(&mut self, now: Instant) {
         let knet = &self.config.knet;
         let token_timeout = Span(knet.token_timeout.as_nanos() as u64);
@@ -301,7 +304,7 @@ impl Transport for Knet {
         self.transmitter.set_batching(outbox.batching());
         for (to, run) in outbox.runs() {
             let to = (*to, ring_of(run.frame(0)));
-            // The engine must be able to recognize status frames and joins.
+            // Status frames and joins stay uncompressed, because the engine must recognize them.
             let is_join = || FrameHeader::decode(run.bytes()).is_ok_and(|header| header.kind == FrameType::Join);
             if self.compressor.is_none() || is_status(run.bytes()) || is_join() {
                 self.send_run(to, run.clone(), 0, clock);

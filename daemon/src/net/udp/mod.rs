@@ -45,6 +45,8 @@ const BATCHES: usize = 16;
 /// Bytes that are sent to one peer before the same frames are sent to the next.
 const BYTES_PER_PEER: usize = 60_000;
 
+/// Epoll keys for the receiving sockets, for interface changes, for answers of the resolver, and for sockets that have
+/// send space again.
 const SOCKET: u64 = 0;
 const WATCH: u64 = 1;
 const NAMES: u64 = 2;

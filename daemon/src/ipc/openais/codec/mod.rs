@@ -1,7 +1,8 @@
 //! The wire formats of openais and of corosync up to 1.4, without I/O.
 //!
-//! Fields have 4 bytes in host order. Every frame starts with its size, header included, and an id.
-//! Replies, events and some requests add an error code. Padding in requests is uninitialized.
+//! A *frame* is one IPC request, reply or event, not a Totem frame. Fields have 4 bytes in host byte order. Every frame
+//! starts with its size, header included, and an id. Replies, events and some requests add an error code. Padding in
+//! requests is uninitialized.
 //!
 //! | releases | headers | evs nodes, list capacity | cpg fields |
 //! |---|---|---|---|

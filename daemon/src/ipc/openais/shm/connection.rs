@@ -24,7 +24,8 @@ use crate::ipc::openais::session::{Current, Session};
 use crate::ipc::shared::{intact, ZeroCopyBuffers};
 use crate::sys::mapping::Mapping;
 
-/// Early libraries announce a zero-copy buffer with its headers, but size its file without them.
+/// The bytes of the headers at the start of a zero-copy buffer. Early libraries include them in the size that they
+/// announce, but not in the size of the file.
 const ZERO_COPY_HEADERS: u64 = 16 + 40;
 
 /// What the client has created.

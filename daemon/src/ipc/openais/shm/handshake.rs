@@ -22,7 +22,8 @@ use crate::ipc::openais::handshake::{refusal, supported_service};
 use crate::ipc::shared::{send, ClientFile};
 use crate::sys::mapping::Mapping;
 
-/// Size of each of the three buffers in the segment of openais; the ring's indexes follow them.
+/// Size of each of the three buffers in the segment of openais; the read and write index of the event ring buffer
+/// follow them.
 const BUFFER: u32 = 1_000_000;
 
 /// Accepts an authorized client of openais 0.80.6, which has sent the keys of its segment and semaphore set.

@@ -23,7 +23,8 @@ const WAITER: u64 = EventSocket::TIMER + 1;
 /// The timer's delay doubles between these while the client stays in its callback.
 const DELAY_MIN: Duration = Duration::from_micros(100);
 const DELAY_MAX: Duration = Duration::from_millis(500);
-/// A client sends one notice and then waits for its effect.
+/// Most reads of notices (reports of a new effective user) at a time. A client sends one notice and then waits for its
+/// effect, so more reads mean a flood.
 const READS_MAX: usize = 64;
 
 /// Wake-ups in both directions.

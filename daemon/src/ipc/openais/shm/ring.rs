@@ -22,7 +22,7 @@ pub struct Region {
     pub len: u32,
 }
 
-/// The writing side of the ring. Positions count bytes since the connection began.
+/// The writing side of the ring buffer. Positions count bytes since the connection began.
 #[derive(Debug)]
 pub struct RingBuffer {
     data: Region,
@@ -41,7 +41,7 @@ impl RingBuffer {
         RingBuffer { data, indexes, read: 0, published: 0, end: 0, filled: 0, unpublished: 0 }
     }
 
-    /// Most bytes at a time. A completely full ring would look empty.
+    /// The most unread bytes that it holds. A completely full ring buffer would look empty.
     pub fn capacity(&self) -> u32 {
         self.data.len - ALIGN
     }

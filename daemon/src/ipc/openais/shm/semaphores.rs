@@ -36,6 +36,8 @@ pub struct Posix {
 impl Posix {
     /// Recognizes release and word size by the places of the initialized semaphores.
     pub fn detect(control: &Arc<Mapping>) -> Option<Posix> {
+        // Each layout: whether the client has 64 bits, the offsets of the three semaphores in the order of `Role`, and
+        // the offset of the wake semaphore.
         let layouts = [
             (false, [44, 60, 28], Some(12)),
             (true, [80, 112, 48], Some(16)),
@@ -103,7 +105,7 @@ impl Semaphores {
     /// Adds a positive `count`.
     pub fn post(&self, role: Role, count: u32) -> Result<(), Fault> {
         match self {
-            // The largest ring holds 32767 of the smallest events, which is also the limit of a semaphore.
+            // The largest event ring buffer holds 32767 of the smallest events, which is also the limit of a semaphore.
             Semaphores::SystemV(set) => {
                 i16::try_from(count).map_or(Err(Errno::ERANGE), |count| set.add(role as u16, count)).map_err(failed)
             }
@@ -133,6 +135,7 @@ impl Semaphores {
     pub fn close(&self) {
         let Semaphores::Posix(Posix { control, roles: [_, response, event], wake }) = self else { return };
         if let Some(wake) = wake {
+            // The offset of the flag in the control file that marks the connection as closed.
             let closed = if wake.wide { 144 } else { 76 };
             control.word(closed).store(1, SeqCst);
         }

@@ -14,6 +14,7 @@ const AF_INET6: u32 = 10;
 
 pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malformed> {
     let unsupported = |id| Ok(Action::Refuse(Status::NotSupported).answered(id, STATUS));
+    // Each request id maps to the request, and to the id and size of its response.
     let (request, id, size) = match id {
         0 => (Request::RingStatus, 0, 10272),
         // `corosync_cfg_ring_reenable` of corosync 2.

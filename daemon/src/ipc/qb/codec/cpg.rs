@@ -54,7 +54,7 @@ pub(super) fn decode(id: u32, fields: Fields<'_>, len: u32, joined: bool) -> Res
     })
 }
 
-/// Decodes the message in a zero-copy buffer of `size` bytes from its start.
+/// Decodes the message in a zero-copy buffer of `size` bytes. `head` is a copy of the start of that buffer.
 pub fn decode_buffer(head: &[u8], size: u32) -> Result<Request, Status> {
     let fields = Fields(head.get(BUFFER_REQUEST as usize..).unwrap_or_default());
     if fields.u32(32).is_ok_and(|len| len > MAX_ATOMIC) {
@@ -133,7 +133,7 @@ pub fn confchg(out: &mut Message, change: &CpgConfchg) {
     out.words(184, lists.into_iter().flat_map(members));
 }
 
-/// Encodes a change of the ring.
+/// Encodes a membership change of the Totem ring.
 pub fn totem_confchg(out: &mut Message, change: &TotemConfchg) {
     let nodes = capped(&change.members);
     out.start(13, 48 + 4 * nodes.len()).ring(24, change.ring).count(40, nodes.len()).nodes(44, nodes);

@@ -82,6 +82,7 @@ impl<'a> Action<'a> {
         Action::node(Request::Control(Box::new(request.into())))
     }
 
+    /// Pairs the action with the `id` and `size` of the response that the library expects.
     fn answered(self, id: u32, size: usize) -> Decoded<'a> {
         self.answered_with(id, size, 0)
     }
@@ -124,7 +125,8 @@ impl Codec {
         (len as usize).min(if self.service == Service::Cpg { cpg::ARGUMENTS_MAX } else { cmap::ARGUMENTS_MAX })
     }
 
-    /// Decodes a request of `len` bytes from its start.
+    /// Decodes a request of `len` bytes. `arguments` is a copy of its start, of the length that `arguments_len`
+    /// returns.
     #[inline]
     pub fn decode<'a>(&self, arguments: &'a [u8], len: u32) -> Result<Decoded<'a>, Malformed> {
         let fields = Fields(arguments);

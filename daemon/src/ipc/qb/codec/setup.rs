@@ -15,7 +15,8 @@ pub fn decode(request: &[u8]) -> Option<u32> {
     fields.u32(16).ok().filter(|_| valid).map(|size| size.min(MESSAGE_MAX))
 }
 
-/// Names the request, response and event rings. The client adopts their size, whatever it asked for.
+/// The response that accepts a client. It names the request, response and event ring buffers. The client adopts their
+/// size, whatever it asked for.
 pub fn accept(rings: &[String; 3]) -> Message {
     let mut out = Message::default();
     out.start(AUTHENTICATE, RESPONSE_SIZE).status(0).words(24, [SHARED_MEMORY, MESSAGE_MAX]);

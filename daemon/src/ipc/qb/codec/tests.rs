@@ -41,5 +41,6 @@ fn a_large_ring_does_not_overrun_the_library() {
     let (members, mut out) = ((1..=200).map(NodeId).collect(), Message::default());
     let change = TotemConfchg { transitional: false, ring: RingId::default(), members, left: vec![], joined: vec![] };
     cpg::totem_confchg(&mut out, &change);
+    // The list is cut to the library's 128 members, which take 4 bytes each in addition to a structure of 48.
     assert_eq!((Fields(&out).u32(40), out.len()), (Ok(128), 560));
 }

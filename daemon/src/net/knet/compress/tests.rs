@@ -3,6 +3,7 @@
 use super::super::crypto::tests::golden;
 use super::*;
 
+/// The compressed frame of a captured knet packet. It follows the header of 14 bytes, whose byte 8 names the model.
 fn captured(model: Model) -> Vec<u8> {
     let mut packet = golden(&format!("{model}.plain"));
     assert_eq!(packet[8], model.id());
@@ -28,6 +29,7 @@ fn captured_frames_decode() {
     let mut decompressor = Decompressor::default();
     for model in Model::ALL {
         let frame = decompressor.decompress(model.id(), &captured(model)).expect("a frame");
+        // Each captured frame ends with a message of 3000 letters.
         assert_eq!((frame.len(), &frame[244..]), (3244, &alphabet(3000)[..]), "{model}");
     }
     assert_eq!(decompressor.decompress(8, b"data"), Err(DecompressError::UnknownModel(8)));

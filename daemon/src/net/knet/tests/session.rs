@@ -27,7 +27,8 @@ fn drops(side: &Side) -> DropCounters {
     side.knet.knet_stats().expect("knet").dropped
 }
 
-/// Sends a frame from node 1, and takes its datagrams out of the socket of node 2.
+/// Sends a frame from node 1, and takes its `count` datagrams out of the socket of node 2. Datagrams of up to 100
+/// bytes, such as pings, are discarded.
 fn intercept(sides: &mut [Side; 2], frame: Vec<u8>, count: usize) -> Vec<Vec<u8>> {
     sides[0].send(&[frame]);
     let (mut datagrams, mut buffers) = (Vec::new(), crate::net::buffers::Buffers::new());
@@ -57,6 +58,7 @@ fn inject(sides: &mut [Side; 2], datagrams: &[&Vec<u8>]) -> Vec<Vec<u8>> {
 fn a_packet_opens_once_and_only_in_its_session() {
     let mut sides = in_session("aes256/sha256");
     let [first, second] = [200, 201].map(|len| intercept(&mut sides, frame(len), 1).remove(0));
+    // The session's header, knet's data header, the frame and the GCM tag.
     assert_eq!(first.len(), 12 + 14 + 200 + 16);
     assert_eq!(inject(&mut sides, &[&second, &first, &second, &first]), [frame(201), frame(200)]);
     sides.iter_mut().for_each(|side| start(side, 2));

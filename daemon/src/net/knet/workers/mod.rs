@@ -1,5 +1,5 @@
 //! Send workers (`totem.threads`): threads that encrypt the next bursts of packets while the event loop sends earlier
-//! ones.
+//! ones. A *job* encrypts one burst, and a *round* is the list of jobs that the event loop submits together.
 //!
 //! Only the event loop writes to the sockets. With transmit packet steering, the sending CPU selects the interface's
 //! queue, so a token from one thread would overtake data from another even if the system calls were in order.
