@@ -92,7 +92,7 @@ static uint64_t count_received(void)
 static void measure(SaEvtEventHandleT event, size_t size)
 {
 	struct bench_result result = { .size = size };
-	uint64_t before = mode ? count_received() : 0;
+	uint64_t before = options.until_delivered ? count_received() : 0;
 	double start = bench_now();
 	SaEvtEventIdT id;
 
@@ -103,7 +103,7 @@ static void measure(SaEvtEventHandleT event, size_t size)
 	} while (!bench_time_over);
 	/* This call returns once the ring has ordered the events before it. */
 	saEvtEventRetentionTimeClear(channel, id);
-	result.in_time = result.delivered = mode ? count_received() - before : result.writes;
+	result.in_time = result.delivered = options.until_delivered ? count_received() - before : result.writes;
 	result.seconds = bench_now() - start;
 	bench_print(&options, &result, "Writes", result.delivered);
 }
@@ -112,7 +112,7 @@ int main(int argc, char **argv)
 {
 	int flags = SA_EVT_CHANNEL_PUBLISHER | SA_EVT_CHANNEL_SUBSCRIBER | SA_EVT_CHANNEL_CREATE;
 
-	bench_options(&options, argc, argv, "openais", "dr", own_option);
+	bench_options(&options, argc, argv, "openais", "r", own_option);
 	CHECK(saEvtInitialize(&service, &(SaEvtCallbacksT){ NULL, on_event }, &(SaVersionT){ 'B', 1, 1 }));
 	CHECK(saEvtChannelOpen(service, &(SaNameT){ 8, "evtbench" }, flags, SA_TIME_END, &channel));
 	if (mode == 'r') {
@@ -120,7 +120,7 @@ int main(int argc, char **argv)
 		subscribe(QUERY);
 		CHECK(saEvtDispatch(service, SA_DISPATCH_BLOCKING));
 	}
-	if (mode == 'd')
+	if (options.until_delivered)
 		subscribe(REPORT);
 	for (int i = 0; i < options.size_count; i++)
 		measure(allocate(DATA), options.sizes[i]);
