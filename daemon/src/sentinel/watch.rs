@@ -9,7 +9,7 @@ use std::fs::File;
 use std::io::{self, stdin, stdout, Stdin};
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, AsRawFd};
-use std::path::PathBuf;
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -155,9 +155,11 @@ impl Watch {
 
 /// Records the daemon's exit with its time. If the node is fenced next, nothing else would show which came first.
 fn record_crash() -> Option<History> {
-    let dir = PathBuf::from(std::env::var_os(STATE_DIR)?);
-    let node = std::env::var(NODE).ok()?.parse().ok().filter(|_| dir.is_dir())?;
-    let mut history = History::open(&dir, node);
+    let node = std::env::var(NODE).ok()?.parse().ok()?;
+    // The history creates its directory if that is missing. But a directory that is being removed together with the
+    // daemon must not reappear, so the sentinel enters it and writes through a relative path.
+    std::env::set_current_dir(std::env::var_os(STATE_DIR)?).ok()?;
+    let mut history = History::open(Path::new("."), node);
     history.add(Record { charged: vec![node], ..Record::new(event::CRASH, "The daemon crashed or was killed") });
     Some(history)
 }
