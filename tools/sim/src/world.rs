@@ -620,8 +620,7 @@ impl World {
                     assert_eq!(own, to == self.clients[self.submitted.sender].id, "only the sender's copy is its own");
                     burst.push((to, node, pid));
                 }
-                // `BurstDeliver` outputs must be the last outputs of a submission, and another kind has followed one.
-                _ if !burst.is_empty() => panic!("the deliveries of a burst end the outputs of its submission"),
+                _ if !burst.is_empty() => panic!("BurstDeliver must be the last kind of output of a submission"),
                 output => self.carry_out(at, output),
             }
             if self.wrong.is_some() {
