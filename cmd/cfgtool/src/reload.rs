@@ -30,8 +30,8 @@ struct Results {
 }
 
 impl Results {
-    /// The results of `request` on the nodes that were `members` just after it. A request id is a ring sequence number
-    /// and the count of requests on that ring.
+    /// The results of the reload `request`, from the `records` of the nodes that were `members` just after it was sent.
+    /// A request is identified by a ring sequence number and its position among the requests on that ring.
     fn of(request: [u64; 2], members: &[u32], records: &BTreeMap<u32, NodeRecord>) -> Results {
         let mut results = Results::default();
         // A node that the new file no longer lists cannot apply it.
@@ -57,8 +57,8 @@ impl Results {
         results
     }
 
-    /// Waits for the members' results. They are empty if the local daemon is from an older release that does not
-    /// collect them.
+    /// Waits for the members' results of the latest reload that the local node `own` has handled. The results are empty
+    /// if the local daemon is from an older release that does not collect them.
     fn collect(own: u32) -> Result<Results, Status> {
         let (statistics, deadline) = (Maps::statistics()?, Instant::now() + RESULT_TIMEOUT);
         let mut records = record::read(&statistics)?;
@@ -82,6 +82,8 @@ pub fn run(json: bool) -> Result<u8, Failure> {
     }
     let session = connect(true)?;
     let local = session.ask(Request::Reload).err();
+    // `local` is the error of the local reload. `InvalidParam` means that the local daemon rejected its file, so the
+    // other members still have results.
     let results = match (local, ask(&session, Request::LocalGet)) {
         (None | Some(Status::InvalidParam), Ok(Answer::Node { node })) => Results::collect(node.0).ok(),
         _ => None,

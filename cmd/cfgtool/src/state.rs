@@ -16,6 +16,7 @@ const DEFAULT_TRANSPORT: &str = "knet";
 
 /// The state of all nodes and links, as seen from the local node.
 pub struct State {
+    /// The local node's id.
     own: u32,
     transport: String,
     /// The `knet_transport` of each link that sets one.
@@ -27,6 +28,7 @@ pub struct State {
 struct Node {
     id: u32,
     reachable: bool,
+    /// The transport's wire format versions: the lowest, the highest and the one in use.
     versions: Vec<u8>,
     links: Vec<LinkStatus>,
 }
@@ -189,7 +191,8 @@ fn shown_node(node: &Node) -> Peer<'_> {
     Peer { node: node.id, links: links.collect() }
 }
 
-/// A node's character in the brief format: 1 for enabled, 2 for connected, 3 for both, and `n` for the local node.
+/// A node's character in the brief format: `n` for the local node, and otherwise a digit that adds 1 if the link is
+/// enabled and 2 if it is connected.
 fn digit(end: &Endpoint) -> char {
     match end.own {
         true => 'n',

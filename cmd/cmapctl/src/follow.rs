@@ -30,6 +30,7 @@ pub fn value_of(answer: Option<ControlAnswer>) -> Option<Value> {
 /// Prints changes until `q` is typed or standard input ends.
 pub fn follow(maps: &Maps, keys: &[String], prefix: bool, style: Style) -> Result<(), Failure> {
     let events = ADD | MODIFY | DELETE | if prefix { PREFIX } else { 0 };
+    // `mark` is the id that the client gives to a tracker.
     for (mark, key) in (1..).zip(keys) {
         let request = Request::TrackAdd { key: key.clone(), events, mark };
         let failed = |error| Failure::new(format!("Failed to add tracking function. Error {}", code_name(error)));

@@ -95,7 +95,8 @@ struct Style {
     binary: bool,
     quiet: bool,
     json: bool,
-    /// Strings are not escaped, because a script asked for their exact value.
+    /// Whether strings are printed without escaping. Scripts need that: it is set for `-g` and `-q` if the output is
+    /// not a terminal.
     exact: bool,
 }
 

@@ -5,7 +5,8 @@ use std::process::ExitCode;
 use clap::{Command, Parser};
 use clap_complete::Shell;
 
-/// Completes the keys of the running daemon, which a generated script cannot list.
+/// A zsh action that completes cmap keys. It queries the running daemon, because the keys are unknown when the script
+/// is generated.
 const ZSH_KEYS: &str = "{compadd -- $(corosync-cmapctl -m ${opt_args[-m]:-icmap} 2>/dev/null | sed -n \"s/ (.*//p\")}";
 
 /// Print a shell completion script
@@ -24,6 +25,8 @@ pub fn run(request: Request, mut command: Command) -> ExitCode {
         _ if name != "corosync-cmapctl" => {}
         Shell::Bash => script += include_str!("completions/keys.bash"),
         Shell::Fish => script += include_str!("completions/keys.fish"),
+        // "type and value" is the end of the help text of the KEY argument, and `_default` is the action that clap
+        // generates for it.
         Shell::Zsh => script = script.replace("type and value:_default", &format!("type and value:{ZSH_KEYS}")),
         _ => {}
     }

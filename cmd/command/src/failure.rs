@@ -1,5 +1,5 @@
-//! The errors of the commands. The first line of an error matches corosync's message, so that scripts and searches
-//! still find it. A hint for the operator may follow.
+//! The errors of the commands. Where corosync has the same error, the first line matches its message, so that scripts
+//! and searches still find it. A hint for the operator may follow.
 
 use std::path::PathBuf;
 
@@ -50,8 +50,8 @@ pub fn corosync_is_running() -> bool {
 
 fn lists_cmap_socket(table: &str) -> bool {
     let names = || table.lines().filter_map(|line| line.split_whitespace().nth(7));
-    // evensongd also listens on `@cmap`, so look for its native socket too. The table lists that one even if its path
-    // is not visible in this mount namespace.
+    // evensongd also listens on `@cmap`, so the owner is corosync only if evensongd's native socket is absent. The
+    // table lists the native socket even if its path is not visible in this mount namespace.
     let native = PathBuf::from(DEFAULT_RUN_DIR).join(SOCKET_NAME);
     // The kernel prints NUL as `@`, and libqb pads the name with NULs.
     names().any(|name| name.trim_end_matches('@') == "@cmap") && !names().any(|name| native.as_os_str() == name)

@@ -72,8 +72,9 @@ impl Maps {
         self.session.ask(Request::Set { key: key.to_owned(), value }).map(|_| ())
     }
 
-    /// Checks for bulk iteration, which the daemon announces with [`BULK_KEY`] in the statistics map. A connection with
-    /// trackers cannot switch maps, and then iterates key by key.
+    /// Checks for bulk iteration, which the daemon announces with [`BULK_KEY`] in the statistics map. A connection to
+    /// the configuration map must switch maps to read that key. The daemon refuses the switch if the connection has
+    /// trackers, and the result is then false.
     fn probe_bulk(&self) -> bool {
         let select = |map| self.map == STATISTICS || self.session.ask(Request::UseMap { map }).is_ok();
         if !select(STATISTICS) {

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-/// The number of replies that this process has received.
+/// The number of replies that `note_answer` has recorded in this process.
 static ANSWERS: AtomicU64 = AtomicU64::new(0);
 /// How many times that count is checked during one timeout.
 const CHECKS: u32 = 10;

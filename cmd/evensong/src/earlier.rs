@@ -13,7 +13,8 @@ use evensong_proto::Value;
 
 use crate::source::Keys;
 
-/// The problems that the local node's own view shows.
+/// Diagnoses problems from the local node's view alone. `votes` is used to query votequorum, and `has_device` says
+/// whether a quorum device is configured.
 pub fn problems(snapshot: &Snapshot, statistics: &Keys, votes: &Votes, has_device: bool) -> Vec<Problem> {
     let (layout, summary) = (layout(snapshot), summary(snapshot, statistics));
     let info = |node: u32| votes.info(node).and_then(Result::ok);
@@ -30,6 +31,7 @@ pub fn problems(snapshot: &Snapshot, statistics: &Keys, votes: &Votes, has_devic
         let severity = if is_stalled { Severity::Critical } else { Severity::Warning };
         (!what.is_empty()).then(|| diagnosis::Problem { severity, ..diagnosis::Problem::new(kind, &[], what, advice) })
     };
+    // The kind of problem for each of `keys::SUBJECTS`, in the same order.
     let kinds = [Kind::Delivery, Kind::Unstable, Kind::PartialConnectivity, Kind::BlockedGroup];
     let cluster = Cluster {
         layout: &layout,

@@ -82,7 +82,8 @@ pub fn run(Options { mut paths, since, config, json }: Options) -> Result<u8, Fa
     Ok(0)
 }
 
-/// Lines are wrapped only on a terminal, so that grep finds whole events.
+/// The width at which lines are wrapped. It is `None` on a very narrow terminal, and if the output is not a terminal,
+/// so that grep finds whole events.
 fn terminal_width() -> Option<usize> {
     let size = std::io::stdout().is_terminal().then(ratatui::crossterm::terminal::size);
     size?.ok().map(|(columns, _)| usize::from(columns)).filter(|columns| *columns >= INDENT + 20)

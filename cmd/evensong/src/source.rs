@@ -43,7 +43,7 @@ const CURRENT: u32 = 1;
 /// How long to wait for an event with the current membership.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Longest time without an answer during a query. Single calls have no timeout.
+/// `Source::query` fails if the daemon sends no reply for this long. The individual requests have no timeout.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(15);
 /// Longest wait for the token of an idle ring, and the interval between checks for it.
 const TOKEN_WAIT: Duration = Duration::from_secs(3);
@@ -58,8 +58,9 @@ pub struct Source {
     config: Maps,
     statistics: Maps,
     groups: Session,
-    /// A quorum connection with model 1, which reports the members even without a quorum provider.
+    /// A quorum connection with `QUORUM_MODEL_V1`, which reports the members even without a quorum provider.
     ring: Session,
+    /// The previous snapshot, from which rates are computed.
     before: Option<Snapshot>,
 }
 
@@ -102,8 +103,8 @@ impl Source {
         })?
     }
 
-    /// A snapshot with rates over at least `time`. It waits for a token visit, so that a ring which has just stopped
-    /// does not pass as healthy.
+    /// A snapshot with rates that are measured over at least `time`. The call also waits for a token visit, for at most
+    /// `TOKEN_WAIT`, so that a ring which has just stopped does not pass as healthy.
     pub fn sample(&mut self, time: Duration) -> Result<Snapshot, Failure> {
         self.status()?;
         let began = Instant::now();
@@ -243,7 +244,8 @@ impl Source {
         }
     }
 
-    /// Configured nodes, and members that are not configured.
+    /// The configured nodes, and the members that are not configured. `listed` has the `nodelist.node.` keys, and
+    /// `seen` has the `runtime.members.` keys, which cover past and present members.
     fn nodes(&self, own: u32, members: &[u32], listed: &Keys, seen: &Keys, statistics: &Keys) -> Vec<Node> {
         let mut nodes: BTreeMap<u32, Node> = BTreeMap::new();
         for (key, id) in listed {

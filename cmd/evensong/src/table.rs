@@ -126,7 +126,8 @@ pub fn groups<'a>(snapshot: &Snapshot, groups: impl IntoIterator<Item = &'a Grou
 
 /// An escaped group name without the terminating NUL that clients such as Pacemaker include.
 fn without_nul(name: &str) -> &str {
-    // After an odd number of backslashes, the suffix is literal text.
+    // If an odd number of backslashes precedes `\x00`, its backslash is the second half of an escaped backslash, so the
+    // name does not end in a NUL.
     let is_complete = |rest: &&str| rest.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 0;
     name.strip_suffix(r"\x00").filter(|rest| !rest.is_empty()).filter(is_complete).unwrap_or(name)
 }

@@ -72,7 +72,8 @@ fn gather(source: &Path, size: usize) -> Result<Vec<u8>, Failure> {
     Ok(key)
 }
 
-/// Writes the key to a file that only its owner can read.
+/// Writes the key to a file that only its owner can read. The exit status of a failure names the step: 2 for creating
+/// the file, 3 for setting its permissions, and 4 for writing it.
 fn put(path: &Path, key: &[u8]) -> Result<(), Failure> {
     let failed = |what: &str, status: u8| {
         let text = format!("{what} {}", path.display());
@@ -119,7 +120,7 @@ mod tests {
             assert_eq!(fs::read(&path).expect("the file exists"), key);
             assert_eq!(fs::metadata(&path).expect("the file exists").permissions().mode() & 0o777, 0o400);
         }
-        assert_eq!(fs::read_dir(&dir).expect("a directory").count(), 1, "no temporary file is left");
+        assert_eq!(fs::read_dir(&dir).expect("a directory").count(), 1, "a temporary file was left behind");
         assert_eq!(put(&dir.join("no/such/directory"), b"").map_err(|failure| failure.status), Err(2));
         fs::remove_dir_all(&dir).expect("the directory can be removed");
     }

@@ -62,6 +62,7 @@ struct SystemLog(Option<Logger<LoggerBackend, Formatter3164>>);
 
 impl SystemLog {
     fn write(&mut self, line: impl Display, is_error: bool) {
+        // The second attempt uses a new connection.
         for _ in 0..2 {
             if self.0.is_none() {
                 let process = "notifyd".to_owned();
@@ -117,7 +118,7 @@ impl Bus {
     }
 }
 
-/// Emits the same signals and arguments as corosync, which also sends link events as `QuorumStateChange`.
+/// Emits the same signals and arguments as corosync. That is why link events are sent as `QuorumStateChange`.
 fn send(bus: &Connection, event: &Event, local: &Local) -> zbus::Result<()> {
     let (own, id, state) = (local.name.as_str(), local.node, event.state());
     let to = None::<&str>;

@@ -21,7 +21,8 @@ pub struct NodeRecord {
     pub title: String,
     /// Whether it is in the nodelist.
     pub listed: bool,
-    /// While it is a member: the sequence number of the ring that it joined.
+    /// The sequence number of the ring in which it became a member; 0 for the local node, and `None` if it is not a
+    /// member.
     pub member_since: Option<u64>,
     /// The daemon that it runs.
     pub daemon: Option<Daemon>,

@@ -254,7 +254,7 @@ pub enum Severity {
     Critical,
 }
 
-/// Totals from daemon startup until `at`.
+/// The daemon's traffic counters, as read at the time `at`.
 #[allow(missing_docs, reason = "the fields are those of `Rates`")]
 #[derive(Clone, Copy, Debug)]
 pub struct Counters {
@@ -293,7 +293,7 @@ impl Node {
         called.into_iter().find(|name| !name.is_empty()).map_or_else(|| format!("node {}", self.node), str::to_owned)
     }
 
-    /// Whether it is reached by IPv6.
+    /// Whether its first address is an IPv6 address. A host name does not count as one.
     pub fn is_v6(&self) -> bool {
         self.addresses.first().is_some_and(|address| address.contains(':'))
     }

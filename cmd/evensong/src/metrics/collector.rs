@@ -49,7 +49,7 @@ struct Query {
 }
 
 impl Collector {
-    /// Connects at the first scrape.
+    /// Creates a collector, which does not connect to the daemon until the first scrape.
     pub fn new(timeout: Duration) -> Collector {
         Collector { state: Arc::default(), timeout }
     }
@@ -82,14 +82,14 @@ impl Collector {
 impl State {
     fn query(&mut self) -> Scrape {
         let started = Instant::now();
-        // The open connections may belong to a daemon that has since been restarted.
+        // If the open connections fail, retry with new ones, because the daemon may have been restarted.
         let reused = self.source.take().and_then(|source| self.read(source).ok());
         let scrape = reused.map_or_else(|| self.read(Source::open()?), Ok).unwrap_or_else(Scrape::down);
         self.last = Some(Query { started, ended: Instant::now(), scrape: scrape.clone() });
         scrape
     }
 
-    /// Keeps `source` if it works.
+    /// Queries the daemon through `source`. If that succeeds, `source` is kept for the next query.
     fn read(&mut self, mut source: Source) -> Result<Scrape, Failure> {
         let (status, stats) = source.snapshot()?;
         self.source = Some(source);

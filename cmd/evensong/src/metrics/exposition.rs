@@ -85,6 +85,7 @@ fn problems(out: &Samples, status: &Snapshot) {
         let link = link.map(|link| link.to_string()).unwrap_or_default();
         let out = out.label("kind", kind).label("severity", severity).label("link", link);
         let nodes = nodes.iter().map(|node| (node.to_string(), status.title(*node)));
+        // A problem that names no node gets one sample with empty node labels.
         for (node, name) in nodes.clone().chain((nodes.len() == 0).then(Default::default)) {
             out.label("node_id", node).label("name", name).flag(
                 "problem",
@@ -171,7 +172,8 @@ struct Samples {
 }
 
 impl Samples {
-    /// The encoder escapes only quotes, backslashes and newlines; `printable` covers terminal controls.
+    /// Returns a copy with one more label. The value goes through `printable`, because the encoder escapes only quotes,
+    /// backslashes and newlines, and not terminal control characters.
     fn label(&self, name: &str, value: impl ToString) -> Samples {
         let mut samples = self.clone();
         samples.labels.insert(name.to_owned(), printable(value.to_string()));
@@ -183,7 +185,8 @@ impl Samples {
     }
 
     fn add(&self, sample: impl prometheus::core::Collector + 'static) {
-        // Fails only if the hashes of two label sets collide. A client's name must not fail the whole scrape.
+        // Registration fails only if the hashes of two label sets collide. The sample is then dropped: labels contain
+        // client names, and a client must not be able to fail the whole scrape.
         let _duplicate = self.registry.register(Box::new(sample));
     }
 

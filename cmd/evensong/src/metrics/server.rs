@@ -37,8 +37,8 @@ pub async fn serve(address: SocketAddr, collector: Collector) -> Result<(), Fail
     loop {
         let accepted = listener.accept().await;
         connections.retain(|connection| !connection.task.is_finished());
-        // Refusing the new connection instead would let idle clients lock out scrapes. A failed accept usually means
-        // that descriptors have run out.
+        // At the limit, evict an old connection, because refusing the new one would let idle clients lock out scrapes.
+        // Do the same after a failed accept, which usually means that descriptors have run out.
         if accepted.is_err() || connections.len() >= CONNECTIONS_MAX {
             let oldest_idle = connections.iter().position(|connection| !connection.scraping.load(Relaxed));
             if let Some(evicted) = connections.remove(oldest_idle.unwrap_or(0)) {
@@ -57,7 +57,7 @@ pub async fn serve(address: SocketAddr, collector: Collector) -> Result<(), Fail
 /// A connection, which carries one request.
 struct Connection {
     task: JoinHandle<()>,
-    /// Set while it waits for the daemon rather than for its client.
+    /// Whether the connection is waiting for the daemon rather than for its HTTP client.
     scraping: Arc<AtomicBool>,
 }
 
@@ -75,7 +75,7 @@ impl Connection {
             let mut http = http1::Builder::new();
             http.keep_alive(false).half_close(true).max_buf_size(REQUEST_BYTES_MAX);
             let lifetime = CLIENT_TIMEOUT + exporter.collector.time_limit();
-            // Not logged, because clients could fill the log.
+            // Errors and timeouts are not logged, because clients could fill the log.
             let _client_error = timeout(lifetime, http.serve_connection(TokioIo::new(stream), service)).await;
         });
         Connection { task, scraping }

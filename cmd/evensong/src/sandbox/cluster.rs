@@ -33,7 +33,7 @@ struct Process {
 
 impl Process {
     fn signal(&self, signal: Signal) {
-        // The group's id is not reused before the child is reaped.
+        // Signal the whole process group. Its id cannot be reused before the child is reaped.
         let _ = i32::try_from(self.child.id()).map(|pid| killpg(Pid::from_raw(pid), signal));
     }
 }
@@ -157,7 +157,7 @@ impl<'a> Cluster<'a> {
         let count = self.processes.len();
         let slot = self.processes.get_mut((node as usize).wrapping_sub(1));
         let slot = slot.ok_or_else(|| format!("There is no node {node}: the sandbox has nodes 1 to {count}"))?;
-        // A client may have stopped the daemon.
+        // Forget a daemon that has exited, for example because a client has shut it down.
         slot.take_if(|process| !matches!(process.child.try_wait(), Ok(None)));
         Ok(slot)
     }
@@ -168,6 +168,7 @@ impl<'a> Cluster<'a> {
             .ok_or_else(|| format!("Node {node} is not running: use `evensong sandbox restart {node}`"))
     }
 
+    /// The nodes whose daemon is running and not paused.
     fn active(&mut self) -> Vec<u32> {
         self.numbers().filter(|node| self.process(*node).is_ok_and(|process| !process.is_paused)).collect()
     }
@@ -182,8 +183,9 @@ impl<'a> Cluster<'a> {
 
     pub fn pause(&mut self, node: u32) -> Result<String, String> {
         let (start, process) = (Instant::now(), self.process(node)?);
-        // Stop only the daemon, so that the sentinel can still exit when the daemon does. The sentinel's reports would
-        // make the other nodes wait longer than the failure timeout, so `settle` has them drop this node's packets.
+        // Stop only the daemon and not its sentinel, so that the sentinel can still exit when the daemon does. The
+        // sentinel reports that the machine is still running, which would make the other nodes wait longer than the
+        // failure timeout. `settle` therefore tells them to drop this node's packets.
         let _ =
             i32::try_from(process.child.id()).map(|pid| nix::sys::signal::kill(Pid::from_raw(pid), Signal::SIGSTOP));
         process.is_paused = true;
@@ -269,7 +271,8 @@ impl<'a> Cluster<'a> {
         addresses.join(" ")
     }
 
-    /// Repeats an attempt on a node's daemon until it succeeds.
+    /// Repeats an attempt on a node's daemon until it succeeds. Fails if the sandbox is interrupted, the daemon exits,
+    /// or `TIMEOUT` has passed since `start`. `complaint` is the error text for the last case.
     fn poll(
         &mut self,
         node: u32,

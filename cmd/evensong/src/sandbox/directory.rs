@@ -56,7 +56,8 @@ fn temporary(suffix: &str) -> PathBuf {
     std::env::temp_dir().join(format!("evensong-sandbox-{suffix}"))
 }
 
-/// A directory that this process has created. It is removed when the process ends, even by SIGKILL.
+/// A directory that this process has created. It is removed when this value is dropped or the process ends, even by
+/// SIGKILL.
 pub struct Owned {
     directory: Directory,
     /// A shell that removes the directory when its standard input closes, which happens however this process ends.
@@ -73,8 +74,9 @@ impl Owned {
             ErrorKind::AlreadyExists => format!("{path} exists: remove it, or set {VARIABLE} to a new directory"),
             _ => format!("Cannot create {path}: {error}"),
         })?;
-        // If the marker file is missing, the directory has been replaced and must stay. The removal is tried twice,
-        // because an exiting daemon may still create a file.
+        // In the script, `$1` is the directory and `$2` is a marker file in it. If the marker is missing, the directory
+        // has been replaced and must stay. A failed removal is retried once, because an exiting daemon may still create
+        // a file.
         let script =
             r#"trap '' HUP INT TERM; read -r _; [ ! -e "$2" ] || rm -rf -- "$1" || { sleep 1; rm -rf -- "$1"; }"#;
         let marker = directory.0.join(format!("owner-{}", std::process::id()));

@@ -25,6 +25,7 @@ impl Installation {
 
     /// The search path variables that make a client find this installation's commands and libraries first.
     pub fn search_paths(&self) -> Vec<(&'static str, OsString)> {
+        // Each row is a variable, a directory to put in front of it, and a file that the directory must contain.
         let paths = [
             ("PATH", "sbin", DAEMON),
             ("PATH", "bin", "evensong"),

@@ -1,7 +1,8 @@
 //! `evensong sandbox`: a cluster of real daemons on loopback addresses.
 //!
-//! The process that starts it owns the daemons (`cluster`) and their files (`directory`). The other subcommands send it
-//! one line over a socket, and print its answer, which starts with `+` for success or `-` for an error.
+//! The process that starts the sandbox owns the daemons (`cluster`) and their files (`directory`). The other
+//! subcommands send that process one line over a socket, and print its answer, which starts with `+` for success or `-`
+//! for an error.
 
 mod cluster;
 mod directory;
@@ -131,8 +132,8 @@ fn end_with_sandbox(program: &mut Command, signal: Signal) -> &mut Command {
 
 fn serve(nodes: u32, command: &[OsString]) -> Result<u8, String> {
     let (interrupt, installation) = (Interrupt::watch()?, Installation::find()?);
-    // The connection of a `stop` request. It is declared first so that it closes last, and `stop` returns only after
-    // the cleanup.
+    // The connection of a `stop` request. It is declared before the directory and the cluster, so that it closes after
+    // they are dropped. `evensong sandbox stop` therefore returns only after the cleanup.
     let _stopper: UnixStream;
     let owned = Owned::create(if command.is_empty() { Directory::shared() } else { Directory::private() })?;
     let directory = owned.directory();
@@ -142,6 +143,7 @@ fn serve(nodes: u32, command: &[OsString]) -> Result<u8, String> {
     let spawn = |mut program: Command| {
         end_with_sandbox(&mut program, Signal::SIGTERM).spawn().map_err(|error| not_run(&program, &error))
     };
+    // `guest` is the process of the user's command, if one was given.
     let mut guest = client(directory, &installation, 1, command).map(spawn).transpose()?;
     if guest.is_none() {
         print(&format!("{}\nCtrl-C stops the sandbox and removes its files.\n", cluster.describe()));
@@ -192,7 +194,7 @@ fn answer(mut stream: &UnixStream, cluster: &mut Cluster<'_>) -> bool {
         "stop" => Ok(String::new()),
         _ => Err(format!("The sandbox does not know the request {verb:?}")),
     };
-    // The requester may have been interrupted.
+    // A write error is ignored, because the requester may have been interrupted.
     let _ = stream.write_all(outcome.map_or_else(|text| format!("-{text}"), |text| format!("+{text}")).as_bytes());
     verb != "stop"
 }

@@ -18,7 +18,8 @@ use crate::table::{self, folded, Look, Table};
 const INTERVALS: [u64; 7] = [200, 500, 1000, 2000, 5000, 10_000, 60_000];
 /// The daemon is shown as unresponsive once an update is this late.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The number of lines after which further problems are only counted.
+/// The intended height of the problem list, in lines. Near this height, the remaining problems are only counted, unless
+/// just one remains.
 const PROBLEM_LINES: usize = 6;
 /// The minimum height of the list at the bottom, in lines.
 const LIST_HEIGHT_MIN: u16 = 5;
@@ -65,7 +66,7 @@ pub struct Screen {
     /// When the last query finished.
     updated: Instant,
     interval: Duration,
-    /// The space key has frozen the display. This is unrelated to `Action::Pause`.
+    /// Whether the space key has frozen the display. This is unrelated to `Action::Pause`.
     paused: bool,
     help: bool,
     list: List,
@@ -186,9 +187,10 @@ impl Screen {
             .map(|(name, text)| Line::from(vec![Span::from(format!("{name:<10}")).bold(), Span::from(text)]))
             .collect();
         let (problem_lines, summary_lines) = (problems.len() as u16, summary.len() as u16);
+        // The 2 lines are the headline and the key bar at the bottom.
         let taken = 2 + problem_lines + summary_lines + LIST_HEIGHT_MIN;
         let nodes = self.nodes(usize::from(area.height.saturating_sub(taken)));
-        // The spare lines become blank lines between the parts.
+        // Up to three spare lines become blank lines between the parts. `gap(n)` is used if at least n lines are spare.
         let spare = area.height.saturating_sub(taken + nodes.len() as u16);
         let gap = |number: u16| Constraint::Length(u16::from(spare >= number));
         let length = Constraint::Length;
@@ -243,7 +245,7 @@ impl Screen {
     fn stale_reason(&self) -> Option<String> {
         let silent = self.updated.elapsed();
         match &self.error {
-            // The first line says what failed, the second why.
+            // Show the second line of the error if there is one, because it gives the cause.
             Some(why) => why.lines().take(2).last().map(str::to_owned),
             None if silent > self.interval + RESPONSE_TIMEOUT => {
                 Some(format!("The daemon has not responded for {} s: it is stopped or hung", silent.as_secs()))
