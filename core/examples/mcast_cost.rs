@@ -46,6 +46,7 @@ fn main() {
             let request = Request::CpgMcast { guarantee: Guarantee::Agreed, payload };
             let client = ClientId((key % u64::from(clients)) as u32);
             let source = &mut SliceSource::new(&[0; 64]);
+            // The scheduler refuses a client that has used up its quantum, until a pass has ended.
             while node.submit(client, Submission::Request(black_box(request.clone()), source), Instant(key)).executed
                 == 0
             {

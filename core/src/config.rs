@@ -30,7 +30,8 @@ pub struct NodeConfig {
     pub cluster_name: String,
     /// All configured nodes, including this one, sorted.
     pub nodes: Vec<NodeId>,
-    /// Whether there is no nodelist, so that peers may exist although `nodes` has none.
+    /// Whether peers are discovered, because there is no nodelist. Other nodes may then join although `nodes` lists
+    /// none.
     pub discovery: bool,
     /// Sequence number of the last ring that this node was in (0: none).
     pub last_ring_seq: u64,
@@ -42,8 +43,8 @@ pub struct NodeConfig {
     pub data_path: DataPath,
     /// Whether safe messages wait until all members have them. If false, they are treated as agreed, as in corosync.
     pub honour_safe: bool,
-    /// Build frames even on a ring of one, so that tests and the simulator exercise packing, fragmentation and
-    /// reassembly.
+    /// Whether to build frames even on a ring of one, so that tests and the simulator exercise packing, fragmentation
+    /// and reassembly.
     pub always_frame: bool,
     /// `totem.config_version`; 0: none.
     pub config_version: u64,
@@ -51,7 +52,7 @@ pub struct NodeConfig {
     pub inline_key: Option<InlineKey>,
     /// Votes and quorum.
     pub quorum: QuorumOptions,
-    /// Limits on unread events.
+    /// Limits on the events that a client leaves unread.
     pub readers: ReaderLimits,
     /// Settings of the SA Forum services.
     pub saf: SafConfig,
@@ -112,7 +113,7 @@ pub struct TotemConfig {
     pub max_messages: u32,
     /// The upper bounds that replace `window_size` and `max_messages` if all members have congestion control.
     pub adaptive_max: (u32, u32),
-    /// The token is not held while frames are being retransmitted.
+    /// Whether the representative refrains from holding the token while frames are being retransmitted.
     pub cancel_hold_on_retransmit: bool,
     /// The token counts as lost if neither it nor a multicast arrives for this long; `None` disables that.
     pub heartbeat: Option<Span>,
@@ -196,6 +197,7 @@ impl TotemConfig {
     /// (`corosync.conf(5)`). Fractions are truncated.
     pub fn derive(options: &TotemOptions, nodes: usize) -> TotemConfig {
         let or = |value: Option<u32>, default: u32| value.filter(|value| *value != 0).unwrap_or(default);
+        // `token_coefficient` is added once for each node beyond the second.
         let beyond = u32::try_from(nodes.saturating_sub(2)).unwrap_or(u32::MAX);
         let coefficient = options.token_coefficient.unwrap_or(650);
         let unscaled = or(options.token, 3000);

@@ -129,7 +129,7 @@ pub fn decode(bytes: &[u8]) -> Result<Vec<Entry>, DecodeError> {
         return Err(bad);
     }
     let mut entries = Vec::new();
-    // Each entry takes at least one word, so this count bounds the loop for a corrupt file.
+    // The entries cannot take more words than the ring buffer has. Counting them down ends the loop on a corrupt file.
     let mut left = words;
     while at != end {
         let body = chunk(ring, at).ok_or(bad)?;

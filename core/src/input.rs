@@ -109,7 +109,7 @@ pub enum Input {
 /// The state of a client's unread events, as the caller of the node measures it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReaderLevel {
-    /// The unread events exceed what stays in the CPU cache or fits into the event queue.
+    /// Whether the client is behind: its unread events no longer fit into the CPU cache or into its event queue.
     pub behind: bool,
     /// Bytes that the client has read since it connected.
     pub read: u64,
@@ -117,7 +117,8 @@ pub struct ReaderLevel {
     pub backlog: u64,
     /// The part of the backlog that the client sent itself.
     pub own: u64,
-    /// The part of the backlog in fragmented messages, one of which may exceed the hard limit.
+    /// The part of the backlog that is in fragmented messages. It does not count towards disconnection, because a
+    /// single such message may exceed the hard limit.
     pub fragmented: u64,
     /// Bytes that the client has sent and that have not been delivered back to it yet.
     pub in_flight: u64,

@@ -35,6 +35,7 @@ pub struct Watch {
     quorate: bool,
     /// The id (`mark`) of the tracker on each link's `connected` key.
     links: BTreeMap<String, u64>,
+    /// The highest tracker id so far. Ids 1 to 3 belong to the prefix trackers that `begin` adds.
     last_mark: u64,
     local: Option<Local>,
 }
@@ -155,7 +156,8 @@ impl Watch {
         Ok(None)
     }
 
-    /// Tracks `key` if it is a link's `connected` key. The other keys of a link are counters that change constantly.
+    /// Tracks `key` if it is a link's `connected` key. The other keys of a link are not tracked, because they are
+    /// counters that change constantly.
     fn follow_link(&mut self, key: &str) -> Result<(), Failure> {
         if event::link(key).is_some() && !self.links.contains_key(key) {
             self.last_mark += 1;

@@ -82,7 +82,8 @@ enum Order {
     I,
 }
 
-/// Parses a number in an inclusive range. Votes are limited to `i32::MAX`, because corosync stores them in an `int`.
+/// Parses a number in an inclusive range. The callers limit votes to `i32::MAX`, because corosync stores them in an
+/// `int`.
 fn number(text: &str, least: u32, most: u32, complaint: &str) -> Result<u32, String> {
     text.parse().ok().filter(|number| (least..=most).contains(number)).ok_or_else(|| complaint.to_owned())
 }

@@ -137,8 +137,8 @@ fn list(cluster: &Cluster, partition: &Partition, style: Style) -> Vec<Member> {
     listed
 }
 
-/// The text for the Name column: the configured name, or else the host name of the first address. With `-a`, the other
-/// addresses follow.
+/// The text for the Name column: the configured name, or else the host name of the first address. With `-a`, the host
+/// names of the other addresses follow. With `-i`, addresses replace all names.
 fn name(cluster: &Cluster, node: u32, style: Style) -> String {
     let configured = cluster.name(node).filter(|_| !style.addresses);
     let addresses = cluster.addresses(node).unwrap_or_else(|error| {
@@ -187,6 +187,8 @@ fn table(cluster: &Cluster, listed: &[Member], style: Style) -> String {
     text
 }
 
+/// The text for the Qdevice column: `NR` (not registered), or the flags `A` (alive), `V` (casts a vote) and `MW`
+/// (master wins), each with the prefix `N` if it is not set.
 fn device_state(member: &Member) -> String {
     if !member.has(flag::DEVICE) {
         return "NR".to_owned();

@@ -110,6 +110,7 @@ pub fn run(data: &[u8]) -> Seen {
 impl Run {
     fn step(&mut self, script: &mut Script<'_>) {
         let op = script.u8();
+        // Bits 4 to 6 select one of eight clients, and the low four bits select the action.
         let client = ClientId(u32::from(op >> 4 & 7));
         match (op & 15, self.clients.get(&client).copied()) {
             (0, Some(_)) => self.disconnect(client),
@@ -176,7 +177,7 @@ impl Run {
         while let Some(output) = self.node.poll_output() {
             let to = match output {
                 Output::Reply { client, reply } => {
-                    assert_eq!(Some(client), synchronous, "a reply without a synchronous request");
+                    assert_eq!(Some(client), synchronous, "a reply went to a client that awaits none");
                     replies += 1;
                     encoded.clear();
                     reply::encode(&reply, 1, &mut encoded);
@@ -186,8 +187,9 @@ impl Run {
                 Output::CpgDeliver { to, payload, .. }
                 | Output::CpgPartialDeliver { to, payload, .. }
                 | Output::EvsDeliver { to, payload, .. } => {
-                    // Only immediate deliveries are counted. A message that is packed into a frame is delivered later,
-                    // and the group may have other members by then.
+                    // Only immediate deliveries (`Payload::Caller`) are checked against the counted recipients. A
+                    // message that is packed into a frame is delivered later, and the group may have other members by
+                    // then.
                     if matches!(payload, Payload::Caller { .. }) {
                         count_recipient(expected.as_mut().expect("a message was submitted"), to);
                     }
@@ -214,9 +216,9 @@ impl Run {
                     event.write_fields(&mut Writer::new(&mut encoded, Order::NATIVE));
                     to
                 }
-                Output::Disconnect { .. } => panic!("no client was reported as lagging"),
-                Output::BurstDeliver { .. } => panic!("no burst was submitted"),
-                Output::Send { .. } => panic!("a single node must not send frames"),
+                Output::Disconnect { .. } => panic!("a client was disconnected, although none lags"),
+                Output::BurstDeliver { .. } => panic!("a burst was delivered, although none was submitted"),
+                Output::Send { .. } => panic!("a single node sent a frame"),
                 Output::StoreRingSeq { .. }
                 | Output::StoreExpectedVotes { .. }
                 | Output::Follow(_)
@@ -235,14 +237,14 @@ impl Run {
                 | Output::Dump { .. }
                 | Output::Crypto(_)
                 | Output::LogState => {
-                    panic!("only a cfg request can cause this output")
+                    panic!("an output that only cfg requests cause appeared without one")
                 }
             };
             assert!(encoded.len() <= MAX_BODY as usize, "the event does not fit");
-            assert!(self.clients.contains_key(&to), "an output for a client that is not connected");
+            assert!(self.clients.contains_key(&to), "an output went to a client that is not connected");
             self.seen.events += 1;
         }
-        assert_eq!(replies, usize::from(synchronous.is_some()), "replies to one request");
+        assert_eq!(replies, usize::from(synchronous.is_some()), "a request got the wrong number of replies");
     }
 
     /// Checks that the member list equals the previous one, plus the joined and minus the left processes.
@@ -327,6 +329,6 @@ fn count_recipient((sender, recipients): &mut (ClientId, Recipients), to: Client
     if to == *sender {
         assert!(std::mem::take(&mut recipients.sender), "the sender was not counted");
     } else {
-        recipients.others = recipients.others.checked_sub(1).expect("an uncounted recipient");
+        recipients.others = recipients.others.checked_sub(1).expect("a recipient was not counted");
     }
 }

@@ -1,8 +1,8 @@
 //! Fuzzes knet's decoder and receive path. The input is read as a script of actions.
 //!
-//! The receiver has two peers. The packets of one are valid, but lost, reordered and replayed. The other sends
-//! anything, also under the first one's name. The first peer's frames must be delivered intact and at most once, its
-//! links must stay up, and memory and replies must stay bounded.
+//! The receiver has two peers. The packets of the valid peer are well-formed, but may be lost, reordered and replayed.
+//! The faulty peer sends arbitrary packets, also with the valid peer's node id. The valid peer's frames must be
+//! delivered intact and at most once, its links must stay up, and memory and replies must stay bounded.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -12,6 +12,7 @@ use evensong_core::knet::{Control, Engine, LinkSettings, PeerSettings, Settings,
 use evensong_core::time::{Instant, Span};
 use evensong_proto::ids::{LinkId, NodeId};
 
+// The node ids of the valid peer, the receiver and the faulty peer.
 const VALID: u8 = 1;
 const RECEIVER: u8 = 2;
 const FAULTY: u8 = 3;
@@ -64,7 +65,7 @@ pub fn answer(engine: &mut Engine, now: Instant) -> Vec<Control> {
             assert_eq!(engine.receive(path.link, address(path.node.0 as u8, path.link.0), &reply, now), Ok(None));
         }
         sent.push(control);
-        assert!(sent.len() < 100, "an endless exchange of control packets");
+        assert!(sent.len() < 100, "the exchange of control packets does not end");
     }
     while engine.poll_event().is_some() {}
     sent
@@ -139,6 +140,7 @@ impl Harness<'_> {
             }
             4 => {
                 let mut bytes = self.recent[frame].packets[packet].clone();
+                // Byte 3 is the low byte of the sender's id, and the first 15 bytes are the header and one of payload.
                 bytes[3] = self.pick(&[VALID, FAULTY]);
                 bytes[self.below(15)] = self.byte();
                 self.inject(&bytes);
@@ -154,6 +156,7 @@ impl Harness<'_> {
     }
 
     fn send(&mut self) {
+        // At an MTU of 1500, one packet carries 1458 bytes of a frame.
         let len = self.pick(&[1, 60, 1458, 1459, 2916, 3000, 9000, FRAME_MAX]);
         let pattern: Vec<u8> = (0..=u8::MAX).cycle().skip(self.below(256)).take(251).collect();
         let mut frame = pattern.repeat(len / 251 + 1);
@@ -170,8 +173,8 @@ impl Harness<'_> {
         let sent = &mut self.recent[frame];
         let received = self.receiver.receive(LinkId(link), address(VALID, link), &sent.packets[packet], self.now);
         if let Some(frame) = received.expect("a valid packet") {
-            assert!(frame.from == NodeId(VALID.into()) && frame.bytes == sent.frame, "a corrupted frame");
-            assert!(!std::mem::replace(&mut sent.delivered, true), "a duplicate frame");
+            assert!(frame.from == NodeId(VALID.into()) && frame.bytes == sent.frame, "a frame was corrupted");
+            assert!(!std::mem::replace(&mut sent.delivered, true), "a frame was delivered twice");
             self.seen.delivered += 1;
             self.seen.reassembled += u32::from(sent.packets.len() > 1);
         }
@@ -205,7 +208,7 @@ impl Harness<'_> {
         }
         let (socket, source) = self.pick(&[(0, 0), (0, 0), (1, 1), (1, 1), (0, 1), (7, 7)]);
         let Ok(frame) = self.receiver.receive(LinkId(socket), address(FAULTY, source), bytes, self.now) else {
-            assert_eq!(self.receiver.poll_control(), None, "a reply to a rejected packet");
+            assert_eq!(self.receiver.poll_control(), None, "a rejected packet was answered");
             self.seen.rejected += 1;
             return;
         };

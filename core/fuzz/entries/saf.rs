@@ -50,6 +50,7 @@ pub fn run(script: &[u8]) {
         assert_eq!(saf::encode(&answer), script);
     }
     let (mut rig, requests) = (Rig::new(3), requests());
+    // Two of the nodes start with the requests that set up objects, up to but not including the queue's `get`.
     for at in 0..2 {
         requests[..15].iter().for_each(|request| rig.request(at, CLIENT, request.clone()));
     }

@@ -10,7 +10,7 @@ use evensong_core::wire::status::{Body, Incarnation, Mark, StatusFrame};
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
-/// The length of a status frame's header, up to the byte that gives the kind of its body.
+/// The number of bytes of a status frame that precede the byte with the kind of its body.
 const PREFIX: usize = 29;
 
 /// Passes `data` to each decoder. Returns whether any of them accepted it.
@@ -37,7 +37,7 @@ pub fn run(data: &[u8]) -> bool {
         let (mut bytes, mut again) = (Vec::new(), Vec::new());
         token.encode(from, to, order, &mut bytes);
         bytes.extend_from_slice(data);
-        let token = CommitToken::decode(&bytes, order).expect("no trailer invalidates a commit token");
+        let token = CommitToken::decode(&bytes, order).expect("trailing bytes must not invalidate a commit token");
         token.encode(from, to, order, &mut again);
         assert!(bytes.starts_with(&again));
         accepted |= token.lease.is_some();

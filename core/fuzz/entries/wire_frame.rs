@@ -68,12 +68,12 @@ fn fuzz_frame(data: &[u8]) -> bool {
 
 fn fuzz_message(data: &[u8], order: Order) -> bool {
     let Ok(Some(incoming)) = wire::decode(data, order) else { return false };
-    assert!(incoming.offset + incoming.bytes.len() <= data.len(), "the message is not inside");
+    assert!(incoming.offset + incoming.bytes.len() <= data.len(), "the message extends beyond the input");
     // A node calls only the decoder of the service that the message names. The fuzzer tries both.
     let as_cpg = cpg::wire::decode(incoming.function, incoming.bytes, order);
     let as_evs = evs::wire::decode(incoming.function, incoming.bytes, order);
     if let Ok(Some((_, range))) = &as_evs {
-        assert!(range.end <= incoming.bytes.len(), "the payload is not inside");
+        assert!(range.end <= incoming.bytes.len(), "the payload extends beyond its message");
     }
     as_cpg.is_ok() || as_evs.is_ok()
 }

@@ -9,7 +9,7 @@ const COEFFICIENT_CAP_MS: u32 = 30_000;
 
 /// The stall budget at the default failure timeout. It scales with `evensong.failure_timeout_ms`.
 const STALL_BUDGET_MS: u64 = 20_000;
-/// The time after which corosync-qnetd drops a silent client.
+/// The time after which the arbiter, corosync-qnetd, drops a silent client.
 const ARBITER_TIMEOUT: Span = Span::from_millis(12_000);
 
 /// One node's timeouts. A ring uses the highest values among its members.
@@ -27,8 +27,8 @@ pub struct FailureConfig {
 }
 
 impl FailureConfig {
-    /// `classic_ms` is how long corosync takes to remove a silent node, and `unscaled_ms` is that time without
-    /// `token_coefficient`.
+    /// `setting_ms` is `evensong.failure_timeout_ms`. `classic_ms` is how long corosync takes to remove a silent node,
+    /// and `unscaled_ms` is that time without `token_coefficient`.
     pub(super) fn derive(setting_ms: Option<u32>, classic_ms: u32, unscaled_ms: u32, token_ms: u32) -> FailureConfig {
         let default = classic_ms.min(unscaled_ms.max(COEFFICIENT_CAP_MS));
         let ms = |ms: u32| Span::from_millis(ms.max(*FAILURE_TIMEOUT_MS.start()).into());
@@ -39,8 +39,9 @@ impl FailureConfig {
     }
 
     /// Adapts the failure timeout to a quorum device. A new ring waits for the device for `sync_timeout_ms`, and that
-    /// wait must not end before corosync-qnetd has dropped the missing node. So the timeout is raised until the two add
-    /// up to `ARBITER_TIMEOUT`, but not above the time that corosync takes to remove a node.
+    /// wait must not end before corosync-qnetd has dropped the missing node. So the failure timeout is raised until it
+    /// and `sync_timeout_ms` add up to `ARBITER_TIMEOUT`. It is not raised above `stall_limit`, which by default is the
+    /// time that corosync takes to remove a node.
     pub fn with_device(self, sync_timeout_ms: u32) -> FailureConfig {
         let needed = ARBITER_TIMEOUT - Span::from_millis(sync_timeout_ms.into());
         FailureConfig { timeout: self.timeout.max(needed.min(self.stall_limit)), ..self }
@@ -69,7 +70,7 @@ mod tests {
     #[test]
     fn a_quorum_device_gets_time_for_its_arbiter_but_no_more_than_with_corosync() {
         let options = TotemOptions { failure_timeout: Some(1000), ..TotemOptions::default() };
-        let failure = TotemConfig::derive(&options, 2).failure.expect("it is the default");
+        let failure = TotemConfig::derive(&options, 2).failure.expect("fast membership is on");
         assert_eq!([30_000, 10_000, 5000].map(|ms| failure.with_device(ms).timeout.as_millis()), [1000, 2000, 6600]);
     }
 
@@ -78,7 +79,7 @@ mod tests {
     fn the_stall_budget_scales_with_the_setting() {
         let budget = |failure_timeout| {
             let options = TotemOptions { failure_timeout, ..TotemOptions::default() };
-            TotemConfig::derive(&options, 2).failure.expect("it is the default").stall_budget.as_millis()
+            TotemConfig::derive(&options, 2).failure.expect("fast membership is on").stall_budget.as_millis()
         };
         assert_eq!([None, Some(3300), Some(66_000)].map(budget), [20_000, 10_000, 200_000]);
     }

@@ -9,14 +9,17 @@ use crate::time::Span;
 pub struct ReaderLimits {
     /// `reader_backlog_soft`: above it the heavy senders of the client's groups are blocked.
     pub soft: u64,
-    /// `reader_backlog_max`: above it the client is disconnected or, for its own messages, blocked.
+    /// `reader_backlog_max`: a client whose backlog from other senders exceeds it is disconnected. A client that
+    /// reaches it with its own messages is blocked from sending instead.
     pub hard: u64,
-    /// Tolerance for the messages that were already accepted by libraries and the ring when their senders were blocked.
+    /// The bytes by which a backlog may exceed `hard`. They cover the messages that the client libraries and the ring
+    /// had already accepted when their senders were blocked.
     pub slack: u64,
     /// `reader_timeout_ms`: how long a client may block senders without reading.
     pub timeout: Span,
-    /// `replica_timeout_ms`: the timeout for a replica of the Rust client crate, whose group can continue without it.
-    /// It is at least a second, so that a replica that is blocked while it sends from a callback is unblocked first.
+    /// `replica_timeout_ms`: replaces `timeout` for a replica of the Rust client crate, whose group can continue
+    /// without it. The value is at least a second, so that a replica that is blocked while it sends from a callback is
+    /// unblocked before it would be disconnected.
     pub replica_timeout: Span,
 }
 

@@ -98,7 +98,7 @@ impl<'a> Conversion<'a> {
                 let value = f64::from_ne_bytes(arguments.take()?);
                 (self.sign(value < 0.0), format!("{:.1$}", value.abs(), digits(6)))
             }
-            // The exact value, in the shortest notation.
+            // These notations are not reproduced. The value is printed in Rust's shortest form that loses no precision.
             'e' | 'E' | 'g' | 'G' | 'a' | 'A' => ("", format!("{:?}", f64::from_ne_bytes(arguments.take()?))),
             'p' => match arguments.unsigned(size_of::<usize>())? {
                 0 => ("", "(nil)".to_owned()),

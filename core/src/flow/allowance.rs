@@ -11,7 +11,8 @@ use crate::time::{Instant, Span};
 const NS_PER_BYTE: u64 = 10_000;
 /// The allowance of a new client, and the minimum capacity.
 const INITIAL: u64 = 256 * 1024;
-/// The most bytes that a client which connects during a hold may take from the node's shared allowance.
+/// The most bytes that a client which connects during a hold may take from the shared allowance, which the node keeps
+/// for all such clients together.
 const CREDIT: u64 = 16 * 1024;
 /// This many full allowances fit between the soft and the hard limit of a backlog.
 const SENDERS: u64 = 64;
@@ -25,8 +26,9 @@ pub struct Allowance {
     capacity: u64,
     /// The rest of this sender's [`CREDIT`].
     credit: u64,
-    /// When `bytes` was computed, and whether the sender was stopped then.
+    /// When `bytes` was last computed.
     updated: Option<Instant>,
+    /// Whether the allowance failed to cover the sender's latest message.
     stopped: bool,
 }
 
@@ -64,8 +66,8 @@ impl Allowance {
         (self.bytes, self.stopped) = (self.bytes.saturating_sub(bytes), false);
     }
 
-    /// Adds the growth since the last update. Time spent blocked adds nothing, or a blocked sender would keep filling
-    /// the backlog at the rate of a light one.
+    /// Adds the growth since the last update. Time spent blocked adds nothing, because a blocked sender would otherwise
+    /// keep filling the backlog at the rate of a light one.
     #[inline]
     fn refill(&mut self, now: Instant) {
         let elapsed = self.updated.replace(now).map_or(Span(0), |before| now.since(before));

@@ -13,12 +13,15 @@ use crate::features::RingFeatures;
 #[derive(Debug, Default)]
 pub struct Announcer {
     features: RingFeatures,
-    /// `changed`: this node's holds have changed since they were last sent. `ever_changed`: it has had any hold.
+    /// Whether this node's holds must be sent, because they have changed or the ring is new.
     changed: bool,
+    /// Whether this node has ever had a hold. Only then does it send its holds to each new ring.
     ever_changed: bool,
+    /// The groups for which local senders are waiting, and which have not been announced yet.
     waiting: BTreeSet<GroupKey>,
     in_flight: bool,
-    /// The two kinds of message alternate, so that neither starves the other.
+    /// Whether the last message carried the holds. The two kinds of message alternate, so that neither starves the
+    /// other.
     sent_holds_last: bool,
 }
 
@@ -82,7 +85,7 @@ mod tests {
         let holds = Some(FlowMessage::Holds(Vec::new()));
         let capable = RingFeatures { peer_obeys_backpressure: true, ..RingFeatures::default() };
         announcer.on_ring(capable);
-        assert!(!announcer.is_due(), "unused backpressure costs nothing");
+        assert!(!announcer.is_due(), "a message is due, although this node never had a hold");
         announcer.holds_changed();
         assert_eq!(announcer.poll_message(Vec::new), holds);
         announcer.holds_changed();
@@ -93,7 +96,7 @@ mod tests {
             assert_eq!(announcer.poll_message(Vec::new), expected);
         }
         announcer.on_ring(RingFeatures::default());
-        assert!(!announcer.is_due(), "no member would understand it");
+        assert!(!announcer.is_due(), "a message is due, although no member obeys backpressure");
         announcer.on_ring(RingFeatures { peer_ignores_backpressure: true, ..capable });
         assert_eq!(announcer.poll_message(Vec::new), holds);
     }

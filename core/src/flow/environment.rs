@@ -33,7 +33,8 @@ impl Environment<'_> {
         }
     }
 
-    /// The strongest hold on any group to which a message is addressed: a slow client's request that senders wait.
+    /// The strongest hold on any group to which a message is addressed. A hold is a slow client's request that the
+    /// senders of a group wait.
     pub fn blocker(&self, client: ClientId, request: &Request, holds: &Holds) -> Option<Blocker> {
         let evs = |groups: &[EvsGroup]| holds.find(groups.iter().map(GroupKey::evs).chain([GroupKey::ALL_EVS]));
         match request {

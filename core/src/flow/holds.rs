@@ -48,7 +48,9 @@ pub struct Hold {
     pub pressure: Pressure,
     /// The reader's process, for the log.
     pub pid: u32,
-    /// Changes each time the reader starts to block again, because senders may never see the short release in between.
+    /// A counter that changes each time the reader starts to block again. It tells senders that the hold was released
+    /// in between, which they may not have seen if the release was short. It also changes when `Reader::is_outrun` is
+    /// true.
     pub episode: u32,
 }
 

@@ -53,8 +53,7 @@ use crate::time::{Instant, Span};
 
 /// Most bytes of one client in a round of the scheduler.
 const QUANTUM_MAX: u64 = 128 * 1024;
-/// The largest factor by which competition for the CPUs scales the rates and times of pacing. The factor is half the
-/// number of active clients.
+/// The upper limit of `Flow::contention`.
 const CONTENTION_MAX: u64 = 16;
 /// A sender that ignores holds counts as active for this long, which covers the slow rotations of a throttled token.
 const UNCONTROLLED_FOR: Span = Span::from_millis(5000);
@@ -96,14 +95,17 @@ pub(crate) struct Flow {
     shared: Allowance,
     /// Until when some client counts as a heavy sender.
     heavy_until: Instant,
-    /// The holds of local readers, and those of all nodes.
+    /// The holds of local readers.
     local: BTreeMap<ClientId, Vec<Hold>>,
+    /// The holds of all nodes, including this one.
     holds: Holds,
     announcer: Announcer,
-    /// Counts the messages from nodes that ignore holds.
+    /// The number of delivered messages from *uncontrolled* nodes, that is, nodes that ignore holds.
     uncontrolled: u64,
     /// The reader that last asked the ring to throttle the token.
     token_for: Option<ClientId>,
+    /// The factor by which competition for the CPUs scales the rates and times of pacing: half the number of active
+    /// clients, and at least 1.
     contention: u64,
     logged: Option<Instant>,
 }
@@ -134,7 +136,8 @@ impl Flow {
     }
 
     /// Drops the holds of nodes that have left or joined. A node that joins may have restarted, and the holds of its
-    /// previous daemon may have arrived as late as the transitional configuration. It sends its current holds again.
+    /// previous daemon may have arrived as late as the transitional configuration. Each node sends its current holds
+    /// again on the new ring.
     pub fn on_config(&mut self, change: &TotemConfchg) {
         self.holds.retain(|node| node == self.me || (change.members.contains(&node) && !change.joined.contains(&node)));
     }
@@ -168,7 +171,7 @@ impl Flow {
         self.holds.oldest_block.is_some()
     }
 
-    /// The group that has been blocked longest. `names` are the known process groups.
+    /// The fault that describes the group that has been blocked longest. `names` are the known process groups.
     pub fn fault<'a>(&self, mut names: impl Iterator<Item = &'a GroupName>) -> Option<Fault> {
         let Blocker { group, node, pid, .. } = self.holds.oldest_block?;
         let name = names.find(|name| GroupKey::cpg(name) == group).map(GroupName::bytes);
@@ -228,6 +231,7 @@ impl Flow {
                 self.on_blocked(id, None, node);
                 return self.obstructed(id, request, Wait::Blocked, in_call(), node);
             }
+            // `obeys` is always true outside the simulator.
             let held = !self.holds.is_empty() && node.ring.obeys(Mutation::Backpressure);
             let blocker = held.then(|| node.blocker(id, request, &self.holds)).flatten();
             let stops = |blocker: &Blocker| {
@@ -243,7 +247,8 @@ impl Flow {
         let space = node.ring.has_room();
         let fair = node.ring.obeys(Mutation::FairScheduling);
         if !(if fair { self.scheduler.admit(&mut client.sender.account, cost, space) } else { space }) {
-            // Refusing a later fragment would waste those that were sent.
+            // A later fragment keeps waiting even if the token is missing. `obstructed` could refuse it, which would
+            // waste the fragments that were already sent.
             let begun = request.payload().is_some() && !starts_message(request);
             if !space && !begun && client.sender.misses_token(node.ring.last_visit(), node.now) {
                 return self.obstructed(id, request, Wait::Turn, in_call(), node);
@@ -306,13 +311,15 @@ impl Flow {
         client.reader.update(level, &self.limits, self.contention, node.now);
         let (pressure, grew) = (client.reader.pressure(), client.reader.foreign() > foreign);
         let blocks = pressure == Some(Pressure::Block);
-        // A new episode number lets each waiting sender send `sender::GRANT` bytes.
+        // A new episode number lets each waiting sender send `sender::GRANT` bytes. An episode starts when the reader
+        // begins to block, and also when senders that ignore holds outrun it, since the others would then wait forever.
         let outrun = client.reader.is_outrun(&self.limits) && self.announcer.any_incapable();
         client.episode = client.episode.wrapping_add((outrun || (blocks && pressure != before)).into());
         if std::mem::replace(&mut client.uncontrolled, self.uncontrolled) != self.uncontrolled && grew {
             client.uncontrolled_until = node.now.after(UNCONTROLLED_FOR);
         }
-        // Throttling the token delays all groups, so it is not done for growth from light evensong senders alone.
+        // Throttling the token delays all groups, so it is done only if senders that ignore holds have recently added
+        // to the backlog. Growth from light evensong senders alone does not justify it.
         let uncontrolled = self.announcer.any_incapable() && node.now < client.uncontrolled_until;
         if !client.reader.is_near_hard_limit(&self.limits) {
             if self.token_for.take_if(|other| *other == id).is_some() {
@@ -328,7 +335,8 @@ impl Flow {
             let limit = self.limits.hard;
             self.disconnect(id, format!("its unread events exceed {limit} bytes (evensong.reader_backlog_max)"), node);
         } else if pressure != before || outrun || (blocks && grew) {
-            // A backlog that grows in spite of its holds may come from a group that the client has joined since.
+            // The holds are also updated if the backlog grows in spite of them, because the growth may come from a
+            // group that the client has joined since.
             self.update_holds(id, node);
         }
         if must_read && !had_to_read {
@@ -367,9 +375,10 @@ impl Flow {
         }
     }
 
-    /// Decides on a request that must `wait`. A call is refused once it has waited too long; corosync refuses it at
-    /// once. Messages queued ahead of a call cannot be refused, because the library has already accepted them. So a
-    /// bounded amount of them is let through, in order to reach the call.
+    /// Decides on a request that must `wait`. A call is refused once it has waited too long, whereas corosync refuses
+    /// it at once. Messages queued ahead of a call cannot be refused, because the library has already accepted them. So
+    /// if `in_call` says that a call is queued behind this request, a bounded amount of them is let through, in order
+    /// to reach the call.
     #[cold]
     fn obstructed(
         &mut self,
@@ -394,7 +403,8 @@ impl Flow {
         }
     }
 
-    /// A sender is blocked by a reader or, without a `blocker`, by its own backlog.
+    /// Logs that a sender is blocked by a reader or, without a `blocker`, by its own backlog. In the first case, it
+    /// also tells the group's readers on all nodes that a sender is waiting.
     #[cold]
     fn on_blocked(&mut self, id: ClientId, blocker: Option<Blocker>, node: &mut Environment<'_>) {
         let now = node.now;

@@ -1,7 +1,7 @@
 //! Backpressure from one receiving client (a *reader*), in three stages of its backlog of unread events.
 //!
-//! 1. Below the soft limit, events are buffered. Only if the reader is fast and catching up are flooding senders
-//!    *paced*, that is, made to wait briefly.
+//! 1. Below the soft limit, events are buffered. If the reader is fast and only needs to catch up, flooding senders
+//!    are *paced*, that is, made to wait briefly.
 //! 2. Above it, the reader places a *hold* on its groups, which blocks their heavy senders. Near the hard limit, the
 //!    token is also delayed if the senders ignore holds, as those on corosync do.
 //! 3. The client is disconnected at the hard limit, or when it blocks senders without reading for the timeout.
@@ -14,15 +14,17 @@ use crate::config::ReaderLimits;
 use crate::input::ReaderLevel;
 use crate::time::{Instant, Span};
 
-/// A reader is fast from 50 MB/s.
+/// A reader counts as fast if it reads at least 50 MB/s.
 const FAST_NS_PER_BYTE: u64 = 20;
-/// The largest distance below its limit to which a backlog must fall before senders resume.
+/// Senders resume when the backlog has fallen a sixteenth below the limit at which they were blocked. This caps that
+/// distance, in bytes.
 const HYSTERESIS_MAX: u64 = 1 << 20;
 /// A client that blocks senders for this long without reading, while it has requests of its own, is assumed to be
 /// unable to read until those are accepted. A sixteenth of the reader timeout applies instead if that is shorter, so
 /// that the client is unblocked before it would be disconnected.
 const UNABLE_AFTER: Span = Span::from_millis(250);
-/// Waiting senders report more often than this. A longer gap, as from a pause of the machine, counts only this much.
+/// A blocked sender reports that it is waiting (a *demand*) at shorter intervals than this. A longer gap between two
+/// reports, as from a pause of the machine, counts only this much towards the reader's timeout.
 const DEMAND_GAP_MAX: Span = Span::from_millis(500);
 
 /// What a reader's hold asks of the senders of its groups.
@@ -38,8 +40,9 @@ pub enum Pressure {
 #[derive(Debug, Default)]
 pub struct Reader {
     level: ReaderLevel,
-    /// When `level` was reported, and when the client last read or did not block senders.
+    /// When `level` was reported.
     reported: Instant,
+    /// The last report at which the client had read something or was not yet blocking senders.
     progressed: Instant,
     speed: Meter,
     pressure: Option<Pressure>,
@@ -79,9 +82,9 @@ impl Reader {
 
     /// A hold has stopped a message of this client's process. Returns true if `bytes` must be let through anyway.
     ///
-    /// A process that sends from a callback cannot read until the send succeeds. It would wait for its own hold, or two
-    /// processes for each other's, until the timeout. The exempted bytes count towards the hard limit, because the
-    /// sender may be another thread, which no backlog of its own would stop.
+    /// A process that sends from a callback cannot read until the send succeeds. It would wait for its own hold until
+    /// the timeout, or two processes would wait for each other's holds. The exempted bytes count towards the hard
+    /// limit, because the sender may be another thread, which no backlog of its own would stop.
     pub fn claim_exemption(&mut self, bytes: u64, limits: &ReaderLimits, now: Instant) -> bool {
         let unable = now.since(self.progressed) >= UNABLE_AFTER.min(Span(limits.timeout.0 / 16));
         let exempt = unable && self.pressure == Some(Pressure::Block) && self.foreign() + self.exempted < limits.hard;
@@ -90,8 +93,9 @@ impl Reader {
     }
 
     /// Whether senders that ignore the hold keep the backlog from draining, which would block all other senders
-    /// forever. True at most once per `slack` bytes read. The first half of those bytes is not evaluated, because
-    /// messages that were accepted before the hold are still arriving.
+    /// forever. The backlog is compared at intervals of `slack / 2` bytes read, and must shrink by at least half of the
+    /// bytes read. The first interval after the hold began, or after a true result, is skipped, because messages that
+    /// were accepted earlier are still arriving.
     pub fn is_outrun(&mut self, limits: &ReaderLimits) -> bool {
         if self.pressure != Some(Pressure::Block) {
             self.interval = None;

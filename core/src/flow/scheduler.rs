@@ -20,7 +20,7 @@ pub struct Scheduler {
     end: u64,
     /// The lowest position among the clients that ran out of credit in this pass.
     next: Option<u64>,
-    /// A client with credit found the queue full in this pass.
+    /// Whether a client with credit found the queue full in this pass.
     unserved: bool,
 }
 

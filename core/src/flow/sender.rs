@@ -16,7 +16,7 @@ use crate::time::{Instant, Span};
 const CALL_WAIT: Span = Span::from_millis(100);
 /// The token counts as missing after this long, which is more than a rotation takes on a saturated slow link.
 const TOKEN_WAIT: Span = Span::from_millis(500);
-/// A sender floods from 10 MB/s.
+/// A sender counts as flooding if it sends at least 10 MB/s.
 const FLOOD_NS_PER_BYTE: u64 = 100;
 /// Bytes that each waiting sender may send when a reader releases its hold, even if it blocks again at once.
 const GRANT: u64 = 64 * 1024;
@@ -34,7 +34,8 @@ pub struct Sender {
     allowance: Allowance,
     /// Since when the client's requests have been waiting at an obstacle.
     waiting_since: Option<Instant>,
-    /// The latest token visit after which the client found the send queue full, and when it first did.
+    /// The latest token visit after which the client found the send queue full, and the time at which it first found it
+    /// full after that visit.
     queue_full: Option<(Seq, Instant)>,
     /// The serial number of the hold that blocks the client.
     blocked_by: Option<u64>,
@@ -58,6 +59,7 @@ impl Sender {
         if blocker.pressure == Pressure::Pace {
             return self.speed.exceeds(now);
         }
+        // Another serial number means that the hold which stopped the client has been released or replaced.
         if self.blocked_by.take().is_some_and(|serial| serial != blocker.serial) {
             self.grant = GRANT;
         }

@@ -7,12 +7,12 @@
 //! | 0 | 16 | service header |
 //! | 16 | 4 | version of the message, 1 |
 //! | 20 | 4 | lowest version that can read it, 1 |
-//! | 24 | 4 | kind: 1 the sender's holds, 2 senders wait |
+//! | 24 | 4 | kind: 1 for the sending node's holds, 2 for the groups that its clients are waiting for |
 //! | 28 | 4 | number of entries |
 //! | 32 | | kind 1, 20 bytes each: group key u64, pid u32, episode u32, pressure u32 (1 block, 2 pace) |
 //! | 32 | | kind 2, 8 bytes each: group key u64 |
 //!
-//! Kind 1 replaces all earlier holds of its sender. Later versions may append fields and add kinds.
+//! Kind 1 replaces all earlier holds of the sending node. Later versions may append fields and add kinds.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::Service;

@@ -44,7 +44,7 @@ pub struct Report {
     pub group: Option<Diagnosis>,
 }
 
-/// One node's record in this ring: the stalls (periods without delivery) that it has caused, or its probation.
+/// One node's failure history: the stalls (periods without delivery) that it has caused, or its probation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
     /// The node.
@@ -79,7 +79,8 @@ pub struct Alarm {
 }
 
 impl Alarm {
-    /// Records whether the condition holds.
+    /// Records whether the condition holds, and returns what to log. A condition is first logged after it has held for
+    /// `grace`.
     #[inline]
     pub fn update(&mut self, holds: bool, grace: Span, now: Instant) -> Option<Notice> {
         if !holds {

@@ -27,6 +27,7 @@ impl Batch {
         self.frames.bytes().chunks(self.frames.stride()).enumerate().flat_map(move |(index, frame)| {
             let seq = advance(self.first.seq, index);
             let count = frame.len().div_ceil(self.fragment) as u8;
+            // Fragments are numbered from 1, but an unfragmented frame has the number 0.
             let numbered = frame.chunks(self.fragment).zip(u8::from(count > 1)..=count);
             numbered
                 .map(move |(payload, number)| (Data { seq, count, number, ..self.first }.header(self.node), payload))

@@ -53,6 +53,7 @@ pub struct Engine {
     hosts: Vec<Host>,
     deadline: Option<Instant>,
     data_mtu: u32,
+    /// The lowest data MTU among the links in use whose MTU is measured or configured; `None` until there is one.
     measured_mtu: Option<u32>,
     last_unicast: (NodeId, Vec<u8>),
     reassembled: Vec<u8>,
@@ -122,8 +123,9 @@ impl Engine {
         self.advance(now);
     }
 
-    /// Prepares `frames` for one peer, or for all if `to` is 0. Every packet of the batch goes to each of `paths`.
-    /// Returns `None` if no destination is reachable, or a frame is empty or too large.
+    /// Prepares `frames` for one peer, or for all if `to` is 0. Fills `paths` with the links to use; the caller must
+    /// send every packet of the batch on each of them. Returns `None` if no destination is reachable, or a frame is
+    /// empty or too large.
     ///
     /// Status frames take all links, up or down, except those that lose most pings. A status frame must be uncompressed
     /// and alone in `frames`.
@@ -178,7 +180,8 @@ impl Engine {
                     self.deadline = self.deadline.min(Some(link.deadline(&self.local.settings).max(now)));
                 }
             }
-            // libknet detects the next restart of this node only if it has seen a ping with a nonzero sequence number.
+            // Ping a peer early after the first data that is sent to it, because libknet detects the next restart of
+            // this node only if it has seen a ping with a nonzero sequence number.
             if paths.len() > known && host.on_data_sent() {
                 host.links
                     .iter_mut()
@@ -206,6 +209,7 @@ impl Engine {
         Some(batch)
     }
 
+    /// This node is sending a join message of corosync's membership protocol. See `Host::on_classic_gather`.
     #[cold]
     fn on_classic_gather(&mut self, now: Instant) {
         if self.hosts.iter_mut().map(Host::on_classic_gather).filter(|changed| *changed).count() > 0 {
@@ -326,7 +330,7 @@ impl Engine {
                 self.last_probe = bytes;
             }
             let Some(link) = self.link_mut(control.path) else { continue };
-            // libknet does not count the replies it sends.
+            // libknet does not count the probe replies that it sends, so they are not counted here either.
             if control.kind != Kind::ProbeReply {
                 let counters = link.counters_of(control.kind);
                 counters.tx_packets += 1;
@@ -340,6 +344,7 @@ impl Engine {
     pub fn too_big(&mut self, path: Path, route_mtu: u32, now: Instant) {
         let bytes = self.last_probe;
         let Some(link) = self.link_mut(path) else { return };
+        // `poll_control` has already counted the probe as sent.
         let counters = &mut link.counters.pmtu;
         counters.tx_packets = counters.tx_packets.saturating_sub(1);
         counters.tx_bytes = counters.tx_bytes.saturating_sub(bytes);

@@ -28,8 +28,8 @@ const GAP_MAX: u32 = 12;
 /// Each lost ping adds one to a link's loss score, and each pong subtracts this much. The score therefore grows only if
 /// more than two thirds of the pings are lost.
 const PONG_CREDIT: u32 = 2;
-/// The loss score at which a link goes down, until the score is back at 0. Reaching it takes at least three separate
-/// gaps in the pongs.
+/// The loss score at which a link goes down. It stays down until the score is back at 0. Reaching this score takes at
+/// least three separate gaps in the pongs.
 const LOSS_SCORE_MAX: u32 = 2 * GAP_MAX;
 
 /// Slows down extra pings in a large cluster, in proportion to the square of the number of peers. If all pongs are late
@@ -67,7 +67,7 @@ pub(super) struct Answer {
     /// Pings that were skipped since the previous pong, at most [`GAP_MAX`]. They are lost rather than delayed, because
     /// a queue keeps pings in order.
     pub lost: u32,
-    /// The link carried enough of the ring's own data to overflow a queue.
+    /// Whether the link carried enough of the ring's own data to overflow a queue, which would explain the loss.
     pub loaded: bool,
 }
 
@@ -77,12 +77,12 @@ pub(super) struct Heartbeat {
     up: bool,
     /// Timely pongs since the last timeout.
     pongs: u32,
-    /// The link is down and the peer has no good link. The `knet_pong_count` pongs are then collected without waiting
-    /// for the ping interval.
+    /// Whether the link is down while the peer has no good link. The `knet_pong_count` pongs that bring the link up are
+    /// then collected without waiting for the ping interval.
     needed: bool,
-    /// An early ping is pending.
+    /// Whether an early ping is pending.
     early_ping: bool,
-    /// The early ping was triggered by a packet from the peer on a link that is down.
+    /// Whether the early ping was triggered by a packet from the peer on a link that is down.
     prompted: bool,
     /// When the token was last late.
     token_late: Option<Instant>,
@@ -98,9 +98,9 @@ pub(super) struct Heartbeat {
     last_number: u64,
     answered_number: u64,
     loss_score: u32,
-    /// The link is down because it loses most pings.
+    /// Whether the link is down because it loses most pings.
     failing: bool,
-    /// The link gets repeated pings that measure its quality.
+    /// Whether the link gets repeated pings that measure its quality.
     watched: bool,
     throttle: PingThrottle,
     /// No further early ping is sent before this time. A pong on a link that is down lifts the restriction.
@@ -128,7 +128,7 @@ impl Heartbeat {
         (self.watched, self.throttle) = (watched, throttle);
     }
 
-    /// Whether the link is pinged more often than configured.
+    /// Whether the link gets repeated pings, because its quality is being measured or a pong is overdue.
     pub fn is_busy(&self) -> bool {
         self.watched || self.overdue
     }
@@ -152,9 +152,9 @@ impl Heartbeat {
         self.early_ping = true;
     }
 
-    /// The token is late, so data may need another link, or one that has just returned. A link that is up gets only one
-    /// early ping per delay. On a slow ring, further pings would all be sent while the ring's own data fills the queue,
-    /// and the link would look slow.
+    /// Requests an early ping because the token is late: data may need another link, or a link that has just come back.
+    /// A link that is up gets only one early ping each time the token is late. On a slow ring, further pings would all
+    /// be sent while the ring's own data fills the queue, and the link would look slow.
     pub fn on_late_token(&mut self, now: Instant) {
         let is_first = self.token_late.replace(now).is_none_or(|last| now.since(last) > SAME_TOKEN_DELAY);
         self.early_ping |= !self.up || is_first;
@@ -167,7 +167,7 @@ impl Heartbeat {
         }
     }
 
-    /// A packet from the peer arrived on the link.
+    /// A ping or pong from the peer arrived. If the link is `needed`, the next ping is sent early.
     pub fn on_activity(&mut self) {
         self.early_ping |= self.needed;
         self.prompted |= self.needed;
