@@ -41,6 +41,7 @@ pub struct Entry {
     pub listed: u32,
     /// Whether clients may use it in this configuration.
     pub enabled: fn(&NodeConfig) -> bool,
+    /// `None` if the registry holds no instance for this entry.
     create: Option<Constructor>,
 }
 
@@ -71,11 +72,11 @@ pub const ENTRIES: &[Entry] = &[
         listed: 4,
         ..Entry::new("votequorum", Service::Votequorum, 0..5, |config| Box::new(votequorum::Votequorum::new(config)))
     },
-    // One instance does the work of corosync's mon and wd.
+    // One instance does the work of corosync's mon and wd, whose service ids are 6 and 7.
     Entry { create: Some(|_| Box::<resources::Resources>::default()), ..Entry::without_instance("mon", 6, 0..0) },
     Entry::without_instance("wd", 7, 0..0),
-    // Function 1 is the capability announcement. Flow control uses function 4, and session key salts use 7 (6 in
-    // release 0.3.0).
+    // Function 0 is an evs message, and function 1 the capability announcement. Other functions of this service id are
+    // in use without an entry here: 4 for flow control, and 7 for session key salts (6 in release 0.3.0).
     Entry { name: None, ..Entry::without_instance("evs", Service::Evs as u16, 0..2) },
     Entry { name: None, ..Entry::new("saf", Service::Saf, 0..1, |config| Box::new(Saf::new(config))) },
     Entry {
@@ -183,7 +184,7 @@ impl Registry {
         self.instances[position(service)?].as_deref_mut()
     }
 
-    /// Routes a new client.
+    /// Passes a new client to the service that it has connected to.
     pub fn connect(&mut self, client: ClientId, service: Service, context: &mut Context<'_>) {
         if let Some(service) = self.serving(service) {
             service.connect(client, context);

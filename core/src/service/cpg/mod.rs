@@ -33,6 +33,7 @@ pub const ITERATIONS_MAX: usize = 32;
 /// The model flag `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`.
 const FLAG_INITIAL_TOTEM: u32 = 1;
 
+// The values of `CPG_REASON_*`.
 const REASON_UNDEFINED: u32 = 0;
 const REASON_JOIN: u32 = 1;
 const REASON_LEAVE: u32 = 2;
@@ -60,13 +61,13 @@ struct Joined {
 struct Client {
     /// `None` if the client is in no group.
     joined: Option<Joined>,
-    /// The client has called `cpg_finalize`. It gets no more events, and its requests fail.
+    /// Whether the client has called `cpg_finalize`. It then gets no more events, and its requests fail.
     finalized: bool,
-    /// It has joined with [`JOIN_EXPENDABLE`].
+    /// Whether the client has joined with [`JOIN_EXPENDABLE`].
     is_expendable: bool,
     /// For a finalized client, the leave message to send when its connection closes.
     leave_on_close: Option<Message>,
-    /// The client has asked for the initial totem configuration and has not received it yet.
+    /// Whether the client has asked for the initial totem configuration and has not received it yet.
     initial_due: bool,
     /// The number of group membership changes that were delivered to this client.
     transitions: u64,
@@ -85,13 +86,14 @@ pub struct Cpg {
     last_iteration: u64,
     /// The number of clients that wait for the initial totem configuration.
     initial_due: usize,
-    /// Local processes that disconnected before their join was delivered, and whose leave is not delivered yet.
+    /// The group and pid of each local process that disconnected or finalized before its join was delivered, and whose
+    /// leave is not delivered yet.
     leaving: Vec<(GroupName, u32)>,
     /// The last regular configuration for which service synchronization has completed.
     config: Arc<TotemConfchg>,
     /// The membership change that is being synchronized.
     change: change::Change,
-    /// Messages dropped because no process of their sender's node is in the group.
+    /// The number of messages that were dropped because no process of their sender's node is in the group.
     pub unknown_node: u64,
 }
 
@@ -130,7 +132,8 @@ impl Cpg {
         attached.iter().copied().find(|other| self.clients.get(*other).is_some_and(is_same))
     }
 
-    /// Whether a slow client has asked to be disconnected, rather than hold up its group through flow control.
+    /// Whether a client has asked to be disconnected if it falls behind, rather than hold up its group through flow
+    /// control.
     pub fn is_expendable(&self, client: ClientId) -> bool {
         self.clients.get(client).is_some_and(|state| state.is_expendable)
     }
@@ -169,6 +172,7 @@ impl Cpg {
         if self.client_in(group, pid).is_some() {
             return Err(Status::Exist);
         }
+        // The process is still a member through an earlier client, whose leave has not been delivered yet.
         if self.groups.find(group.bytes()).is_some_and(|index| self.groups.get(index).has(self.me, pid)) {
             return Err(Status::TryAgain);
         }
@@ -312,6 +316,7 @@ impl Cpg {
     }
 }
 
+/// A process as an entry of a member, joined or left list.
 fn listed((node, pid): (NodeId, u32), reason: u32) -> CpgMember {
     CpgMember { node, pid, reason }
 }

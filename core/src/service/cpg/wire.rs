@@ -6,7 +6,7 @@
 //! | 2 joinlist | 24 + 144 n | error u32 @16, then entries: pid u32, padding, name |
 //! | 3 mcast | 184 + n | name @16, n u32 @152, pid u32 @160, source @168, data @184 |
 //! | 4 old downlist | 1560 | count u32 @16, nodes u32 × 384 @24; obsolete, and ignored |
-//! | 5 downlist | 1568 | members before u32 @16, nodes left u32 @24, nodes u32 × 384 @32 |
+//! | 5 downlist | 1568 | old member count u32 @16, count u32 @24, nodes that left u32 × 384 @32 |
 //! | 6 partial mcast | 200 + n | name @16; u32 each: total @152, n @160, pid @168, part @176; source @184, data @200 |
 //!
 //! The source field holds a node id (u32), padding and a connection (u64). Receivers ignore it, and take the sender
@@ -91,7 +91,7 @@ pub enum Exec {
 /// One node's view of a membership change. It is only informational, because each receiver uses its own view.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Downlist {
-    /// Members before the change.
+    /// The number of members before the change.
     pub old_members: u32,
     /// Nodes that left, at most [`NODES_MAX`].
     pub left: Vec<NodeId>,

@@ -44,7 +44,7 @@ impl Index {
         true
     }
 
-    /// Adds the clients that are in any of the groups, each once, sorted.
+    /// Appends to `into` the clients that are in any of the groups, each once and sorted.
     pub fn members(&self, groups: &[EvsGroup], into: &mut Vec<ClientId>) {
         let start = into.len();
         let mut deduplicated = start;

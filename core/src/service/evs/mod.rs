@@ -31,9 +31,10 @@ pub struct Evs {
     clients: Clients<Arc<[EvsGroup]>>,
     /// The reverse mapping, from group to clients.
     index: Index,
+    /// The latest configuration, transitional or regular.
     config: Arc<TotemConfchg>,
-    /// Caches the groups of the last message, and `last_receivers` its recipients. Most messages go to the same groups
-    /// as the previous one.
+    /// The groups of the last message, whose recipients are cached in `last_receivers`. Most messages go to the same
+    /// groups as the previous one.
     last_groups: Option<Arc<[EvsGroup]>>,
     last_receivers: Vec<ClientId>,
 }

@@ -1,8 +1,8 @@
 //! The pload service, a load test: every node multicasts a given number of messages, and logs how long it took to
 //! receive that many.
 //!
-//! The test runs only on rings of evensong nodes. It does not use corosync's pload messages, because those make a
-//! corosync daemon exit at the end of the test. corosync would ignore evensong's own pload messages.
+//! corosync's pload messages make a corosync daemon exit at the end of the test, so evensong uses messages of its own.
+//! corosync ignores those, so the test starts only on a ring of evensong nodes.
 
 pub mod wire;
 
@@ -22,7 +22,7 @@ use crate::wire::service::Incoming;
 
 /// The maximum message size, as in corosync.
 const SIZE_MAX: u32 = 1_000_000;
-/// The maximum number of bytes that a node has in flight.
+/// The maximum number of bytes that a node has in flight, unless a single message is larger.
 const IN_FLIGHT_BYTES_MAX: u32 = 256 * 1024;
 /// The maximum number of messages that a node has in flight.
 const IN_FLIGHT_MAX: u32 = 64;
@@ -46,7 +46,7 @@ struct LoadTest {
     in_flight: u32,
     /// Messages received from all nodes.
     received: u32,
-    /// When the first of them arrived.
+    /// When the first load message arrived.
     since: Instant,
     /// When to send more messages.
     due: Option<Instant>,

@@ -37,8 +37,8 @@ struct Members {
     ring: RingId,
     reported: Vec<NodeId>,
     next: Vec<NodeId>,
-    /// The nodes that were in every transitional configuration since clients were last notified; `None` if there has
-    /// been none.
+    /// The nodes that were in every transitional configuration since clients were last notified; `None` if no
+    /// transitional configuration has been delivered since then.
     survivors: Option<Vec<NodeId>>,
 }
 
@@ -47,6 +47,7 @@ struct Members {
 pub struct Quorum {
     clients: Clients<Client>,
     members: Members,
+    /// Whether a quorum provider is configured.
     provider: bool,
     verdict: Verdict,
 }
@@ -106,6 +107,7 @@ impl Quorum {
         }
     }
 
+    /// Sends a node list event, if the client uses model 1.
     fn notify_members(
         &self,
         client: ClientId,

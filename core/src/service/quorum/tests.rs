@@ -60,7 +60,7 @@ impl Fixture {
         match self.with(|service, context| service.request(client, request, context)) {
             Outcome::Done(answer) => Ok(answer),
             Outcome::Refused(status) => Err(status),
-            Outcome::Later => panic!("the quorum service never defers a reply"),
+            Outcome::Later => panic!("the quorum service deferred a reply"),
         }
     }
 
@@ -106,13 +106,14 @@ fn a_node_without_a_provider_is_always_quorate() {
 #[test]
 fn b53_joined_and_left_lists() {
     let mut fixture = Fixture::new(true);
+    // Each step is the arguments of `Fixture::change`. `joined` and `left` are the lists expected after the last step.
     let mut change = |steps: &[(&[u32], &[u32])], joined: &[u32], left: &[u32]| {
         let ring =
             steps.iter().map(|(stayed, members)| fixture.change(stayed, members)).last().expect("one step at least");
         let members = nodes(steps.last().expect("one step at least").1);
         fixture.outputs.clear();
         fixture.with(|service, context| service.activate(context));
-        assert_eq!(fixture.events(OLD), [], "clients of model 0 get no node list events");
+        assert_eq!(fixture.events(OLD), [], "clients of model 0 must get no node list events");
         assert_eq!(fixture.events(NEW), [Event::Nodes { ring, members, joined: nodes(joined), left: nodes(left) }]);
     };
     change(&[(&[], &[1])], &[1], &[]);

@@ -24,13 +24,14 @@ pub struct Watch(BTreeMap<String, Resource>);
 #[derive(Clone, Copy, Debug)]
 struct Resource {
     period: Span,
-    /// When to check it next; `None` after it has failed.
+    /// When to check the resource next; `None` after a failed check, until the resource is reconfigured.
     due: Option<Instant>,
     /// When its monitor last wrote `last_updated`.
     updated: Instant,
 }
 
-/// Splits a key into the prefix of its resource and the field, such as `resources.process.4711.` and `state`.
+/// Splits a key into the prefix of its resource and the field, such as `resources.process.4711.` and `state`. Returns
+/// `None` for a key that belongs to no resource.
 fn parts(key: &str) -> Option<(&str, &str)> {
     let mut dots = key.match_indices('.').map(|(at, _)| at);
     let (_, kind, name) = (dots.next()?, dots.next()?, dots.next()?);

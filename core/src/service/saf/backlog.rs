@@ -12,6 +12,7 @@ const SEGMENT: usize = PART_MAX - 64;
 #[derive(Debug, Default)]
 struct Segment {
     records: Vec<u8>,
+    /// The number of leading bytes of `records` that the client has already fetched.
     taken: usize,
 }
 
@@ -33,6 +34,7 @@ pub enum Fate {
 
 #[derive(Debug, Default)]
 pub struct Backlog {
+    /// One queue for each priority. Index 0 is the highest priority.
     queues: [VecDeque<Segment>; evt::LOWEST_PRIORITY as usize + 1],
     bytes: usize,
     /// The handles that have lost events, each with an affected subscription.
@@ -74,7 +76,8 @@ impl Backlog {
         self.lost.insert(handle, subscription);
     }
 
-    /// Takes up to `count` encoded events. A pending loss notification is returned first.
+    /// Takes up to `count` encoded events of the highest queued priority. If a loss notification is pending, it is
+    /// returned instead.
     pub fn take(&mut self, count: usize) -> Vec<u8> {
         if let Some((handle, subscription)) = self.lost.pop_first() {
             let (mut patterns, mut event, mut record) = (Vec::new(), Vec::new(), Vec::new());
@@ -85,6 +88,7 @@ impl Backlog {
         }
         let Some(queue) = self.queues.iter_mut().find(|queue| !queue.is_empty()) else { return Vec::new() };
         let segment = &mut queue[0];
+        // A segment has fewer events than bytes, so a `count` that reaches its length covers all of its events.
         let records = if segment.taken == 0 && count >= segment.records.len() {
             std::mem::take(&mut segment.records)
         } else {

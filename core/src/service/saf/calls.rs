@@ -37,12 +37,14 @@ pub enum Recipient {
 pub struct Pending {
     pub call: Call,
     pub recipient: Recipient,
-    /// For a call that can block: its deadline, and the handle on which it waits.
+    /// For a call that can block: its deadline, and the handle on which it waits (`None` if it waits for a message
+    /// reply).
     wait: Option<(Instant, Option<u64>)>,
 }
 
 #[derive(Debug, Default)]
 pub struct Calls {
+    /// The id of the most recent call.
     last: Id,
     pending: BTreeMap<u64, Pending>,
     /// Deadline and call number.
@@ -58,6 +60,7 @@ impl Calls {
         }
     }
 
+    /// Whether the first ring has formed, so that calls can get ids.
     pub fn is_started(&self) -> bool {
         self.last.number > 0
     }
@@ -99,7 +102,7 @@ impl Calls {
         }
     }
 
-    /// The record that ends a call if it is blocked.
+    /// The record that times out a call; `None` if the call has ended or is of a kind that cannot block.
     pub fn timeout(&self, number: u64) -> Option<Record> {
         let pending = self.pending.get(&number)?;
         pending.wait.map(|(_, handle)| Record::Timeout { call: pending.call, handle })

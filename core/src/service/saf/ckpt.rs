@@ -47,7 +47,7 @@ fn new_checkpoint(id: Id, attributes: Attributes, local: &Local) -> Result<Objec
     let Attributes { size, max_sections, max_section_size, retention, .. } = attributes;
     require(size <= max_section_size.saturating_mul(max_sections.into()), Status::InvalidParam)?;
     let mut object = Object::new(id, retention, Body::Checkpoint { attributes });
-    // Such a checkpoint has the default section, whose id is empty.
+    // A checkpoint that is limited to one section starts with the default section, whose id is empty.
     if max_sections == 1 {
         let label = label(id, Blob::default(), &Expiry { time: i64::MAX, after: FOREVER }, 0, local);
         object.entries.push(0, Entry { label, data: Data::default() });
@@ -89,7 +89,7 @@ impl Checkpoint<'_> {
                 let attributes = self.attributes.clone();
                 return Ok(Progress::Answer(Answer::Checkpoint { attributes, sections, bytes }));
             }
-            // All replicas are always current, so these two only check the flags.
+            // All replicas are always current, so `SetActiveReplica` and `Synchronize` only check the creation flags.
             Op::SetActiveReplica { .. } => {
                 require(asynchronous && flags & ckpt::COLLOCATED != 0, Status::BadOperation)?
             }

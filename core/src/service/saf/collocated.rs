@@ -22,8 +22,8 @@ pub struct Inactive(BTreeSet<Id>);
 
 /// Applies a checkpoint call, and updates the set of checkpoints without an active replica.
 pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applied {
-    // Checkpoints of `libSaCkpt.so.1` carry an additional flag and are exempt, because that library reads and writes
-    // them while it opens them.
+    // The flags must match exactly. That exempts the checkpoints of `libSaCkpt.so.1`, which carry an additional flag,
+    // because that library reads and writes a checkpoint while it opens it.
     let is_collocated = matches!(&op, Op::Open { create: Some(attributes), .. }
         if matches!(attributes.flags ^ COLLOCATED, ACTIVE_REPLICA | ACTIVE_REPLICA_WEAK));
     let activated = if let Op::SetActiveReplica { handle } = op { Some(call.handle(handle)) } else { None };
@@ -32,6 +32,7 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
     if let Some(handle) = activated {
         inactive.remove(&store.of_handle(handle)?.header.id);
     } else if is_collocated && store.get(call.id).is_some() {
+        // A checkpoint has the id of the call that created it, so this call has created a new one.
         inactive.insert(call.id);
         if inactive.len() > 2 * store.usage(Kind::Checkpoint).objects {
             inactive.retain(|id| store.get(*id).is_some());

@@ -12,7 +12,7 @@ static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 /// Bytes that snapshots may share.
 pub type Buffer = Arc<Vec<u8>>;
 
-/// A part of a snapshot: a range of a buffer, or of [`ZEROS`].
+/// A part of a snapshot: a range of `buffer`, or of [`ZEROS`] if that is `None`.
 #[derive(Debug)]
 pub struct Piece {
     pub buffer: Option<Buffer>,

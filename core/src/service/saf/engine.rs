@@ -5,8 +5,9 @@
 //! compare the versions of their replicas, transfer the replicas that differ, and merge them (see [`Phase`]). This uses
 //! ordinary messages, so cpg and quorum wait only for the merge.
 //!
-//! Each node's records form a byte stream that is valid on one ring only. A node always delivers a record of its own
-//! that it has sent completely. So on the next ring it sends exactly those records again that it has not delivered.
+//! Each node's records form a byte stream that is valid on one ring only. If a node has sent a record completely, it
+//! also delivers that record itself. A record that its own sender has not delivered was therefore applied nowhere, and
+//! the sender repeats exactly those records on the next ring.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,7 +37,8 @@ use crate::wire::service::Incoming;
 const EXPIRED_MAX: usize = 1024;
 /// Event publishers wait while this node has this many undelivered bytes.
 const PUBLISH_WINDOW: usize = 2 << 20;
-/// They also wait at this many undelivered events, because every node has to match each event.
+/// Event publishers also wait while this node has this many undelivered events, because every node has to match each
+/// event.
 const PUBLISH_EVENTS: usize = 4096;
 
 #[derive(Debug, Default)]
@@ -44,7 +46,7 @@ enum Phase {
     /// Service synchronization has not ended yet.
     #[default]
     Synchronizing,
-    /// The participants announce their replicas' versions. These have arrived so far.
+    /// The participants announce their replicas' versions. The map holds the versions that have arrived so far.
     Comparing(BTreeMap<NodeId, Version>),
     /// The replicas that differ are multicast.
     Transferring(Box<Transfer>),
@@ -80,7 +82,7 @@ struct Epoch {
 pub struct Engine {
     pub replica: Replica,
     pub local: Local,
-    /// `None` without a quorum provider.
+    /// Whether this node is quorate; `None` without a quorum provider.
     pub quorate: Option<bool>,
     /// A line for the log.
     pub notice: Option<String>,
@@ -273,7 +275,8 @@ impl Engine {
         result
     }
 
-    /// Sets `is_out_of_memory` if the data from `origin` has left this node without enough memory.
+    /// Sets `is_out_of_memory` if the data from `origin` has left this node without enough memory. `before` is the
+    /// value of `held` before that data arrived.
     fn check_growth(&mut self, origin: NodeId, before: u64) {
         // Decoding copies a record once more.
         let (held, copy) = (self.held(), self.epoch.participants.get(&origin).map_or(0, RecordAssembler::bytes));
@@ -383,8 +386,8 @@ fn encode(record: &Record, tail: &[u8]) -> Bytes {
     out.into()
 }
 
-/// An upper bound on the memory that a checkpoint write allocates. An element may also allocate the part of its page
-/// before its offset.
+/// An upper bound on the memory that a checkpoint write allocates, capped at the limit for all checkpoints. An element
+/// may also allocate the part of its page before its offset.
 fn written_bytes(record: &Record) -> u64 {
     let Record::Call { op: Op::Ckpt { op: ckpt::Op::Write { elements, .. } }, .. } = record else { return 0 };
     let bytes = elements.iter().map(|element| element.offset.min(PAGE as u64) + element.data.len() as u64);

@@ -34,7 +34,8 @@ coded! {
 coded_field!(Info);
 
 coded_struct! {
-    /// An entry without its data.
+    /// An entry without its data. `id` is the call that created it. `key` is a section's id, a retained event's id or
+    /// the name of a group's member queue; a message has none.
     pub struct Label { pub id: Id, pub key: Option<Blob>, pub timer: Option<Timer>, pub info: Info }
 }
 
@@ -45,6 +46,7 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// The bytes that the entry counts against the memory limit. Its key counts twice, because the index holds a copy.
     pub fn cost(&self) -> u64 {
         let name = if let Info::Message { sender_name, .. } = &self.label.info { sender_name.len() } else { 0 };
         OVERHEAD + (2 * self.label.key.as_ref().map_or(0, |key| key.len()) + name + self.data.len()) as u64

@@ -100,6 +100,7 @@ pub fn route(
             msg::LOCAL_BEST_QUEUE => (distance, u64::MAX - room),
             _ => (0, 0),
         };
+        // The lowest tuple wins. Among equal ranks, that is the first member from `turn` on, wrapping around.
         candidates.push((rank, index < turn, index, queue.header.id));
     }
     let &(.., index, best) = candidates.iter().min().ok_or(Status::QueueFull)?;

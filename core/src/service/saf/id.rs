@@ -12,7 +12,8 @@ coded_struct! {
     #[derive(Copy, PartialOrd, Ord)]
     pub struct Id {
         pub node: NodeId,
-        /// Grows with each start of the daemon.
+        /// Identifies one start of the daemon. It grows with each start, unless the stored ring sequence number was
+        /// lost.
         pub incarnation: u64,
         pub number: u64,
     }
@@ -58,6 +59,7 @@ impl Seen {
             Err(at) => {
                 self.last.insert(at, id);
                 let oldest = self.last.partition_point(|last| last.node < id.node);
+                // At the limit, forget the node's lowest incarnation, but never the one that was just inserted.
                 if self.last.get(oldest + INCARNATIONS_MAX).is_some_and(|last| last.node == id.node) {
                     self.last.remove(oldest + usize::from(oldest == at));
                 }

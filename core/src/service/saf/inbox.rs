@@ -1,9 +1,9 @@
 //! The event subscriptions of local SA Forum clients: matches events against them, queues the matches, and applies
 //! backpressure for slow subscribers.
 //!
-//! Each session has a *backlog* of unread events. A backlog above [`HIGH`] pauses all publishers in the cluster until
-//! it is below [`LOW`]. If that takes longer than [`PAUSE_MAX`], the publishers resume. That subscriber then cannot
-//! pause them again until it has caught up, and may lose events.
+//! Each session has a *backlog* of unread events. A backlog above [`HIGH`] pauses the publishing of events without
+//! retention on all nodes, until it is below [`LOW`]. If that takes longer than [`PAUSE_MAX`], the publishers resume.
+//! That subscriber then cannot pause them again until it has caught up, and may lose events.
 //!
 //! Matching runs in the event loop. It stops when it has done [`BUDGET`] of work, and continues in the next iteration.
 
@@ -28,7 +28,7 @@ use crate::time::{Instant, Span};
 const BACKLOG_MAX: usize = 16 << 20;
 /// The limit while a subscriber is catching up with retained events.
 const REPLAY_MAX: usize = 80 << 20;
-/// The limit while all backlogs together exceed [`TOTAL_MAX`].
+/// The limit of one backlog while all backlogs together have reached [`TOTAL_MAX`].
 const SCARCE_MAX: usize = 256 << 10;
 const TOTAL_MAX: usize = 256 << 20;
 /// These three limit the number of subscriptions and their total [`Subscription::cost`], and thereby the time that
@@ -43,7 +43,8 @@ const COMPARED_MAX: usize = 1 << 29;
 const BUDGET: usize = 16 << 20;
 /// The work that is charged for visiting one handle or stored event.
 const VISIT: usize = 256;
-/// Publishers wait while this many bytes of events await matching. Beyond [`REPLAY_MAX`], further events are lost.
+/// Publishers wait while this many bytes of events await matching. If more than [`REPLAY_MAX`] bytes await it, further
+/// events are lost.
 const UNMATCHED_HIGH: usize = 256 << 10;
 const HIGH: usize = 2 << 20;
 const LOW: usize = 1 << 20;
@@ -92,6 +93,7 @@ pub struct Inboxes {
     pausing: BTreeMap<u64, Instant>,
     /// Caches the subscribed handles of each channel, until a subscription is added or a merge moves handles.
     audiences: BTreeMap<Id, Audience>,
+    /// The delivered events that await matching.
     unmatched: Offers,
     next_offer: u64,
     /// The work done since the last [`Inboxes::tick`].

@@ -32,8 +32,9 @@ coded_struct! {
         /// The requester's `waiterSignal`, which is passed to the holders that block it.
         pub signal: u64,
         pub exclusive: bool,
-        /// The request fails instead of waiting.
+        /// Whether the request fails instead of waiting.
         pub no_queue: bool,
+        /// Whether the granted lock becomes an orphan when its handle closes.
         pub may_orphan: bool,
         pub granted: bool,
     }
@@ -72,7 +73,7 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
         Op::Lock { handle, .. } | Op::Unlock { handle, .. } | Op::Purge { handle } => call.handle(handle),
     };
     let id = store.opened(handle, Kind::Resource, 0)?.header.id;
-    // If the node has not reported its quorum state yet, a lock request is queued, whereas a purge fails.
+    // If the caller's node has not reported its quorum state yet, a lock request is queued, whereas a purge fails.
     let quorate = store.quorate.get(&handle.node).copied().unwrap_or(matches!(op, Op::Lock { .. }));
     require(quorate || matches!(op, Op::Unlock { .. }), Status::TryAgain)?;
     let (owner, total) = (Some(handle), store.usage(Kind::Resource).locks);

@@ -106,7 +106,8 @@ impl Local {
         }
     }
 
-    /// Ends a blocked call with `answer`, unless it completes first.
+    /// Ends a blocked call with `answer`, unless it completes first. The call is a lock request that conflicts with an
+    /// orphan, or a sender whose buffer is too small for the reply.
     ///
     /// Version 1 of the replication protocol keeps such a call blocked in the replicas. The caller's node therefore
     /// removes it by multicasting an early timeout, and returns `answer` instead of `SA_AIS_ERR_TIMEOUT`.

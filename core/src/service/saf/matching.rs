@@ -14,7 +14,8 @@ const OVERHEAD: usize = 64;
 #[derive(Debug)]
 pub struct Subscription {
     pub id: u32,
-    /// The number of the first [`Offer`](super::offers::Offer) whose events it receives. Earlier ones predate it.
+    /// The number of the first [`Offer`](super::offers::Offer) whose events it receives. Earlier offers were delivered
+    /// before the subscription was made.
     pub since: u64,
     filters: Vec<Filter>,
 }

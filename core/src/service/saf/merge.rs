@@ -40,10 +40,12 @@ impl SideState {
         SideState { nodes: nodes.clone(), seen: replica.seen.clone(), locks }
     }
 
+    /// Whether the side has applied the request for this lock, and no longer has the lock.
     fn has_released(&self, lock: &Lock) -> bool {
         self.seen.contains(lock.id) && !self.locks.contains(&lock.id)
     }
 
+    /// Whether the lock's node belongs to the side, and the side has applied its request.
     fn has_requested(&self, lock: &Lock) -> bool {
         self.seen.contains(lock.id) && self.nodes.contains(&lock.id.node)
     }
@@ -88,8 +90,8 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> (Replica, Merge)
         for mut object in store.into_objects() {
             object.detach_if(&|handle| !nodes.contains(&handle.node), &mut Local::default());
             if let Body::Resource { locks } = &mut object.header.body {
-                // A lock of a node outside this side is an orphan. If that node is back, its own side knows whether it
-                // still holds the lock, so this copy is dropped.
+                // A lock of a node outside this side is an orphan. If that node has rejoined, its own side knows
+                // whether it still holds the lock, so this copy is dropped.
                 let is_back = |lock: &Lock| known.iter().any(|side| side.has_requested(lock));
                 locks.retain(|lock| nodes.contains(&lock.id.node) || !is_back(lock));
                 let held = merged.store.counterpart(&object).map_or(&[][..], Object::locks);
@@ -103,6 +105,7 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> (Replica, Merge)
 }
 
 /// Removes the locks that a higher side has released, or that conflict with one of its locks, and closes their handles.
+/// `held` are the locks that the higher sides have on this resource.
 fn revoke(resource: &mut Object, held: &[Lock], higher: &[SideState], local: &mut Local) {
     let Body::Resource { locks } = &mut resource.header.body else { return };
     let mut losers = Vec::new();
@@ -175,6 +178,8 @@ fn plan_messages(
         loser.detach_if(&|_| true, local);
     }
     let emptied = if let Body::Queue { queue } = &loser.header.body { queue.emptied } else { None };
+    // Messages are removed from the winner only if the loser lacks them because it has read them, and not because it
+    // has emptied the queue during the partition.
     let has_only_read = emptied.is_none_or(|call| winner_saw.contains(call));
     let unread = (has_only_read && winner.is_copy_of(loser) && local.obeys(Rule::MessagesOnce)).then(BTreeSet::new);
     (Content::Messages { unread }, [winner, loser].map(|side| side.readers(local.node).collect()))

@@ -124,6 +124,7 @@ pub struct Saf {
     membership: clm::Membership,
     batch: Batch,
     next_event_id: u32,
+    /// The expensive calls that have not started yet.
     waiting: VecDeque<(ClientId, Expensive)>,
     /// The number of the subscribe or unsubscribe call that is in progress.
     subscribing: Option<u64>,
@@ -254,6 +255,7 @@ impl Saf {
         Ok(Outcome::Later)
     }
 
+    /// Appends a part to the large request that a client is sending.
     fn collect(&mut self, client: ClientId, offset: u32, part: &[u8]) -> Result<(), Status> {
         // An overloaded node rejects a large request at its first part.
         let load = if offset == 0 { self.check_load() } else { Ok(()) };
@@ -266,6 +268,7 @@ impl Saf {
         self.subscribing.is_none() && !self.engine.local.inboxes.is_spent()
     }
 
+    /// Queues an expensive call.
     fn wait(&mut self, client: ClientId, call: Expensive) -> Result<Outcome<Answer>, Status> {
         self.sessions.connection(client)?.waits = true;
         self.waiting.push_back((client, call));

@@ -32,6 +32,7 @@ coded_struct! {
 /// The senders that wait for a reply, by [`sender_id`].
 pub type Senders = BTreeMap<u64, Waiter>;
 
+/// The `SaMsgSenderIdT` with which a receiver addresses its reply to this call.
 pub fn sender_id(call: Id) -> u64 {
     u64::from(call.node.0) << 32 | u64::from(call.incarnation.wrapping_add(call.number) as u32)
 }
@@ -40,10 +41,11 @@ coded_struct! {
     /// A queue without its messages.
     pub struct Queue {
         pub persistent: bool,
+        /// The capacity of each priority area, in bytes.
         pub sizes: Vec<u64>,
         pub thresholds: Thresholds,
         pub receivers: Vec<Waiter>,
-        /// The last call that discarded its messages.
+        /// The last open call that emptied the queue.
         pub emptied: Option<Id>,
     }
 }
@@ -246,6 +248,7 @@ pub fn expects_failure(store: &Store, senders: &Senders, from: NodeId, op: &Op) 
     }
 }
 
+/// Queues a message. `sender` is the `sender_id` of a call that waits for a reply, or else 0.
 fn send(store: &mut Store, id: Id, to: &Blob, message: Message, sender: u64, local: &mut Local) -> Result<(), Status> {
     let (queues, turn) = route(store, to, id.node, &message, sender != 0)?;
     let Message { kind, version, priority, time, sender_name, data } = message;

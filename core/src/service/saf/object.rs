@@ -21,6 +21,7 @@ pub const WRITE: u8 = 2;
 const OBJECT_COST: u64 = 4096;
 pub const HANDLE_COST: u64 = 256;
 
+/// The maximum length of `Header::aliases`.
 const ALIASES_MAX: usize = 32;
 
 pub fn access(read: bool, write: bool) -> u8 {
@@ -37,6 +38,7 @@ coded! {
         /// Requests wait in the order of the list.
         2 => Resource { locks: Vec<Lock> },
         3 => Queue { queue: Queue },
+        /// `turn` is the index of the member at which round-robin delivery continues.
         4 => Group { policy: u32, turn: u32 },
     }
 }
@@ -156,7 +158,8 @@ impl Object {
         }
     }
 
-    /// Starts or stops the retention timer. Returns false if the object must be deleted.
+    /// Starts the retention timer if the object has become unused, and stops it if the object is in use. Returns false
+    /// if the object must be deleted.
     pub fn retain(&mut self, local: &Local) -> bool {
         let used = !self.handles.is_empty() || !self.locks().is_empty();
         let header = &mut self.header;

@@ -17,7 +17,7 @@ pub type Audience = Arc<[Handle]>;
 /// An *offer* is a batch of events that is matched against each handle of an audience. This records its progress.
 #[derive(Debug)]
 pub struct Offer {
-    /// Counts the offers. A subscription that is made later does not receive this offer's events.
+    /// The serial number of the offer. A subscription that is made later does not receive this offer's events.
     pub number: u64,
     pub audience: Audience,
     /// The indexes of the next handle, and of its next event.
@@ -25,7 +25,7 @@ pub struct Offer {
     pub event: usize,
 }
 
-/// Offers in delivery order, each with its events (encoded as [`evt::items`]) and its size in `bytes`.
+/// Offers in delivery order, each with its events (encoded as [`evt::items`]) and the amount that it adds to `bytes`.
 #[derive(Debug, Default)]
 pub struct Offers {
     queue: VecDeque<(Offer, Vec<u8>, usize)>,

@@ -69,6 +69,7 @@ impl Parts {
         self.tail.extend_from_slice(bytes);
     }
 
+    /// Turns `tail` into a piece.
     fn seal(&mut self) {
         if !self.tail.is_empty() {
             self.pieces.push_back(Arc::new(std::mem::take(&mut self.tail)).into());

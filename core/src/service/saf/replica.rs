@@ -21,7 +21,8 @@ coded_struct! {
     /// Describes a replica. The members compare their versions after a membership change.
     #[derive(Copy)]
     pub struct Version {
-        /// A hash of all applied records, so replicas with the same history are equal. It is 0 before the first use.
+        /// A hash of the applied records that can change the replica, so replicas with the same history are equal. It
+        /// is 0 before the first use.
         pub history: u64,
         /// The sequence number of the last ring on which a quorum provider reported quorum.
         pub quorate_ring: u64,
@@ -34,7 +35,7 @@ coded_struct! {
 pub struct Replica {
     pub version: Version,
     pub seen: Seen,
-    /// Oldest first.
+    /// The most recently unlinked objects, oldest first.
     pub unlinked: VecDeque<Id>,
     pub senders: msg::Senders,
     pub store: Store,
@@ -121,6 +122,7 @@ impl Replica {
         }
         self.store.close_all(call, local);
         self.senders.retain(|_, sender| {
+            // Handles with the same number are equal if they belong to the same session on the same node.
             let ends = sender.call.handle(0) == call.handle(0);
             if ends {
                 local.complete(sender.call.id, Err(Status::BadHandle));
