@@ -19,13 +19,15 @@ pub const SUMMARY_MAX: usize = 16 * 1024;
 /// The service. At most one summary is queued at a time, so a stalled ring does not accumulate them.
 #[derive(Debug, Default)]
 pub struct Summaries {
+    /// Whether another member has announced that it reads summaries.
     has_audience: bool,
     in_flight: bool,
     pending: Option<Vec<u8>>,
 }
 
 impl Summaries {
-    /// Sends a summary as soon as the previous one has been delivered.
+    /// Sends a summary as soon as the previous one has been delivered. It replaces any summary that still waits, and is
+    /// dropped if it is too large or no other member reads it.
     pub fn publish(&mut self, summary: Vec<u8>, context: &mut Context<'_>) {
         self.pending = Some(summary).filter(|summary| self.has_audience && summary.len() <= SUMMARY_MAX);
         self.send(context);
@@ -47,7 +49,7 @@ impl ControlService for Summaries {
         SUMMARY
     }
 
-    /// Starts afresh on each ring. The daemon responds to the observation by publishing a new summary.
+    /// Starts afresh on each ring. The daemon responds to `Observation::Synchronized` by publishing a new summary.
     fn on_synchronized(&mut self, members: &[(NodeId, u64)], context: &mut Context<'_>) {
         let has_audience = members.iter().any(|(node, flags)| *node != context.config.node && flags & SUMMARY != 0);
         *self = Summaries { has_audience, ..Summaries::default() };

@@ -30,7 +30,7 @@ fn ring() -> RingId {
     RingId { rep: NodeId(1), seq: 0x0102_0304_0506 }
 }
 
-/// A decoded message of any service.
+/// A decoded message of one of the kinds that this file tests.
 #[derive(Clone, Debug, PartialEq)]
 enum Any {
     Cpg(Exec),
@@ -42,7 +42,7 @@ enum Any {
     Sync(SyncMessage),
 }
 
-/// Decodes a message of any service; `None` if it is rejected or ignored.
+/// Decodes a message of any kind in `Any`; `None` if it is rejected or ignored.
 fn decode_all(bytes: &[u8], order: Order) -> Option<Any> {
     if let Some(message) = SyncMessage::decode(bytes, order).ok()? {
         return Some(Any::Sync(message));
@@ -105,7 +105,8 @@ fn client_samples() -> Vec<Sample> {
     ]
 }
 
-/// All messages that are sent during service synchronization.
+/// The messages of service synchronization itself, the capability announcement, and those that cpg and cmap send during
+/// synchronization.
 fn sync_samples() -> Vec<Sample> {
     let processes = vec![(77, name()), (0x1234_5678, GroupName::new(b"").expect("short enough"))];
     let downlist = Downlist { old_members: 3, left: vec![NodeId(2), NodeId(0x0a63_0001)] };
@@ -144,7 +145,7 @@ fn cfg_samples() -> Vec<Sample> {
     messages.map(|(message, numbers)| sample(Any::Cfg(message.clone()), numbers, |out| message.encode(out))).into()
 }
 
-/// All messages of votequorum.
+/// All messages of votequorum, except the device's extra information and the report after a nodeinfo.
 fn vote_samples() -> Vec<Sample> {
     let node = NodeId(0x0102_0304);
     let (short, long) = (b"QDEV".to_vec(), vec![b'x'; votequorum::DEVICE_NAME_MAX]);
@@ -173,6 +174,7 @@ fn samples() -> Vec<Sample> {
 fn swapped(sample: &Sample) -> Vec<u8> {
     let mut bytes = sample.bytes.clone();
     bytes[0..2].reverse();
+    // The length of the totempg group name is a small u16, so it is the larger of its two bytes in either order.
     let name = usize::from(bytes[2].max(bytes[3]));
     bytes[2..4].reverse();
     for (place, width) in [(0, 4), (8, 4)].iter().chain(&sample.numbers) {
@@ -210,9 +212,9 @@ fn padding_is_ignored() {
 fn unknown_groups_services_and_functions_are_ignored() {
     let mut bytes = client_samples().swap_remove(0).bytes;
     bytes[4] = b'b';
-    assert_eq!(wire::decode(&bytes, Order::NATIVE), Ok(None), "another totempg group");
+    assert_eq!(wire::decode(&bytes, Order::NATIVE), Ok(None), "another totempg group must be ignored");
     assert_eq!(SyncMessage::decode(&bytes, Order::NATIVE), Ok(None));
-    assert_eq!(cpg::wire::decode(7, &bytes[5..], Order::NATIVE), Ok(None), "another function");
+    assert_eq!(cpg::wire::decode(7, &bytes[5..], Order::NATIVE), Ok(None), "an unknown function must be ignored");
     for service in [4, 19, 21, 63, 0xffff] {
         let mut bytes = Vec::new();
         wire::begin(&mut bytes, service, 3, 1 << 30);
@@ -270,7 +272,8 @@ fn counts_at_their_limits() {
     assert_eq!(decode_all(&bytes, Order::NATIVE), Some(Any::Sync(build)));
     let fault = |bytes: &[u8]| SyncMessage::decode(bytes, Order::NATIVE).map_err(|error| error.fault);
     assert_eq!(fault(&with_u32(bytes.clone(), 8 + 32, 65)), Err(Fault::TooMany));
-    assert_eq!(fault(&with_u32(bytes, 8 + 40, 64)), Err(Fault::Value), "corosync would read beyond its table");
+    // corosync would read beyond its table for service id 64.
+    assert_eq!(fault(&with_u32(bytes, 8 + 40, 64)), Err(Fault::Value), "service id 64 must be rejected");
 }
 
 /// A later version of the announcement may be longer and have unknown flags. It is ignored only if its lowest

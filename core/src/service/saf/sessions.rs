@@ -53,7 +53,7 @@ pub struct Connection {
 pub struct Session {
     /// The connection that gets its events.
     pub client: ClientId,
-    /// Whether it has made a call, so that the replicas may hold state for it.
+    /// Whether it has made a call and has not finalized since, so that the replicas may hold state for it.
     pub used: bool,
 }
 
@@ -61,6 +61,7 @@ pub struct Session {
 pub struct Sessions {
     connections: Clients<Connection>,
     sessions: BTreeMap<u64, Session>,
+    /// The number of the most recent session.
     last: u64,
     /// The bytes of all transfers. A buffer that several answers share counts once.
     buffered: usize,
@@ -109,6 +110,7 @@ impl Sessions {
         self.sessions.get(&session).map(|session| session.client)
     }
 
+    /// Moves a connection to another session, and deletes its own session, which must be unused.
     pub fn attach(&mut self, client: ClientId, session: u64) -> Result<(), Status> {
         self.session(session)?;
         let old = self.connection(client)?.session;
@@ -150,7 +152,8 @@ impl Sessions {
             self.connection(client)?.transfer = Transfer::Request(Vec::new());
             self.uploading.push_back(client);
         }
-        // The oldest request always continues. Otherwise many large ones could displace each other forever.
+        // The oldest request may continue beyond the limit for all transfers. Otherwise many large ones could displace
+        // each other forever.
         let has_room = self.buffered + part.len() <= self.buffered_max() || self.uploading.front() == Some(&client);
         let Transfer::Request(request) = &mut self.connection(client)?.transfer else {
             return Err(Status::InvalidParam);

@@ -27,10 +27,11 @@ pub struct Branch {
 
 #[derive(Debug)]
 pub enum Content {
-    /// Retained events. `once` delivers each event only once, and is false only in the simulator's self-test.
+    /// Retained events. `once` says that a subscriber does not get an event that its side has already seen. It is false
+    /// only in the simulator's self-test.
     Events { once: bool },
-    /// Queued messages. If `unread` is set, it collects the messages that the loser still has, and those that the loser
-    /// has consumed are removed from the winner.
+    /// Queued messages. If `unread` is `Some`, the ids of the loser's remaining messages are collected in it. A message
+    /// that the loser has seen but no longer has was consumed, and is removed from the winner.
     Messages { unread: Option<BTreeSet<Id>> },
 }
 

@@ -128,6 +128,7 @@ impl Store {
         result
     }
 
+    /// Takes an object out of the totals and the timer index. `count` puts it back after the change.
     fn uncount(&mut self, id: Id) -> &mut Object {
         let object = self.objects.get_mut(&id).expect("the caller has checked that the object exists");
         let usage = &mut self.usage[object.kind() as usize];
@@ -291,6 +292,7 @@ impl Store {
         self.quorate.insert(node, quorate || !local.obeys(Rule::Quorum));
         let waits = |object: &&Object| object.locks().iter().any(|lock| !lock.granted);
         for id in self.iter().filter(waits).map(|object| object.header.id).collect::<Vec<_>>() {
+            // An empty change runs `settle`, which decides the waiting requests.
             self.change(id, local, |_, _| ());
         }
     }
@@ -326,6 +328,7 @@ impl Store {
         if timer.is_some_and(|timer| timer.stamp == expired.stamp) {
             self.change(expired.object, local, |object, _| match expired.position {
                 Some(position) => drop(object.entries.remove(position)),
+                // `settle` deletes an unused object whose retention time is 0.
                 None => object.header.retention = 0,
             });
         }

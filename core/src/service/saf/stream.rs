@@ -93,6 +93,7 @@ impl Undelivered {
         Some((record, events))
     }
 
+    /// Only for the simulator's self-test, which switches off `Rule::ResendOrder`.
     pub fn reverse(&mut self) {
         self.queue.make_contiguous().reverse();
     }
@@ -107,7 +108,8 @@ impl RecordAssembler {
         self.0.len() as u64
     }
 
-    /// Consumes `input` up to the end of the next record, which is returned with its length field.
+    /// Consumes `input` up to the end of the next record, which is returned with its length field. Returns `None` if
+    /// `input` ends before that record does.
     pub fn next<'a>(&mut self, input: &mut &'a [u8], order: Order) -> Result<Option<Cow<'a, [u8]>>, DecodeError> {
         let size = |bytes: &[u8]| bytes.first_chunk().map(|len| LENGTH.saturating_add(order.u32(*len) as usize));
         if self.0.is_empty() {

@@ -26,7 +26,7 @@ use super::Rule;
 /// What the sender encodes next.
 #[derive(Clone, Copy, Debug)]
 enum Cursor {
-    /// The object after this one, or the first.
+    /// The object after this one, or the first object for `None`.
     Object(Option<Id>),
     /// An object's first entry at or after this position, starting at this byte offset.
     Entry(Id, u64, usize),
@@ -61,6 +61,7 @@ impl Transfer {
         for side in found {
             sides.insert(sides.partition_point(|other| rank(other) > rank(&side)), side);
         }
+        // If all participants form one side, nothing has to be sent: `turn` starts at 1, which completes the transfer.
         let all_equal = sides.first().is_some_and(|side| side.nodes.len() == versions.len());
         Transfer { sides, turn: all_equal.into(), cursor: Cursor::Object(None), object: None, entry: None }
     }
@@ -156,6 +157,7 @@ impl Transfer {
         if let Some(object) = self.object.take_if(|_| matches!(state, State::Object { .. } | State::End { .. })) {
             replica.store.insert(object);
         }
+        // Moves a timer from the sender's clock, which read `now`, to the local clock.
         let rebase = |timer: Option<Timer>, now: u64| {
             timer.map(|timer| Timer { at: local.now.0.saturating_add(timer.at.saturating_sub(now)), ..timer })
         };

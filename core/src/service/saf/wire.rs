@@ -58,15 +58,15 @@ coded! {
         /// The sender's quorum state, or `None` without a quorum provider. It precedes the node's first call on a ring.
         3 => Quorum { quorate: Option<bool> },
         4 => Call { call: Call, op: Op },
-        /// Ends a call if it is still blocked: on `handle`, or without one, waiting for a message reply.
+        /// Ends a call if it is still blocked. The call waits on `handle`, or for a message reply if that is `None`.
         5 => Timeout { call: Call, handle: Option<u64> },
         /// The tail is a list of events without retention.
         6 => Events { session: u64, handle: u64 },
         7 => Expire { timers: Vec<Expired> },
         /// Whether publishers must wait for a subscriber of this node.
         8 => Pause { on: bool },
-        /// The fraction of the memory limits that the sender can hold has changed. It is sent only if all participating
-        /// nodes have announced such a fraction.
+        /// The fraction of the memory limits that the sender can hold has changed to `steps` 256ths. The record is sent
+        /// only if all participating nodes have announced such a fraction.
         9 => Share { steps: u32 },
     }
 }

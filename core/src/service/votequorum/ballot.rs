@@ -30,7 +30,9 @@ struct Entry {
     votes: u32,
     device_flags: u32,
     quorate: bool,
+    /// Whether `wait_for_all` withholds quorum from this member.
     waiting: bool,
+    /// Whether the member has announced its shutdown under `allow_downscale`. Its votes then no longer count.
     left: bool,
 }
 
@@ -125,6 +127,7 @@ impl Ballot {
         if self.entries.len() < self.members.len() {
             return;
         }
+        // If the members differ in the device's votes, the value of those that are already quorate prevails.
         let of_quorate = self.entries.iter().filter(|entry| entry.quorate).map(|entry| entry.report.device_votes).max();
         let votes = of_quorate.unwrap_or_else(|| self.device_votes());
         self.entries.iter_mut().for_each(|entry| entry.report.device_votes = votes);
@@ -175,7 +178,7 @@ impl Ballot {
                 _ => {}
             }
         }
-        // An inquorate ring must not gain quorum by shrinking.
+        // Only a quorate ring lowers its expected votes, because an inquorate one must not gain quorum by shrinking.
         if decision.quorate && matches!(command, Command::Leave(_) | Command::Lower) {
             let floor = self.reports().map(|report| report.floor).min().unwrap_or(0).min(decision.basis);
             let present = self.votes_of(|_| true);
@@ -299,13 +302,13 @@ struct Count<'a> {
     /// The quorum device's votes, if cast. Its arbiter chooses a ring, so a vote cast on one member counts for all.
     cast: u32,
     total: u32,
-    /// The latest primary had a lowered threshold.
+    /// Whether the latest primary had a lowered threshold.
     lowered: bool,
-    /// The ring contains the tie-breaker node of the latest primary.
+    /// Whether the ring contains the tie-breaker node of the latest primary.
     has_holder: bool,
-    /// The ring lacks a majority of the latest primary.
+    /// Whether the ring lacks a majority of the latest primary.
     minority: bool,
-    /// The nodes outside the ring are a majority of the latest primary.
+    /// Whether the nodes outside the ring are a majority of the latest primary.
     rival: bool,
 }
 
@@ -314,7 +317,7 @@ impl<'a> Count<'a> {
         let latest = ballot.reports().map(|report| report.epoch).max().unwrap_or(Epoch::START);
         let current = || ballot.reports().filter(|report| report.epoch == latest);
         // If the ring has a majority of the latest primary, including its tie-breaker node, one of those members would
-        // know of any newer primary. The objections of the other members are then ignored.
+        // know of any newer primary. The objections of members that remember an older primary are then ignored.
         let lacks_holder = |report: &Report| report.claims(claim::TIE_BREAKER) && report.objections.tie >= latest;
         let informed = ballot.votes_of(|entry| entry.report.epoch == latest);
         let certain = current().all(|report| informed > report.primary_votes / 2 && !lacks_holder(report));
@@ -339,8 +342,8 @@ impl<'a> Count<'a> {
         let highest = ballot.highest(|_| true).unwrap_or_default();
         let strictest = self.evaluate(highest, self.total);
         if self.lowered && self.minority {
-            // A lowered threshold holds only for a majority of the primary that lowered it. This ring is none, so it
-            // must reach the threshold of the full configuration.
+            // A lowered threshold holds only for a majority of the primary that lowered it. This ring lacks that
+            // majority, so it must reach the threshold of the full configuration.
             let full = ballot.reports().map(|report| report.configured).fold(highest.0, u32::max);
             let decision = self.evaluate((full, full), self.total);
             return if decision.quorate || strictest.quorate { decision } else { strictest };

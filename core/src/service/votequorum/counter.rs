@@ -89,6 +89,7 @@ impl Counter {
         if total != expected / 2 || absent >= state.threshold.needed {
             return false;
         }
+        // Whether a node is a member whose votes count.
         let votes = |node| nodes.members().any(|voter| voter.node == node);
         // A listed node may be running elsewhere if it was in the last quorate ring. corosync looks at the previous
         // ring instead, quorate or not. In a ring with corosync, this node must deny quorum whenever corosync does.
@@ -137,7 +138,8 @@ impl Counter {
             self.count(state, recount, context);
         }
         if state.settings.wait_for_all && !own && quorate && flags & flag::WAITING == 0 {
-            // An interrupted synchronization must not end the wait: the quorate node may be lost again.
+            // A quorate member ends the wait, but only once synchronization has completed. If that is interrupted, the
+            // quorate member may be lost again.
             self.inherited.ends_wait = synchronizing;
             if !synchronizing {
                 state.set_waiting(false, context);
@@ -185,7 +187,8 @@ impl Policy for Counter {
         if ends_wait {
             state.set_waiting(false, context);
         }
-        // Use the quorate members' expected votes, regardless of the order in which the nodeinfo messages arrived.
+        // Use the quorate members' expected votes, regardless of the order in which the nodeinfo messages arrived. A
+        // node that is quorate and has `allow_downscale` keeps its own.
         let expected = expected.filter(|_| !(state.quorate && state.settings.allow_downscale));
         if let Some(expected) = expected {
             state.nodes.expect(expected.max(state.nodes.votes(true).total));

@@ -98,9 +98,10 @@ impl Device {
         Ok(true)
     }
 
-    /// The ring has delivered a registration, and the first name delivered wins. If this completes a pending local
-    /// registration, returns its client and the reply.
+    /// The ring has delivered a registration, and the first name delivered wins. `own` is true if this node sent it. If
+    /// this completes a pending local registration, returns its client and the reply.
     pub fn on_registered(&mut self, name: &[u8], own: bool) -> Option<(ClientId, Result<(), Status>)> {
+        // This sets the name only if it is still empty.
         self.on_renamed(&[], name);
         // Without a pending registration, this node's message only repeated the name for new members.
         let (Phase::Registering(client), true) = (self.phase, own) else { return None };

@@ -27,6 +27,7 @@ impl ExtraInfo {
         self.nodes.extend((!info.is_empty()).then(|| (node, info.to_vec())));
     }
 
+    /// Records that a client sets or reads extra information, and so understands its events.
     pub fn on_request(&mut self, client: ClientId) {
         self.aware.insert(client);
     }

@@ -78,6 +78,7 @@ impl Primary {
 pub struct History {
     primary: Primary,
     interrupted: Vec<Primary>,
+    /// The epoch of the newest ring that was dropped from `interrupted`; the default if there is none.
     dropped: Epoch,
 }
 

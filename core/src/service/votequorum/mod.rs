@@ -154,7 +154,8 @@ impl Votequorum {
     fn route(&mut self, origin: NodeId, message: &Message, context: &mut Context<'_>) {
         let state = &mut self.state;
         if let Message::NodeInfo { report: Some(report), .. } = message {
-            // The message was queued on an earlier ring, and the report sent during synchronization supersedes it.
+            // A report for another ring was queued before this ring formed. The report that was sent during this ring's
+            // synchronization supersedes it.
             if report.ring != state.view.ring.seq {
                 return;
             }
@@ -162,8 +163,8 @@ impl Votequorum {
                 state.set_outgrown(true, context);
             }
         }
-        // A node that has restarted sends no message to remove its device's extra information, so infer that from its
-        // flags.
+        // A node that has restarted sends no message to remove its device's extra information, so infer the removal
+        // from its flags.
         if matches!(*message, Message::NodeInfo { node, flags, .. } if node == origin && flags & flag::DEVICE_EXTRA == 0)
             && !state.extra.of(origin).is_empty()
         {
@@ -203,7 +204,7 @@ impl Votequorum {
 
     /// The ring's synchronization was interrupted on this node. Returns whether other members may have completed it and
     /// become quorate, which would make the ring a *primary* (see `history`). This matters only with a tie-breaker or
-    /// `last_man_standing`.
+    /// `last_man_standing`, so without them the result is false.
     fn may_be_primary(&mut self) -> bool {
         if self.state.settings.tie_breaker.is_none() && !self.state.settings.last_man_standing {
             return false;
@@ -283,7 +284,7 @@ impl ControlService for Votequorum {
         self.state.extra.disconnect(client);
     }
 
-    /// With `allow_downscale`, the remaining members lower their expected votes.
+    /// With `allow_downscale`, announces the shutdown, so that the remaining members lower their expected votes.
     fn leave(&mut self, context: &mut Context<'_>) {
         if self.enabled && self.state.settings.allow_downscale {
             self.state.nodes.me_mut().flags |= flag::LEAVING;

@@ -21,6 +21,7 @@ pub mod flag {
     pub const DEVICE_WINS: u32 = 128;
     /// The device has published extra information.
     pub const DEVICE_EXTRA: u32 = 256;
+    /// All bits that describe the device.
     pub const OF_DEVICE: u32 = DEVICE | DEVICE_ALIVE | DEVICE_VOTES | DEVICE_WINS | DEVICE_EXTRA;
 }
 
@@ -53,7 +54,7 @@ pub struct Voter {
 #[derive(Clone, Copy, Debug)]
 pub struct Votes {
     pub total: u32,
-    /// The number of nodes, plus one for the device.
+    /// The number of members, plus one if the device is counted.
     pub voters: u32,
     /// The highest expected votes of any member.
     pub expected: u32,

@@ -190,13 +190,13 @@ pub struct Settings {
     pub votes: u32,
     /// The expected votes of the cluster.
     pub expected: u32,
-    /// One of two nodes is quorate on its own.
+    /// Whether one of two nodes is quorate on its own.
     pub two_node: bool,
-    /// The cluster is not quorate until all nodes have been members at the same time.
+    /// Whether quorum is withheld until all nodes have been members at the same time.
     pub wait_for_all: bool,
     /// Whether `wait_for_all` is not configured, and so takes the value of `two_node`.
     pub wait_follows: bool,
-    /// Absent nodes are no longer expected once `window` has passed.
+    /// Whether absent nodes are no longer expected once `window` has passed.
     pub last_man_standing: bool,
     /// `last_man_standing_window`.
     pub window: Span,
@@ -204,9 +204,9 @@ pub struct Settings {
     pub tie_breaker: Option<TieBreaker>,
     /// The configured tie-breaker. Whether it takes effect depends on the number of votes.
     wanted_tie_breaker: Option<TieBreaker>,
-    /// Nodes that shut down cleanly are no longer expected.
+    /// Whether nodes that shut down cleanly are no longer expected.
     pub allow_downscale: bool,
-    /// The highest expected votes are stored across restarts.
+    /// Whether the highest expected votes are stored across restarts.
     pub tracking: bool,
     /// The quorum device.
     pub device: Device,
@@ -368,7 +368,7 @@ impl<'a> Inputs<'a> {
         Inputs { node, options, listed, expected, tracked, registered }
     }
 
-    /// Without a nodelist, the size of the cluster follows from the expected votes.
+    /// Whether the cluster has more than two nodes. Without a nodelist, its size follows from the expected votes.
     fn exceeds_two_nodes(&self) -> bool {
         match self.options.nodes.len() {
             0 => self.expected.unwrap_or(0) > self.options.votes.unwrap_or(1).saturating_mul(2),

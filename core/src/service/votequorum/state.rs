@@ -134,7 +134,7 @@ impl LocalState {
     /// Derives the settings from changed options, and sends the result to the ring.
     pub fn reload(&mut self, context: &mut Context<'_>) {
         let (me, tracked, had_two_node) = (*self.nodes.me(), self.threshold.tracked, self.two_node());
-        // A higher tracked value must not raise the expected votes of a quorate ring.
+        // A higher value from `expected_votes_tracking` must not raise the expected votes of a quorate ring.
         let tracked = if self.quorate { tracked.min(me.expected) } else { tracked };
         let remarks = self.settings.renew(me.node, &self.options, tracked, self.device.is_registered());
         log_remarks(&remarks, context);
@@ -253,7 +253,8 @@ impl LocalState {
         Some(holders.filter(|_| self.history.primary().epoch > Epoch::START).collect())
     }
 
-    /// Whether the new ring starts `last_man_standing_window`.
+    /// Whether the new ring starts `last_man_standing_window`. `shrank` is true if a member of the previous ring is
+    /// absent.
     pub fn starts_window(&self, shrank: bool) -> bool {
         let (members, needed) = (self.view.members.len(), self.threshold.needed as usize);
         let lowest = self.id_range.and_then(|(lowest, _)| self.nodes.get(lowest));
@@ -313,6 +314,7 @@ impl LocalState {
     /// Computes the threshold from the vote table.
     pub fn update_threshold(&mut self, recount: Recount, context: &mut Context<'_>) {
         let all = self.raise_expected(context);
+        // `expecting` and `expect` treat 0 as "keep the expected votes".
         let voters = if recount == Recount::DropAbsent { all.voters } else { 0 };
         let floor = if self.settings.allow_downscale && voters > 0 { self.threshold.floor } else { 0 };
         let least = if recount == Recount::RaiseOnly { self.threshold.needed } else { 0 };
@@ -365,6 +367,7 @@ impl LocalState {
     /// Whether the current ring could be quorate, estimated without the reports of the other members.
     pub fn could_be_quorate(&self) -> bool {
         let (members, tie_breaker) = (&self.view.members, self.settings.tie_breaker.as_ref());
+        // A lowered threshold lapses unless the ring may have a majority of the latest primary.
         let lapsed = self.is_lowered() && !self.history.may_succeed(members, tie_breaker);
         let half = if lapsed { self.settings.expected } else { self.basis() } / 2;
         let votes = self.as_primary().votes();
@@ -375,6 +378,7 @@ impl LocalState {
         self.nodes.me().expected.max(self.threshold.held_basis)
     }
 
+    /// Whether `last_man_standing` has reduced the basis below the configured expected votes.
     fn is_lowered(&self) -> bool {
         self.settings.last_man_standing && self.basis() < self.settings.expected
     }

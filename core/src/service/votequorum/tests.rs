@@ -19,7 +19,7 @@ use crate::config::quorum::{DeviceOptions, NodeVotes, QuorumOptions};
 use crate::service::context::{Maps, Verdict};
 use crate::time::Span;
 
-/// Every node has this client, which tracks changes.
+/// Every node has this client, which tracks with `CS_TRACK_CHANGES_ONLY` (4) and the context 7.
 const CLIENT: ClientId = ClientId(0);
 
 /// One node.

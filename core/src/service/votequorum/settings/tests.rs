@@ -62,7 +62,7 @@ fn options_that_exclude_each_other() {
     }
 }
 
-/// The effective tie-breaker, `two_node` and `wait_for_all`, and the warnings.
+/// The effective tie-breaker (1 lowest, 2 highest, 3 a list of nodes), `two_node` and `wait_for_all`, and the warnings.
 fn features(options: &QuorumOptions) -> (Option<u32>, bool, bool, Vec<Remark>) {
     let (settings, remarks) = Settings::at_start(ME, options).expect("the options do not conflict");
     let tie_breaker = settings.tie_breaker.as_ref().map(TieBreaker::number);

@@ -1,5 +1,6 @@
 //! Sequences of membership changes that could make the members of a ring disagree on quorum, or make two rings quorate.
-//! Each test states the correct result. A *primary* is a ring that was quorate.
+//! Each test states the correct result. A *primary* is a ring that was quorate. The case numbers in test names refer to
+//! docs/CASES.md.
 
 use super::*;
 
@@ -31,6 +32,7 @@ fn play(nodes: u32, options: &QuorumOptions, steps: &str) -> Cluster {
     cluster
 }
 
+/// Options with `rule` as `auto_tie_breaker_node`. If `nodes` is 0, there is no nodelist.
 fn tie_breaker(nodes: u32, rule: &str) -> QuorumOptions {
     QuorumOptions { auto_tie_breaker: true, auto_tie_breaker_node: Some(rule.to_owned()), ..listed(1..=nodes) }
 }

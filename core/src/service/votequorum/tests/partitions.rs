@@ -1,4 +1,4 @@
-//! Checks quorum in every possible partition of small clusters, with each combination of options. The case numbers
+//! Checks quorum in every possible partition of small clusters, with several combinations of options. The case numbers
 //! refer to docs/CASES.md.
 
 use proptest::prelude::*;
@@ -51,7 +51,7 @@ fn options(count: u32) -> Vec<(&'static str, QuorumOptions)> {
 fn quorate<'a>(cluster: &Cluster, parts: &'a [Vec<u32>]) -> Vec<&'a [u32]> {
     let verdict = |part: &&Vec<u32>| {
         let says = |wanted: bool| part.iter().any(|node| cluster.quorate(*node) == wanted);
-        assert!(!says(true) || !says(false), "{part:?} do not agree");
+        assert!(!says(true) || !says(false), "the members {part:?} disagree on quorum");
         part.iter().any(|node| cluster.quorate(*node))
     };
     parts.iter().filter(verdict).map(Vec::as_slice).collect()
@@ -81,13 +81,13 @@ fn b45_every_partition_of_a_cluster() {
                 let mut cluster = Cluster { mixed, ..Cluster::new(&options) };
                 let all: Vec<u32> = (1..=count).collect();
                 cluster.ring(&all);
-                assert_eq!(quorate(&cluster, std::slice::from_ref(&all)).len(), 1, "{name}: complete ring");
+                assert_eq!(quorate(&cluster, std::slice::from_ref(&all)).len(), 1, "{name}: full ring inquorate");
                 parts.iter().for_each(|part| cluster.ring(part));
                 let quorate = quorate(&cluster, &parts);
-                assert!(quorate.len() < 2, "{name}: {quorate:?} of {count}");
+                assert!(quorate.len() < 2, "{name}: {quorate:?} are all quorate, with {count} nodes");
                 for part in &parts {
                     let is = quorate.contains(&part.as_slice());
-                    assert_eq!(is, expected(name, count, part), "{name}: {part:?} of {parts:?}");
+                    assert_eq!(is, expected(name, count, part), "{name}: wrong verdict for {part:?} of {parts:?}");
                 }
                 // The partitions merge again.
                 cluster.ring(&all);
@@ -96,7 +96,7 @@ fn b45_every_partition_of_a_cluster() {
             }
         }
     }
-    assert!(seen > 1500, "{seen}");
+    assert!(seen > 1500, "only {seen} splits were checked");
 }
 
 /// Case B45: a partition keeps its quorum state when its ring forms again, even if synchronization is interrupted in
@@ -125,6 +125,7 @@ fn b45_partitions_that_form_their_rings_again() {
 /// Case B45 with one to three votes per node: a tie-breaker must not grant quorum if the other nodes can have it.
 #[test]
 fn b45_a_tie_breaker_with_unequal_votes() {
+    // Each base-3 digit of `all` selects the votes of one node.
     for (count, all) in (2..=4).flat_map(|count| (0..3_u32.pow(count)).map(move |all| (count, all))) {
         for (name, mut options) in options(count).into_iter().filter(|(_, options)| options.auto_tie_breaker) {
             (0..count).for_each(|node| options.nodes[node as usize].votes = 1 + all / 3_u32.pow(node) % 3);
@@ -133,7 +134,7 @@ fn b45_a_tie_breaker_with_unequal_votes() {
                 cluster.ring(&(1..=count).collect::<Vec<_>>());
                 parts.iter().for_each(|part| cluster.ring(part));
                 let quorate = quorate(&cluster, &parts);
-                assert!(quorate.len() < 2, "{name}: {quorate:?} of {:?}", options.nodes);
+                assert!(quorate.len() < 2, "{name}: {quorate:?} are all quorate, with the votes {:?}", options.nodes);
             }
         }
     }
@@ -187,7 +188,7 @@ proptest! {
             }
             parts.iter().for_each(|part| cluster.ring(part));
 let quorate = quorate(&cluster, &parts);
-            prop_assert!(quorate.len() < 2, "{}: {:?}", name, quorate);
+            prop_assert!(quorate.len() < 2, "{}: {:?} are all quorate", name, quorate);
             if options.auto_tie_breaker {
                 cluster.ring(&(1..=count).collect::<Vec<_>>());
                 prop_assert!(cluster.quorate(1));

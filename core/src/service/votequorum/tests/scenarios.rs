@@ -56,7 +56,7 @@ fn b47_two_nodes_wait_for_each_other_also_when_they_were_three() {
         cluster.settle();
     }
     for node in [1, 2] {
-        assert_eq!(flags(&mut cluster, node), 1 | 2 | 4, "2Node, Quorate, WaitForAll");
+        assert_eq!(flags(&mut cluster, node), 1 | 2 | 4, "the flags must be 2Node, Quorate and WaitForAll");
         assert_eq!(votes(&mut cluster, node), (2, 2, 1));
     }
     [1, 2].into_iter().for_each(|node| cluster.start(node, &two));
@@ -89,7 +89,7 @@ fn last_man_standing_lowers_the_expected_votes() {
             cluster.ring(&(1..=members).collect::<Vec<_>>());
             assert!(cluster.quorate(1));
             cluster.pass(9_999);
-            assert_ne!(votes(&mut cluster, 1).0, members, "the window has not expired yet");
+            assert_ne!(votes(&mut cluster, 1).0, members, "the expected votes fell before the window expired");
             cluster.pass(1);
             assert_eq!(votes(&mut cluster, members), (members, members, needed));
         }
@@ -140,10 +140,10 @@ fn nodes_that_shut_down_cleanly_are_no_longer_expected() {
         cluster.settle();
         cluster.events(1);
         let here: Vec<u32> = (1..leaves).collect();
-        assert_eq!(cluster.info(1, leaves).state, 3, "leaving");
+        assert_eq!(cluster.info(1, leaves).state, 3, "the node must be in state 3 (leaving)");
         cluster.ring(&here);
-        assert_eq!(cluster.info(1, leaves).state, 2, "dead");
-        assert_eq!(votes(&mut cluster, 1), (expected, leaves - 1, needed), "without {leaves}");
+        assert_eq!(cluster.info(1, leaves).state, 2, "the node must be in state 2 (dead)");
+        assert_eq!(votes(&mut cluster, 1), (expected, leaves - 1, needed), "after node {leaves} has left");
     }
     // The highest expected votes are stored, and apply after a restart.
     cluster.start(1, &options);
@@ -183,7 +183,7 @@ fn b49_expected_votes_are_checked() {
     cluster.ring(&[1, 2, 3]);
     let set = |cluster: &mut Cluster, node, votes| cluster.ask(node, Request::SetExpected { votes });
     for refused in [0, 1, 2, 6, 100, u32::MAX] {
-        assert_eq!(set(&mut cluster, 2, refused), Err(Status::InvalidParam), "{refused}");
+        assert_eq!(set(&mut cluster, 2, refused), Err(Status::InvalidParam), "{refused} must be rejected");
         assert!((1..=3).all(|node| votes(&mut cluster, node) == (3, 3, 2)));
     }
     for (good, needed) in [(5, 3), (4, 3), (3, 2)] {
@@ -208,7 +208,7 @@ fn votes_of_a_node() {
     assert!((1..=3).all(|node| votes(&mut cluster, node) == (5, 5, 3)));
     cluster.ring(&[1, 2]);
     assert!(!cluster.quorate(1));
-    assert_eq!(set(&mut cluster, 2, 1), Err(Status::InvalidParam), "the ring would be inquorate");
+    assert_eq!(set(&mut cluster, 2, 1), Err(Status::InvalidParam), "votes that give no quorum must be rejected");
     assert_eq!(set(&mut cluster, 2, 3), Ok(None));
     assert_eq!((cluster.quorate(1), votes(&mut cluster, 1)), (true, (5, 4, 3)));
 }
@@ -238,7 +238,7 @@ fn tracking_clients_receive_events() {
     // The nodes are in corosync's order, which inserts a new highest id before the last entry.
     let nodes = vec![state(2, 1), state(1, 1)];
     assert_eq!(cluster.events(1), [Event::Quorum { context: 7, quorate: true, ring, nodes }]);
-    cluster.ask(1, Request::SetExpected { votes: 2 }).expect("equal to the votes present");
+    cluster.ask(1, Request::SetExpected { votes: 2 }).expect("the votes present are a valid value");
     assert!(cluster.events(1).contains(&Event::Expected { context: 7, votes: 2 }));
     assert_eq!(cluster.ask(1, Request::TrackStart { context: 8, flags: 4, lists: true }), Err(Status::Exist));
     assert_eq!(cluster.ask(1, Request::TrackStop), Ok(None));
@@ -320,7 +320,7 @@ fn device_requests_need_the_registered_name() {
         assert_eq!(cluster.ask(1, Request::Register { name: bad }), Err(Status::InvalidParam));
     }
     assert_eq!(cluster.ask(1, Request::Register { name: own.clone() }), Ok(None));
-    assert_eq!(cluster.ask(1, Request::Register { name: own.clone() }), Ok(None), "a repeated registration");
+    assert_eq!(cluster.ask(1, Request::Register { name: own.clone() }), Ok(None), "a registration may be repeated");
     assert_eq!(cluster.ask(1, Request::Register { name: other.clone() }), Err(Status::Exist));
     assert_eq!(cluster.ask(2, Request::Register { name: other.clone() }), Err(Status::Exist), "one name per cluster");
     assert_eq!(cluster.ask(1, Request::Unregister { name: other.clone() }), Err(Status::InvalidParam));
@@ -347,7 +347,7 @@ fn master_wins_grants_quorum() {
     cluster.begin(&[1]);
     poll(&mut cluster, 1, true).expect("the device is registered");
     cluster.finish(&[1]);
-    assert!(!cluster.quorate(1), "2 of 5");
+    assert!(!cluster.quorate(1), "2 of 5 votes must not give quorum");
     let wins = |wins| Request::MasterWins { name: DEVICE.to_vec(), wins };
     cluster.ask(1, wins(true)).expect("the device is registered");
     poll(&mut cluster, 1, false).expect("the device is registered");

@@ -33,6 +33,7 @@ fn name(set: Set) -> String {
     indexes(set).map(|at| (at + 1).to_string()).collect()
 }
 
+/// The state of the nodes in `set` alone. All other nodes get `u32::MAX`.
 fn project(state: State, set: Set) -> State {
     std::array::from_fn(|at| if set >> at & 1 == 1 { state[at] } else { u32::MAX })
 }
@@ -41,9 +42,13 @@ struct Search<'a> {
     setup: &'a Setup,
     runner: Runner<'a>,
     hosts: Vec<Host>,
+    /// The index in `hosts` for each fingerprint.
     numbers: HashMap<u64, u32>,
+    /// The cached result of each action on the nodes that it involves.
     steps: HashMap<(Action, State), State>,
+    /// The cached result of each way to form a ring; `None` if that ring is not quorate.
     sides: HashMap<(Action, State), Option<Side>>,
+    /// The state and the step from which each state was first reached, for the trace of a failure.
     parents: HashMap<State, Option<(State, Step)>>,
     exceptions: BTreeSet<Exception>,
 }
@@ -130,7 +135,8 @@ impl<'a> Search<'a> {
                         side
                     }
                 };
-                // Never granting quorum would also be safe, so check that the rings that must be quorate are.
+                // Never granting quorum would also be safe, so check that the rings that must be quorate are. These
+                // include a ring that contains an existing quorate ring without a device vote (`grows`).
                 let grows = || sides[..standing].iter().any(|side| side.members & !set == 0 && !side.has_device);
                 if side.is_none()
                     && (self.setup.must_be_quorate(set) || grows())
@@ -205,18 +211,19 @@ fn search(bounds: &[[usize; 3]], filter: &str) -> BTreeSet<Exception> {
         println!("{nodes} nodes, depth {depth} ({plain_depth} uninterrupted): {setups} setups, {states} states");
     }
     println!("documented exceptions reached: {exceptions:?}");
-    assert_eq!(failures, 0, "setups with a violation");
+    assert_eq!(failures, 0, "some setups violate an invariant; their traces are printed above");
     exceptions
 }
 
 /// The two invariants are that a ring's members agree, and that two rings are quorate only under an exception. Case A18
-/// of docs/CASES.md is about tests that pass without having checked their claim.
+/// of docs/CASES.md is about tests that pass without having checked their claim, so this test also checks that the
+/// search reaches some exceptions.
 #[test]
 fn case_a18_small_clusters_keep_both_invariants() {
     let reached = search(&[[2, 2, 2], [3, 1, 1]], "");
     // This shows that the search can detect two quorate rings.
     for exception in [Exception::TwoNode, Exception::Operator, Exception::UncountedNodes] {
-        assert!(reached.contains(&exception), "{exception:?}");
+        assert!(reached.contains(&exception), "the search did not reach the exception {exception:?}");
     }
 }
 

@@ -134,7 +134,7 @@ impl Host {
         (ballot, view.synchronizing.then(|| counter.inherited()), reported, window_end).hash(&mut hasher);
         (nodes.me(), nodes.device_votes, self.file, self.announced, self.forgotten, self.exception).hash(&mut hasher);
         for node in 1..=super::NODES_MAX as u32 {
-            // Only the votes of an absent node affect later steps.
+            // For an absent node, no field except its votes affects later steps.
             let known = nodes.get(NodeId(node));
             (known.map(|known| known.votes), known.filter(|known| known.presence != Presence::Dead)).hash(&mut hasher);
         }
@@ -148,6 +148,7 @@ pub struct Runner<'a> {
     config: NodeConfig,
     maps: Maps,
     outputs: VecDeque<Output>,
+    /// Whether the members of each ring have agreed on quorum throughout the current step.
     agreed: bool,
 }
 
@@ -203,6 +204,7 @@ impl<'a> Runner<'a> {
 
     fn restart(&mut self, host: &mut Host) {
         let old = &host.service;
+        // With one listed tie-breaker node and an even total, the winner of a tie does not depend on any primary.
         let is_fixed = self.setup.has("single") && self.setup.nodes.is_multiple_of(2);
         if old.state.settings.last_man_standing || old.state.settings.tie_breaker.is_some() && !is_fixed {
             let known = old
@@ -276,6 +278,7 @@ impl<'a> Runner<'a> {
         // If all members have just started, a forgotten primary matters only for a tie-breaker list without
         // `wait_for_all`. No other option gives such a ring quorum without a majority.
         let has_claim = latest > Some(Epoch::START) || self.setup.name == "list";
+        // A member has forgotten a primary that is newer than any that the members remember.
         let misled = has_claim && hosts.iter().map(|host| host.forgotten).max() > latest;
         // Totem holds ordinary messages back during synchronization.
         let held: Vec<_> = hosts.iter_mut().map(|host| std::mem::take(&mut host.queue)).collect();
@@ -381,8 +384,8 @@ impl<'a> Runner<'a> {
             return Some(Exception::LastManWithoutWait);
         }
         let is_low = file.nodes.is_empty() && file.expected_votes < Some(self.setup.nodes as u32);
-        // Two nodelists that differ by one node normally have overlapping majorities. In these cases they may not,
-        // because the unlisted node can help to form a majority of the shorter list.
+        // File 1 omits the last node. Two nodelists that differ by one node normally have overlapping majorities. In
+        // these cases they may not, because the unlisted node can help to form a majority of the shorter list.
         let is_short = host.file == 1
             && (self.setup.nodes.is_multiple_of(2)
                 || file.two_node && file.nodes.len() <= 2
