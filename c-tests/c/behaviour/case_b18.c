@@ -1,7 +1,7 @@
 /*
- * Sends cpg messages with sizes around each fragmentation boundary, each followed by a large message. The messages
- * consist of 1 to 60 iovec parts, some of them empty. Every message must be delivered once and intact. This is case B18
- * in docs/CASES.md.
+ * Sends cpg messages with sizes around the fragmentation boundaries in `bases`, and follows each with a large message.
+ * The messages consist of 1 to 60 iovec parts, some of them empty. Every message must be delivered once and intact.
+ * This is case B18 in docs/CASES.md.
  */
 #include "observe.h"
 
@@ -62,7 +62,7 @@ int main(void)
 			unsigned int turn = (unsigned int)(offset + 300) / (unsigned int)step % 4;
 
 			mcast(handle, bases[i] + offset, parts[turn]);
-			/* The large message follows immediately, as in the report behind B18. */
+			/* Case B18 requires that the large message follows without a pause. */
 			mcast(handle, i < 2 && turn ? 3000 : 300000, 1);
 			if (!dispatch_until(handle, &messages, sent - 1))
 				return 1;

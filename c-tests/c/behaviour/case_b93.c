@@ -56,6 +56,7 @@ static void acting_ring(cpg_handle_t handle, struct cpg_ring_id ring, uint32_t c
 	run_action(handle, &group);
 }
 
+/* Runs action `what` of run_action() inside the callback that `where` names: "deliver", "change" or "ring". */
 static void inside(const char *where, int what)
 {
 	cpg_model_v1_data_t data;

@@ -36,7 +36,7 @@ static void await_callbacks(int count)
  * The commands of a child:
  *
  *   open, track, stop   initialize, start tracking, stop tracking
- *   ask FLAGS           request a shutdown
+ *   ask FLAGS           request a shutdown; FLAGS 0 lets the other clients vote
  *   say N               reply N from future callbacks: 1 is yes, 0 is no, -1 is no reply
  *   reply N             reply N immediately
  *   asked N             dispatch until the Nth shutdown callback
@@ -121,7 +121,7 @@ int main(void)
 	send_command(3, "reply 0");
 	send_command(2, "reply 1");
 	await_command(0);
-	/* A client that stops tracking or dies counts as a yes. */
+	/* The vote does not wait for a client that stops tracking (p2) or dies (p1). p3 vetoes the shutdown. */
 	start_command(0, "ask 0");
 	send_command(1, "asked 3");
 	send_command(2, "asked 3");

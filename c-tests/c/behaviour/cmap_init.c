@@ -56,6 +56,7 @@ static void maps(void)
 	}
 }
 
+/* Passes an invalid handle to each function. */
 static void bad(cmap_handle_t handle, const char *title)
 {
 	cmap_iter_handle_t iteration = 0;

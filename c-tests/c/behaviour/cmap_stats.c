@@ -42,7 +42,7 @@ static void list(const char *name, const char *prefix)
 	SHOW(cmap_iter_finalize(map, iteration));
 }
 
-/* Returns the key of the named counter for this program's own connection. */
+/* Returns the key of the named counter for this program's own connection. service0 is the cmap service. */
 static const char *own(const char *counter)
 {
 	static char own_key[CMAP_KEYNAME_MAXLEN + 1];
@@ -129,6 +129,7 @@ static void tracking(void)
 	SHOW(cmap_track_add(map, "stats.", CMAP_TRACK_PREFIX | CMAP_TRACK_MODIFY, on_key, NULL, &one));
 	SHOW(cmap_track_add(map, "stats.", CMAP_TRACK_PREFIX | CMAP_TRACK_ADD, on_key, NULL, &one));
 	snprintf(prefix, sizeof(prefix), "stats.ipcs.service0.%d.", (int)getpid());
+	/* 7 is CMAP_TRACK_ADD, _MODIFY and _DELETE. The output calls these events "came", "others" and "went". */
 	SHOW(cmap_track_add(map, prefix, CMAP_TRACK_PREFIX | 7, on_key, NULL, &one));
 	/* A connection has 13 keys, which are added when it opens and deleted when it closes. */
 	other = map_handle(CMAP_MAP_ICMAP);

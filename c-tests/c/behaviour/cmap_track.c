@@ -88,6 +88,7 @@ static void ends(void)
 {
 	cmap_track_handle_t one;
 
+	/* The tracker is deleted while its events are still pending. */
 	section("deleted with events due");
 	one = track("tests.a", 7, "deleted");
 	cmap_set_uint8(other, "tests.a", 1);
@@ -103,6 +104,7 @@ static void ends(void)
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ONE_NONBLOCKING));
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ONE_NONBLOCKING));
 
+	/* The tracker is deleted by its own callback. */
 	section("deleted by its function");
 	SHOW(cmap_track_add(map, "tests.a", 7, on_once, (void *)(uintptr_t)"once", &own));
 	cmap_set_uint8(other, "tests.a", 3);

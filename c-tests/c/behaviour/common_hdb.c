@@ -1,4 +1,7 @@
-/* Tests the handle database of corosync/hdb.h, which applications use for their own objects. */
+/*
+ * Tests the handle database of corosync/hdb.h, which applications use for their own objects. In the output, a "place"
+ * is the index of a handle in the database.
+ */
 #include "observe.h"
 #include <corosync/hdb.h>
 

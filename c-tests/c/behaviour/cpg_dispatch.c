@@ -70,7 +70,10 @@ static void on_deliver_end(cpg_handle_t handle, const struct cpg_name *group, ui
 	}
 }
 
-/* An unknown flag acts like CS_DISPATCH_BLOCKING, so the callback calls cpg_finalize to end the dispatch. */
+/*
+ * Dispatches with `flag` until the callback finalizes the handle, which it does on the second message. That also ends a
+ * dispatch with an unknown flag, which acts like CS_DISPATCH_BLOCKING.
+ */
 static void ends_inside(int flag)
 {
 	cpg_callbacks_t callbacks = {on_deliver_end, on_change};
@@ -112,6 +115,7 @@ static void finalize_inside(void)
 	SHOW(cpg_finalize(handle));
 }
 
+/* Shows how events are dispatched when `callbacks`, or a function in it, is NULL. */
 static void without(const char *title, cpg_callbacks_t *callbacks)
 {
 	cpg_handle_t handle = joined(callbacks, "d-without");

@@ -1,11 +1,14 @@
 /*
  * Group members exit in various ways without calling cpg_finalize. Prints the membership changes that the remaining
- * member receives, and checks that it is the only member in the end.
+ * member receives, and the number of members in the end, which must be 1.
  */
 #include "family.h"
 
 static cpg_handle_t handle;
 
+/*
+ * The child joins the group and exits in the way that `command` names. With "kill" it waits for the parent's SIGKILL.
+ */
 static void run_command(const char *command)
 {
 	struct cpg_name group = named("exit");

@@ -111,6 +111,7 @@ static void many(void)
 	printf("errors: %d, the same: %d\n", bad, same);
 }
 
+/* Passes an invalid handle to each function. */
 static void bad(const char *title, cpg_handle_t handle)
 {
 	struct cpg_address members[CPG_MEMBERS_MAX];

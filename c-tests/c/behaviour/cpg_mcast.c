@@ -23,6 +23,7 @@ static void count_deliver(cpg_handle_t handle, const struct cpg_name *group, uin
 static void round_trip(cpg_handle_t handle, const char *title, const struct iovec *parts, unsigned int count,
 		       size_t total, cpg_guarantee_t guarantee)
 {
+	/* The loop below computes checksum() of observe.h over all the parts. */
 	uint32_t sum = 2166136261u;
 	int before = messages;
 	unsigned int i;

@@ -12,7 +12,7 @@ static volatile int hits;
 static void count(int number)
 {
 	(void)number;
-	/* The message that cpg_dispatch waits for is sent only after many signals. */
+	/* The message that ends the blocked cpg_dispatch is sent late, so that the call must outlast 20 signals. */
 	if (++hits == 20)
 		send_text(handle, "after 20 signals");
 }
@@ -76,7 +76,7 @@ static void handler_ends_the_program(void)
 	}
 	pid_table->pids[1] = child;
 	dispatch_until(watcher, &changes, changes + 1);
-	/* Give the child time to block in cpg_dispatch. */
+	/* This call only sleeps, which gives the child time to block in cpg_dispatch. */
 	wait_for_disconnect();
 	kill(child, SIGTERM);
 	waitpid(child, &status, 0);

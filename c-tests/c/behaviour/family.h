@@ -83,7 +83,9 @@ UNUSED static void send_command(int index, const char *command)
 		printf("p%d: NO ANSWER to %s\n", index, command);
 }
 
-/* Prints a child's output so far. This also works after the child has exited. */
+/*
+ * Prints a child's output so far, given the descriptor from open_output(). This also works after the child has exited.
+ */
 UNUSED static void transcript(int index, int stdout_of_child)
 {
 	char text[4096];

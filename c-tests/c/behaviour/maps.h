@@ -71,7 +71,7 @@ UNUSED static void show_key(cmap_handle_t handle, const char *key)
 	putchar('\n');
 }
 
-/* Opens a handle for a map, retrying while the daemon starts. */
+/* Opens a handle for a map, retrying on CS_ERR_TRY_AGAIN. */
 UNUSED static cmap_handle_t map_handle(cmap_map_t map)
 {
 	cmap_handle_t handle = 0;

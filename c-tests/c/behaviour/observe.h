@@ -1,7 +1,8 @@
 /*
  * Helpers for the programs that compare evensong with corosync. Each program prints what it observes, line by line, and
  * the tests compare that output with a recording in c-tests/expected. The output must be the same in every run, so
- * error codes are printed by name and processes by label.
+ * error codes are printed by name and processes by label. The programs preset output variables to a marker such as 77
+ * or 0xee, so that the output shows whether a call wrote to them.
  *
  * The programs in this directory run on both daemons. Those in ../ours run only on evensong.
  */
@@ -137,7 +138,8 @@ UNUSED static void print_name(const struct cpg_name *name)
 
 /*
  * The daemon sorts a node's members by pid. That is the order in which they started, unless the kernel's pids have
- * wrapped in between. This returns the number of leading entries that started after such a wrap, if the list is sorted.
+ * wrapped in between. Returns the number of leading entries that started after such a wrap, so that print_list() can
+ * print them last. Returns 0 if the list is unsorted or covers several nodes.
  */
 UNUSED static size_t after_pid_wrap(const struct cpg_address *list, size_t count)
 {
@@ -152,6 +154,7 @@ UNUSED static size_t after_pid_wrap(const struct cpg_address *list, size_t count
 	return wrapped;
 }
 
+/* Prints each entry as NODE:PID/REASON. */
 UNUSED static void print_list(const char *title, const struct cpg_address *list, size_t count)
 {
 	size_t i, first = after_pid_wrap(list, count);
@@ -254,12 +257,16 @@ UNUSED static int readable(cpg_handle_t handle, int ms)
 	return poll(&entry, 1, ms) == 1 && (entry.revents & POLLIN);
 }
 
+/*
+ * Prints whether the descriptor is readable. `expected` only selects how long to wait: TIMEOUT_MS if set, else
+ * QUIET_MS.
+ */
 UNUSED static void show_readable(cpg_handle_t handle, int expected)
 {
 	printf("fd: %s\n", readable(handle, expected ? TIMEOUT_MS : QUIET_MS) ? "readable" : "quiet");
 }
 
-/* Dispatches until a counter has reached a value. */
+/* Dispatches until a counter has reached a value. Returns 0 on a timeout or an error. */
 UNUSED static int dispatch_until(cpg_handle_t handle, const int *counter, int value)
 {
 	while (*counter < value) {

@@ -22,6 +22,7 @@ static void everything(void)
 	SHOW(sam_data_restore(data, sizeof(data)));
 }
 
+/* Makes each call without a successful sam_register: before sam_initialize, after it, and after sam_finalize. */
 static int before(void)
 {
 	everything();
@@ -40,6 +41,7 @@ static int before(void)
 	return 3;
 }
 
+/* Makes the calls in the child that sam_register forks. */
 static int child(void)
 {
 	init_and_register(0, SAM_RECOVERY_POLICY_QUIT);

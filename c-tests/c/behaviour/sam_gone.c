@@ -70,6 +70,7 @@ static int with_quorum(void)
 	return 0;
 }
 
+/* Calls sam_initialize only after the daemon has been killed. */
 static int late(void)
 {
 	wait_for_turn();

@@ -44,6 +44,7 @@ int main(void)
 	}
 	SHOW(votequorum_setvotes(handle, 2, 1));
 
+	/* `handle` was initialized without callbacks. */
 	section("no functions");
 	SHOW(votequorum_trackstart(handle, 6, CS_TRACK_CURRENT));
 	SHOW(votequorum_dispatch(handle, CS_DISPATCH_ONE));

@@ -39,6 +39,7 @@ int main(void)
 	SHOW(votequorum_qdevice_register(other, "two"));
 	SHOW(votequorum_qdevice_poll(handle, "two", 1, last_ring));
 	old = last_ring;
+	/* Poll with an outdated ring id. */
 	old.seq -= 4;
 	SHOW(votequorum_qdevice_poll(handle, "one", 1, old));
 	SHOW(votequorum_qdevice_poll(handle, "one", 0, last_ring));

@@ -1,4 +1,7 @@
-/* Helpers for the votequorum test programs: they print the result of votequorum_getinfo and the notifications. */
+/*
+ * Helpers for the votequorum test programs: they print the result of votequorum_getinfo and the notifications. A
+ * notification starts with its tracking context in brackets, and "n" stands for a non-zero ring sequence number.
+ */
 #ifndef VOTES_H
 #define VOTES_H
 

@@ -113,7 +113,10 @@ static void round_of(int how)
 			CHECK(pthread_cancel(thread) == 0);
 		pthread_join(thread, NULL);
 	}
-	/* Send more than the ring buffer holds. An event that a thread failed to release would block it. */
+	/*
+	 * Send more than the ring buffer holds. If an ended thread had not released its event, the buffer would fill
+	 * up.
+	 */
 	callback_returns = 1;
 	before = received;
 	for (i = 0; i < 200; i++)

@@ -1,6 +1,6 @@
 /*
- * Tests the limits on evs groups. A message carries the names of its groups and may take 1 MiB with them, which also
- * limits how many groups a handle can join. A call that exceeds a limit must return an error.
+ * Tests the limits on evs groups. A message carries the names of its groups and may take 1 MiB including those names,
+ * which also limits how many groups a handle can join. A call that exceeds a limit must return an error.
  */
 #include <corosync/evs.h>
 #include <stdio.h>
@@ -46,6 +46,7 @@ static evs_error_t send_joined(evs_handle_t handle, size_t len)
 	return evs_mcast_joined(handle, EVS_TYPE_AGREED, &iov, 1);
 }
 
+/* Dispatches until one message has arrived, and checks its length. */
 static void expect(evs_handle_t handle, size_t len)
 {
 	unsigned before = received;
@@ -95,11 +96,12 @@ int main(void)
 	CHECK(evs_leave(many, &groups[GROUPS_MAX - 1], 2) == EVS_ERR_NOT_EXIST);
 	CHECK(send_joined(one, 8) == EVS_OK);
 	expect(one, 8);
+	/* 4 is CS_DISPATCH_ONE_NONBLOCKING. */
 	CHECK(evs_dispatch(many, 4) == EVS_ERR_TRY_AGAIN);
 
 	/*
-	 * The failed evs_leave above did remove its first group, so the handle has exactly 50 and this message just
-	 * fits.
+	 * The failed evs_leave above did remove its first group, so `many` has none left. After this join it has
+	 * exactly 50 groups, and the next message just fits.
 	 */
 	CHECK(evs_join(many, groups, 50) == EVS_OK);
 	CHECK(send_joined(many, BYTES_MAX - 32 * 50) == EVS_OK);

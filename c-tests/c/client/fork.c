@@ -90,7 +90,8 @@ static void wait_for(pid_t child)
 
 /*
  * In each of 20 rounds, a child sends k messages and queries the membership, and then the parent does the same. The
- * child dispatches its own messages in the 10 odd rounds. The parent dispatches all others: 20 * k + 10 * k.
+ * child dispatches its own messages in the 10 odd rounds. The parent dispatches the rest: 20 * k messages of its own,
+ * and 10 * k of the children.
  */
 static void in_turn(void)
 {
@@ -125,8 +126,8 @@ static void in_turn(void)
 
 /*
  * Sends far more than the ring buffer holds without dispatching, so that a synchronous call has to wait for the
- * requests ahead of it. The pending events are then shared: a child dispatches the first part of them, and the parent
- * continues after that.
+ * requests ahead of it. Then, twice, a child dispatches the pending messages up to number `half`, and the parent
+ * continues from there.
  */
 static void with_much_unread(void)
 {
@@ -138,7 +139,7 @@ static void with_much_unread(void)
 	int error;
 
 	expected = received = 0;
-	/* 42 MB fill several ring buffers, but stay below the backlog at which a sender must read first. */
+	/* 42 MB fill several ring buffers, but stay below the backlog at which a client must read before it sends. */
 	for (sent = 0; sent < 700;) {
 		memcpy(message, &sent, sizeof(sent));
 		error = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1);

@@ -1,13 +1,13 @@
 /*
  * huge FIRST COUNT MEMBERS SENDERS SIZE...
  *
- * Sends messages that are many times as large as a ring buffer among single-threaded clients. The group has MEMBERS
+ * Single-threaded clients exchange messages that are many times as large as a ring buffer. The group has MEMBERS
  * members, numbered from 0. This program forks COUNT of them, starting with number FIRST; the rest may run on other
  * nodes.
  *
  * The first SENDERS members send one message of each SIZE before they read any. The other members poll continuously,
- * except that the last one sleeps for a second first. Each member must receive every message intact, and its descriptor
- * may be readable only when a callback is pending.
+ * except that member MEMBERS - 1 sleeps for a second first. Each member must receive every message intact, and its
+ * descriptor may be readable only when a callback is pending.
  */
 #include <corosync/cpg.h>
 #include <poll.h>

@@ -16,6 +16,7 @@
 static const size_t sizes[] = { 4096, 40000, 200000, LARGEST, 3000, 8192, 16385, 65537, 500000 };
 #define SIZES (sizeof(sizes) / sizeof(sizes[0]))
 
+/* The deliver callback sends up to `from_callback` messages each time, until `sent` reaches `enough`. */
 static unsigned int sent, from_callback, enough;
 static size_t members;
 static unsigned char *data;

@@ -22,6 +22,7 @@ static struct record *next_event(void)
 	return event;
 }
 
+/* Checks that the next event delivers `text`, with the pid (77) that main() joined with, and with zeroed padding. */
 static void expect_message(const char *text, uint32_t len)
 {
 	struct record *event = next_event();
@@ -32,7 +33,7 @@ static void expect_message(const char *text, uint32_t len)
 		assert(((char *)(event + 1))[len] == 0);
 }
 
-/* Submits an offer with its state word set to `before`, and returns the state after the daemon has read it. */
+/* Sets the offer's state word to `before` and submits it. Returns that word after the daemon has read the request. */
 static uint32_t offer(uint32_t before, const char *text)
 {
 	uint32_t len = strlen(text), at = peer.welcome.loan_size - len;
@@ -45,6 +46,7 @@ static uint32_t offer(uint32_t before, const char *text)
 	return *word(&peer, OFFER_STATE);
 }
 
+/* Sends a valid message and then the invalid `record`, and checks that the daemon closes the connection. */
 static void expect_closed(struct record record)
 {
 	assert(open_conn(&peer, CPG));
@@ -68,7 +70,10 @@ int main(void)
 	expect_message("first", 5);
 	expect_message("second", 6);
 
-	/* Several bursts of records with forged sender fields and non-zero padding. */
+	/*
+	 * The records have non-zero padding, and 5 in `a` and `b`, where a delivery has the node id and the pid. The
+	 * daemon must pass on neither. Every 300th record has another guarantee, which splits them into several bursts.
+	 */
 	memset(peer.memory + peer.welcome.request_at + peer.tail, 0xff, 64000);
 	for (uint32_t i = 0; i < 1000; i++)
 		put(&peer, (struct record){i % 41, CPG_MCAST, i % 300 ? 2 : 3, 5, 5}, text + i % 7, i % 41);
@@ -77,6 +82,10 @@ int main(void)
 		expect_message(text + i % 7, i % 41);
 	close_conn(&peer);
 
+	/*
+	 * Two offers that exceed the zero-copy area, one above the size limit, a record that lacks its body, and an
+	 * unknown guarantee.
+	 */
 	expect_closed((struct record){0, CPG_MCAST, OFFER, peer.welcome.loan_size - 4, 5});
 	expect_closed((struct record){0, CPG_MCAST, OFFER, UINT32_MAX, 2});
 	expect_closed((struct record){0, CPG_MCAST, OFFER, 0, peer.welcome.max_atomic + 1});

@@ -56,6 +56,7 @@ static void send_one(cpg_handle_t handle)
 	CHECK(cpg_mcast_joined(handle, CPG_TYPE_AGREED, &iov, 1) == CS_OK);
 }
 
+/* Dispatches until the counter `what` has grown by one, and checks that the event was for `group`. */
 static void expect(cpg_handle_t handle, int *what, const char *group)
 {
 	int before = *what;

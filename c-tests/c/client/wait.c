@@ -62,7 +62,7 @@ static cs_error_t send_one(cpg_handle_t handle, size_t len)
 	return cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1);
 }
 
-/* Sends until flow control blocks it, queries the membership, and only then dispatches. */
+/* Sends until flow control refuses further messages, queries the membership, and only then dispatches. */
 static void alone(void)
 {
 	struct cpg_address list[CPG_MEMBERS_MAX];
@@ -77,7 +77,10 @@ static void alone(void)
 			refused++;
 	}
 	must(cpg_membership_get(handle, &group, list, &count), "cpg_membership_get");
-	/* At the hard limit of its backlog a client must read before it sends. Leave 40 MB unread. */
+	/*
+	 * At the hard limit of its backlog, a client must read before it sends. Dispatch to get below that limit, but
+	 * leave 40 MB unread.
+	 */
 	while (received + 40000000 / SMALL < sent)
 		must(cpg_dispatch(handle, CS_DISPATCH_ONE), "cpg_dispatch");
 	for (int number = 0; number < 20; number++)
@@ -112,7 +115,10 @@ static void *flood(void *handle)
 	return NULL;
 }
 
-/* Two other threads fill all space that becomes free, and this thread dispatches far less than they send. */
+/*
+ * Large messages must get through while two other threads keep the request ring buffer full. This thread dispatches far
+ * less than they send.
+ */
 static void among_threads(void)
 {
 	cpg_handle_t handle = member();

@@ -33,6 +33,7 @@ int main(int argc, char **argv)
 	total = strtoul(argv[2], NULL, 10);
 	join(&conn, getpid(), argv[1]);
 	error = await_reply(&conn, 1);
+	/* Error code 1 is CS_OK. The high byte of the flags marks the first fragment (1) or a continuation (2). */
 	for (sent = 0; sent < strtoul(argv[3], NULL, 10) && error == 1; sent++) {
 		put(&conn, (struct record){FRAGMENT, CPG_PARTIAL, 2 | (sent ? 2 : 1) << 8, total, 2 + sent}, fragment,
 		    FRAGMENT);

@@ -9,6 +9,7 @@
 
 static int broken;
 
+/* Reports a failed check. `what` describes the failure, and `got` is a value that helps to diagnose it. */
 static void expect(int holds, const char *what, uint32_t got)
 {
 	if (!holds) {
@@ -26,7 +27,7 @@ static void garbage(void)
 	for (size_t at = 0; at < len; at++)
 		bytes[at] = random32();
 	send(fd, bytes, len, MSG_NOSIGNAL);
-	expect(hung_up(fd, 2000), "garbage leaves the connection open", len);
+	expect(hung_up(fd, 2000), "the daemon did not close the connection after random bytes", len);
 	close(fd);
 }
 
@@ -41,8 +42,8 @@ static void refused(uint32_t first, uint32_t last, uint32_t service, uint32_t st
 	struct welcome welcome = send_hello(fd, words, &memory);
 
 	expect(welcome.magic == MAGIC && welcome.status == status, what, welcome.status);
-	expect(memory == -1, "memory comes with a refusal", memory);
-	expect(hung_up(fd, 2000), "the connection stays open after a refusal", status);
+	expect(memory == -1, "the daemon passed a memfd although it refused the hello", memory);
+	expect(hung_up(fd, 2000), "the daemon did not close the connection after a refusal", status);
 	close(fd);
 }
 
@@ -67,7 +68,7 @@ static void byte_by_byte(void)
 	for (int at = 0; at < 64; at++)
 		send(fd, (unsigned char *)words + at, 1, MSG_NOSIGNAL);
 	welcome = read_welcome(fd, &memory);
-	expect(welcome.status == 1 && memory >= 0, "a hello in pieces is not taken", welcome.status);
+	expect(welcome.status == 1 && memory >= 0, "a hello sent byte by byte was not accepted", welcome.status);
 	close(memory);
 	close(fd);
 }
@@ -91,7 +92,7 @@ static void descriptors(uint32_t service)
 	rights->cmsg_len = CMSG_LEN(sizeof fds);
 	memcpy(CMSG_DATA(rights), fds, sizeof fds);
 	sendmsg(fd, &message, MSG_NOSIGNAL);
-	/* Sometimes close the socket before the reply arrives. */
+	/* Vary the delay, so that the socket is sometimes closed before the reply arrives and sometimes after. */
 	if (random_below(2))
 		usleep(random_below(2000));
 	close(fd);
@@ -120,10 +121,10 @@ int main(int argc, char **argv)
 	state = strtoull(argv[1], NULL, 0);
 	for (int round = 0; round < rounds; round++) {
 		garbage();
-		refused(0, 0, CPG, 3, "an old version is not refused with CS_ERR_VERSION");
-		refused(2 + random_below(1000), 0xffffffff, CPG, 3, "a new version is not refused with CS_ERR_VERSION");
-		refused(1, 1, 21 + random_below(1000), 19, "a service that is not there is not refused");
-		refused(0, 0xffffffff, 0x14000014, 19, "a service with high bits is not refused");
+		refused(0, 0, CPG, 3, "an old version did not get CS_ERR_VERSION");
+		refused(2 + random_below(1000), 0xffffffff, CPG, 3, "a future version did not get CS_ERR_VERSION");
+		refused(1, 1, 21 + random_below(1000), 19, "an unknown service did not get CS_ERR_NOT_SUPPORTED");
+		refused(0, 0xffffffff, 0x14000014, 19, "a huge service number did not get CS_ERR_NOT_SUPPORTED");
 		truncated_hello(round % 4 == 0);
 		byte_by_byte();
 		descriptors(CPG);

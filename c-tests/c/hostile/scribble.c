@@ -3,7 +3,8 @@
  *
  * Connects to the test's daemon with a valid handshake, and then corrupts the shared memory, with random bytes or with
  * plausible but invalid values. Prints "round N KIND SEED" before each round, so that a round can be repeated, and
- * "broken: ..." for each failed check. Exits with 0 if no check failed.
+ * "broken: ..." for each failed check. Exits with 0 if no check failed. The rounds cycle through the table `kinds`;
+ * with KIND, only the rounds of that kind run.
  */
 #define _GNU_SOURCE
 #include "wire.h"
@@ -39,11 +40,11 @@ static void request(struct conn *conn, uint16_t kind, uint16_t flags, uint32_t a
 	put(conn, (struct record){len, kind, flags, a, b}, body, len < sizeof body ? len : sizeof body);
 }
 
-/* The daemon must close the socket and set the CLOSED word in shared memory. */
+/* Checks that the daemon closes the socket and sets the CLOSED word. `what` is printed if the socket stays open. */
 static void must_close(struct conn *conn, const char *what)
 {
 	expect(hung_up(conn->fd, 3000), what);
-	expect(*word(conn, CLOSED) == 1, "a closed connection is not marked in its memory");
+	expect(*word(conn, CLOSED) == 1, "the daemon did not set the CLOSED word");
 }
 
 static void garbage_in_requests(struct conn *conn)
@@ -53,7 +54,7 @@ static void garbage_in_requests(struct conn *conn)
 	/* Make sure that the first record is invalid: its kind belongs to no service. */
 	memcpy(conn->memory + conn->welcome.request_at, &(struct record){16, 0x7fff, 0, 0, 0}, 16);
 	publish(conn, 32768);
-	must_close(conn, "garbage in the request ring is taken");
+	must_close(conn, "the connection stayed open after random bytes in the request ring buffer");
 }
 
 static void tail_beyond(struct conn *conn)
@@ -62,7 +63,7 @@ static void tail_beyond(struct conn *conn)
 	uint32_t invalid[] = {size + 16, 0x80000000u, 0xfffffff0u, size * 2, 8, 17, size - 1, 0xffffffffu};
 
 	publish(conn, invalid[random_below(8)]);
-	must_close(conn, "an impossible tail is taken");
+	must_close(conn, "the connection stayed open after an invalid tail of the request ring buffer");
 }
 
 static void forged_length(struct conn *conn)
@@ -72,7 +73,7 @@ static void forged_length(struct conn *conn)
 
 	put(conn, (struct record){invalid[random_below(6)], CPG_MCAST, 2, 0, 0}, "x", 1);
 	publish(conn, conn->tail);
-	must_close(conn, "a record longer than what is published is taken");
+	must_close(conn, "the connection stayed open after a record that extends beyond the published tail");
 }
 
 static void unknown_kinds(struct conn *conn)
@@ -81,7 +82,7 @@ static void unknown_kinds(struct conn *conn)
 
 	request(conn, kinds[random_below(10)], 2, 0, 1, random_below(100));
 	publish(conn, conn->tail);
-	must_close(conn, "a request of no kind or of another service is taken");
+	must_close(conn, "the connection stayed open after a request of an unknown kind or for another service");
 }
 
 static void bad_fields(struct conn *conn)
@@ -121,7 +122,7 @@ static void bad_fields(struct conn *conn)
 		request(conn, CPG_ITERATE, 0, 0, 1, 140);
 	}
 	publish(conn, conn->tail);
-	must_close(conn, "a request with a wrong field is taken");
+	must_close(conn, "the connection stayed open after a request with an invalid field");
 }
 
 static void groups_beyond(struct conn *conn)
@@ -130,7 +131,7 @@ static void groups_beyond(struct conn *conn)
 
 	request(conn, EVS_GROUPS, 2, counts[random_below(6)], 0, 32 + random_below(31));
 	publish(conn, conn->tail);
-	must_close(conn, "more groups than there are bytes are taken");
+	must_close(conn, "the connection stayed open after a group count that exceeds the body of the request");
 }
 
 /* Sets the head of the event ring buffer to an invalid position, and then makes the daemon write events. */
@@ -147,7 +148,7 @@ static void forged_head(struct conn *conn)
 		if (!wait_consumed(conn, 100))
 			break;
 	}
-	must_close(conn, "an impossible position of the reader is taken");
+	must_close(conn, "the connection stayed open after an invalid head of the event ring buffer");
 }
 
 static void *change(void *argument)
@@ -226,9 +227,9 @@ static void leak_iterations(struct conn *conn)
 }
 
 /*
- * Shuts down its socket but keeps the memory mapped, and keeps advancing the tail of a ring buffer that is full of
- * valid requests. The daemon may still process the requests that were queued at the shutdown, which is at most one ring
- * buffer, and must then close the connection.
+ * The client shuts down its socket but keeps the memory mapped, and keeps advancing the tail of a ring buffer that is
+ * full of valid requests. The daemon may still process the requests that were queued at the shutdown, which is at most
+ * one ring buffer, and must then close the connection.
  */
 static void after_shutdown(struct conn *conn)
 {
@@ -254,7 +255,7 @@ static void after_shutdown(struct conn *conn)
 		if (turn > 1000 && turn % 1000 == 0 && hung_up(conn->fd, 0))
 			return;
 	}
-	expect(0, "a client that hung up is listened to for ever");
+	expect(0, "the daemon did not close the connection after the client shut down its socket");
 }
 
 /* Fills the socket with 'R' bytes, each of which asks the daemon for a notification, and reads none. */
@@ -267,12 +268,15 @@ static void flood_wakeups(struct conn *conn)
 		send(conn->fd, bytes, sizeof bytes, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-/* Tries to shrink and to grow the shared memory. The memfd is sealed, so both must fail. */
+/*
+ * Tries to shrink, grow and seal the shared memory. The daemon has sealed the memfd, so all three must fail. The client
+ * then discards the contents of the memory and sends a request.
+ */
 static void truncate_memory(struct conn *conn)
 {
-	expect(ftruncate(conn->memory_fd, 0) < 0 && errno == EPERM, "the memory can be cut off");
-	expect(ftruncate(conn->memory_fd, 1 << 28) < 0 && errno == EPERM, "the memory can be made larger");
-	expect(fcntl(conn->memory_fd, F_ADD_SEALS, F_SEAL_FUTURE_WRITE) < 0, "seals can be added");
+	expect(ftruncate(conn->memory_fd, 0) < 0 && errno == EPERM, "shrinking the memfd did not fail with EPERM");
+	expect(ftruncate(conn->memory_fd, 1 << 28) < 0 && errno == EPERM, "growing the memfd did not fail with EPERM");
+	expect(fcntl(conn->memory_fd, F_ADD_SEALS, F_SEAL_FUTURE_WRITE) < 0, "adding a seal did not fail");
 	fallocate(conn->memory_fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, conn->welcome.size);
 	join(conn, getpid(), group);
 }
@@ -318,7 +322,7 @@ int main(int argc, char **argv)
 		printf("round %d %s %llu\n", round, kind->name, (unsigned long long)state);
 		fflush(stdout);
 		if (!open_conn(&conn, kind->service)) {
-			printf("broken: not let in (%u)\n", conn.welcome.status);
+			printf("broken: a valid handshake failed (%u)\n", conn.welcome.status);
 			return 1;
 		}
 		kind->run(&conn);

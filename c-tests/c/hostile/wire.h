@@ -21,6 +21,7 @@
 #define MAGIC 0x65767331u
 #define CPG 2u
 #define EVS 20u
+/* The byte offsets of words in the control page. CONTROL is the size of that page. */
 enum { REQUEST_TAIL = 64, REQUEST_HEAD = 128, REQUEST_ASLEEP = 192, EVENT_TAIL = 320, EVENT_HEAD = 384,
        EVENT_ARMED = 448, REPLY_SEQ = 512, CLOSED = 704, CONTROL = 4096 };
 enum { CPG_JOIN = 0x0201, CPG_LEAVE, CPG_MCAST, CPG_PARTIAL, CPG_MEMBERSHIP, CPG_LOCAL, CPG_ITERATE, CPG_NEXT,
@@ -29,6 +30,7 @@ enum { CPG_JOIN = 0x0201, CPG_LEAVE, CPG_MCAST, CPG_PARTIAL, CPG_MEMBERSHIP, CPG
 /* Flag of a CPG_MCAST: the message is in the client's zero-copy area, which loan_at and loan_size describe. */
 #define LENT 0x100
 
+/* The reply to a hello. `status` is a cs_error_t, so 1 is CS_OK. The *_at fields are offsets into the memfd. */
 struct welcome {
 	uint32_t magic, version, status, size, request_at, request_size, event_at, event_size, reply_at, reply_size,
 		max_atomic, loan_at, loan_size, zero[3];
@@ -52,6 +54,7 @@ struct conn {
 	uint32_t tail;
 };
 
+/* The state of random32(). A program seeds it by assignment. */
 static uint64_t state;
 
 /* splitmix64, so that a seed gives the same run on every platform. */
@@ -117,6 +120,7 @@ static inline struct welcome read_welcome(int fd, int *memory_fd)
 	return welcome;
 }
 
+/* The words of a hello are MAGIC, the lowest and highest supported version, the service and the pid, then zeros. */
 static inline struct welcome send_hello(int fd, const uint32_t words[16], int *memory_fd)
 {
 	send(fd, words, 64, MSG_NOSIGNAL);
@@ -170,6 +174,7 @@ static inline void put(struct conn *conn, struct record record, const void *body
 	uint32_t step = (16 + bytes + 15) & ~15u;
 
 	if (conn->tail + step + 16 > conn->welcome.request_size) {
+		/* A record of kind 0 sends the reader back to the start of the ring buffer. */
 		struct record jump = {0, 0, 0, 0, 0};
 
 		memcpy(conn->memory + conn->welcome.request_at + conn->tail, &jump, 16);

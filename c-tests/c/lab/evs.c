@@ -4,7 +4,8 @@
  *
  * evs identifies nodes but not processes, so every pid is printed as 0, and each configuration change is printed as
  * both a "v" and an "r" line. Messages are sent alternately with evs_mcast_joined and evs_mcast_groups. When the number
- * of members changes, evs_membership_get must agree with the callback.
+ * of members changes, evs_membership_get must agree with the callback; otherwise the program prints "differs" and both
+ * counts.
  */
 #include <corosync/evs.h>
 #include <poll.h>
@@ -63,6 +64,7 @@ static void confchg(hdb_handle_t handle, const unsigned int *members, size_t mem
 		    size_t left_count, const unsigned int *joined, size_t joined_count, const struct evs_ring_id *ring)
 {
 	(void)handle;
+	/* The reasons are those of cpg: 4 is CPG_REASON_NODEUP, and 3 is CPG_REASON_NODEDOWN. */
 	printf("v");
 	for (size_t at = 0; at < member_count; at++)
 		printf(" %u:0", members[at]);
@@ -89,7 +91,7 @@ static void compare(evs_handle_t handle)
 
 	for (int changes = 0; changes < 100; changes++) {
 		count = NODES;
-		/* The next dispatch reports the lost connection. */
+		/* A failure means that the connection is lost, which the next dispatch reports. */
 		if (evs_membership_get(handle, &node, queried, &count) != CS_OK)
 			return;
 		if (node != self)
@@ -150,7 +152,7 @@ int main(void)
 	evs_fd_get(handle, &polled[0].fd);
 	evs_membership_get(handle, &self, list, &count);
 	printf("self %u 0\n", self);
-	/* Keep the sequence numbers distinct from those of other processes on this node. */
+	/* Keep the message numbers distinct from those of other processes on this node. */
 	sent = getpid() * 1000000ull;
 	while ((error = evs_join(handle, groups, 2)) == CS_ERR_TRY_AGAIN)
 		usleep(1000);

@@ -1,6 +1,7 @@
 /*
- * flow GROUP ID: a single-threaded cpg client, or with -DEVS an evs client, for flow-control tests. It checks the
- * order and content of each sender's messages, and answers every command on standard input with its counters.
+ * flow GROUP ID: a single-threaded cpg client, or with -DEVS an evs client, for flow-control tests. It checks the order
+ * and content of each sender's messages, and answers every command on standard input with its counters. ID is a number
+ * that identifies this client in its messages.
  *
  *   join                     one attempt to join the group
  *   leave                    one attempt to leave it
@@ -9,7 +10,7 @@
  *   send COUNT SIZE GAP_US   send, and keep dispatching
  *   ping COUNT SIZE          send each message when the previous one has come back
  *   transfer COUNT SIZE      send from a deliver callback, retrying without dispatching, as pmxcfs does
- *   reply SIZE               answer each message of another client from the callback in the same way
+ *   reply SIZE               answer each message of another client from the callback, retrying like "transfer"
  *   stall                    stop dispatching
  *   read DELAY_US            dispatch, spending this long on each message
  *   state                    only print the counters
@@ -27,6 +28,7 @@
 #include <unistd.h>
 
 enum { IDS = 256, SIZE_MAX_BYTES = 4 << 20 };
+/* A client sends a TRIGGER to itself to get into the deliver callback for the command "transfer". */
 enum kind { DATA, REPLY, TRIGGER };
 struct head {
 	unsigned int id, kind, seq, size;

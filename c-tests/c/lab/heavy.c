@@ -30,7 +30,10 @@
 #define VERSION (&(SaVersionT){ 'B', 1, 1 })
 #define NAME (&(SaNameT){ 5, "heavy" })
 #define REQUIRE(condition) do { if (!(condition)) { printf("line %d failed\n", __LINE__); exit(1); } } while (0)
-/* Success and TRY_AGAIN have the same codes in all of the libraries. */
+/*
+ * Retries a call on TRY_AGAIN, and exits on any other error. CS_OK and CS_ERR_TRY_AGAIN have the same values as their
+ * SA Forum counterparts, so this serves all the libraries.
+ */
 #define CALL(call) do { \
 	int code; \
 	while ((code = (call)) == CS_ERR_TRY_AGAIN) \
@@ -61,6 +64,7 @@ static SaCkptCheckpointHandleT open_checkpoint(void)
 	SaCkptHandleT service;
 
 	CALL(saCkptInitialize(&service, NULL, VERSION));
+	/* 7 is SA_CKPT_CHECKPOINT_READ, _WRITE and _CREATE. */
 	CALL(saCkptCheckpointOpen(service, NAME, &limits, 7, SA_TIME_END, &checkpoint));
 	return checkpoint;
 }
@@ -97,7 +101,7 @@ static void delete_checkpoint(void)
 	CALL(saCkptCheckpointUnlink(service, NAME));
 }
 
-/* One call fills the service's memory with single bytes, each 4 KiB from the next. */
+/* Writes 65000 single bytes, 4 KiB apart, in one call. The sections grow to match, which fills the service's memory. */
 static void write_vector(void)
 {
 	static SaCkptIOVectorElementT elements[65000];
@@ -162,6 +166,7 @@ static void on_event(SaEvtSubscriptionIdT subscription, SaEvtEventHandleT event,
 	saEvtEventFree(event);
 }
 
+/* Publishes events on a channel with 4096 subscriptions. The open flags 7 are publisher, subscriber and create. */
 static void use_evt(void)
 {
 	SaEvtChannelHandleT channel;
@@ -208,7 +213,7 @@ static void use_retained(void)
 	for (int i = 1; i <= 2; i++)
 		CALL(saEvtEventSubscribe(channel, &all, i));
 	CALL(saEvtEventUnsubscribe(channel, 1));
-	/* Finalizing closes all of these at once. */
+	/* saEvtFinalize then has to close these 100 channel handles in one call. */
 	for (int i = 0; i < 100; i++) {
 		CALL(saEvtChannelOpen(service, &(SaNameT){ 5, "empty" }, 7, SA_TIME_END, &channel));
 		CALL(saEvtEventSubscribe(channel, &all, 1));
@@ -224,8 +229,8 @@ static void on_queued(SaMsgQueueHandleT queue)
 }
 
 /*
- * Fills a queue and a channel on one side of a partition. After the merge, the channel also has the events of the other
- * side.
+ * Runs on both sides of a partition. It fills a queue and a channel and prints "full", after which the test merges the
+ * sides. It then checks that the events and messages of the other side have arrived.
  */
 static void use_merge(void)
 {
@@ -264,7 +269,9 @@ static void use_merge(void)
 		CALL(saEvtDispatch(events, SA_DISPATCH_ONE));
 	CALL(saMsgQueueStatusGet(messages, NAME, &status));
 	REQUIRE(status.saMsgQueueUsage[0].numberOfMessages == 2 * MESSAGES);
-	/* The merge keeps the queue handle of only one side. */
+	/*
+	 * After the merge, the queue handle is valid on only one side. saMsgMessageCancel tests whether it is this one.
+	 */
 	if (saMsgMessageCancel(queue) != SA_AIS_ERR_BAD_HANDLE)
 		for (received = 0; received < MESSAGES;)
 			CALL(saMsgDispatch(messages, SA_DISPATCH_ONE));
@@ -400,7 +407,7 @@ static void track_and_change(void)
 	CALL(cmap_set(config, key, value, sizeof(value), CMAP_VALUETYPE_BINARY));
 	while (received < 4096)
 		CALL(cmap_dispatch(config, CS_DISPATCH_ONE));
-	/* The daemon reads tracked statistics every 1.5 s. */
+	/* Stay connected until the daemon has polled the tracked statistics, which it does every 1.5 s. */
 	usleep(1600000);
 }
 

@@ -48,8 +48,14 @@ struct head {
 static unsigned char buffer[LONGEST];
 static char mark[64];
 static uint64_t sent;
+/*
+ * The first four are set by the commands of the same names. `owed` counts the messages that "answer" has yet to send.
+ */
 static long rate, size, nap, answer, owed;
-/* When the next message first got CS_ERR_TRY_AGAIN (0 if it has not), and the longest such wait. */
+/*
+ * `refused` is the time at which the pending message first got CS_ERR_TRY_AGAIN, or 0. `longest` is the longest wait
+ * from then until a message was accepted, in seconds.
+ */
 static double refused, longest;
 static int joined;
 /* Consecutive messages from one sender that have not been printed yet. */
@@ -272,6 +278,7 @@ int main(int argc, char **argv)
 	cpg_handle_t handle;
 	cs_error_t error;
 	double due = now();
+	/* Whether the last send got CS_ERR_TRY_AGAIN. */
 	int full = 0;
 
 	if (argc < 2)
