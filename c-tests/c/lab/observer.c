@@ -1,7 +1,7 @@
 /*
  * Prints the events that a client on this node receives, with timestamps in SECONDS since 1970:
  *
- *   view SECONDS QUORATE RING MEMBER...   a quorum notification; the first one is the current state
+ *   view SECONDS QUORATE SEQ MEMBER...    a quorum notification for ring number SEQ; the first is the current state
  *   got SECONDS NODE INDEX DELAY          a probe message from NODE, DELAY seconds after it was due to be sent
  *   left SECONDS NODE                     the node of another observer has left the ring
  *
@@ -118,7 +118,9 @@ int main(void)
 		return 2;
 	cpg_fd_get(cpg, &polled[1].fd);
 	quorum_fd_get(quorum, &polled[2].fd);
-	/* Tests compare times from different nodes. Without real-time priority they are less exact on a busy host. */
+	/*
+	 * Tests compare times from different nodes. If this call fails, the times are only less exact on a busy host.
+	 */
 	sched_setscheduler(0, SCHED_RR, &priority);
 	while (poll(polled, 3, send_due(cpg, &next, count)) >= 0) {
 		if (polled[0].revents) {

@@ -32,7 +32,10 @@ static void ring(cpg_handle_t handle, struct cpg_ring_id id, uint32_t count, con
 	fflush(stdout);
 }
 
-/* Prints the rings for the lifetime of one connection. Returns 0 when standard input is closed. */
+/*
+ * Prints the rings for the lifetime of one connection. Returns 0 when standard input is closed, and 1 if the caller
+ * should connect again.
+ */
 static int watch(void)
 {
 	cpg_model_v1_data_t model = {.cpg_deliver_fn = deliver,

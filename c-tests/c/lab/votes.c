@@ -30,6 +30,7 @@ int main(void)
 
 	section("votes of a device");
 	SHOW(votequorum_qdevice_register(handle, "one"));
+	/* In votequorum_setvotes, node id 0 is the quorum device. */
 	SHOW(votequorum_setvotes(handle, 0, 1));
 	settle(handle);
 	show_info(handle, 0);

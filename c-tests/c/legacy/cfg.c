@@ -3,7 +3,8 @@
  * arguments; see cfg_edge.h. The tests compare its output with the recording for that generation. With the argument
  * "shutdown" or "kill", it stops the daemon in that way instead.
  *
- * In the output, a "place" is an output pointer, and a "stranger" is a node that does not exist.
+ * In the output, a "place" is an output pointer, "functions" are callbacks, and a "stranger" is a node that does not
+ * exist.
  */
 #include "cfg_edge.h"
 #include <arpa/inet.h>
@@ -119,11 +120,13 @@ static void nodes(uint64_t handle)
 	SAY("kill with a long reason", edge_kill_node(handle, 4711, reason));
 }
 
+/* A shutdown request, and the result of corosync_cfg_try_shutdown. */
 struct question {
 	uint64_t handle;
 	int answer;
 };
 
+/* Requests a shutdown on which the other clients may vote (flags 0). */
 static void *ask(void *of)
 {
 	struct question *question = of;

@@ -22,7 +22,7 @@ struct address {
 };
 
 #if GENERATION != 80
-/* The test program defines these, and the library's callbacks forward to them. */
+/* The test program defines this function, and the library's shutdown callback forwards to it. */
 static void on_shutdown(uint64_t handle, int flags);
 #endif
 

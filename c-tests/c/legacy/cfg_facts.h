@@ -2,7 +2,7 @@
  * The edge_* wrappers of cfg_edge.h, implemented without evensong's headers. They follow the ABI as measured on the
  * historical libraries on x86-64, and pass arguments in guarded memory (see placed.h). Positions are byte offsets.
  *
- * | generation | function prefix | callback structure | size of a descriptor |
+ * | generation | function prefix | callback structure | descriptor written by fd_get |
  * |---|---|---|---|
  * | 80 (openais 0.80 to 0.80.6) | openais_cfg_ | 8 bytes: state tracking at 0 | 8 bytes |
  * | 140 (corosync 1.0 to 1.4.10) | corosync_cfg_ | 16 bytes: state tracking at 0, shutdown at 8 | 4 bytes |
@@ -92,6 +92,7 @@ static inline int edge_fd_get(uint64_t handle, int *fd)
 	if (out)
 		taken(out, &wide, DESCRIPTOR);
 	if (error == 1)
+		/* -2 shows that the upper half of an 8-byte descriptor was not zero. */
 		*fd = wide >> 32 ? -2 : (int)wide;
 	return error;
 }
@@ -137,7 +138,7 @@ static inline int edge_state_track_stop(uint64_t handle)
 #endif
 
 #if GENERATION == 80
-/* The header declares administrative_state_get and _set, but the library exports these names. */
+/* The header declares administrative_state_get and _set, but the library exports them under the shorter names below. */
 extern unsigned long CFG(admin_state_get)(unsigned long handle, unsigned long target, void *state);
 extern unsigned long CFG(admin_state_set)(unsigned long handle, unsigned long target, unsigned long state);
 

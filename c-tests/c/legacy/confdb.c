@@ -3,7 +3,7 @@
  * invalid arguments; see confdb_edge.h. The tests compare its output with the recording for that generation.
  *
  * In the output, a "place" is an output pointer, a "stranger" is an object or key that does not exist, and "figures"
- * are statistics.
+ * are statistics. In the code, result 1 is CS_OK and 26 is CS_ERR_TOO_BIG.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
@@ -15,6 +15,7 @@
 
 #define SAY(text, call) printf("%s: %s\n", text, error_name(call))
 #define NAME(text) (text), (long)strlen(text)
+/* A handle that belongs to no object. */
 #define MISSING 0x123456787ffffff5ul
 
 static uint64_t new_handle(void)
@@ -83,7 +84,7 @@ static void file(uint64_t handle)
 	show(handle, logging, "debug");
 }
 
-/* Among objects of the same name, openais finds the newest first. */
+/* Whether a search finds the newest of several objects with the same name first, as in openais. */
 #define LATEST_FIRST (GENERATION == 80)
 
 static void objects(uint64_t handle)
@@ -386,6 +387,7 @@ static void context(uint64_t handle)
 	SAY("descriptor without a place", edge_fd_get(handle, NULL));
 }
 #else
+/* Generation 80 never calls these four functions. They exist because confdb_edge.h declares them. */
 static inline void on_created(uint64_t handle, uint64_t first, uint64_t second, const char *name, size_t len)
 {
 	printf("%d %d %d %p %zu\n", handle != 0, first != 0, second != 0, (const void *)name, len);

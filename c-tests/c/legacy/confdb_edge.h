@@ -16,10 +16,13 @@
 /* The callbacks to pass to the initialize call: a NULL pointer, a structure of NULL pointers, or real functions. */
 enum callbacks { NO_STRUCT, NO_FUNCTIONS, ALL_FUNCTIONS };
 
-/* The maximum size of a name or value, except in the functions whose names end in 2. */
+/* The maximum size of a name or value, except for the values that the *_typed2 functions allocate. */
 #define MAX_LEN 256
 
-/* The test program defines these, and the library's callbacks forward to them. */
+/*
+ * The test program defines these, and the library's callbacks forward to them. In on_created, `first` is the new object
+ * and `second` is its parent. In on_key, `first` is the object that holds the key.
+ */
 static void on_created(uint64_t handle, uint64_t first, uint64_t second, const char *name, size_t len);
 static void on_destroyed(uint64_t handle, uint64_t parent, const char *name, size_t len);
 static void on_key(uint64_t handle, int change, uint64_t first, uint64_t second, const char *object, size_t object_len,

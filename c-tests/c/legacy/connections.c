@@ -69,7 +69,7 @@ static void on_key(uint64_t handle, int change, uint64_t first, uint64_t second,
 		notifications += key_len == strlen(wanted) && memcmp(key, wanted, key_len) == 0;
 		return;
 	}
-	/* Skip updates of a connection's counters, whose values differ between runs. */
+	/* Skip replacements (change 1) of a connection's counters, whose values differ between runs. */
 	if (change == 1 && strncmp(object, "connections", object_len) != 0)
 		return;
 	memcpy(&number, value, value_len < 8 ? value_len : 8);
@@ -123,7 +123,7 @@ static void until(uint64_t handle, const char *what)
 	}
 }
 
-/* All connections with their keys, as a dump of the database shows them. */
+/* Prints every connection object, with the name, type and size of each of its keys. */
 static void list(uint64_t handle, uint64_t connections)
 {
 	char name[MAX_LEN + 1], value[MAX_LEN];

@@ -69,6 +69,7 @@ int main(void)
 	struct iovec part = {answer, sizeof(answer)};
 	int fd = -1;
 
+	/* The second argument is the service number; 8 is cpg. */
 	SAY("a plug-in's service", coroipcc_service_connect("corosync.ipc", INT(10), 8192, 8192, 8192, &handle));
 	SAY("the groups' service", coroipcc_service_connect("corosync.ipc", INT(8), 8192, 8192, 8192, &handle));
 	SAY("another socket", coroipcc_service_connect("mine.ipc", INT(8), 8192, 8192, 8192, &handle));
@@ -82,6 +83,7 @@ int main(void)
 	SAY("ask", coroipcc_msg_send_reply_receive(handle, &part, INT(1), answer, sizeof(answer)));
 	SAY("ask in place", coroipcc_msg_send_reply_receive_in_buf_get(handle, &part, INT(1), &memory));
 	SAY("asked in place", coroipcc_msg_send_reply_receive_in_buf_put(handle));
+	/* In these three labels, "memory" is a zero-copy buffer. */
 	SAY("memory", coroipcc_zcb_alloc(handle, &memory, 4096, 16));
 	SAY("no memory", coroipcc_zcb_free(handle, memory));
 	SAY("ask out of memory", coroipcc_zcb_msg_send_reply_receive(handle, memory, answer, sizeof(answer)));

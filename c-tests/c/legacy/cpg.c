@@ -2,7 +2,7 @@
  * Exercises every function and callback of one generation (historical release) of the cpg API, with valid and invalid
  * arguments; see cpg_edge.h. The tests compare its output with the recording for that generation.
  *
- * In the output, a "place" is an output pointer.
+ * In the output, a "place" is an output pointer, and "functions" are callbacks.
  */
 #include "cpg_edge.h"
 #include <poll.h>
@@ -12,6 +12,7 @@
 
 #define SAY(text, call) printf("%s: %s\n", text, error_name(call))
 
+/* The handle that the deliver callback is to finalize, or 0. */
 static uint64_t ended_by_callback;
 static int messages, changes;
 
@@ -179,6 +180,7 @@ static void sending(void)
 	printf("== send\n");
 	for (int i = 0; i < 6; i++) {
 		snprintf(title, sizeof(title), "guarantee %d", guarantees[i]);
+		/* The message is the digit i. */
 		letter = part_of(&"0\0001\0002\0003\0004\0005"[2 * i]);
 		SAY(title, edge_mcast_joined(handle, guarantees[i], &letter, 1));
 	}
@@ -190,7 +192,7 @@ static void sending(void)
 	SAY("a null part", edge_mcast_joined(handle, AGREED, &hole, 1));
 	SAY("null parts", edge_mcast_joined(handle, AGREED, NULL, 1));
 #if !HAS_SIZE_T
-	/* In later generations the count is unsigned, so -1 would promise a huge array. */
+	/* This is skipped in later generations, whose unsigned count would turn -1 into a huge array. */
 	SAY("-1 parts", edge_mcast_joined(handle, AGREED, parts, -1));
 #endif
 	SAY("three million bytes", edge_mcast_joined(handle, AGREED, &much, 1));
@@ -233,7 +235,7 @@ static void dispatching(void)
 		edge_mcast_joined(handle, AGREED, &part, 1);
 		readable(handle, 20000);
 		if (i < 2) {
-			/* Messages are ordered, so both are queued by the time a later join has been delivered. */
+			/* Delivery is ordered, so both messages are queued once a later join has been delivered. */
 			uint64_t later = joined_to("later");
 
 			edge_finalize(later);
@@ -291,6 +293,7 @@ static void models(void)
 	void *context;
 
 	printf("== model\n");
+	/* The arguments are CPG_MODEL_V1 (1) and CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF (1). */
 	SAY("with a flag", edge_model_initialize(&handle, 1, 1, &name));
 	SAY("context", edge_context_get(handle, &context));
 	printf("it is %s\n", context == &name ? "the one given" : "another");
@@ -333,6 +336,7 @@ static void iterations(void)
 	uint32_t node = 0, pid = 0;
 
 	printf("== iterations\n");
+	/* The types are CPG_ITERATION_NAME_ONLY, _ONE_GROUP and _ALL. */
 	for (int type = 1; type <= 3; type++) {
 		SAY("begin", edge_iteration_initialize(handle, type, type == 2 ? &name : NULL, &iteration));
 		while (!strcmp(error_name(edge_iteration_next(iteration, &found, &node, &pid)), "OK"))

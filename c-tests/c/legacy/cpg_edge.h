@@ -16,6 +16,7 @@
 
 #include "generation.h"
 
+/* The capacity of a member list, and the maximum length of a group name. */
 #define MEMBERS 128
 #define NAME 128
 

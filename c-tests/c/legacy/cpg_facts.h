@@ -4,7 +4,7 @@
  *
  * A group name is 132 bytes, with a 4-byte length at 0 and the value at 4. A member is 12 bytes: node id at 0, pid at
  * 4, reason at 8. The callback structure is 16 bytes: deliver at 0, confchg at 8. Functions return an int. The lengths
- * and counts that callbacks receive are int up to openais 0.80.6 and size_t in corosync 1. The count of
+ * and counts that callbacks receive are size_t if HAS_SIZE_T is set, as in corosync 1, and int otherwise. The count of
  * cpg_membership_get is always an int.
  *
  * corosync 1 adds the model data of 40 bytes: model at 0, deliver at 8, confchg at 16, totem confchg at 24, flags at
@@ -14,6 +14,7 @@
 #include "placed.h"
 
 #if GENERATION == 92 || GENERATION == 93
+/* Binds a function to the symbol version that binaries of these releases require. */
 #define VERSIONED(name) __asm__(".symver " #name ", " #name "@COROSYNC_CPG_1.0")
 VERSIONED(cpg_initialize);
 VERSIONED(cpg_finalize);

@@ -24,11 +24,11 @@ typedef void message_t;
 #endif
 
 /* The wrappers cast between the test's structures and those of the header, so the layouts must match. */
-_Static_assert(sizeof(struct name) == sizeof(struct cpg_name), "names");
-_Static_assert(offsetof(struct name, value) == offsetof(struct cpg_name, value), "names");
-_Static_assert(sizeof(struct member) == sizeof(struct cpg_address), "members");
-_Static_assert(offsetof(struct member, pid) == offsetof(struct cpg_address, pid), "members");
-_Static_assert(offsetof(struct member, reason) == offsetof(struct cpg_address, reason), "members");
+_Static_assert(sizeof(struct name) == sizeof(struct cpg_name), "struct cpg_name has another size");
+_Static_assert(offsetof(struct name, value) == offsetof(struct cpg_name, value), "cpg_name.value has moved");
+_Static_assert(sizeof(struct member) == sizeof(struct cpg_address), "struct cpg_address has another size");
+_Static_assert(offsetof(struct member, pid) == offsetof(struct cpg_address, pid), "cpg_address.pid has moved");
+_Static_assert(offsetof(struct member, reason) == offsetof(struct cpg_address, reason), "cpg_address.reason has moved");
 
 #define ONE CPG_DISPATCH_ONE
 #define ALL CPG_DISPATCH_ALL

@@ -2,7 +2,7 @@
  * Exercises every function and callback of one generation (historical release) of the evs API, with valid and invalid
  * arguments; see evs_edge.h. The tests compare its output with the recording for that generation.
  *
- * In the output, a "place" is an output pointer.
+ * In the output, a "place" is an output pointer, and "functions" are callbacks.
  */
 #include "evs_edge.h"
 #include <poll.h>
@@ -12,6 +12,7 @@
 
 #define SAY(text, call) printf("%s: %s\n", text, error_name(call))
 
+/* The handle that the deliver callback is to finalize, or 0. */
 static uint64_t ended_by_callback;
 static int messages, configurations;
 static char groups[60][GROUP];
@@ -148,6 +149,7 @@ static void sending(void)
 	edge_join(other, &groups[5], 1);
 	for (int i = 0; i < 6; i++) {
 		snprintf(title, sizeof(title), "guarantee %d", guarantees[i]);
+		/* The message is the digit i. */
 		letters[i] = part_of(&"0\0001\0002\0003\0004\0005"[2 * i]);
 		SAY(title, edge_mcast_joined(handle, guarantees[i], &letters[i], 1));
 	}
@@ -159,7 +161,7 @@ static void sending(void)
 	SAY("a null part", edge_mcast_joined(handle, AGREED, &hole, 1));
 	SAY("null parts", edge_mcast_joined(handle, AGREED, NULL, 1));
 #if !HAS_SIZE_T
-	/* In later generations the count is unsigned, so -1 would promise a huge array. */
+	/* This is skipped in later generations, whose unsigned count would turn -1 into a huge array. */
 	SAY("-1 parts", edge_mcast_joined(handle, AGREED, parts, -1));
 #endif
 	SAY("a million bytes", edge_mcast_joined(handle, AGREED, &most, 1));
@@ -227,7 +229,7 @@ static void dispatching(void)
 		edge_mcast_joined(handle, AGREED, &part, 1);
 		readable(handle, 20000);
 		if (i < 2) {
-			/* Messages are ordered, so both are queued by the time a later message has been delivered. */
+			/* Delivery is ordered, so both messages are queued once a later message has been delivered. */
 			uint64_t later = new_handle();
 
 			edge_join(later, &groups[1], 1);

@@ -16,6 +16,7 @@
 
 #include "generation.h"
 
+/* The capacity of a node list, the size of a node's text form, and the size of a group name. */
 #define NODES 8
 #define TEXT 64
 #define GROUP 32

@@ -11,12 +11,14 @@
  * | 904, 97 (8 April 2009 to 0.99) | 4-byte id | id, msg, size_t len | size_t | size_t * | 1 2 3 |
  * | 140 (corosync 1.0 to 1.4.10) | 4-byte id | handle, id, msg, size_t len | size_t | size_t * | 1 2 3 |
  *
- * The node structure of generation 74 is 24 bytes: id at 0, address family at 4, address at 6. The callback structure
- * is 16 bytes: deliver at 0, confchg at 8. A group name is 32 bytes. Functions return an int.
+ * The dispatch flags are ONE, ALL and BLOCKING, in that order. The node structure of generation 74 is 24 bytes: id at
+ * 0, address family at 4, address at 6. The callback structure is 16 bytes: deliver at 0, confchg at 8. A group name is
+ * 32 bytes. Functions return an int.
  */
 #include "placed.h"
 
 #if GENERATION == 92 || GENERATION == 93
+/* Binds a function to the symbol version that binaries of these releases require. */
 #define VERSIONED(name) __asm__(".symver " #name ", " #name "@COROSYNC_EVS_2.0")
 VERSIONED(evs_initialize);
 VERSIONED(evs_finalize);

@@ -2,7 +2,8 @@
  * evs_first early|late
  *
  * Reads the member list in its first confchg callback. The callback has the signature of corosync 0.97 ("early") or of
- * 1.4 ("late"). Both releases use libevs.so.4, so the early form crashes unless EVENSONG_EVS4_RELEASE selects it.
+ * 1.4 ("late"). Both releases use libevs.so.4, which by default passes the handle first, as 1.4 does. The early form
+ * takes that handle for the list, so it crashes unless EVENSONG_EVS4_RELEASE selects 0.97.
  */
 #include <corosync/evs.h>
 #include <signal.h>
@@ -36,6 +37,9 @@ int main(int argc, char **argv)
 	while (!done)
 		if (evs_dispatch(handle, CS_DISPATCH_ONE) != CS_OK)
 			return 2;
-	/* The library installs a temporary SIGSEGV handler to explain that crash, and must have removed it. */
+	/*
+	 * The library installs a temporary SIGSEGV handler to explain a crash of the early form. It must be gone by
+	 * now.
+	 */
 	return signal(SIGSEGV, SIG_DFL) != SIG_DFL ? 3 : 0;
 }

@@ -60,7 +60,10 @@ static inline unsigned long poisoned(long value)
 	return 0xa5c3e1f700000000ul | (uint32_t)value;
 }
 
-/* Returns the result of `call`, which writes to the guarded buffer `out`. On success `out` is copied to `into`. */
+/*
+ * Makes the enclosing function return the result of `call`, which writes to the guarded buffer `out`. If the result is
+ * 1 (CS_OK), `out` is copied to `into`.
+ */
 #define ANSWERED(call, into, size) \
 	do { \
 		void *out = (into) ? placed(NULL, size) : NULL; \
@@ -70,7 +73,7 @@ static inline unsigned long poisoned(long value)
 		return error; \
 	} while (0)
 
-/* Returns the result of `call`, which reads `in`, a guarded copy of `from`. */
+/* Makes the enclosing function return the result of `call`, which reads `in`, a guarded copy of `from`. */
 #define GIVEN(call, from, size) \
 	do { \
 		void *in = (from) ? placed(from, size) : NULL; \

@@ -38,6 +38,7 @@ const char *plugin_run(void)
 	struct name group = {.length = (uint32_t)snprintf(group.value, NAME, "plug-in %d", GENERATION)};
 	struct iovec part = {"message", 7};
 	uint64_t handle = 0;
+	/* The results of initialize and the first dispatch, of join and the second dispatch, and of the send. */
 	int first, second, third;
 	Dl_info library = {0};
 

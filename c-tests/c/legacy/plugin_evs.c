@@ -28,6 +28,7 @@ const char *plugin_run(void)
 	static char result[200], group[1][GROUP];
 	struct iovec part = {"message", 7};
 	uint64_t handle = 0;
+	/* The results of initialize and the first dispatch, of join and the second dispatch, and of the send. */
 	int first, second, third;
 	Dl_info library = {0};
 

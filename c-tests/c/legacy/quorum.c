@@ -1,6 +1,6 @@
 /*
  * Exercises every function and callback of the libquorum of corosync 1, with valid and invalid arguments. In the
- * output, a "place" is an output pointer.
+ * output, a "place" is an output pointer, and a "function" is a callback.
  *
  * The program is built twice, and both builds must print the same. One uses evensong's header. The other, with -DFACTS,
  * uses only the ABI that is recorded below.
@@ -98,6 +98,7 @@ static const char *error_name(int error)
 
 #define SAY(text, call) printf("%s: %s\n", text, error_name((int)(call)))
 
+/* Whether the callback finalizes its handle. */
 static int ends;
 
 static void on_quorum(uint64_t handle, uint32_t quorate, uint64_t ring_seq, uint32_t count, const uint32_t *members)
@@ -184,6 +185,7 @@ int main(void)
 	uint64_t handle = 0, none = 0, silent = 0;
 
 	setvbuf(stdout, NULL, _IOLBF, 0);
+	/* The second argument selects a real callback (1), a NULL callback (0) or a NULL callback structure (-1). */
 	SAY("initialize", edge_initialize(&handle, 1));
 	SAY("with a null function", edge_initialize(&silent, 0));
 	SAY("without callbacks", edge_initialize(&none, -1));

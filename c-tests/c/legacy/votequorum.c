@@ -3,7 +3,8 @@
  * invalid arguments; see votequorum_edge.h. The tests compare its output with the recording for that generation. With
  * the argument "look", it only prints the state of a three-node cluster.
  *
- * In the output, a "place" is an output pointer, and a "stranger" is a node that does not exist.
+ * In the output, a "place" is an output pointer, "functions" are callbacks, and a "stranger" is a node that does not
+ * exist.
  */
 #include "votequorum_edge.h"
 #include <poll.h>
@@ -78,7 +79,10 @@ static int readable(uint64_t handle, int ms)
 	return poll(&entry, 1, ms) == 1;
 }
 
-/* Dispatches until `count` notifications have arrived since the previous call, and then until no more arrive. */
+/*
+ * Dispatches until `count` quorum or expected-votes notifications have arrived since the previous call, and then until
+ * no more events arrive.
+ */
 static void await_events(uint64_t handle, int count)
 {
 	while (notifications < count && readable(handle, 20000))
@@ -104,8 +108,8 @@ static void show_info(uint64_t handle, unsigned int node)
 }
 
 /*
- * Vote changes take effect once the ring delivers them. Waits until the node has `votes` votes, and until the quorum
- * device votes or does not vote, as `device` specifies.
+ * Vote changes take effect once the ring delivers them. Waits until the node has `votes` votes, and until the total
+ * includes a vote of the quorum device (`device` is 1) or does not (0).
  */
 static void await_votes(uint64_t handle, unsigned int votes, int device)
 {
@@ -180,6 +184,7 @@ static void device(uint64_t handle)
 #elif GENERATION >= 233
 static void device(uint64_t handle)
 {
+	/* A ring id that is not the current one. */
 	struct ring old = {last_ring.node, last_ring.seq + 4};
 
 	printf("== device\n");

@@ -5,8 +5,8 @@
  * the test sends once the daemon is stopped. It then makes two calls and prints their error codes.
  *
  *   fresh       calls cpg_initialize and evs_initialize
- *   connected   has already joined a group named after ID; prints "readable N" with the result of polling its
- *               descriptor while no event is pending, and calls cpg_local_get and cpg_membership_get
+ *   connected   has already joined a group named after the first character of ID; prints "readable N" with the result
+ *               of polling its descriptor while no event is pending, and calls cpg_local_get and cpg_membership_get
  */
 #include <corosync/cpg.h>
 #include <corosync/evs.h>

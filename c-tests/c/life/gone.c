@@ -43,6 +43,7 @@ static void evs_confchg(hdb_handle_t handle, const unsigned int *members, size_t
 static cpg_callbacks_t callbacks = {deliver, NULL};
 static struct cpg_name name = {4, "gone"};
 
+/* Reports a failed check if `got` is not `wanted`. `what` names the call or value that was checked. */
 static void expect(int got, int wanted, const char *what)
 {
 	if (got != wanted) {
@@ -62,7 +63,10 @@ static int descriptors(void)
 	return count;
 }
 
-/* Makes the calls that `how` selects until one fails, and returns its error. */
+/*
+ * Makes the calls that `how` selects until one fails, and returns its error. Returns -1 if the scenario could not be
+ * set up, and -2 if a dispatch succeeded after the hang-up.
+ */
 static int watch(const char *how, cpg_handle_t handle, evs_handle_t evs, int fd)
 {
 	struct iovec part = {"message", 7};
@@ -152,7 +156,7 @@ static int starts_again(void)
 	delivered = 0;
 	while (!delivered && cpg_dispatch(handle, CS_DISPATCH_ONE) == CS_OK)
 		;
-	expect(delivered, 1, "messages of the new handle");
+	expect(delivered, 1, "number of messages on the new handle");
 	expect(cpg_finalize(handle), CS_OK, "finalize of the new handle");
 	return 1;
 }
@@ -178,7 +182,7 @@ int main(int argc, char **argv)
 	code = watch(argv[1], handle, evs, polled.fd);
 	printf("gone %d\n", code);
 	fflush(stdout);
-	/* The kernel closes the dead daemon's sockets one by one, so wait for the hang-up of this one. */
+	/* The kernel closes the dead daemon's sockets one by one, so wait until the cpg connection has hung up. */
 	polled.events = 0;
 	poll(&polled, 1, 2000);
 	polled.events = POLLIN;
@@ -193,7 +197,7 @@ int main(int argc, char **argv)
 		expect(evs_finalize(evs), EVS_OK, "evs finalize");
 		expect(evs_finalize(evs), EVS_ERR_BAD_HANDLE, "second evs finalize");
 	}
-	expect(starts_again(), 1, "a new start");
+	expect(starts_again(), 1, "success of reconnecting");
 	expect(descriptors(), before, "number of descriptors");
 	printf("again\n");
 	return broken > 0;

@@ -14,10 +14,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* More messages than the daemon processes before it notices the exit, which takes two polls of its descriptors. */
+/*
+ * This is more than the daemon can process before it notices the child's exit, which takes it two polls of its
+ * descriptors.
+ */
 #define MESSAGES 25000
 
-/* The second group has no members, so backpressure never interrupts the child's queue. */
+/*
+ * The filler messages go to `unheard`. That group has no members, so backpressure never interrupts the child's queue.
+ */
 static const struct evs_group heard = {"heard"}, unheard = {"unheard"};
 static int delivered;
 

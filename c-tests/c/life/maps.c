@@ -2,8 +2,9 @@
  * maps PROCESSES ROUNDS
  *
  * A stress test of the cmap configuration and statistics maps. Several processes concurrently iterate over random
- * prefixes, set, delete and track keys, and open connections, some of which exit without cmap_finalize. Prints "ok" if
- * every iteration ended, and if trackers received all their events and none after they were deleted.
+ * prefixes, set, delete and track keys, and fork children that connect and exit without cmap_finalize. Prints "ok" if
+ * every iteration ended, and if each tracker of track() received all its events and none after it was deleted. The
+ * event mask 7 is CMAP_TRACK_ADD, _MODIFY and _DELETE.
  */
 #include <corosync/cmap.h>
 #include <poll.h>
@@ -32,6 +33,7 @@ static void on_change(cmap_handle_t map, cmap_track_handle_t track, int32_t even
 	notifications++;
 }
 
+/* Here and below, `which` is 0 for the configuration map and 1 for the statistics map. */
 static cmap_handle_t open_map(int which)
 {
 	cmap_handle_t map;

@@ -12,7 +12,7 @@
  *
  * It prints "joined", "member PID", "left PID REASON" and "error CODE WHERE". When standard input is closed, it
  * finishes sending, waits for its own messages, and prints "sent N own N others N wrong N again N", where "again"
- * counts retries. It exits with 0 if all its own messages arrived and no message was wrong.
+ * counts retries. It exits with 0 if no message was wrong and, unless it is deaf, all its own messages arrived.
  */
 #include <corosync/cpg.h>
 #include <errno.h>
@@ -161,6 +161,7 @@ int main(int argc, char **argv)
 	struct cpg_name group;
 	cpg_handle_t handle;
 	cs_error_t error;
+	/* `ending` is set once standard input is closed, and `full` while sends get CS_ERR_TRY_AGAIN. */
 	int fd, ending = 0, full = 0;
 	double until = 0, next = 0;
 	long size = option(argc, argv, "send", 0), count = option(argc, argv, "count", 0);
@@ -183,7 +184,7 @@ int main(int argc, char **argv)
 		return failed("join", error);
 	cpg_fd_get(handle, &fd);
 	if (deaf) {
-		/* It never dispatches the confchg event of its join, but it may send anyway. */
+		/* A deaf member never dispatches the confchg event that sets `joined`, but it may send anyway. */
 		joined = 1;
 		printf("joined\n");
 		fflush(stdout);

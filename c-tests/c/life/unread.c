@@ -14,6 +14,7 @@
 
 static char data[2000000];
 
+/* Keeps sending until a call fails, or until CS_ERR_TRY_AGAIN persists. Returns that error. */
 static cs_error_t send_some(cpg_handle_t handle, size_t len)
 {
 	struct iovec part = { data, len };

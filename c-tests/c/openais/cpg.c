@@ -1,6 +1,7 @@
 /*
- * Builds lab/member.c as a client that is statically linked with the libcpg of openais or corosync 1. This file
- * implements the cpg functions on top of the IPC protocol of the release that RELEASE selects; see transport.h.
+ * Builds lab/member.c so that it behaves like a client that is statically linked with the libcpg of openais or corosync
+ * 1. In place of that library, this file implements the cpg functions on top of the IPC protocol of the release that
+ * RELEASE selects; see transport.h.
  */
 #include "../lab/member.c"
 #include "transport.h"
@@ -9,6 +10,7 @@
 #define SWAPPED (RELEASE < 804 || RELEASE == 920)
 #define CALLS sockets[SWAPPED]
 #define EVENTS sockets[!SWAPPED]
+/* Whether deliveries and the replies to a send have an 8-byte field for the flow-control state. */
 #define FLOW_CONTROL (RELEASE >= 802 && !SHARED_MEMORY)
 
 typedef uint32_t field ALIGNED_SINCE(780);
@@ -22,6 +24,7 @@ cs_error_t cpg_model_initialize(cpg_handle_t *handle, cpg_model_t model, cpg_mod
 	(void)model, (void)context;
 	*handle = 0;
 	callbacks = *(cpg_model_v1_data_t *)data;
+	/* The service number of cpg changed in openais 0.75. */
 	open_service(RELEASE < 750 ? 9 : 8);
 	return CS_OK;
 }
@@ -82,12 +85,13 @@ cs_error_t cpg_local_get(cpg_handle_t handle, unsigned int *node)
 	cs_error_t error;
 
 	(void)handle;
-	/* Older releases lack this call. The host name of a test node contains its node id. */
+	/* Releases before 0.80.3 lack this request, so take the node id from the host name of the test node. */
 	if (RELEASE < 803) {
 		char host[64];
 
 		return !gethostname(host, sizeof host) && sscanf(host, "node%u", node) == 1 ? CS_OK : CS_ERR_LIBRARY;
 	}
+	/* The request id of cpg_local_get differs between the two transports. */
 	START(request, SHARED_MEMORY ? 4 : 6, 0);
 	error = CALL(CALLS, request, reply);
 	*node = reply.node;

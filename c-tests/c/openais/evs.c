@@ -1,12 +1,14 @@
 /*
- * Builds lab/evs.c as a client that is statically linked with the libevs of openais or corosync 1. This file implements
- * the evs functions on top of the IPC protocol of the release that RELEASE selects; see transport.h.
+ * Builds lab/evs.c so that it behaves like a client that is statically linked with the libevs of openais or corosync 1.
+ * In place of that library, this file implements the evs functions on top of the IPC protocol of the release that
+ * RELEASE selects; see transport.h.
  */
 #include "../lab/evs.c"
 #include "transport.h"
 
 #include <arpa/inet.h>
 
+/* The capacity of a node list in replies and events. */
 #define LIST (RELEASE == 0 ? 16 : RELEASE <= 800 ? 32 : 384)
 
 #if COROSYNC_1
@@ -17,7 +19,10 @@ typedef uint32_t amount;
 
 static evs_callbacks_t handlers;
 
-/* openais of 2005 identifies a node by its IPv4 address. Test addresses are in 10/8 and end with the node id. */
+/*
+ * openais of 2005 identifies a node by its IPv4 address. For that release, this converts the addresses to node ids:
+ * test addresses are in 10.0.0.0/8, and their last byte is the node id.
+ */
 static void to_ids(uint32_t *nodes, uint32_t count)
 {
 	assert(count <= LIST);
@@ -107,6 +112,7 @@ cs_error_t evs_membership_get(evs_handle_t handle, unsigned int *local, unsigned
 	return CS_OK;
 }
 
+/* Passes an event to its callback. `id` 0 is a message, and 1 is a configuration change. */
 static void on_event(uint32_t id, void *event)
 {
 	struct { struct response header; uint32_t node; amount length; char data[]; } *message = event;

@@ -2,7 +2,8 @@
  * scenes NAME [NUMBER]
  *
  * A cpg client that uses the shared-memory IPC of openais 0.80.6 or corosync 1 (see shm.h). It runs the scenario NAME
- * in the group "g"; main() lists the scenarios. Several of them misuse the protocol on purpose.
+ * in the group "g"; main() lists the scenarios. Several of them misuse the protocol on purpose. cpg.c includes
+ * lab/member.c, whose main() is renamed because it is not used here.
  */
 #define main member_main
 #include "cpg.c"
@@ -11,12 +12,14 @@
 #include <sys/stat.h>
 
 #define SCENE(name) (!strcmp(argv[1], name))
+/* The size of the largest message that the daemon accepts from this release. */
 #define LARGEST (COROSYNC_1 ? 1047552 : 512000 - 184)
 
 static const struct cpg_name test_group = {1, "g"};
 static unsigned char pattern[1 << 20];
 static size_t deliveries, changes, last_size, callback_us;
 
+/* Counts changes of the group (`id` 4) and messages (5), and checks the content of this client's own messages. */
 static void check_event(uint32_t id, void *event)
 {
 	struct { struct response header; struct name name; field length, node, pid; } *message = event;
@@ -75,14 +78,15 @@ static void lag(size_t len)
 		assert(++accepted * len < 200000000);
 	assert(error == CS_ERR_TRY_AGAIN && accepted);
 	/*
-	 * With slow callbacks, a large event's space is freed long after its notification byte was read from the
-	 * socket.
+	 * Make the callbacks for large events slow. The space of such an event is then freed long after its
+	 * notification byte was read from the socket.
 	 */
 	callback_us = len > BUFFER / 2 ? 20000 : 0;
 	dispatch_until(&deliveries, accepted);
 	echo(1);
 }
 
+/* Sends the requests for the membership (id 3), and for the start (5), next step (6) and end (7) of an iteration. */
 static void queries(void)
 {
 	struct { struct request header; struct name name; } query;
@@ -105,6 +109,10 @@ static void queries(void)
 	assert(CALL(CALLS, next, item.header) == CS_OK);
 }
 
+/*
+ * Maps a zero-copy buffer (request id -1), sends a message from it (-3) and unmaps it (-2). With `truncated`, the file
+ * is cut short before the send, which must then fail.
+ */
 static void zero_copy(int truncated)
 {
 	struct { struct request header; field size; char path[128] ALIGNED_SINCE(0); } map;
@@ -148,6 +156,7 @@ static void calls(void)
 	}
 	assert(send_pattern(0, LARGEST + 1) == CS_ERR_INVALID_PARAM);
 	echo(LARGEST);
+	/* The connection must keep working after the client has changed its user. */
 	assert(!seteuid(4000));
 	echo(0);
 	START(finalize, 8, 0);
@@ -218,7 +227,7 @@ static void damage(int how)
 		assert(!semctl(set, 0, IPC_RMID));
 	else if (how >= 8)
 		assert(!usleep(50000) && !ftruncate(files[how - 8], 0));
-	/* Without the control file, the daemon's sleeping thread cannot be woken. */
+	/* The truncated control file held the semaphores that wake the daemon's thread, so no request can be posted. */
 	if (how == 8 && !SYSTEM_V)
 		return;
 	post_request();

@@ -37,11 +37,16 @@ static struct {
 } setup;
 
 static char *buffers[3];
+/* The number of bytes of the current request that are in the request buffer. */
 static size_t filled;
+/* The id of the System V semaphore set. */
 static int set;
 int files[4];
 
-/* Posts (1) or waits for (-1) a semaphore. On EACCES, it asks the daemon to give the System V set to its new user. */
+/*
+ * Posts (1) or waits for (-1) a semaphore. Returns 0 on failure. EACCES means that this process has changed its user,
+ * so it asks the daemon to make that user the owner of the System V semaphore set.
+ */
 static int change(int role, int amount)
 {
 	sem_t *posix[] = {&control->request, &control->response, &control->event};
@@ -130,7 +135,7 @@ static cs_error_t handshake(void)
 	return receive(sockets[0], &reply, sizeof reply) ? reply.error : CS_ERR_LIBRARY;
 }
 
-/* Exits on failure. */
+/* Connects to a service, and exits the program on failure. */
 static void open_service(uint32_t service)
 {
 	create_objects(service);

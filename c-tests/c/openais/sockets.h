@@ -2,7 +2,7 @@
 
 static void transmit(int fd, const void *bytes, size_t len)
 {
-	/* The read that follows reports a failure. */
+	/* A send error is ignored here, because reading the reply then fails too. */
 	for (ssize_t sent; len && (sent = send(fd, bytes, len, MSG_NOSIGNAL)) > 0; len -= sent)
 		bytes = (const char *)bytes + sent;
 }
@@ -14,7 +14,7 @@ static cs_error_t await(int fd, void *reply, size_t len)
 
 /*
  * Opens both sockets, and exits on failure. The daemon's reply on the first contains a cookie, which the second
- * presents to attach to the same connection. The environment variable COOKIE overrides it.
+ * presents to attach to the same connection. The environment variable COOKIE overrides the cookie.
  */
 static void open_service(uint32_t service)
 {

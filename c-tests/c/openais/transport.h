@@ -2,9 +2,9 @@
  * The client side of the IPC protocols of openais and corosync 1. Test clients use it in place of the historical
  * libraries, to act as statically linked programs of that time.
  *
- * Like those libraries, it reads replies by their expected size and leaves garbage in padding. The compiler lays out
- * the structures, independently of the daemon's offsets. RELEASE selects the format: 0 for July 2005, 760 for 0.76, 803
- * for 0.80.3, 1270 for corosync 1.2.7 and so on.
+ * Like those libraries, this code reads replies by their expected size and leaves garbage in padding. The compiler lays
+ * out the structures, independently of the daemon's offsets. RELEASE selects the format: 0 for July 2005, 760 for 0.76,
+ * 803 for 0.80.3, 920 for corosync 0.92, 1270 for corosync 1.2.7 and so on.
  */
 #include <assert.h>
 #include <corosync/corotypes.h>
@@ -19,7 +19,9 @@
 
 #define COROSYNC_1 (RELEASE >= 1000)
 #define SHARED_MEMORY (RELEASE == 806 || COROSYNC_1)
+/* Aligns to 8 bytes from `release` on, and to 4 bytes in earlier releases. */
 #define ALIGNED_SINCE(release) __attribute__((aligned(RELEASE >= (release) ? 8 : 4)))
+/* Fills a request with garbage and sets its header: the id `number`, and its size plus `extra` bytes that follow. */
 #define START(request, number, extra) \
 	(memset(&(request), 0xa5, sizeof(request)), (request).header.size = sizeof(request) + (extra), \
 	 (request).header.id = (number))
