@@ -49,6 +49,7 @@ fn a_node_is_isolated_and_ends_with_the_lab() {
     assert!(!Path::new("/var/lib/evensong/here").exists());
     lab.node(1).shell("ping -c 1 -W 5 node2 || [ ! -x /bin/ping ]");
     let mut child = node.program("sleep").arg("1000").spawn();
+    // The pid that the node's process 1 has on the host.
     let first = node.first_pid();
     assert!(child.ended().is_none());
     drop(lab);
@@ -69,7 +70,8 @@ fn a_killed_test_leaves_nothing() {
     wait_until_gone(first);
 }
 
-/// The child process of `a_killed_test_leaves_nothing`. It holds a lab until it is killed.
+/// The child process of `a_killed_test_leaves_nothing`. It prints the host's pid of its node's process 1, and holds the
+/// lab until it is killed.
 #[test]
 #[ignore = "runs as a child process of a_killed_test_leaves_nothing"]
 fn held() {

@@ -8,13 +8,14 @@ use std::time::{Duration, Instant};
 use c_tests::{Daemon, Setup};
 use life::{config, finish, member, program, until};
 
-/// How far the daemon's resident memory may stay above its initial value once all clients are gone, in KiB. The daemon
-/// keeps 16 MiB cached for a moment.
+/// How far the daemon's resident memory may stay above its initial value once all clients are gone, in KiB. It allows
+/// for the 16 MiB of freed buffers that the daemon caches for a moment.
 const LEFT_MAX: u64 = 20 << 10;
 const TIMEOUT: Duration = Duration::from_secs(100);
 
 /// Runs all members of `client/huge.c` on this daemon, and returns the output. `args` are the number of members, the
-/// number of senders, and the message sizes.
+/// number of senders, and the message sizes. In the output, "whole" counts intact deliveries, "readable for nothing"
+/// counts dispatches that found no event although the descriptor was readable, and "failed" counts members.
 fn huge(daemon: &Daemon, args: &[&str]) -> String {
     let began = Instant::now();
     let program = daemon.client(&program("client/huge.c")).args(["0", args[0]]);
@@ -105,6 +106,8 @@ fn a_message_for_which_there_is_no_memory_is_refused_at_once() {
 fn an_incomplete_message_takes_memory_only_for_the_fragments_sent() {
     let daemon = Daemon::start();
     let at_start = daemon.resident_kib();
+    // This client announces 2 GB and sends one fragment of 1 MB. It prints the number of fragments ("pieces") and the
+    // result of the last; 1 is `CS_OK`.
     let mut claims = daemon.client(&program("hostile/half.c")).args(["huge", "2000000000", "1"]).spawn();
     claims.expect_line("1 pieces, then 1");
     assert!(daemon.resident_kib() < at_start + (16 << 10), "{} KiB", daemon.resident_kib());

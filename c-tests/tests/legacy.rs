@@ -64,7 +64,7 @@ fn pload_coroipcc_and_sam_of_corosync_1() {
     assert_recorded_output("sam", &SAM);
 }
 
-/// Each generation of cfg that has the calls can shut a node down and kill it.
+/// The generations of cfg after openais 0.80 can shut a node down and kill it.
 #[test]
 fn cfg_ends_the_daemon() {
     for (generation, abi) in
@@ -122,12 +122,14 @@ fn members_links_and_votes_on_three_nodes() {
     assert!(seen.contains("quorate 1, ring number good, members [1 2 3]"), "{seen}");
     for generation in &CFG {
         let seen = run_both_builds("cfg", generation, |path| lab.node(2).client(path).run()).stdout;
+        // Whether the client reports its own node id. This is not required of openais 0.80.
         let is_itself = generation.number == 80 || seen.contains("it is 2\n");
         assert!(is_itself && seen.contains("10.88.0.2: ring 0 active with no faults"), "{generation:?}:\n{seen}");
     }
     for generation in &VOTEQUORUM {
         let query = |path: &Path| generation.environment(lab.node(2).client(path)).arg("look").run();
         let seen = run_both_builds("votequorum", generation, query).stdout;
+        // The value of `NODESTATE_MEMBER`, which is 2 in corosync 1.4 and 1 in later releases.
         let member = if generation.number == 140 { 2 } else { 1 };
         let nodes = [1, 2, 3].map(|node| format!("{node}:{member}"));
         // The order of the node list is unspecified.
@@ -175,8 +177,8 @@ fn an_invalid_release_is_refused_by_so2_and_so4() {
 #[test]
 fn case_l08_a_crash_of_a_0_97_client_names_the_variable() {
     let daemon = Daemon::start();
-    // Evensong's header of 0.97 would select the early callback signatures automatically, which corosync's does not. So
-    // the client is built with the header of 1.4.
+    // The test imitates a binary that was built with corosync's header of 0.97. Evensong's header of 0.97 would select
+    // that release's ("early") callback signature automatically, so the client is built with the header of 1.4.
     let client = EVS[4].environment(daemon.client(&EVS[4].compile("legacy/evs_first.c", AbiSource::Header)));
     let crashed = client.clone().arg("early").under(&["prlimit", "--core=0"]).run();
     assert_eq!(crashed.signal(), Some(11), "{crashed:?}");
@@ -194,6 +196,7 @@ fn case_d4_corosync_0_93_numbers_dispatch_flags_from_1() {
         let program = generation.compile(&format!("legacy/{service}.c"), AbiSource::Facts);
         let daemon = Daemon::start();
         let done = generation.environment(daemon.client(&program)).run();
+        // The numbering of the flags does not show in the output, so the recording of 0.92 applies.
         expected::on_evensong(&format!("legacy_{service}_92"), Kind::EvensongOnly, &done);
     }
 }

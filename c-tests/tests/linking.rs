@@ -29,7 +29,8 @@ fn directory(libdir: &Path, generation: &Generation) -> PathBuf {
     libdir.join("evensong/legacy").join(generation.headers)
 }
 
-/// Runs a client without any `EVENSONG_*_RELEASE` variable, and compares its output with the recording `name`.
+/// Runs a client without any `EVENSONG_*_RELEASE` variable, and compares its output with the recording `name` in
+/// `expected/`.
 fn expect(program: &Path, libdir: &Path, name: &str, kind: Kind) {
     let daemon = Daemon::start();
     let client = daemon.client(program).env("LD_LIBRARY_PATH", libdir).timeout(Duration::from_secs(120));
@@ -53,7 +54,7 @@ fn case_d8_archives_of_every_generation_work() {
     }
 }
 
-/// The linker's errors, if it fails.
+/// Links an object file into a program. The error is the linker's messages.
 fn link(object: &Path, flags: &[String]) -> Result<(), String> {
     let done = compile::compiler(false).arg(object).arg("-o").arg(object.with_extension("out")).args(flags).output();
     let done = done.expect("cc runs");
@@ -80,7 +81,7 @@ fn object(family: &str, libdir: &Path, scratch: &Path) -> PathBuf {
 fn case_d8_headers_link_only_with_a_library_of_their_abi() {
     let scratch = tempfile::tempdir().expect("a temporary directory");
     for (family, generations) in FAMILIES {
-        // Corosync 2.4's directory has the current votequorum header and library.
+        // Skip votequorum of 2.4.1: corosync 2.4's directory has the current votequorum header and library.
         let old = generations.iter().filter(|generation| generation.number != 241);
         let mut all: Vec<_> = old.map(|old| (directory(&stage::lib(), old), old.soname, old.number)).collect();
         if !matches!(family, "evs" | "cpg" | "confdb") {
@@ -90,6 +91,7 @@ fn case_d8_headers_link_only_with_a_library_of_their_abi() {
         for (headers, own, number) in &all {
             let object = object(family, headers, scratch.path());
             for ((_, soname, _), flags) in all.iter().zip(&flags) {
+                // The evs headers of April 2009 and of 0.97 call `evs_initialize_2009_04`, which both sonames export.
                 let is_early_evs = matches!((number, *soname), (904 | 97, "libevs.so.3" | "libevs.so.4"));
                 let linked = link(&object, flags);
                 assert_eq!(
@@ -118,7 +120,7 @@ fn case_d8_a_mismatch_names_its_cause() {
     }
 }
 
-/// The static and 32-bit tests cover linking where there is no libqb.
+/// This test covers linking with libqb installed. The static and 32-bit tests cover linking where there is no libqb.
 #[test]
 fn case_d7_libqb_is_linked_if_the_program_calls_it() {
     if !Path::new("/usr/include/qb/qbutil.h").exists() {
@@ -165,6 +167,7 @@ fn the_32_bit_libraries_install_beside_the_others() {
         // As under sudo, so that nothing is built.
         make.env("SUDO_UID", "0").env_remove("MAKEFLAGS").run().expect_success();
     };
+    // Byte 4 of an ELF file is 1 for 32 bits and 2 for 64 bits.
     let elf_class = |lib| fs::read(destdir.path().join(format!("usr/{lib}/libevs.so.3"))).ok().map(|elf| elf[4]);
     make("install-lib32");
     make("install");

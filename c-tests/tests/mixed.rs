@@ -201,9 +201,9 @@ fn configurations_during_a_cut(engines: &[Engine]) -> Option<usize> {
     Some(configurations)
 }
 
-/// The ring may change at most twice as often as one of corosync alone, or four times if that is more. Corosync's
-/// gather phase admits every node from which any member receives joins, so any ring with corosync forms and breaks
-/// repeatedly.
+/// The mixed ring may change at most twice as often as a ring of corosync alone, or four times in total if that is
+/// more. Corosync's gather phase admits every node from which any member receives joins, so any ring with corosync
+/// forms and breaks repeatedly.
 #[test]
 fn case_b30_a_broken_path_to_corosync_changes_the_ring_no_more_often_than_among_corosync_nodes() {
     let counts = std::thread::scope(|scope| {
@@ -259,8 +259,7 @@ fn formation_time(lab: &Lab, engines: [Engine; 3]) -> Duration {
 /// Asserts that a mixed ring needs no more timeouts to form than a ring of one kind of daemon.
 ///
 /// The kinds of ring take turns, so that other load on the machine affects them alike. One extra token or consensus
-/// timeout would add at least 3 s. The test allows half of that, which is far more than a busy machine adds to the
-/// median.
+/// timeout would add at least 3 s. The test allows 1.5 s, which is far more than a busy machine adds to the median.
 fn forms_in_time(transport: &str) {
     const TOKEN_MS: u32 = 3000;
     const ROUNDS: usize = 5;
@@ -293,7 +292,7 @@ fn a_mixed_ring_forms_as_soon_as_a_pure_one_over_udp() {
     forms_in_time("udp");
 }
 
-/// Corosync's pload service exits the daemon after a load test, so evensong starts none in a ring with corosync.
+/// Corosync exits after a load test of its pload service, so evensong starts no such test in a ring with corosync.
 #[test]
 fn a_load_test_is_refused() {
     let Some((lab, _group)) = ring("udpu", &[Corosync, Evensong]) else { return };

@@ -18,7 +18,8 @@ const START: [Phrase; 6] = [
     ("log monitors", &["This node is within the primary component"]),
     ("log monitors", &["Completed service synchronization, ready to provide service."]),
 ];
-/// Corosync logs the second phrase only if it happens to read a join before its timers run.
+/// Corosync logs the second phrase only if it happens to read a join before its timers run, so only evensong is checked
+/// for it.
 const PAUSE: [Phrase; 2] =
     [("log monitors", &["Corosync main process was not scheduled"]), ("crm_report", &["Process pause detected"])];
 const FAILURE: [Phrase; 4] = [
@@ -62,7 +63,8 @@ fn case_ops_1_the_log_has_the_phrases_that_tools_search_for() {
     }
 }
 
-/// Trento compares several of these keys with the recommended values, and crmsh derives fencing timeouts from them.
+/// Trento, SUSE's cluster checker, compares several of these keys with the recommended values, and crmsh derives
+/// fencing timeouts from them.
 #[test]
 fn case_ops_2_the_runtime_configuration_is_that_of_corosync() {
     let config = Config::default().token(5000).totem("max_messages: 20").totem("window_size: 70").totem("join: 60");

@@ -23,8 +23,8 @@ fn packages_and_changelog_have_the_version_of_the_programs() {
     assert!(read("CHANGELOG.md").contains(&format!("\n## {version} - ")));
 }
 
-/// Pacemaker, dlm and sbd of Debian 13 depend on corosync 3.1.9. Debian's own packages satisfy that dependency, so
-/// evensong's must not conflict with them or replace them.
+/// Pacemaker, dlm and sbd of Debian 13 depend on corosync 3.1.9. Debian's own corosync packages satisfy that
+/// dependency, so evensong's packages must not conflict with them or replace them.
 #[test]
 fn case_c03_the_packages_satisfy_clients_of_corosync_3_1_10() {
     assert_eq!(field("pkgconfig/corosync.pc", "Version:"), "3.1.10");

@@ -15,7 +15,8 @@ fn kills_and_restarts(engines: [Engine; 3]) {
         cluster.left(number);
         cluster.join(number, engine);
     }
-    // These restarts complete before a link times out, so the peers still hold the old daemon's knet sequence numbers.
+    // Here `join` kills the running daemon and starts the next one at once. These restarts complete before a link times
+    // out, so the peers still hold the old daemon's knet sequence numbers.
     for (number, engine) in (1..=2).zip(engines) {
         cluster.progress(10);
         cluster.members.retain(|member| cluster.group.node(*member) != number);
@@ -51,7 +52,8 @@ fn rolling_replacement_in_both_directions() {
                 let other = cluster.group.stream(other).own;
                 assert!(!cluster.group.stream(one).departures().contains(&other), "{}", cluster.lab.log_tails());
             }
-            // The next daemon can join only if the running ones really use the new key.
+            // Change the key during the replacement. The next daemon starts with the new key, so it can join only if
+            // the running daemons really use that key.
             if number == 1 {
                 cluster.rotate(config(&[0, 1]).key(1 + engine as u64));
                 cluster.progress(10);
@@ -80,7 +82,7 @@ fn a_reload_adds_and_removes_a_node() {
     cluster.assert_undisturbed();
 }
 
-/// Proxmox VE builds a cluster in this way.
+/// Proxmox VE builds a cluster in this way: it starts one node, and adds the others by reloads.
 #[test]
 fn a_single_node_grows_into_a_cluster() {
     let Some(lab) = lab(2, config(&[0, 1]).members(&[1])) else { return };
@@ -107,7 +109,8 @@ fn case_b69_an_address_and_a_name_appear_after_the_start() {
     lab.wait_for_ring(&[1, 2, 3]);
 }
 
-/// The files in `configs/` keep their default timers. The test adds only logging and scheduling settings.
+/// The files in `configs/` run with their own timers, not the lab's. The test adds only logging and scheduling
+/// settings.
 #[test]
 fn files_of_cluster_tools_start_and_join_corosync() {
     const LAB: &str = "logging {\n  to_stderr: yes\n  to_syslog: no\n}\nsystem {\n  sched_rr: no\n}\n";

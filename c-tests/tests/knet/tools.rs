@@ -31,7 +31,8 @@ fn without_scopes(output: &str) -> String {
     first.into_iter().chain(parts.map(|part| part.trim_start_matches(char::is_numeric))).collect()
 }
 
-/// Asserts that on node 1 of the evensong cluster, Debian's tools and evensong's print what Debian's print on corosync.
+/// Runs `COMMANDS` on node 1 of both clusters. On the evensong node, Debian's tools and evensong's must both print what
+/// Debian's tools print on the corosync node of `reference`.
 #[track_caller]
 fn assert_same([reference, evensong]: &[Cluster; 2]) {
     for command in COMMANDS {

@@ -14,7 +14,7 @@ use crate::life::{logged, until};
 /// Runs a program as the user `nobody`, which has no access by default.
 const NOBODY: [&str; 4] = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
 
-/// Copies the test client into the daemon's directory, and makes both accessible to every user.
+/// Copies the client `life/idle.c` into the daemon's directory, and makes both accessible to every user.
 fn public(daemon: &Daemon) -> PathBuf {
     let copy = daemon.dir().join("idle");
     install(&compile(&source("life/idle.c"), Against::Archives), &copy, "0755");
@@ -31,6 +31,8 @@ fn install(program: &Path, copy: &Path, mode: &str) {
     }
 }
 
+/// Tries one connection, under `wrapper`. The client prints `initialize ERROR` if that fails, and then `open N` with
+/// the number of its connections.
 fn connect(daemon: &Daemon, wrapper: &[&str]) -> Finished {
     daemon.client(&public(daemon)).under(wrapper).run()
 }
@@ -55,7 +57,7 @@ fn other_users_get_err_access_and_a_missing_daemon_gives_err_library() {
     assert_eq!(connect(&daemon, &NOBODY).stdout, "initialize 2\nopen 0\n");
 }
 
-/// The daemon logs five refusals per second, and counts the rest.
+/// The daemon logs at most five refusals per second, and only counts the rest.
 #[test]
 fn repeated_refusals_do_not_flood_the_log() {
     if !is_root() {
@@ -155,7 +157,8 @@ fn set_uid_programs_ignore_the_environment() {
     if done.stdout == "open 1\n" && nosuid(daemon.dir()) {
         skip!("set-uid programs do not work on this file system");
     }
-    assert_eq!(done.stdout, "initialize 2\nopen 0\n", "it must use the default run directory, which has no daemon");
+    // The client uses the default run directory, which has no daemon; 2 is `CS_ERR_LIBRARY`.
+    assert_eq!(done.stdout, "initialize 2\nopen 0\n", "a set-uid client must ignore EVENSONG_RUN_DIR");
 }
 
 /// Whether the file system of a directory ignores the set-uid bit.

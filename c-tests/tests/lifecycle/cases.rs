@@ -4,7 +4,8 @@ use std::path::Path;
 
 use c_tests::stage::root;
 
-/// Appends all Rust sources below a directory to `into`, and `programs.in`, which lists the C programs that are tests.
+/// Appends the text of all `.rs` and `.in` files below a directory to `into`. `programs.in` lists the C programs that
+/// are tests.
 fn sources(directory: &Path, into: &mut String) {
     for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
         let path = entry.path();

@@ -85,7 +85,8 @@ fn case_b03_timed_calls_that_wait_for_a_frozen_daemon_fail_when_it_is_killed() {
     });
 }
 
-/// Freezes the daemon and lets ten clients call it. The first five connect only then; the others were connected before.
+/// Starts ten clients, freezes the daemon, and lets each client make two calls. The first five clients connect only in
+/// those calls; the others were connected before the freeze.
 fn frozen(daemon: &mut Daemon) -> Vec<Running> {
     let mut programs: Vec<Running> = (0..10)
         .map(|number| {
@@ -100,7 +101,7 @@ fn frozen(daemon: &mut Daemon) -> Vec<Running> {
     std::thread::sleep(Duration::from_millis(50));
     programs.iter_mut().for_each(|program| program.say("go"));
     for program in &mut programs[5..] {
-        assert_eq!(program.expect_line("readable"), "readable 0", "no callback is pending");
+        assert_eq!(program.expect_line("readable"), "readable 0", "an idle descriptor must not be readable");
     }
     programs
 }
@@ -140,7 +141,7 @@ fn timed_busy_members_that_die_together_are_removed_promptly() {
             for _ in &victims {
                 watcher.expect_line("member");
             }
-            // Vary the moment of the kill, because each of the two is at times blocked by the other.
+            // Vary the moment of the kill, because flow control at times blocks one victim until the other has read.
             std::thread::sleep(Duration::from_millis(200 + round * 30));
             let killed = Instant::now();
             assert!(victims.iter_mut().all(|victim| victim.signal(Signal::SIGKILL)));
@@ -202,10 +203,11 @@ fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
     }
 }
 
+/// The names of the files in `/dev/shm`.
 fn shared_memory() -> BTreeSet<String> {
     let entries = std::fs::read_dir("/dev/shm").into_iter().flatten().flatten();
     let names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
-    // These files belong to corosync, which another test may be running.
+    // Leave out the `qb-` files: they belong to corosync, which another test may be running.
     names.filter(|name| !name.starts_with("qb-")).collect()
 }
 
@@ -235,7 +237,7 @@ fn a_stopped_client_stays_a_member_and_resumes() {
     std::thread::sleep(Duration::from_millis(1500));
     kill(pid, Signal::SIGCONT).expect("the process exists");
     assert!(finish(sleeper) > 0);
-    // The reply to cpg_finalize precedes the delivery of the leave.
+    // `cpg_finalize` returns before the leave is delivered, so the watcher may not have seen it yet.
     watcher.expect_line("left");
     let done = watcher.finish();
     assert_eq!(done.stdout.matches("left").count(), 1, "{}", done.stdout);

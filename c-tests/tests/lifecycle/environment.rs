@@ -31,7 +31,7 @@ fn case_a14_state_directory_is_used_and_earlier_state_is_imported_once() {
     let new = dir.path();
     let setup = Setup::default().env("STATE_DIRECTORY", format!("{0}:{0}/second", new.display()));
     setup.clone().start().stop();
-    assert!(!new.join("ringid_1").exists(), "system.state_dir takes precedence");
+    assert!(!new.join("ringid_1").exists(), "system.state_dir must override STATE_DIRECTORY");
 
     let config =
         CONFIG.replace("  state_dir: @DIR@\n", "").replace("  provider:", "  expected_votes_tracking: 1\n  provider:");
@@ -50,7 +50,7 @@ fn case_a14_state_directory_is_used_and_earlier_state_is_imported_once() {
     let seq =
         |dir: &Path| u64::from_ne_bytes(*fs::read(dir.join("ringid_1")).expect("read").first_chunk().expect("8 bytes"));
     for _ in 0..2 {
-        assert!(!is_quorate_after_restart(&mut daemon), "7 votes are still expected");
+        assert!(!is_quorate_after_restart(&mut daemon), "quorate despite 7 imported expected votes");
         assert!(seq(new) > 5000 && seq(&old) == 5000);
     }
     fs::remove_file(new.join("expected_votes")).expect("the imported file");

@@ -57,6 +57,7 @@ fn case_a08_the_watchdog_thread_has_the_scheduling_class_of_the_loop() {
     for name in ["(evensongd)", "(watchdog)"] {
         let tasks = fs::read_dir(format!("/proc/{}/task", daemon.pid())).expect("its threads").flatten();
         let mut stats = tasks.filter_map(|task| fs::read_to_string(task.path().join("stat")).ok());
+        // Of the fields in `stat`, 39 and 40 (counted from 0) are rt_priority and policy; policy 2 is `SCHED_RR`.
         let stat = stats.find(|stat| stat.contains(name)).expect("the thread");
         assert_eq!(stat.split(' ').collect::<Vec<_>>()[39..41], ["99", "2"], "priority and policy of {name}");
     }
@@ -79,6 +80,7 @@ fn case_a09_code_and_libraries_are_resident_and_locked() {
             (["Size:", kib, _], _) => size = kib,
             (["Rss:", kib, _], Some(mapping)) => assert_eq!(*kib, size, "{mapping}"),
             (["VmFlags:", flags @ ..], Some(mapping)) => {
+                // The flag `lo` marks a locked mapping.
                 assert!(flags.contains(&"lo"), "{mapping}: {line}");
                 checked += 1;
             }
@@ -93,8 +95,8 @@ fn case_a15_fatal_signals_leave_a_blackbox() {
     let sent = [SIGABRT, SIGSEGV, SIGBUS, SIGILL, SIGFPE].map(|signal| ("", signal));
     for (fault, signal) in sent.into_iter().chain([("abort", SIGABRT), ("null", SIGSEGV), ("overflow", SIGSEGV)]) {
         let mut daemon = faulty(fault).start();
-        // Wait until the start has finished logging. A fault inside a log call would hold the lock that the crash
-        // report needs.
+        // Wait until the daemon has logged its start. A fault inside a log call would leave the lock held that the
+        // crash report needs.
         logged(&daemon, "Ready for clients");
         let state = format!("/proc/{}/stat", daemon.pid());
         until("the event loop sleeps", || fs::read_to_string(&state).is_ok_and(|stat| stat.contains(") S ")));
@@ -111,8 +113,8 @@ fn case_a15_fatal_signals_leave_a_blackbox() {
 fn a_stalled_disk_does_not_keep_a_crashed_daemon_alive() {
     let crashed = [SIGWINCH, SIGSEGV].map(|signal| {
         let mut daemon = faulty("null").start();
-        // Create a FIFO under the temporary name of every dump of the next minute. Opening one blocks, like a stalled
-        // disk.
+        // The daemon writes its blackbox under a temporary name that contains the time. Create a FIFO under each such
+        // name for the next minute. Opening one blocks, like a stalled disk.
         let block = "cd \"$0\" && seq -f '%g seconds' 0 60 | date -f - +.fdata-%FT%T-$1 | xargs mkfifo";
         Program::new("sh").args(["-c", block]).arg(daemon.dir()).arg(daemon.pid().to_string()).run().expect_success();
         daemon.signal(signal);

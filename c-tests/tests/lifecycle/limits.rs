@@ -19,7 +19,7 @@ fn a_connection_beyond_the_limit_is_refused_and_the_others_continue() {
     let witness = member(&daemon, &["good", "send=100", "gap_us=500"]);
     // 18 is CS_ERR_NO_RESOURCES
     assert_eq!(open(&daemon, 4), "initialize 18\nopen 3\n");
-    assert_eq!(open(&daemon, 3), "open 3\n", "closed connections no longer count");
+    assert_eq!(open(&daemon, 3), "open 3\n", "closed connections must no longer count");
     assert!(finish(witness) > 0);
 }
 
@@ -30,7 +30,7 @@ fn case_b07_a_connection_beyond_the_memory_limit_is_refused_until_memory_is_free
     let text = open(&daemon, 10);
     let served = number(&text, "open");
     assert!((2..=3).contains(&served) && text.contains("initialize 18\n"), "{text}");
-    assert_eq!(number(&open(&daemon, 2), "open"), 2, "memory is free again");
+    assert_eq!(number(&open(&daemon, 2), "open"), 2, "closed connections must free their memory");
     assert!(finish(witness) > 0);
 }
 
@@ -50,7 +50,7 @@ fn a_file_size_limit_refuses_connections_but_does_not_kill_the_daemon() {
     // The shared memory of a connection is a file, so `RLIMIT_FSIZE` applies to it.
     let none = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"];
     let under = |limit: &str| Setup::default().under(&[&["prlimit", limit][..], &none[..]].concat()).start();
-    assert_eq!(open(&under("--fsize=65536:unlimited"), 1), "open 1\n", "the daemon raises a soft limit");
+    assert_eq!(open(&under("--fsize=65536:unlimited"), 1), "open 1\n", "a soft limit must be raised");
     let mut daemon = under("--fsize=65536:65536");
     // 18 is CS_ERR_NO_RESOURCES
     assert_eq!(open(&daemon, 1), "initialize 18\nopen 0\n");
@@ -73,7 +73,7 @@ fn with_many_connections_each_may_queue_only_its_quota() {
     let mut took = |others: u32| {
         let mut client = daemon.client(&program("life/share.c")).arg(others.to_string()).spawn();
         client.expect_line("ready");
-        // With the daemon stopped, the client queues as much as it could while other processes have the CPU.
+        // A stopped daemon reads nothing, as when other processes have the CPU, so the client fills its whole quota.
         daemon.signal(Signal::SIGSTOP);
         client.say("go");
         let line = client.expect_line("took");
@@ -81,7 +81,7 @@ fn with_many_connections_each_may_queue_only_its_quota() {
         number(&line, "took")
     };
     let (alone, crowded) = (took(0), took(200));
-    assert!(alone > 20_000 && (50..1000).contains(&crowded), "alone {alone}, among 200 {crowded}");
+    assert!(alone > 20_000 && (50..1000).contains(&crowded), "queued {alone} alone, {crowded} among 200");
 }
 
 #[test]

@@ -28,7 +28,7 @@ fn case_b85_ready_is_sent_once_and_only_when_clients_can_connect() {
     assert!(running.wait_within(Duration::from_secs(60)).is_some_and(|status| status.success()));
     socket.set_nonblocking(true).expect("a socket option");
     while let Ok(count) = socket.recv(&mut message) {
-        assert!(!message[..count].windows(7).any(|part| part == b"READY=1"), "ready twice");
+        assert!(!message[..count].windows(7).any(|part| part == b"READY=1"), "READY=1 was sent twice");
     }
 }
 
@@ -101,7 +101,7 @@ fn the_log_goes_to_the_configured_targets() {
     assert_eq!(daemon.log(), "");
 }
 
-/// The systemd units of distributions discard standard error.
+/// The reason must reach syslog, because the systemd units of distributions discard standard error.
 #[test]
 fn the_reason_for_a_failed_start_is_in_the_system_log() {
     if !nix::unistd::geteuid().is_root() || !may_unshare() {
@@ -148,7 +148,8 @@ fn in_the_background_the_parent_exits_when_clients_can_connect() {
     answer.expect_success();
 }
 
-/// Node addresses may be host names, and a DNS lookup cannot be cancelled.
+/// Node addresses may be host names, and a DNS lookup cannot be cancelled. The start must not depend on the lookup of
+/// another node's name, which here goes to a name server that never answers.
 #[test]
 fn in_the_background_the_daemon_starts_while_no_name_server_answers() {
     if !nix::unistd::geteuid().is_root() || !may_unshare() {

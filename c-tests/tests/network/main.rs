@@ -20,7 +20,7 @@ struct Cluster {
     group: Group,
     lab: Lab,
     ring: RingId,
-    /// Messages of all bursts so far.
+    /// The number of messages sent in all bursts so far.
     sent: u64,
 }
 
@@ -60,6 +60,7 @@ impl Cluster {
     /// Each node in `senders` sends `count` messages at once. All must arrive without a token loss.
     fn burst(&mut self, senders: &[usize], count: u64, size: usize) {
         for node in senders {
+            // The command `answer N` makes a member send N messages immediately (see `c/lab/member.c`).
             self.group.say(node - 1, &format!("size {size}\nanswer {count}"));
             self.sent += count;
         }
@@ -78,8 +79,8 @@ impl Cluster {
     }
 }
 
-/// Repeats the other tests over knet, except most of `mtu`. knet discovers the path MTU, so those have their own
-/// counterparts in the `knet` tests.
+/// Repeats the tests of `queues` and `slow_links`, and the one of random loss, over knet. knet discovers the path MTU,
+/// so the other tests of `mtu` have their own counterparts in the `knet` tests.
 #[test]
 fn again_over_knet() {
     c_tests::lab::rerun_over_knet(&["queues::", "slow_links::", "random_loss"]);

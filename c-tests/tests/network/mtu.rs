@@ -15,7 +15,8 @@ fn config(transport: &str) -> Config {
 }
 
 /// Node 1 sends large messages while the `victims` lose packets above `mtu`. Waits for the first ring to fail and then
-/// for [`WATCH`]. Returns the highest number of failed rings that any node has logged.
+/// for [`WATCH`]. Returns the highest number of failed rings that any node has logged. Each failure is a log line with
+/// `FAILED TO `, such as `FAILED TO RECEIVE`.
 fn drop_large_packets(cluster: &mut Cluster, victims: &[usize], mtu: u32) -> usize {
     cluster.lab.disable_gso();
     victims.iter().for_each(|node| cluster.lab.drop_above(*node, mtu));
@@ -28,8 +29,8 @@ fn drop_large_packets(cluster: &mut Cluster, victims: &[usize], mtu: u32) -> usi
 /// Tests an MTU black hole, and the recovery once the path heals.
 ///
 /// A ring of only evensong nodes, which uses leases for membership, does not merge again over such a path. A ring with
-/// corosync does, and fails again each time. The limit is two failed rings, plus, in a mixed ring, as many as fail with
-/// corosync alone.
+/// corosync does, and fails again each time. The test allows two failed rings. For a mixed ring, it adds the number
+/// that fail in a reference run with corosync alone.
 fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) {
     let mut most_failures = 2;
     if engines.contains(&Corosync) {
@@ -53,6 +54,7 @@ fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) 
         }
     }
 
+    // A loss of 0 also removes the size limit.
     victims.iter().for_each(|node| cluster.lab.loss(*node, 0));
     let members: Vec<usize> = (0..engines.len()).collect();
     cluster.group.wait_for_members(&members);
@@ -82,8 +84,8 @@ fn case_p6_towards_corosync() {
     black_hole(&[Evensong, Corosync], "udpu", &[1, 2], 1400);
 }
 
-/// The high `fail_recv_const` keeps every node in the ring, so only slowing down the token keeps the daemons from using
-/// a whole CPU.
+/// The high `fail_recv_const` keeps every node in the ring although retransmissions never arrive. The daemons must then
+/// slow the token down, or they would use a whole CPU.
 #[test]
 fn the_token_does_not_spin_and_the_same_ring_recovers() {
     let config = Config::default().token(3000).totem("fail_recv_const: 1000000000");

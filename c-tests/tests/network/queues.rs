@@ -48,8 +48,8 @@ fn case_p2_four_senders_on_slower_ports() {
 
 #[test]
 fn case_p2_with_corosync() {
-    // Finding the queue size costs a few hundred dropped packets over knet. The burst is long enough that these do not
-    // decide the result.
+    // Over knet, a few hundred packets are dropped until the window has adapted to the queue size. The burst is long
+    // enough that these do not decide the result.
     let send = |cluster| send_through_switch(cluster, (100, SHALLOW_QUEUE), &[1, 2], 240, 60_000);
     let (engines, config) = ([Corosync, Evensong, Evensong], Config::default().token(3000));
     let Some(cluster) = Cluster::form(&engines, config.clone()) else { return };

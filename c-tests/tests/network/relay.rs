@@ -25,7 +25,8 @@ fn sender_over_successor(cluster: &mut Cluster, count: u64) -> f64 {
     sender / successor
 }
 
-/// The sender decides whether to relay from the rates that it measures, and those depend on the other load of the host.
+/// This test is timed because the sender decides whether to relay from the rates that it measures, and those depend on
+/// the other load of the host.
 #[test]
 fn timed_a_sender_behind_a_slow_link_sends_one_copy() {
     c_tests::timed(Duration::from_millis(100), || {

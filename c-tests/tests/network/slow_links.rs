@@ -5,7 +5,7 @@ use c_tests::lab::{Config, DEEP_QUEUE};
 
 use crate::Cluster;
 
-/// A token timeout of 1.5 s for any number of nodes. Each burst takes longer than that.
+/// A ring with a token timeout of 1.5 s for any number of nodes. Each burst takes longer than that.
 fn cluster(engines: &[Engine], transport: &str) -> Option<Cluster> {
     Cluster::form(engines, Config::default().transport(transport).token(1500).totem("token_coefficient: 0"))
 }

@@ -43,6 +43,7 @@ fn uidgid_keys_decide_access() {
     for (uid, release, bits) in [(4001, JULY_2005, 32), (4002, JULY_2005, 64), (4003, 805, 64)] {
         node.shell(&format!("install -m 755 '{}' /var/client", client("evs", release, bits).display()));
         let run = format!("setpriv --reuid {uid} --regid {uid} --clear-groups /var/client </dev/null || true");
+        // 11 is `CS_ERR_ACCESS`. An accepted client prints `self NODE PID`.
         assert_eq!(node.shell(&run), "gone initialize 11\n");
         node.client(&tool).args(["-s", &format!("uidgid.uid.{uid}"), "u8", "1"]).run().expect_success();
         assert!(node.shell(&run).starts_with("self 1 0\n"));

@@ -11,7 +11,7 @@ use crate::raw::{frame, Pair, Socket, CPG, EVS, OK, TRY_AGAIN};
 use crate::{client, cluster, eventually};
 
 const ACCESS: u32 = 11;
-/// Largest cpg message that fits the library's event buffer.
+/// The largest cpg message that fits the library's event buffer, after 192 bytes of headers.
 const LARGEST: usize = 512_000 - 192;
 
 #[test]
@@ -43,6 +43,7 @@ fn malformed_requests_close_the_pair_and_the_log_is_rate_limited() {
     node.wait_for_log("invalid handshake");
     let log = node.log();
     let lines = log.lines().filter(|line| line.contains("request ") || line.contains("handshake")).count() as u64;
+    // Each second, the daemon logs at most 10 closed and 5 refused connections.
     assert!(lines <= (10 + 5) * (start.elapsed().as_secs() + 1), "{log}");
 }
 
@@ -51,8 +52,8 @@ fn invalid_calls_get_error_replies_of_full_size() {
     let Some(lab) = cluster(1, "") else { return };
     let node = lab.node(1);
     // 19 is `CS_ERR_NOT_SUPPORTED`, 7 is `CS_ERR_INVALID_PARAM` and 13 is `CS_ERR_NAME_TOO_LONG`.
-    assert_eq!(Socket::connect(node).call(&frame(24, 0, &[(16, 3)]), 32), 19, "the checkpoint service");
-    assert_eq!(Pair::connect(node, CPG).mcast(1), ACCESS, "not a member");
+    assert_eq!(Socket::connect(node).call(&frame(24, 0, &[(16, 3)]), 32), 19, "service 3 (ckpt) must be refused");
+    assert_eq!(Pair::connect(node, CPG).mcast(1), ACCESS, "a multicast without a join must be refused");
     let mut pair = Pair::member(node, 7000);
     assert_eq!(pair.mcast(LARGEST + 1), 7);
     assert_eq!(pair.calls.call(&frame(160, 0, &[(16, 129)]), 24), 13);

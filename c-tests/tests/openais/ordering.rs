@@ -28,7 +28,8 @@ fn partition(lab: &Lab, group: &mut Group, members: &[usize]) {
     group.check();
 }
 
-/// A member's messages and configuration changes from the first message on. Most static clients see no ring ids.
+/// A member's messages, one event each, and its configuration changes, from the first message on. Ring events are left
+/// out, because most static clients see no ring ids.
 fn history(group: &mut Group, member: usize) -> Vec<Event> {
     let events = group.stream(member).events.iter().skip_while(|event| !matches!(event, Event::Row { .. }));
     let singly = |event: &Event| match *event {
@@ -51,6 +52,7 @@ fn expect_native_history(group: &mut Group, members: &[usize]) {
     }
 }
 
+/// Runs native and static cpg clients through a partition. `clients` has the release and word size of each static one.
 fn cpg(settings: &str, clients: &[(u32, u32)]) {
     let Some(lab) = cluster(3, settings) else { return };
     let mut group = Group::join(&lab, "mixed", &[1, 2, 3]);
@@ -108,6 +110,7 @@ fn evs(clients: &[(u32, u32)]) {
     expect_native_history(&mut group, &[3, 4, 5]);
 }
 
+/// Before openais 0.77, the fields of an IPC header take 4 bytes each ("narrow"); later they take 8 ("wide").
 #[test]
 fn evs_with_narrow_headers() {
     evs(&[(JULY_2005, 32), (JULY_2005, 64), (760, 32)]);

@@ -71,6 +71,7 @@ impl Socket {
         bytes
     }
 
+    /// Sends a request, and returns the status in its reply.
     pub fn call(&mut self, request: &[u8], reply_size: usize) -> u32 {
         self.send(request);
         word(&self.read(reply_size), 16)

@@ -76,7 +76,8 @@ fn a_faulty_client_loses_only_its_connection_and_leaves_nothing() {
     scene(node, COROSYNC, "truncate-buffer").run().expect_success();
     node.wait_for_log("truncated");
     for build in ALL {
-        // openais uses a System V segment, which cannot be truncated, so it skips the last three kinds of damage.
+        // The last three kinds of damage truncate the memory. They are skipped for openais, whose System V segment
+        // cannot be truncated.
         let damages = (0..if build == OPENAIS { 9 } else { 12 }).map(|how| format!("damage {how}"));
         for line in damages.chain((0..3).map(|how| format!("misname {how}"))) {
             let done = scene(node, build, &line).run();
@@ -86,7 +87,7 @@ fn a_faulty_client_loses_only_its_connection_and_leaves_nothing() {
         assert_eq!(scene(node, build, "connect 3").run().stdout, if build == OPENAIS { "19\n" } else { "12\n" });
     }
     eventually("nothing is left", || resources(node) == before);
-    // Some of those clients sent an empty message.
+    // Some of the faulty clients sent an empty message, so skip those deliveries.
     assert_eq!(bystander.mcast(10), crate::raw::OK);
     assert_eq!(std::iter::from_fn(|| bystander.events.delivery()).find(|len| *len > 0), Some(10));
 }
@@ -120,6 +121,7 @@ fn unauthorized_users_and_clients_on_a_full_file_system_are_refused() {
 fn idle_clients_cause_no_wakeups_and_kills_leave_nothing() {
     let Some(lab) = cluster(1, "") else { return };
     let node = lab.node(1);
+    // An unrelated semaphore set, which the daemon's cleanup must not remove.
     node.shell("ipcmk -S 3");
     let before = baseline(node);
     let mut clients = ALL.map(|build| joined(node, build, "poll"));

@@ -56,7 +56,8 @@ impl<'a> Election<'a> {
         }
     }
 
-    /// Waits until these nodes agree on a leader among them whose token is at least `least`. Returns both.
+    /// Waits until these nodes agree on a leader among them whose token is at least `least`. Returns the leader's node
+    /// and its token.
     fn agree(&mut self, nodes: &[usize], least: (u64, u64)) -> (usize, (u64, u64)) {
         let start = Instant::now();
         loop {

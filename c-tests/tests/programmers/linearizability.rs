@@ -15,7 +15,7 @@ use todc_utils::specifications::Specification;
 
 use crate::{cluster, on, while_stopped, TIMEOUT};
 
-/// The first register is written only once, so that any loss of state shows in it.
+/// The number of registers. Register 0 is written only once, so that any loss of state shows in it.
 const REGISTERS: usize = 16;
 const CLIENTS_PER_NODE: usize = 2;
 
@@ -68,7 +68,7 @@ impl Specification for Register {
 struct Run<const BROKEN: bool> {
     replicas: [Mutex<Option<Arc<Replica<Registers<BROKEN>>>>>; 3],
     clock: AtomicU64,
-    /// Register, operation, and the times of its call and its return.
+    /// For each call: the register, the operation, and the values of `clock` at the call and at its return.
     records: Mutex<Vec<(u8, Operation, u64, u64)>>,
     is_over: AtomicBool,
 }
@@ -164,7 +164,7 @@ impl<const BROKEN: bool> Run<BROKEN> {
     }
 }
 
-/// Stops the clients, also after a panic.
+/// Sets its flag when dropped. That stops the client threads, also after a panic.
 pub struct End<'a>(pub &'a AtomicBool);
 
 impl Drop for End<'_> {

@@ -93,7 +93,8 @@ fn wipe(lab: &Lab, nodes: &[usize]) {
     lab.wait_for_ring(nodes);
 }
 
-/// A file of corosync 1, without a nodelist and without a quorum provider. `;` separates lines.
+/// A configuration file of corosync 1, without a nodelist and without a quorum provider. In the arguments, `;`
+/// separates lines.
 fn old_file(node: usize, totem: &str, interface: &str, rest: &str) -> String {
     format!(
         "totem {{;version: 2;token: 1000;secauth: off;nodeid: {node};{totem};\
@@ -103,6 +104,7 @@ fn old_file(node: usize, totem: &str, interface: &str, rest: &str) -> String {
     .replace(';', "\n")
 }
 
+/// Three nodes whose files list the cluster in `member` sections instead of a nodelist.
 fn cluster_with_members() -> Option<Lab> {
     let lab = Lab::new(3)?;
     lab.configure(Config::default());
@@ -214,7 +216,7 @@ struct History {
     replicas: [Mutex<Option<Arc<Replica<Journal>>>>; 3],
     losses: Arc<AtomicU32>,
     counter: AtomicU32,
-    /// Each update that has succeeded, with the number of losses before its call.
+    /// The value of each acknowledged update, with the number of losses that were reported before its call.
     acknowledged: Mutex<Vec<(u32, u32)>>,
     is_over: AtomicBool,
 }
@@ -248,7 +250,7 @@ impl History {
     }
 
     /// Waits until these nodes accept updates, and returns how many acknowledged updates have been lost since the last
-    /// call. Asserts that each loss was reported.
+    /// call. Asserts that a loss was reported after each of those updates began.
     fn lost(&self, lab: &Lab, nodes: &[usize]) -> usize {
         nodes.iter().for_each(|node| lab.wait_until("an update", || self.write(*node)));
         let mut lost = self.acknowledged.lock().expect("no panic").clone();
