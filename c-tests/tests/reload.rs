@@ -79,6 +79,7 @@ fn case_b60_a_reload_applies_the_whole_file_or_nothing() {
         for (number, before) in (1..).zip(&before) {
             assert_eq!(&keys(&lab, number), before, "round {round}, node {number}");
         }
+        // Measure the baseline after each file has been tried twice.
         if round == 11 {
             resident = lab.node(1).resident_kib();
         }
@@ -109,7 +110,8 @@ fn a_port_that_is_taken_out_of_the_file_stays_in_use() {
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
 }
 
-/// A reload that is slow, as when no name server answers, must not overwrite the result of a later reload.
+/// A reload that is slow, as when no name server answers, must not overwrite the result of a later reload. Here the
+/// first reload is slow because its file is a FIFO.
 #[test]
 fn the_last_of_several_overlapping_reloads_wins() {
     let mut daemon = Daemon::start();
@@ -158,11 +160,11 @@ fn case_b62_failure_detection_uses_the_reloaded_timeout() {
     let before = lab.wait_for_ring(&[1, 2]);
     lab.configure(Config::default().token(3000));
     reload(&lab).expect_success();
-    // The new failure timeout takes effect with a new ring of the same members.
+    // The new failure timeout takes effect with a new ring of the same members. Ring sequence numbers advance by 4.
     lab.node(1).wait_for_log(&format!("A new membership (1.{:x}) was formed", before.seq + 4));
     let ring = lab.wait_for_ring(&[1, 2]);
     lab.node(2).pause();
-    // Beyond the old failure timeout of 2.2 s, far below the new one of 6.6 s.
+    // The pause is longer than the old failure timeout of 2.2 s, and far shorter than the new one of 6.6 s.
     std::thread::sleep(Duration::from_secs(3));
     lab.node(2).resume();
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);

@@ -8,9 +8,9 @@ use c_tests::lab::{Config, Engine, Group, Lab, Node};
 use c_tests::observer::Observer;
 
 const ALL: [usize; 3] = [1, 2, 3];
-/// How long each mix of daemons runs. It is longer than the short failure timeout of 1 s.
+/// How long each mix of daemons runs. It is longer than the failure timeout of 1 s that `roll_both` sets for one run.
 const DWELL: Duration = Duration::from_secs(2);
-/// Longer than the default failure timeout of three nodes, 8.03 s.
+/// Replaces `DWELL` after each restart of node 3. It is longer than the default failure timeout of three nodes, 8.03 s.
 const FINAL_DWELL: Duration = Duration::from_secs(9);
 
 /// The clients that observe one running node, and the nodes that were restarted since that node's own start.

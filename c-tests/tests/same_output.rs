@@ -2,7 +2,7 @@
 //!
 //! Each program is built twice: against the system's headers and libraries, and against evensong's. On corosync, with
 //! corosync's libraries, both builds must print the recording in `expected/`. On evensong, the system's build must
-//! print the same, except for the listed differences.
+//! print the same, except for the known differences that `c_tests::expected` applies.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::PathBuf;

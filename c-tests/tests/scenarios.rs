@@ -58,8 +58,8 @@ fn schedules(suite: &str) -> Vec<Case> {
         .collect()
 }
 
-/// Fails for each violation that the list of known faults lacks. Real timing varies, so a listed violation need not
-/// occur.
+/// Runs `check` on all cases, and fails if a violation is not in the list of known faults. Real timing varies, so a
+/// listed violation need not occur.
 fn assert_only_known(cases: Vec<Case>, check: fn(&Case) -> Vec<Violation>) {
     if Lab::new(1).is_none() || !lab::Engine::Corosync.is_available() {
         return;

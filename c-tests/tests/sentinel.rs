@@ -62,7 +62,8 @@ fn removal(lab: &Lab, fail: impl FnOnce(&Node)) -> Duration {
     start.elapsed()
 }
 
-/// Kills only the daemon, and then signals its sentinel as systemd does.
+/// Kills only the daemon of node 3, and then sends its sentinel SIGTERM as systemd does. The other nodes must remove
+/// node 3 within `CRASH_MAX`.
 #[track_caller]
 fn assert_crash_is_detected_at_once(lab: &Lab) {
     let pid = sentinel(lab.node(3)).expect("a sentinel");
@@ -146,7 +147,7 @@ fn timed_a_stopped_daemon_stays_a_member_and_a_dead_host_is_removed() {
                 let rings = group.stream(member).rings();
                 assert!(rings.iter().all(|(_, nodes)| nodes.len() == 3), "{rings:?}\n{}", lab.log_tails());
             }
-            // This kills the sentinel too.
+            // `Node::kill` kills the sentinel too, like a dead host, so the failure timeout applies.
             let took = removal(&lab, Node::kill);
             assert!((800..2000).contains(&took.as_millis()), "{took:?}\n{}", lab.log_tails());
         }
@@ -165,6 +166,7 @@ fn case_mem_13_a_core_dump_leaves_out_the_memory_of_clients() {
     let mappings = maps.lines().filter(|line| line.split_whitespace().next().is_some_and(|word| !word.ends_with(':')));
     let shared = Vec::from_iter(mappings.zip(flags).filter(|(mapping, _)| mapping.contains("/memfd:evensong ")));
     assert!(!shared.is_empty(), "{maps}");
+    // The flag `dd` excludes a mapping from core dumps.
     assert!(shared.iter().all(|(_, flags)| flags.contains(" dd")), "{shared:#?}");
 }
 
@@ -204,6 +206,7 @@ fn timed_the_sentinel_shares_no_descriptor_with_the_daemon_and_ends_with_it() {
             stat.split(' ').skip(39).take(2).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(class(pid), class(daemon));
+        // Each of the two commands must find only the daemon, and not the sentinel.
         assert_eq!(node.shell("pidof evensongd corosync; pgrep 'evensongd|corosync'").split_whitespace().count(), 2);
         node.signal(Signal::SIGTERM);
         assert!(node.ends().success());

@@ -2,12 +2,13 @@
 //!
 //! A round injects a few faults and then repairs everything. The nodes must then form one stable ring and report the
 //! same members, votes and groups. Members of cpg and evs send throughout, and their deliveries are compared: a member
-//! that stayed must have missed nothing. No daemon may exit by itself, and the memory of a daemon that is never killed
-//! must not grow.
+//! that stayed must have missed nothing. No daemon may exit by itself. The memory of one daemon, the "survivor", may
+//! grow only a little after a warm-up.
 //!
-//! `make test` runs a fixed number of rounds beside other tests, and leaves the time limit for forming a ring to the
-//! simulator. `make soak` has the machine to itself and sets `EVENSONG_STORM_SECONDS=1800`. A storm then lasts half an
-//! hour, and each ring must form within the time that follows from the timeouts. Set `EVENSONG_SEED` for other faults.
+//! `make test` runs a fixed number of rounds beside other tests, so it does not check how fast a ring forms; the
+//! simulator does. `make soak` has the machine to itself and sets `EVENSONG_STORM_SECONDS=1800`. A storm then lasts
+//! half an hour, and each ring must form within the time that follows from the timeouts. Set `EVENSONG_SEED` for a
+//! different sequence of faults.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -75,7 +76,8 @@ struct Storm {
     /// The numbers of the members whose daemon is still running.
     present: Vec<usize>,
     paused: BTreeSet<usize>,
-    /// The node whose daemon no partition storm kills.
+    /// The node whose memory growth is checked. The storm of partitions never kills its daemon; the storm of restarts
+    /// may.
     survivor: usize,
     faults: usize,
     messages: u64,
@@ -278,7 +280,8 @@ impl Storm {
         }
     }
 
-    /// Waits until all nodes report the same state, with three members, three votes and three group members.
+    /// Waits until all nodes report the same state, with three ring members, three votes and three members of the cpg
+    /// group.
     fn await_agreement(&self, deadline: Instant) {
         let evensong = stage::usr().join("bin/evensong");
         loop {

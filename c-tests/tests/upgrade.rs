@@ -31,7 +31,7 @@ fn release_tree() -> PathBuf {
     tree
 }
 
-/// Release 0.1.0 has no SA Forum services, and stores its expected votes in corosync's file.
+/// Whether the release is 0.1.0, which has no SA Forum services and stores its expected votes in corosync's file.
 fn is_first_release() -> bool {
     !release_tree().join("ffi/saf").exists()
 }
@@ -216,7 +216,7 @@ fn expect_quorum(lab: &Lab, ring: &[usize], quorate: bool, expected: u32) {
 }
 
 /// This build appends data to votequorum's nodeinfo messages, and the release must still accept them. Each build wins
-/// and loses a tie, in a partition of its own and in a mixed one.
+/// and loses a tie, both in a partition with only that build and in a mixed one.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn a_mixed_ring_agrees_on_quorum() {
@@ -271,8 +271,8 @@ fn the_state_directory_is_carried_over_both_ways() {
     }
 }
 
-/// Release 0.1.0 ignores the SA Forum services. Later releases hold a replica of the checkpoint, which they receive
-/// from this build and pass on to it.
+/// Release 0.1.0 ignores the SA Forum services. A later release holds a replica of the checkpoint: it must receive the
+/// replica from this build, and pass it on to this build.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn a_checkpoint_is_replicated_in_a_mixed_ring() {
@@ -285,7 +285,7 @@ fn a_checkpoint_is_replicated_in_a_mixed_ring() {
     lab.wait_for_ring(&[1, 2, 3]);
     saf::Client::on(&lab, 3, "ckpt", "open, read 2000000");
     if !is_first_release() {
-        // Each restart leaves the other build with the only replica.
+        // All nodes of one build restart together, so only the other build has the checkpoint in the meantime.
         for (restarted, build) in [(&[2, 3][..], Current), (&[1], Release)] {
             restarted.iter().for_each(|number| assert!(lab.node(*number).stop().0.success()));
             restarted.iter().for_each(|number| start(&lab, *number, build));
@@ -347,7 +347,7 @@ fn replicas_of_the_crate_are_upgraded_and_downgraded_one_by_one() {
             sum += 1;
             assert_eq!(ask(counter, "1"), format!("counter: {sum}"));
         }
-        // A stopped replica of the release does not hold up two upgraded ones, and catches up.
+        // A stopped replica of the release must not delay the two upgraded ones, and must catch up when it resumes.
         if matches!((index, client), (1, Current)) {
             assert!(counters[2].signal(Signal::SIGSTOP));
             lab.node(2).tool("corosync-cmapctl -s runtime.force_gather str yes");

@@ -18,7 +18,7 @@ struct Lock {
 impl Lock {
     fn set(&mut self, holder: Option<u32>) {
         if std::mem::replace(&mut self.holder, holder) != holder {
-            // The test may have ended.
+            // The send fails if the test has dropped the receiver, which does not matter.
             let _ = self.changes.send(holder);
         }
     }
@@ -73,6 +73,7 @@ fn an_update_of_another_replica_is_a_change_and_a_read_is_none() {
     assert_eq!((second.read(|_| ()), first.wait_for_change(&seen, Duration::from_millis(200))), (Ok(()), Ok(None)));
     assert_eq!(second.update(b""), Ok(true));
     let status = first.wait_for_change(&seen, TIMEOUT).expect("a daemon").expect("a change");
+    // The read and the update have each advanced the position by one.
     assert_eq!(
         (status.version.stamp().position, first.read_local(|lock| lock.holder)),
         (seen.version.stamp().position + 2, Some(2))

@@ -13,7 +13,7 @@ use evensong_client::{Error, Group, Replica, State};
 
 use crate::{cluster, on, single, TIMEOUT};
 
-/// Lets a test make snapshots fail or corrupt them, and counts the snapshots taken.
+/// Lets a test make snapshots fail or corrupt them, by setting `fails` or `garbles` to 1. `taken` counts the snapshots.
 #[derive(Default)]
 pub struct Script {
     fails: AtomicUsize,
@@ -61,7 +61,8 @@ fn join(lab: &Lab, node: usize, initial: Journal) -> Replica<Journal> {
     Replica::join(&on(lab, node), "journal", initial).expect("a replica")
 }
 
-/// Ready replicas on nodes 1 and 2. The first is the donor, and follows the script.
+/// Starts replicas on nodes 1 and 2, and waits until they are ready. The first is the donor: it starts with `bytes`,
+/// and the returned script controls its snapshots.
 fn pair(lab: &Lab, bytes: Vec<u8>) -> (Replica<Journal>, Replica<Journal>, Arc<Script>) {
     let script = Arc::new(Script::default());
     let first = join(lab, 1, Journal { bytes, script: Arc::clone(&script) });

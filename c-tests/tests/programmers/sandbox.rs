@@ -147,7 +147,8 @@ fn nothing_is_left_after_a_command_or_any_signal() {
     host.expect("--nodes 1 -- evensong sandbox kill 2", 1, "nodes 1 to 1");
     host.expect("--nodes 0", 1, "1..=16");
     host.expect_nothing_left();
-    // The command also runs from the directory of `Host`, so `expect_nothing_left` would find it if it survived.
+    // The sandbox's command, `evensong metrics`, is also a copy in the directory of `Host`, so `expect_nothing_left`
+    // would find it if it survived the sandbox.
     let mut sandbox =
         host.sandbox("--nodes 1 -- sh -c").arg("echo started; exec evensong metrics --listen 127.0.0.1:0").spawn();
     sandbox.expect_line("started");

@@ -1,4 +1,4 @@
-//! The counters of docs/TUTORIAL.md survive a join, a partition and a merge.
+//! The replicated counter programs of docs/TUTORIAL.md survive a join, a partition and a merge.
 
 use std::path::Path;
 
@@ -24,7 +24,7 @@ fn reaches(lab: &Lab, counter: &mut Running, answer: &str) {
 }
 
 /// Runs a counter program through a join, a partition and a merge. `refusal` is how its answer begins without a
-/// majority. With `exits_at_next_line`, it notices its daemon's death only at the next input.
+/// majority. `exits_at_next_line` says whether the program notices its daemon's death only at the next input.
 fn survives(program: &Path, refusal: &str, exits_at_next_line: bool) {
     let Some(lab) = cluster() else { return };
     let start = |node: usize| {

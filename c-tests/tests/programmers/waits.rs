@@ -36,7 +36,7 @@ fn replicas(nodes: usize, settings: &str) -> Option<(Lab, Vec<Replica<Journal>>)
 fn case_api_5_one_replica_restarts_while_another_is_stopped() {
     let Some((lab, mut replicas)) = replicas(5, "") else { return };
     replicas.truncate(4);
-    // The stopped replica would be the donor, which sends its state to the restarted one.
+    // Replica 0 is stopped. It would otherwise be the donor, which sends its state to the restarted replica.
     while_stopped(&lab, &replicas[0], || {
         let restarted = join(&on(&lab, 5));
         assert_eq!((restarted.update(b"a"), replicas[1].update(b"b")), (Ok(1), Ok(2)));

@@ -34,7 +34,7 @@ fn a_name_in_use_is_a_warning() {
 fn socket_files_are_served_where_libqb_asks_for_them() {
     let Some(lab) = lab(1) else { return };
     let (node, program) = (lab.node(1), compile(&source("qb/client.c"), Against::System));
-    // The node needs a /tmp of its own, which may hide the build tree.
+    // The node needs a /tmp of its own, which may hide the build tree, so the programs are copied to /run.
     node.shell(&format!("cp '{}' '{}' /run", program.display(), stage::daemon().display()));
     node.shell("mkdir -p /etc/libqb && touch /etc/libqb/force-filesystem-sockets && mount -t tmpfs lab /tmp");
     for _kill_and_restart in 0..2 {
@@ -65,6 +65,7 @@ fn case_b05_uidgid_decides_access_and_files_are_private() {
     let modes = node.shell("stat -c '%a %u:%g' /dev/shm/* /dev/shm/*/* | sort -u");
     assert_eq!(modes, "600 0:0\n600 4001:0\n700 0:0\n710 0:4002\n");
 
+    // Request 9 names a file as a zero-copy buffer. The daemon must refuse these files, and leave root's file intact.
     let (canary, link, text) = ("/dev/shm/corosync_zerocopy-root", "/dev/shm/corosync_zerocopy-link", "x".repeat(99));
     node.write(canary, &text);
     node.shell(&format!("ln -s {canary} {link} && chown -h 4001 {link}"));

@@ -24,8 +24,8 @@ fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
 
     let clients = ["connect", "deaf a"].map(|line| paused(node, line));
     node.kill();
-    assert_eq!(shared_files(node), 1, "only the client that has sent no request still has files");
-    // Imitate the directory of a live daemon in another network namespace, which the restart must not remove.
+    assert_eq!(shared_files(node), 1, "only the client that has sent no request may still have files");
+    // A locked directory imitates that of a live daemon in another network namespace. The restart must not remove it.
     let foreign = node.path("/dev/shm/qb-evensong-live");
     let lock = fs::create_dir(&foreign).and_then(|()| fs::File::open(&foreign)).expect("a writable directory");
     lock.lock().expect("an unlocked directory");
@@ -96,6 +96,7 @@ fn case_b09_a_client_that_never_reads_is_disconnected() {
 #[test]
 fn malformed_requests_disconnect_and_unknown_ones_fail() {
     let Some(lab) = single("") else { return };
+    // `raw ID SIZE TEXT` sends one request with this id and size. Here the text only describes the case.
     for (line, status) in [
         ("raw 0 20 short-join", "CS_ERR_LIBRARY"),
         ("raw 4 8 short-header", "CS_ERR_LIBRARY"),

@@ -1,4 +1,4 @@
-//! Well-behaved clients with corosync's own libraries see the same on evensong as on corosync.
+//! Well-behaved clients with corosync's own libraries get the same results on evensong as on corosync.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::time::Duration;

@@ -35,7 +35,7 @@ fn client(node: &Node, line: &str) -> Program {
     debian(node, compile(&source("qb/client.c"), Against::System)).args(line.split(' '))
 }
 
-/// Runs a scenario up to its pause.
+/// Runs a scenario until it prints `ready` and waits for input.
 fn paused(node: &Node, line: &str) -> Running {
     let mut running = client(node, line).spawn();
     running.expect_line("ready");

@@ -9,6 +9,7 @@ use c_tests::lab::Lab;
 
 use crate::{config, TIMEOUT};
 
+/// Quorum options with a tie-breaker list, that is, several ids in `auto_tie_breaker_node`.
 const LIST: &str = "auto_tie_breaker: 1\nauto_tie_breaker_node: 1 3";
 
 fn cluster(engines: &[Engine], options: &str) -> Option<Lab> {
@@ -150,7 +151,7 @@ fn case_p5_two_node_is_ignored_with_three_nodes() {
     }
 }
 
-/// Node 1 admits node 3 without listing it, and must pass it the token once node 2 is gone.
+/// Node 1 admits node 3 although its own nodelist lacks it, and must pass it the token once node 2 is gone.
 #[test]
 fn a_node_that_only_some_members_list_cannot_freeze_a_quorate_ring() {
     let Some(lab) = Lab::new(3) else { return };
@@ -163,7 +164,8 @@ fn a_node_that_only_some_members_list_cannot_freeze_a_quorate_ring() {
     lab.node(2).kill();
     expect(&lab, &[1, 3], "quorate 1");
     assert!(lab.node(1).tool("corosync-cfgtool -a 3").contains("10.88.0.3"));
-    // Each reload needs the token: the first with node 3 still unlisted, the second to list it.
+    // A reload completes only if the token circulates. The first reload leaves node 3 unlisted on node 1, and the
+    // second lists it.
     let ring = lab.wait_for_ring(&[1, 3]);
     lab.node(1).tool("corosync-cfgtool -R");
     lab.configure(open());

@@ -30,7 +30,7 @@ fn case_b47_two_nodes_that_were_three_wait_for_each_other() {
     lab.split(&[&[1], &[2]]);
     for number in [1, 2] {
         lab.node(number).restart();
-        assert!(view(&lab, &[number]).starts_with("quorate 0"), "node {number} alone");
+        assert!(view(&lab, &[number]).starts_with("quorate 0"), "node {number} must not be quorate alone");
     }
     lab.heal();
     assert!(view(&lab, &[1, 2]).starts_with("quorate 1"));
@@ -54,8 +54,9 @@ fn case_b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
             log.contains("Members[2]: 1 2"),
             "cut after {delay} ms: {state}\n{log}"
         );
+        // libquorum's verdict must match libvotequorum's flags; 0x7 is two_node, quorate and wait_for_all.
         assert_eq!(state.starts_with("quorate 1"), state.contains("flags 0x7"), "the libraries disagree: {state}");
-        assert!(view(&lab, &[1]).starts_with("quorate 1"), "node 1 has seen node 2, so it stays quorate");
+        assert!(view(&lab, &[1]).starts_with("quorate 1"), "node 1 has seen node 2, so it must stay quorate");
         lab.heal();
         lab.wait_for_ring(&[1, 2]);
     }

@@ -1,7 +1,8 @@
 //! The functions of the symbol version `COROSYNC_VOTEQUORUM_1.1`, with which a quorum device attaches extra information
 //! to its node.
 //!
-//! The client prints results as numbers: 1 is `CS_OK`, 7 is `CS_ERR_INVALID_PARAM` and 12 is `CS_ERR_NOT_EXIST`.
+//! The client prints results as numbers: 1 is `CS_OK`, 7 is `CS_ERR_INVALID_PARAM` and 12 is `CS_ERR_NOT_EXIST`. `get
+//! NODE` also prints the size and whether the node has the flag for extra information. An event is `NODE SIZE`.
 
 use c_tests::compile::{compile, source, Against};
 use c_tests::lab::{Engine, Lab};

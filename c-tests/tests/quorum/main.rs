@@ -78,8 +78,8 @@ fn reload(lab: &Lab, number: usize, more: &str) -> String {
 }
 
 /// Replaces the daemons of three nodes one after another with `next`, and then splits and merges the cluster. The first
-/// two are killed; the last is shut down with `corosync-cfgtool -H`. After the first replacement, nodes 1 and 2 each
-/// request a reload.
+/// two daemons are killed. If corosync's `corosync-cfgtool` is installed, it shuts the last one down, and requests a
+/// reload on nodes 1 and 2 after the first replacement.
 ///
 /// All members must agree after every step. Returns the quorum states of the steps, followed by those after the
 /// reloads.

@@ -78,14 +78,16 @@ impl Listener {
 }
 
 /// Takes a cluster through joins, crashes and partitions, and returns the notifications on node 1. `fast` enables
-/// evensong's fast membership, which detects every crashed daemon at once.
+/// evensong's fast membership, which detects every crashed daemon at once. On corosync, `fast` selects the steps that
+/// match such a run.
 fn notifications(engine: Engine, fast: bool) -> Option<String> {
     let lab = Lab::new(4)?;
     lab.configure(if fast { config("") } else { config("").section("evensong {\nfast_membership: no\n}") });
     lab.form(&[engine; 4]);
     let mut first = Listener::new(&lab, 1);
     first.await_ring(lab.wait_for_ring(&[1, 2, 3, 4]));
-    // A process leaves the group, exits without leaving, or is killed.
+    // A process leaves the group, exits without leaving, or is killed. 2 is `CPG_REASON_LEAVE`, and 5 is
+    // `CPG_REASON_PROCDOWN`.
     for (how, reason) in [("leave", 2), ("end", 5), ("die", 5)] {
         let mut second = Listener::new(&lab, 2);
         first.await_group_change(" +2:1");
@@ -110,8 +112,8 @@ fn notifications(engine: Engine, fast: bool) -> Option<String> {
     first.await_ring(lab.wait_for_ring(&[1, 3, 4]));
     lab.heal();
     first.await_ring(lab.wait_for_ring(&[1, 2, 3, 4]));
-    // Node 3 stops cleanly. Node 4 restarts before a timeout could reveal its crash. Fast membership notices that crash
-    // anyway, so the corosync run that is compared with it waits for the removal.
+    // Node 3 stops cleanly. Node 4 crashes, and restarts before a timeout could reveal that. Fast membership removes it
+    // anyway, so with `fast`, the corosync run delays the restart until it has removed node 4 too.
     assert!(lab.node(3).stop().0.success());
     first.await_ring(lab.wait_for_ring(&[1, 2, 4]));
     lab.node(3).restart();

@@ -9,7 +9,8 @@ use c_tests::stall::HostMonitor;
 /// Both daemons log this after a pause of 80 % of the token timeout.
 const PAUSE: &str = "was not scheduled";
 
-/// A stall is a pause in a daemon's log, or a monitor thread that oversleeps by half of the token timeout.
+/// Watches for stalls. A stall is a pause that a daemon logs, or a monitor thread that oversleeps by more than half of
+/// the token timeout.
 pub struct StallMonitor<'a> {
     lab: &'a Lab,
     host: HostMonitor,
@@ -24,8 +25,8 @@ impl StallMonitor<'_> {
         StallMonitor { lab, host: HostMonitor::start(), token, pauses, in_previous_step: false }
     }
 
-    /// Whether the host stalled in this step or the previous one. The previous one counts because a new ring forms only
-    /// some timeouts after the stall.
+    /// Ends a step of the test, and returns whether the host stalled in this step or the previous one. The previous one
+    /// counts because a new ring forms only some timeouts after the stall.
     pub fn end_step(&mut self) -> bool {
         let pauses: Vec<usize> = self.lab.nodes().iter().map(|node| node.log().matches(PAUSE).count()).collect();
         let paused = pauses.iter().zip(&self.pauses).any(|(now, before)| now > before);

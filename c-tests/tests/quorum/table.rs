@@ -1,10 +1,12 @@
 //! Runs votequorum's options through scripted partitions and restarts. Evensong, corosync and mixed clusters must reach
-//! the same verdicts (quorate or not), and two partitions must never both be quorate, except with `two_node`, or on
-//! corosync nodes when the losing half of a tie re-forms under a tie-breaker list.
+//! the same verdicts (quorate or not), and two partitions must never both be quorate. There are two exceptions:
+//! `two_node`, and corosync nodes in the losing half of a tie, if that half forms a new ring and
+//! `auto_tie_breaker_node` lists several ids.
 //!
 //! Verdicts depend on the sequence of rings, so only runs that followed the script are compared. Each step is first
 //! checked for two quorate partitions. An unplanned ring of evensong nodes then fails the test, unless the host
-//! stalled. After a stall, or if the ring has a corosync member, the row is repeated with a longer token timeout.
+//! stalled. After a stall, or if the unplanned ring has a corosync member, the script (a `Row`) is repeated with a
+//! longer token timeout.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -85,8 +87,8 @@ fn ring_counts(lab: &Lab) -> Vec<usize> {
     lab.nodes().iter().map(|node| node.log().matches("A new membership").count()).collect()
 }
 
-/// How often each node has left its ring because it was in a minority whose new ring had not formed when its membership
-/// lease expired.
+/// How often each node has stepped down: it left its ring because it was in a minority whose new ring had not formed
+/// when its membership lease expired.
 fn step_down_counts(lab: &Lab) -> Vec<usize> {
     lab.nodes().iter().map(|node| node.log().matches("this node leaves the ring").count()).collect()
 }
@@ -165,7 +167,8 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
                 |part: &&Vec<usize>| planned_rings(&before, part).is_some_and(|most| exceeds(part, most));
             present.iter().filter(is_unplanned).collect::<Vec<_>>()
         };
-        // Evensong members must agree after any sequence of rings.
+        // Only a partition with a corosync member may disagree, and only after an unplanned ring. Evensong members must
+        // agree after any sequence of rings.
         let may_disagree = |part: &[usize]| !part.iter().all(is_evensong) && !unplanned(&ring_counts(lab)).is_empty();
         let query_part = |part: &Vec<usize>| match (options.contains(DOWNSCALE), returned) {
             (true, true) => without_expected(&stable_states(lab, part)),
@@ -181,7 +184,7 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
         // (docs/QUORUM.md).
         let counts_as_split = |node| is_evensong(node) || unplanned.is_empty() || !has_tie_breaker_list(options);
         let quorate = present.iter().zip(&states).filter(|(part, lines)| {
-            // Members that agree share one line.
+            // `view_unless` returns one line for all members, and `stable_states` one for each. `cycle` covers both.
             part.iter()
                 .zip(lines.lines().cycle())
                 .any(|(node, line)| line.starts_with("quorate 1") && counts_as_split(node))

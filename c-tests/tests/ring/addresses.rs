@@ -71,7 +71,7 @@ fn case_f01_a_reload_keeps_the_addresses_of_a_working_link() {
         for number in [1, 2] {
             lab.node(1).wait_for_log(&format!("node{number} now resolves to 10.88.1.{number}"));
         }
-        // The request returns only if the token still circulates.
+        // This reload completes only if the token still circulates.
         lab.node(1).tool("corosync-cfgtool -R");
         let (_, status) = run(lab.node(1), "evensong status");
         assert!(status.contains("node1 (10.88.0.1)") && status.contains("node2 (10.88.0.2)"), "{status}");

@@ -79,7 +79,8 @@ fn case_b79_truncated_and_invalid_frames_do_not_disturb_a_ring() {
     let socket = lab.node(3).within(|| UdpSocket::bind(format!("{}:5405", address(3)))).expect("a free port");
     for frame in frames() {
         let mut invalid = Vec::new();
-        // The offsets of the two member counts in a join (type 3) and a commit token (type 4).
+        // The two adjacent member counts start at offset 17 in a join (type 3), and at 33 in a commit token (type 4). A
+        // ring has at most 384 members.
         if let Some(at) = [(3, 17), (4, 33)].into_iter().find_map(|(kind, at)| (frame[3] == kind).then_some(at)) {
             for counts in [[0x8000_0000_u32; 2], [u32::MAX, 1], [385, 0], [0, 385]] {
                 let mut frame = frame.clone();
@@ -155,7 +156,7 @@ fn case_b89_a_stalled_log_and_busy_cpus_do_not_stop_the_token() {
 fn case_b89_a_stalled_state_directory_does_not_break_the_ring() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(Config::default());
-    // The FIFO has no reader, so opening it for writing blocks.
+    // The daemon writes the number to `ringid_1.new` first. That is now a FIFO without a reader, so opening it blocks.
     let node = lab.node(1);
     node.shell("mkfifo /var/lib/corosync/ringid_1.new");
     lab.start(&[1, 2, 3], Engine::Evensong);
@@ -175,6 +176,7 @@ fn case_b89_a_stalled_state_directory_does_not_break_the_ring() {
     let third = group.add(lab.node(3));
     group.wait_for_members(&[0, 1, third]);
     let ring = lab.wait_for_ring(&[1, 2, 3]);
+    // Move the FIFO out of the way and open it, which unblocks the thread.
     node.shell("cd /var/lib/corosync; mv ringid_1.new pipe; exec 3<>pipe");
     node.wait_for_log("is responding again");
     let stored = std::fs::read(node.path("/var/lib/corosync/ringid_1")).expect("it is written");
@@ -194,7 +196,7 @@ fn case_b91_evs_reports_every_configuration_in_order_with_the_messages() {
     lab.form(&[Engine::Evensong; 3]);
     let mut group = Group::join_evs(&lab, &[1, 2, 3]);
     for member in 0..3 {
-        assert_eq!(group.stream(member).first_members(), [1, 2, 3], "the first event is the configuration");
+        assert_eq!(group.stream(member).first_members(), [1, 2, 3], "the first event must be the configuration");
     }
     group.talk(&[0, 1, 2], 200, 0);
     group.wait_for_messages(&[0, 1, 2], 300);

@@ -112,7 +112,8 @@ fn an_unreachable_route_is_added_and_removed() {
     loses_network(&format!("ip route add {route}"), &format!("ip route del {route}"));
 }
 
-/// Both directions fail with an immediate error: the node's own sends, and those of other nodes to it.
+/// The firewall rejects both the node's own packets and those that other nodes send to it, so each sender gets an error
+/// at once.
 #[test]
 fn a_firewall_rejects_everything() {
     let chain =

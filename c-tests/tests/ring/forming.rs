@@ -13,7 +13,7 @@ fn form_and_restart(nodes: usize) {
     let mut groups = [(talkers, all.clone()), (Group::join_evs(&lab, &numbers), all.clone())];
     groups[1].0.talk(&all, 30, 0);
     groups[0].0.wait_for_messages(&all, 500);
-    // First the representative, then the last node.
+    // First the representative stops cleanly, and then the last node is killed.
     for (lost, orderly) in [(0, true), (nodes - 1, false)] {
         let node = lab.node(lost + 1);
         match orderly {

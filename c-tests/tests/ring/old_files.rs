@@ -57,7 +57,7 @@ fn multicast_nodes_find_each_other_and_take_ids_from_their_addresses() {
     lab.node(1).shell(&format!("mkdir -p /etc/ais && mv {FILE} /etc/ais/openais.conf"));
     lab.node(1).launch_executable(Engine::Evensong, &c_tests::stage::usr().join("sbin/aisexec"));
     lab.node(1).wait_for_log("Members[1]");
-    assert_eq!(run(lab.node(1), "corosync-quorumtool -s").0, Some(2), "1 of 3 votes");
+    assert_eq!(run(lab.node(1), "corosync-quorumtool -s").0, Some(2), "1 of 3 votes must not give quorum");
     lab.start(&[2, 3], Engine::Evensong);
     exercise(&lab);
 }
@@ -85,7 +85,7 @@ fn a_refused_file_forms_an_encrypted_ring_with_corosync_after_the_upgrade() {
     for node in lab.nodes() {
         node.write("/etc/corosync/authkey", [7; 128]);
         node.shell("chmod 400 /etc/corosync/authkey");
-        // secauth was on by default.
+        // The file does not set `secauth`, which was on by default in those releases, so it asks for their encryption.
         node.write("/run/old.conf", old_file("transport: udpu", &members()));
         let (code, text) = run(node, "evensongd -f -c /run/old.conf");
         assert!(code == Some(8) && text.contains("evensong config upgrade"), "{text}");

@@ -44,7 +44,7 @@ impl Client {
         client
     }
 
-    /// Runs steps that are separated by commas.
+    /// Runs steps that are separated by a comma and a space.
     pub fn run(&mut self, steps: &str) {
         steps.split(", ").for_each(|step| self.during(step, || ()));
     }

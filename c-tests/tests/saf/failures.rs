@@ -32,7 +32,8 @@ fn a_killed_node_loses_its_references_and_rejoins_with_the_state() {
 
     lab.node(1).restart();
     trackers.iter_mut().for_each(|tracker| tracker.run("joined 1"));
-    // Asterisk resends its state as soon as a node has joined.
+    // Node 2 publishes right after the join, as Asterisk does to resend its state. The restarted node must receive this
+    // event, and also the one that was retained before its crash.
     Client::on(&lab, 2, "evt", "open, retain 1");
     Client::on(&lab, 1, "evt", "subscribe, receive 1");
     Client::on(&lab, 1, "ckpt", "open, read 1500000");

@@ -34,7 +34,7 @@ fn is_saf(soname: &str) -> bool {
     soname.starts_with("libSa") || soname.starts_with("libais.")
 }
 
-/// The functions of a service that a file exports or imports.
+/// The functions of a service that a file exports or imports, in lower case.
 fn functions(file: &Path, service: &str) -> BTreeSet<String> {
     let symbols = Program::new("nm").arg("-D").arg(file).run().stdout.to_lowercase();
     symbols

@@ -13,6 +13,7 @@ fn case_r07_a_large_checkpoint_ends_no_daemon() {
         cc.args(["-lSaCkpt", "-lSaEvt", "-lSaLck", "-lSaMsg"]);
     });
     let small = lab.node(3);
+    // Limit the daemon's address space to its current size plus 50 MB.
     let limit = "$(awk '/VmSize/ { print $2 * 1024 + 50000000 }' /proc/$pid/status)";
     small.shell(&format!("pid=$(pidof evensongd); prlimit --pid $pid --as={limit}"));
     lab.node(1).client(&heavy).arg("ckpt").timeout(Duration::from_secs(120)).run().expect_success();

@@ -90,6 +90,7 @@ fn half_of_the_nodes(engine: Engine) {
     let Some((lab, mut arbiter, mut devices)) = arbitrated(engine, 2, with_device(2, "ffsplit", 1)) else { return };
     let whole = ["Nodes: 2", "Expected votes: 3", "Total votes: 3", "Flags: Quorate Qdevice"];
     await_output(&lab, 1, STATUS, &whole);
+    // Each row has a node id, its votes, and its device's flags: alive, voting, and not master-wins.
     await_output(&lab, 2, "/usr/sbin/corosync-quorumtool -l -i", &["1 1 A,V,NMW", "2 1 A,V,NMW", "0 1 Qdevice"]);
     if engine == Engine::Evensong {
         assert_evensong_libraries(&lab, 1);
@@ -102,7 +103,7 @@ fn half_of_the_nodes(engine: Engine) {
 
     lab.node(1).kill();
     await_output(&lab, 2, STATUS, &["Nodes: 1", "Quorate: Yes", "Total votes: 2"]);
-    assert!(devices[0].wait_within(crate::TIMEOUT).is_some(), "the device outlives its daemon");
+    assert!(devices[0].wait_within(crate::TIMEOUT).is_some(), "qdevice did not exit with its daemon");
     lab.node(1).restart();
     devices[0] = device_on(&lab, 1);
     await_output(&lab, 2, STATUS, &whole);

@@ -20,16 +20,17 @@ const RUNS: usize = 5;
 const RESOLUTION: f64 = 1.0;
 const WATCHDOG: &str = "/run/watchdog";
 
-/// Keeps the resource off pacemaker's coordinator (DC). This is the worst case: the cut-off node must elect itself DC
-/// before it can react, while the majority already has one.
+/// Keeps the resource off pacemaker's designated controller (DC). This is the worst case: the cut-off node must elect
+/// itself DC before it can react, while the majority already has one.
 const AWAY_FROM_COORDINATOR: &str =
     r##"<rule id="r" score="-INFINITY"><expression id="e" attribute="#is_dc" operation="eq" value="true"/></rule>"##;
 /// With two nodes, the resource runs on the node that loses the tie.
 const ON_NODE_2: &str =
     r##"<rule id="r" score="1000"><expression id="e" attribute="#uname" operation="eq" value="node2"/></rule>"##;
 
-/// With a watchdog timeout of 5 s, sbd resets a node 8 to 11 s after it has lost quorum, on both daemons.
-/// `stonith-watchdog-timeout` is 12 s, because with 10 s the resource would run twice at random on either daemon.
+/// The pacemaker configuration. With a watchdog timeout of 5 s, sbd resets a node 8 to 11 s after it has lost quorum,
+/// on both daemons. `stonith-watchdog-timeout` is 12 s, because with 10 s the resource would sometimes run on two nodes
+/// at once, on either daemon.
 const CIB: &str = r##"<cib crm_feature_set="3.0.14" validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0">
 <configuration><crm_config><cluster_property_set id="options">
 <nvpair id="o1" name="stonith-watchdog-timeout" value="12s"/>
@@ -62,7 +63,7 @@ esac
 struct Case {
     engine: Engine,
     failure_timeout_ms: Option<u32>,
-    /// Three, or two with a tie-breaker.
+    /// The number of nodes: three, or two with a tie-breaker.
     nodes: usize,
     /// Whether the link fails gradually (see `fade`) instead of at once.
     in_steps: bool,
@@ -91,7 +92,7 @@ fn confine(node: &Node) {
     if let Ok(trigger) = fs::metadata(node.path("/proc/sysrq-trigger")) {
         assert_eq!(trigger.rdev(), fs::metadata("/dev/null").expect("/dev/null").rdev(), "sysrq-trigger is not masked");
     }
-    // Both programs try to enable SysRq in the kernel.
+    // sbd and pacemaker try to enable SysRq in the kernel, so `/proc/sys` must be read-only.
     node.shell(
         "mount --bind /proc/sys /proc/sys && mount -o remount,bind,ro /proc/sys && [ ! -w /proc/sys/kernel/hostname ]",
     );
@@ -145,8 +146,8 @@ fn run(case: Case) -> Option<Times> {
     Some(cut_off(&lab, case, resource_node(&lab, 1).expect("the resource runs"), records.path()))
 }
 
-/// Imitates a link that fails gradually. It is cut for 1 s, works for 0.7 s, and then carries nothing towards the
-/// `others` until shortly before the default failure timeout.
+/// Imitates a link that fails gradually. It is cut for 1 s, works for 0.7 s, and then carries nothing from `victim`
+/// towards the `others`. Returns shortly before that last phase reaches the default failure timeout.
 fn fade(lab: &Lab, victim: usize, others: &[usize]) {
     let wait = |ms: u64| std::thread::sleep(Duration::from_millis(ms));
     lab.split(&[&[victim], others]);
@@ -195,7 +196,7 @@ fn median(runs: &[Times], of: fn(&Times) -> f64) -> f64 {
     values[values.len() / 2]
 }
 
-/// Runs all cases in parallel, `RUNS` times. Returns `None` if a program is missing.
+/// Runs all cases in parallel, `RUNS` times. Returns `None` if a program is missing or no lab can be made.
 fn play(cases: &[Case]) -> Option<Vec<Vec<Times>>> {
     if !installed(&["pacemakerd", "crm_mon", "sbd"]) || !Engine::Corosync.is_available() {
         return None;
@@ -215,7 +216,8 @@ fn play(cases: &[Case]) -> Option<Vec<Vec<Times>>> {
     Some(results)
 }
 
-/// Compares evensong with corosync, for a clean cut and for a link that dies in steps.
+/// Compares evensong with corosync, for a clean cut and for a link that fails gradually. `short_timeout_ms` adds a
+/// clean cut on evensong with that failure timeout.
 fn assert_as_safe_as_corosync(nodes: usize, short_timeout_ms: Option<u32>) {
     let corosync = |in_steps: bool| Case { engine: Engine::Corosync, failure_timeout_ms: None, nodes, in_steps };
     let evensong = |in_steps: bool| Case { engine: Engine::Evensong, ..corosync(in_steps) };

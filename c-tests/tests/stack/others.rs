@@ -39,6 +39,7 @@ fn dlm_controld_reports_which_node_left_and_why() {
         serve(&lab, number, "dlm_controld -D --enable_fencing 0")
     };
     let mut running = [1, 2, 3].map(start);
+    // `dlm_tool status` prints two ring sequence numbers: one from the quorum service, and one from cpg.
     let ring = |text: &str| {
         let mut numbers = text.split("ring seq ").nth(1).expect("a ring sequence number").split(' ').map(str::to_owned);
         (numbers.next(), numbers.next())
@@ -63,7 +64,7 @@ fn dlm_controld_reports_which_node_left_and_why() {
     lab.node(2).kill();
     await_output(&lab, 1, log, &["left reason nodedown 1 procdown 0 leave 0"]);
     agree(&["node 1 M"]);
-    assert!(running[1].wait_within(TIMEOUT).is_some(), "dlm_controld outlives its daemon");
+    assert!(running[1].wait_within(TIMEOUT).is_some(), "dlm_controld did not exit with its daemon");
 }
 
 /// A loop device that all nodes share. The kernel detaches it when its last user has closed it.

@@ -6,7 +6,7 @@ use c_tests::Running;
 use crate::{assert_evensong_libraries, await_output, cluster, installed, quorum, serve, shown};
 
 /// The initial pacemaker configuration. It lowers `dc-deadtime`, since pacemaker would otherwise wait 20 s for an
-/// existing coordinator (DC).
+/// existing designated controller (DC).
 const CIB: &str = r#"<cib crm_feature_set="3.0.14" validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0">
 <configuration><crm_config><cluster_property_set id="options">
 <nvpair id="o1" name="stonith-enabled" value="false"/>

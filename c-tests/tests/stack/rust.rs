@@ -18,7 +18,7 @@ fn scratch() -> PathBuf {
     stage::scratch().join("rust-corosync")
 }
 
-/// Cargo, in the workspace of these programs.
+/// The cargo subcommand `what`, in the workspace `c-tests/rust-corosync`.
 fn cargo(what: &str) -> Program {
     let manifest = Path::new(env!("CARGO_MANIFEST_DIR")).join("rust-corosync/Cargo.toml");
     let line = Program::new(env!("CARGO")).args([what, "--locked", "--quiet", "--manifest-path"]).arg(manifest);

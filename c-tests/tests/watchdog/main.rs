@@ -1,5 +1,5 @@
 //! Tests the watchdog with a real kernel in an emulated machine. A running daemon arms it, and a clean stop disarms it.
-//! It resets the machine when the daemon hangs or dies.
+//! The watchdog resets the machine when the daemon hangs or dies.
 //!
 //! `make watchdog` downloads a kernel and an emulator (90 MB) and runs this test.
 
@@ -49,7 +49,7 @@ fn the_machine_restarts_when_the_daemon_hangs_or_dies_and_only_then() {
 
     let refused = machine.run("/evensongd -f -c /bad; echo status $?");
     assert!(refused.contains("totem.token") && !refused.contains("status 0"), "{refused}");
-    assert_eq!(state(&mut machine), "inactive", "a bad configuration arms nothing");
+    assert_eq!(state(&mut machine), "inactive", "a bad configuration must not arm the watchdog");
 
     start_daemon(&mut machine);
     machine.run("kill %1; wait %1");

@@ -94,7 +94,7 @@ fn time(entry: &Entry) -> Option<DateTime<Local>> {
 fn line(entry: &Entry) -> String {
     let Entry { place, line, tags, text, .. } = entry;
     let place = printable(place);
-    // Tabs are kept, as by qb-blackbox.
+    // Control characters are escaped, except tabs, which `qb-blackbox` prints too.
     let text = text.trim_end_matches('\n').split('\t').map(printable).collect::<Vec<_>>().join("\t");
     let time = time(entry).map(|time| time.format("%b %d %H:%M:%S%.3f").to_string());
     let time = time.unwrap_or_else(|| entry.seconds.to_string());

@@ -1,6 +1,6 @@
 //! `corosync-cfgtool`: shows link status, reloads the configuration, or stops a node. The options, output and exit
-//! statuses are those of corosync 3.1.7, except that `--json` is added and `-i` filters the links as the manual page
-//! describes.
+//! statuses are those of corosync 3.1.7, with two differences: `--json` is added, and `-i` does filter the links, as
+//! corosync's manual page says it should.
 
 mod reload;
 mod state;
@@ -18,7 +18,7 @@ use evensong_proto::Status;
 
 /// The reason that a killed node writes to its log.
 const REASON: &str = "Killed by corosync-cfgtool";
-/// The shutdown flags: ask the registered clients first, or ignore their vetoes.
+/// The shutdown flags: `ASK` lets the registered clients veto the shutdown, and `REGARDLESS` ignores their vetoes.
 const ASK: u32 = 0;
 const REGARDLESS: u32 = 1;
 /// The number of shutdown attempts, one second apart, while the daemon returns `CS_ERR_TRY_AGAIN`.
