@@ -6,7 +6,7 @@ action='' node=''
 while [ -z "$*" ] && IFS='=' read -r key value; do
 	case $key in
 	action) action=$value ;;
-	# cts-lab restarts a node as a remote node, under another name.
+	# cts-lab restarts a node as a remote node, which it then calls remote-NODE.
 	nodename) node=${value#remote-} ;;
 	esac
 done

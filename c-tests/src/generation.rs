@@ -1,7 +1,8 @@
 //! Builds and runs C programs for the older generations of the libraries.
 //!
 //! A generation is the API and ABI of one library in a range of openais or corosync releases. Evensong ships headers
-//! and a shared object for each. Where generations share a soname, an environment variable selects one.
+//! for each generation, and a shared object for each soname. Some of the generations that share a soname must be
+//! selected with an environment variable.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,7 +16,7 @@ pub enum AbiSource {
     /// From the generation's header.
     Header,
     /// From the recorded ABI of the historical library, without evensong's header (`-DFACTS`). Such a program puts
-    /// garbage into the unused halves of argument registers, and lets its memory end where a structure ends.
+    /// garbage into the unused halves of argument registers, and places structures directly before a guard page.
     Facts,
 }
 
@@ -29,7 +30,7 @@ pub struct Generation {
     pub headers: &'static str,
     /// The soname of its library.
     pub soname: &'static str,
-    /// The environment variable and value that select this generation, if the soname alone does not.
+    /// The environment variable and value that select this generation, if it needs them.
     pub variable: Option<(&'static str, &'static str)>,
 }
 

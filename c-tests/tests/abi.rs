@@ -17,6 +17,7 @@ struct Library {
     source_directory: PathBuf,
     full_name: String,
     soname: String,
+    /// The development link, such as `libcpg.so`, if the library has one.
     link: Option<String>,
     archive: Option<String>,
 }
@@ -27,7 +28,7 @@ fn libraries() -> Vec<Library> {
     let libraries = rows.map(|row| {
         let columns: Vec<&str> = row.split('\t').collect();
         let [_, _, full_name, soname, link, archive, source_directory, ..] = columns[..] else {
-            panic!("seven columns: {row}")
+            panic!("fewer than seven columns: {row}")
         };
         let [link, archive] = [link, archive].map(|name| (name != "-").then(|| name.to_owned()));
         let (full_name, soname) = (full_name.to_owned(), soname.to_owned());
@@ -36,7 +37,8 @@ fn libraries() -> Vec<Library> {
     libraries.collect()
 }
 
-/// The versions of each function (empty: unversioned). All but the default version begin with `@`.
+/// The ELF symbol versions of each function. An unversioned function has the empty string, and every version other than
+/// the function's default is prefixed with `@`.
 type Exports = BTreeMap<String, BTreeSet<String>>;
 
 /// The exports that the `.versions` file lists.
@@ -188,7 +190,7 @@ fn each_library_exports_the_symbols_of_every_upstream_release() {
                 .into_iter()
                 .flatten()
                 .any(|own| own.trim_start_matches('@') == *node || (*node == "-" && !own.starts_with('@')));
-            assert!(is_provided, "{}: {function} of {node} is {own:?}", library.soname);
+            assert!(is_provided, "{}: {function} has the versions {own:?}, not {node}", library.soname);
         }
     }
 }
@@ -224,7 +226,7 @@ fn each_library_exports_the_symbols_of_the_installed_corosync_library() {
             // Where corosync's symbol has no version, any version will do.
             let own = staged.exported.get(function);
             let is_provided = own.is_some_and(|own| version.is_empty() || own.contains(version));
-            assert!(is_provided, "{}: {function} is {own:?}, not {version:?}", library.soname);
+            assert!(is_provided, "{}: {function} has the versions {own:?}, not {version:?}", library.soname);
             uncompared.retain(|soname| *soname != library.soname);
         }
     }
@@ -241,6 +243,7 @@ fn archives_hold_each_function_and_no_version() {
         let output = Program::new("nm").args(["-g", "--defined-only"]).arg(&path).command().output().expect("nm runs");
         let listing = text(&output.stdout);
         let defined: BTreeSet<&str> = listing.lines().filter_map(|line| line.split(" T ").nth(1)).collect();
+        // The `_compat` functions only implement a second symbol version, and an archive has no versions.
         for function in listed(&library).keys().filter(|name| !name.ends_with("_compat")) {
             assert!(defined.contains(function.as_str()), "{archive}: {function} is missing");
         }

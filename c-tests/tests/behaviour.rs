@@ -39,6 +39,6 @@ fn every_program_is_listed() {
     for (kind, list) in [(Kind::Both, BOTH), (Kind::EvensongOnly, EVENSONG_ONLY)] {
         let sources = compile::sources(kind.directory());
         let names: Vec<_> = sources.iter().filter_map(|path| path.file_stem()?.to_str()).collect();
-        assert_eq!(names, list, "tests/programs.in lists the files of c/{}", kind.directory());
+        assert_eq!(names, list, "tests/programs.in must list the files of c/{}", kind.directory());
     }
 }

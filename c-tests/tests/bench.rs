@@ -108,7 +108,7 @@ fn results_are_complete_and_no_message_is_lost() {
         let lines: Vec<&str> = done.expect_success().stdout.lines().collect();
         assert_eq!(lines.len(), 3, "{name}");
         for line in lines {
-            // On a busy host, no message may arrive within the 50 ms.
+            // `in_time` counts the deliveries within the 50 ms of sending. On a busy host it can be 0.
             assert_eq!(number(line, "per_second") > 0.0, number(line, "in_time") > 0.0, "{name}: {line}");
             assert!(number(line, "delivered") > 0.0, "{name}: {line}");
             assert!(number(line, "delivered") >= number(line, "in_time"), "{name}: {line}");
@@ -222,7 +222,7 @@ fn an_interrupted_cpgmulti_leaves_no_process_behind() {
     let deadline = Instant::now() + Duration::from_secs(60);
     let mut pids: Vec<String> = Vec::new();
     while pids.len() < 8 {
-        assert!(Instant::now() < deadline, "eight processes come up");
+        assert!(Instant::now() < deadline, "cpgmulti did not start eight processes");
         pids = std::fs::read_to_string(&children)
             .unwrap_or_default()
             .split_whitespace()

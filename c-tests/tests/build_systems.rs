@@ -92,7 +92,7 @@ fn case_u12_cc() {
     check("cc", &[], &format!("for name in plain qb; do {build}; done"));
 }
 
-/// rustc's copy of lld.
+/// The options that make cc link with rustc's copy of lld.
 const LLD: &str = "-B$(rustc --print target-libdir)/../bin/gcc-ld -fuse-ld=lld";
 
 #[test]
@@ -124,8 +124,9 @@ fn case_api_1_cmake_with_only_the_library_names() {
     check("cmake", &[("CMakeLists.txt", CMAKE_LIBRARIES)], "cmake -B out; cmake --build out");
 }
 
-/// mold 1 does not search the directory of a linker script for the files that it names, and CMake passes the script by
-/// its path.
+/// The pkg-config flags reach libqb through a linker script (see `tools/stage/src/libqb.rs`). CMake passes that script
+/// by its path, and mold 1 does not look beside a script for the files that the script names. `plain` must link all the
+/// same; `qb` is built without CMake and mold.
 #[test]
 fn cmake_links_with_mold() {
     let files = [("CMakeLists.txt", &*CMAKE.replace("name plain qb", "name plain"))];
@@ -133,7 +134,8 @@ fn cmake_links_with_mold() {
     check("mold", &files, &format!("LDFLAGS=-fuse-ld=mold cmake -B out; cmake --build out; {qb}"));
 }
 
-/// Passing `libdir` with `-L` imitates an installation in one of the linker's default directories.
+/// Passing `libdir` with `-L` imitates an installation in one of the linker's default directories. Without the
+/// other `-L` options mold does not find libqb by itself, so its row adds `-lqb`.
 #[test]
 fn case_api_1_every_linker_finds_the_libraries_in_libdir() {
     let flags = "-L$(pkg-config --variable=libdir libcpg) $(pkg-config --cflags --libs-only-l libcpg)";

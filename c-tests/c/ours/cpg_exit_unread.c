@@ -6,6 +6,7 @@
 
 static cpg_handle_t handle;
 
+/* Runs in the child: joins, sends the text `command` 200 times, and exits without dispatching. */
 static void run_command(const char *command)
 {
 	handle = joined(NULL, "unread");

@@ -12,8 +12,8 @@ static struct cpg_name group;
 static volatile sig_atomic_t in_handler;
 
 /*
- * A handler that allocates corrupts the heap if it has interrupted malloc. That is rare, so every allocation
- * in the handler counts as a failure.
+ * A handler that allocates corrupts the heap if it has interrupted malloc. That is too rare for a test to catch, so
+ * these wrappers fail the test, with exit status 8, on any call of malloc or calloc in the handler.
  */
 void *__libc_malloc(size_t size);
 void *__libc_calloc(size_t count, size_t size);
@@ -32,6 +32,7 @@ void *calloc(size_t count, size_t size)
 	return __libc_calloc(count, size);
 }
 
+/* The signal handler. Exit status 7 tells the parent that both calls have returned. */
 static void finish(int number)
 {
 	(void)number;

@@ -88,6 +88,7 @@ static void too_long(void)
 	SHOW(cpg_finalize(handle));
 }
 
+/* The number of damaged messages. Only the parent reports it; its messages are one byte longer than the child's. */
 static int corrupt;
 
 static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,

@@ -56,6 +56,7 @@ static void round_of(const char *title, int flag, int cancel)
 	}
 	wait_for_disconnect();
 	printf("members: %d\n", members());
+	/* `cancel` is 0 or 1, so one more open descriptor is tolerated after a cancellation. */
 	printf("descriptors: %s\n", open_descriptors() <= before + cancel ? "closed" : "some are left");
 }
 

@@ -67,6 +67,7 @@ UNUSED static void evs_show_readable(evs_handle_t handle, int expected)
 	printf("fd: %s\n", evs_readable(handle, expected ? TIMEOUT_MS : QUIET_MS) ? "readable" : "quiet");
 }
 
+/* Dispatches until the callbacks have raised *counter to `value`. Returns 0 after a timeout or an error. */
 UNUSED static int evs_pump(evs_handle_t handle, const int *counter, int value)
 {
 	while (*counter < value) {

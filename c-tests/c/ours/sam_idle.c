@@ -13,7 +13,7 @@ static double seconds_used(pid_t pid)
 	clockid_t clock;
 
 	if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &used) != 0)
-		printf("no time of the parent\n");
+		printf("cannot read the parent's CPU clock\n");
 	return (double)used.tv_sec + (double)used.tv_nsec / 1e9;
 }
 
@@ -34,6 +34,7 @@ static int stopped(void)
 	usleep(500000);
 	printf("the parent %s\n", seconds_used(getppid()) - before < 0.05 ? "rests" : "is busy");
 	SHOW(sam_start());
+	/* An arbitrary exit status, which the monitoring parent must pass on. */
 	return 6;
 }
 

@@ -16,6 +16,7 @@ static int stores(void)
 	SHOW(sam_data_store("x", (size_t)1 << 62));
 	SHOW(sam_data_restore(data, sizeof(data)));
 	printf("%s\n", data);
+	/* An arbitrary exit status, which the monitoring parent must pass on. */
 	return 3;
 }
 

@@ -81,6 +81,7 @@ static void votes(const char *title, quorum_handle_t quorum, votequorum_handle_t
 	SHOW(votequorum_qdevice_master_wins(votequorum, NULL, 1));
 }
 
+/* Calls the functions of libsam, which has no handles. */
 static void watch(const char *title)
 {
 	section(title);

@@ -14,7 +14,7 @@
 static char data[5000000];
 static int received;
 
-/* Replaces the C library's function, so that libqb rounds its ring buffers to CLIENT_PAGE_SIZE. */
+/* Replaces the C library's sysconf, so that libqb rounds its ring buffers to the page size in $CLIENT_PAGE_SIZE. */
 long sysconf(int name)
 {
 	extern long __sysconf(int);
@@ -68,6 +68,7 @@ static void pause_for_test(void)
 /* Sends everything before it reads, so the backlog has to drain without further requests. */
 static cs_error_t echo(void)
 {
+	/* 1047552 bytes is the longest message that needs no fragments. */
 	static const size_t sizes[] = {4, 1047552, 1047553, sizeof(data), 1001};
 	cpg_handle_t handle = joined(&verifying, "qb");
 
@@ -100,7 +101,7 @@ static cs_error_t wrap(void)
 	return cpg_finalize(handle);
 }
 
-/* Sends without reading until a backlog of 8 MiB blocks it. Calls must still return, and nothing may be lost. */
+/* Sends without reading until its own backlog of 8 MiB blocks it. Calls must still return, and nothing may be lost. */
 static cs_error_t blocked(void)
 {
 	cpg_handle_t handle = joined(&verifying, "qb");
@@ -146,7 +147,7 @@ static cs_error_t churn(void)
 	return CS_OK;
 }
 
-/* Truncates or overwrites one of its own ring buffer files while a message is queued. */
+/* Truncates or overwrites this client's ring buffer file whose path contains `name`, while a message is queued. */
 static cs_error_t damage(const char *name, int truncate)
 {
 	struct cpg_name group = named("damage");
@@ -162,9 +163,10 @@ static cs_error_t damage(const char *name, int truncate)
 		path = strstr(line, name) ? strtok(strchr(line, '/'), "\n") : NULL;
 	assert(path && (file = open(path, O_RDWR)) >= 0 && cpg_join(handle, &group) == CS_OK);
 	socket.fd = fd_of(handle);
-	/* The test stops the daemon, so the message is still queued when the damage is done. */
+	/* The test now pauses the daemon, so the message is still queued when the damage is done. */
 	pause_for_test();
 	assert(send_numbered(handle, 0, 900000) == CS_OK);
+	/* A synchronous call makes the daemon use the response ring buffer. The call blocks, so a child makes it. */
 	if (strstr(name, "response") && fork() == 0) {
 		signal(SIGBUS, _exit);
 		_exit(cpg_local_get(handle, &node));

@@ -159,7 +159,7 @@ static void asynchronous(void)
 	OK(saCkptFinalize(service));
 }
 
-/* Calls that libSaCkpt.so.1 (before openais 0.80) accepts and that later versions reject. */
+/* Tests where the rules of libSaCkpt.so.1 (before openais 0.80) are laxer than later ones, and where they are not. */
 static void lax_rules(void)
 {
 	const char *long_id = "an id that is longer than maxSectionIdSize";
@@ -197,7 +197,7 @@ static void lax_rules(void)
 	OK(saCkptFinalize(service));
 }
 
-/* Adds a section to a checkpoint that has n sections. Another version of the library may have created it. */
+/* Adds a section to a checkpoint that has n sections, and that another version of the library may have created. */
 STEP(share)
 {
 	OK(saCkptInitialize(&service, &(SaCkptCallbacksT){ on_open, on_done }, VERSION('B', 1)));
@@ -218,7 +218,10 @@ STEP(share)
 		OK(saCkptCheckpointUnlink(service, NAME("mixed")));
 }
 
-/* Writes to a collocated checkpoint that a newer library has created. It has an active replica only if n is not 0. */
+/*
+ * Opens a collocated checkpoint and writes to it. The test lets the newest library open it first, which creates it.
+ * n is 0 while the checkpoint has no active replica, so the write must fail, and 1 after the step "activate".
+ */
 STEP(collocated)
 {
 	SaCkptCheckpointCreationAttributesT attributes = *ATTRIBUTES(0, 1, 16);

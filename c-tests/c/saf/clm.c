@@ -37,18 +37,21 @@ static void on_track(const SaClmClusterNotificationBufferT *buffer, SaUint32T co
 	}
 }
 
+/* Starts tracking. n holds the SA_TRACK_* flags. */
 STEP(track)
 {
 	OK(saClmInitialize(&service, &(SaClmCallbacksT){ on_node, on_track }, VERSION('B', 1)));
 	OK(saClmClusterTrack(service, tracking = n, NULL));
 }
 
+/* Waits until node n is reported to have left. */
 STEP(left)
 {
 	DISPATCH_UNTIL(Clm, service, last_change[n] == SA_CLM_NODE_LEFT && members == 2);
 	EQUAL(unchanged == 0, tracking == SA_TRACK_CHANGES_ONLY);
 }
 
+/* Waits until node n is reported to have joined. */
 STEP(joined)
 {
 	DISPATCH_UNTIL(Clm, service, last_change[n] == SA_CLM_NODE_JOINED && members == 3);

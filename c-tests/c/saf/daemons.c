@@ -22,7 +22,7 @@ STEP(join)
 	OK(cpg_dispatch(group, CS_DISPATCH_ONE));
 }
 
-/* Returns a section id. The ids do not sort in creation order, so the test can tell the two orders apart. */
+/* Returns a section id. The ids are scrambled, so an iteration in sorted order cannot pass for creation order. */
 static const char *inode(int index)
 {
 	static char id[32];
@@ -110,15 +110,15 @@ STEP(ocfs2_load)
 STEP(ocfs2_gone)
 {
 	/*
-	 * While the checkpoint exists, opening it with different attributes fails with SA_AIS_ERR_EXIST. Polling this
-	 * way takes no reference, whose release could itself remove the checkpoint.
+	 * While the checkpoint exists, opening it with different attributes fails with SA_AIS_ERR_EXIST. Such a failed
+	 * open takes no reference. A successful one would, and closing it could be what removes the checkpoint.
 	 */
 	EVENTUALLY(open_checkpoint(NAME("ocfs2"), ATTRIBUTES(0, 5, 32), CREATE) == SA_AIS_OK);
 	EQUAL(status().numberOfSections, 0);
 	OK(saCkptCheckpointClose(checkpoint));
 }
 
-/* Records owner n of a virtual machine, after owner n - 1. */
+/* Records n as the owner of a virtual machine. Unless n is 1, the previous owner must be n - 1. */
 STEP(fence_xvmd)
 {
 	SaCkptIOVectorElementT element = { *ID("guest"), &n, sizeof(n), 0, 0 };

@@ -38,6 +38,7 @@ static SaLckLockStatusT lock(SaLckLockModeT mode, SaLckLockFlagsT flags)
 	return status;
 }
 
+/* A thread that blocks until it gets a shared lock. The holder's waiter callback receives the value 42. */
 static void *reader(void *handle)
 {
 	SaLckLockIdT id;
@@ -166,6 +167,7 @@ static void *unlock_early(void *unused)
 	return unused;
 }
 
+/* An unlock that reaches the daemon before the request for its lock must fail, and leave the lock id valid. */
 STEP(overtake)
 {
 	OK(saLckInitialize(&service, &(SaLckCallbacksT){ on_open, on_grant, on_waiter, on_done }, VERSION('B', 1)));
@@ -234,6 +236,7 @@ STEP(inquorate)
 	FAILS(TRY_AGAIN, saLckResourceLock(resource, &held, EX, 0, 0, LONG, &status));
 }
 
+/* Checks that the client's lock is no longer valid after its side of a partition has lost a merge. */
 STEP(lost)
 {
 	FAILS(BAD_HANDLE, saLckResourceUnlock(held, LONG));

@@ -18,6 +18,7 @@
 
 #include <saAis.h>
 
+/* A millisecond, and a long timeout, in the nanoseconds of SaTimeT. */
 #define MS 1000000LL
 #define LONG (30000 * MS)
 #define B03 (GENERATION >= 110)

@@ -21,6 +21,7 @@ maintain() {
 		on "$other" 'rm -f /run/quorum; systemd-run -G -u monitor -p StandardOutput=file:/run/quorum stdbuf -oL corosync-quorumtool -m'
 		eventually on "$other" 'grep "^Quorate: *Yes" /run/quorum'
 	done
+	# Move the resource to another node first.
 	on "$1" "pcs node standby $1 --wait; pcs node unstandby $1 --wait"
 	eventually resource_runs_once
 	before=$(resource)

@@ -1,6 +1,6 @@
 # Installs the packages on a host without corosync, and tests the behaviour of the systemd unit.
 
-# failed_once STATUS: checks that the unit has failed with that exit status, and that systemd has not restarted it
+# failed_once STATUS: checks that the unit has failed with that exit status or signal number, and was not restarted
 failed_once() {
 	eventually on node1 'systemctl is-failed corosync'
 	on node1 'test "$(systemctl show -P NRestarts corosync) $(systemctl show -P ExecMainStatus corosync)" = "0 '"$1"'"

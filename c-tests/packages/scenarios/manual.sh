@@ -5,7 +5,8 @@ conf=/etc/corosync/corosync.conf
 
 is_healthy() { for node; do eventually on "$node" 'evensong status'; done; }
 
-# change SED_SCRIPT [NODES]: edits corosync.conf on node1, copies it to NODES (default: the other two), and reloads
+# change SED_SCRIPT [NODES]: edits corosync.conf on node1, raises its config_version, copies it to NODES (default: the
+# other two), and reloads
 change() {
 	on node1 "sed -i '$1' $conf
 		perl -pi -e 's/config_version: \K\d+/\$& + 1/e' $conf

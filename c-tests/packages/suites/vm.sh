@@ -26,8 +26,10 @@ prepare() {
 }
 
 others() { printf '%s\n' "${nodes[@]}" | grep -vx "$1"; }
+# fencings NODE, recoveries: count the log lines, on all nodes, about fencing NODE and about replaying a GFS2 journal
 fencings() { cat "$logs/$scenario"-node?.journal | grep -ac "pacemaker-controld.*Peer $1 was terminated" || true; }
 recoveries() { cat "$logs/$scenario"-node?.console | grep -ac 'gfs2: .*Replaying journal' || true; }
+# exceeds NUMBER COMMAND...: succeeds if the command prints a larger number
 exceeds() { [ "$("${@:2}")" -gt "$1" ]; }
 
 # Waits until all nodes write again, and checks that none was reset unexpectedly.
@@ -45,14 +47,15 @@ complain() {
 	echo "$scenario: WRONG: $1" >&3
 }
 
-# says NODE COMMAND PATTERN: checks that the output of `evensong COMMAND` matches, whatever its exit code
+# says NODE COMMAND PATTERN: checks that the output of `evensong COMMAND` matches, whatever its exit code.
+# On corosync it checks nothing.
 says() {
 	[ "$daemon" = evensong ] || return 0
 	on "$1" "evensong $2 || true" | tee "$scratch/report"
 	grep -qE "$3" "$scratch/report" || complain "evensong $2 on $1 lacks: $3"
 }
 
-# remembers NODE PATTERN: checks that `evensong history` has a matching entry since the start of the fault
+# remembers NODE PATTERN: checks that `evensong history` has a matching entry from 30 s before the fault or later
 remembers() { says "$1" "history --since $((SECONDS - began + 30))s" "$2"; }
 is_healthy() { [ "$daemon" = corosync ] || eventually on "$1" 'evensong status' || complain "$1 is not healthy"; }
 
@@ -192,4 +195,5 @@ check_storage
 
 [ $complaints = 0 ]
 destroy_all
+# Restore the functions that guests.sh has replaced, for the scenarios that follow.
 . "$here/containers.sh"

@@ -58,7 +58,8 @@ fn case_p4_a_slow_reader_does_not_delay_other_groups() {
         sender.flood(2000, 10_000);
         sender.receives(2000);
         slow.run("read 10000");
-        // The backlog keeps growing. To finish within `TIMEOUT`, the round trips must average under 50 ms.
+        // The reader takes 10 ms per message and the sender sends one every 6 ms, so the backlog keeps growing.
+        // To finish within `TIMEOUT`, the 600 round trips of the other group must average under 50 ms.
         sender.run("send 5000 10000 6000");
         light.pings(600, 100);
         let sent = sender.run("send 0 0 0").sent;

@@ -25,12 +25,12 @@ pub struct State {
     pub pid: u64,
     pub sent: u64,
     pub received: u64,
-    /// Messages refused with `CS_ERR_TRY_AGAIN`.
+    /// The number of sends that returned `CS_ERR_TRY_AGAIN`.
     pub refused: u64,
     pub members: u64,
-    /// The result of its latest call.
+    /// The return code of its latest `join`, `leave`, `watch` or `query` command.
     pub result: u64,
-    /// The error that ended its connection, or 0.
+    /// The error, other than `CS_ERR_TRY_AGAIN`, with which a send or a dispatch has failed, or 0.
     pub failure: u64,
     pub flow_control: bool,
 }
@@ -117,7 +117,7 @@ impl<'a> Client<'a> {
         assert_eq!((state.received, state.failure), (count, 0), "{}", crate::logs(self.lab));
     }
 
-    /// Waits until its messages have been refused for a while.
+    /// Waits until the client has had only refused sends for 200 ms, and returns its state.
     #[track_caller]
     pub fn is_refused(&mut self) -> State {
         let (mut first, mut since) = (self.state(), Instant::now());

@@ -10,7 +10,8 @@ use c_tests::Setup;
 use crate::client::{group, Api, Client, CS_ERR_LIBRARY};
 use crate::{assert_undisturbed, bulk, defaults, limits, ring, until, MIB, NEVER};
 
-/// The daemon disconnects a stalled reader because of `setting`. The reader gets an intact prefix, then an error.
+/// Asserts that the daemon disconnects a stalled reader and names `setting` in its log. The reader must still get the
+/// earlier messages without a gap, and then an error.
 fn assert_disconnected(lab: &Lab, node: usize, reader: &mut Client, setting: &str) {
     let line = lab.node(node).wait_for_log(&format!("Connection of process {} closed", reader.state().pid));
     assert!(line.contains(setting), "{line}");
@@ -63,7 +64,7 @@ fn a_reader_is_disconnected_at_the_hard_limit() {
         sender.until("it has sent", |state| state.sent == 1);
         lab.node(1).log().contains(" closed: ")
     });
-    assert!(senders > 16, "{senders} MB fit into the ring buffer and the backlog");
+    assert!(senders > 16, "the reader was disconnected after only {senders} MB");
     assert_disconnected(&lab, 1, &mut reader, "evensong.reader_backlog_max");
 }
 
@@ -78,7 +79,8 @@ fn the_token_is_held_for_a_corosync_sender_near_the_hard_limit() {
     let formed = lab.wait_for_ring(&[1, 2, 3]);
     let [mut sender, mut second, mut third] = group(&lab, Api::Cpg, "bulk", [1, 2, 3]);
     let per_mib = 32;
-    // Both nodes hold the token for as long as they may.
+    // Both readers take 1 s per message, so their nodes hold the token for as long as they may. Reading three messages
+    // takes as long as the token timeout.
     second.run("read 1000000");
     third.run("read 1000000");
     sender.flood(48 * per_mib, MIB / per_mib);

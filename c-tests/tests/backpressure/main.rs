@@ -3,8 +3,8 @@
 //! The daemon queues the events that a client has not read in a backlog. Above the soft limit it blocks senders, and at
 //! the hard limit it disconnects the reader (docs/FLOW-CONTROL.md).
 //!
-//! The tests wait for counts and states and measure no time. To show that an operation does not wait for some event,
-//! they delay that event for longer than the test runs.
+//! The tests wait for counts and states, and their only upper bound on time is the generous `TIMEOUT`. To show that an
+//! operation does not wait for some event, they delay that event for longer than the test runs.
 
 mod blocking;
 mod buffering;
@@ -27,8 +27,8 @@ fn defaults() -> Config {
     Config::default().token(5000)
 }
 
-/// Like `defaults`, with a larger window if a node runs corosync, whose default makes bulk transfers slow on a loaded
-/// machine.
+/// Like `defaults`, with a larger window if a node runs corosync, whose default window makes bulk transfers slow on a
+/// loaded machine.
 fn bulk(engines: &[Engine]) -> Config {
     match engines.contains(&Engine::Corosync) {
         true => defaults().totem("window_size: 300").totem("max_messages: 100"),
@@ -68,7 +68,7 @@ fn until(lab: &Lab, what: &str, mut holds: impl FnMut() -> bool) {
     }
 }
 
-/// No token was lost and no client was disconnected.
+/// Asserts that no token was lost and no client was disconnected.
 #[track_caller]
 fn assert_undisturbed(lab: &Lab) {
     let logs = logs(lab);
@@ -80,7 +80,7 @@ fn status(lab: &Lab, node: usize) -> String {
     lab.node(node).client(stage::usr().join("bin/evensong")).arg("status").run().stdout
 }
 
-/// `make soak` repeats all the other tests over knet too.
+/// Repeats some of the tests over knet. `make soak` repeats all of them.
 #[test]
 fn again_over_knet() {
     c_tests::lab::rerun_over_knet(&["case_p", "case_a", "the_token_is_held_for"]);

@@ -41,12 +41,13 @@ fn case_a11_calls_do_not_wait_for_synchronization() {
     let [mut member] = group(&lab, Api::Cpg, "old", [1]);
     let mut joining = Client::connect(&lab, Api::Cpg, "new", 1, 0);
     joining.state();
+    // The quorum device polls once and exits. When node 2 joins, the synchronization waits for its next poll.
     let device = lab.node(1).client(compile(&source("lab/silent_device.c"), Against::Staged));
     device.run().expect_success();
     lab.node(2).launch(Evensong);
     lab.node(1).wait_for_log("joined: 2");
     assert_eq!(joining.run("join").result, CS_ERR_TRY_AGAIN);
-    // These calls are queued behind messages that the library has accepted.
+    // The query and the leave below are queued behind messages that the library has accepted.
     member.flood(3, 20_000);
     member.until("the messages are accepted", |state| state.sent == 3);
     assert_eq!(member.run("query").result, CS_OK);
