@@ -56,7 +56,8 @@ fn a_client_receives_its_own_large_messages_intact() {
     assert_eq!(output, expected);
 }
 
-/// Runs `client/zcb.c` as the members of one group.
+/// Runs `client/zcb.c` as the members of one group. `mode` is its argument: the number of members, or the name of a
+/// scenario. Each member must receive 24 messages from every member.
 fn exchange_zero_copy<const N: usize>(members: [Program; N], mode: &str) {
     for member in members.map(|member| member.arg(mode).timeout(Duration::from_secs(60)).spawn()) {
         assert_eq!(member.finish().expect_success().stdout, format!("{} received\n", 24 * N), "{mode}");

@@ -1,4 +1,4 @@
-//! Files that release 0.1.0 stored still open, and its JSON fields and cmap keys are still there.
+//! This build can read the files that release 0.1.0 wrote, and still has all JSON fields and cmap keys of that release.
 //! `fixtures/0.1.0/README.md` says how the fixtures were recorded.
 
 use std::collections::BTreeSet;
@@ -73,11 +73,11 @@ fn state_files_are_read_and_keep_their_format() {
     // The daemon reserves sequence numbers ahead of their use.
     assert!((seq..=seq + 256).contains(&after), "{after} is stored for ring sequence number {seq}");
     assert_eq!(fs::read(daemon.dir().join("expected_votes")).expect("a file"), 3u32.to_le_bytes());
-    assert!(!daemon.dir().join("ev_tracking").exists(), "corosync would use the stale value");
+    assert!(!daemon.dir().join("ev_tracking").exists(), "ev_tracking remains, and corosync would use its stale value");
     daemon.restart();
     let status =
         parse(&daemon.client(&stage::usr().join("sbin/corosync-quorumtool")).args(["-s", "--json"]).run().stdout);
-    assert_eq!(status["highest_expected"], 3, "after the migration");
+    assert_eq!(status["highest_expected"], 3, "the votes that were migrated from ev_tracking are lost");
 }
 
 #[test]

@@ -54,7 +54,7 @@ fn programs_built_against_corosync_run_on_evensong() {
     }
     let daemon = Daemon::start();
     let member = compile(&source("life/member.c"), Against::System);
-    assert!(library(daemon.client(&member)).contains("stage/usr/lib"), "the wrong library");
+    assert!(library(daemon.client(&member)).contains("stage/usr/lib"), "the client does not load evensong's libcpg");
     work(|path| daemon.client(path), Against::System);
 }
 
@@ -62,6 +62,6 @@ fn programs_built_against_corosync_run_on_evensong() {
 fn programs_built_against_evensong_run_on_corosync() {
     let Some(corosync) = CorosyncDaemon::start() else { return };
     let member = compile(&source("life/member.c"), Against::Staged);
-    assert!(!library(corosync.client(&member)).contains("stage/usr/lib"), "the wrong library");
+    assert!(!library(corosync.client(&member)).contains("stage/usr/lib"), "the client still loads evensong's libcpg");
     work(|path| corosync.client(path), Against::Staged);
 }

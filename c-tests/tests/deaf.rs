@@ -20,7 +20,7 @@ const RESIDENT_MAX: u64 = 200 << 10;
 /// How far the resident memory may stay above its initial value once all clients are gone, in KiB.
 const LEFT_MAX: u64 = 16 << 10;
 
-/// A daemon that blocks senders after 2 MiB of backlog.
+/// A daemon that blocks senders after 2 MiB of backlog, and disconnects the reader after `timeout_ms`.
 fn with_small_backlogs(timeout_ms: u32) -> Daemon {
     let limits = format!("reader_timeout_ms: {timeout_ms}; reader_backlog_soft: 2M; reader_backlog_max: 32M");
     Setup::default().config(&config(&limits)).start()
@@ -44,7 +44,7 @@ fn peak_resident(daemon: &Daemon, mut holds: impl FnMut() -> bool) -> u64 {
 #[test]
 fn case_b09_timed_a_deaf_member_is_disconnected_and_the_others_get_every_message() {
     c_tests::timed(life::STALL, || {
-        const COUNT: u64 = 52_000; // of 10 kB: 500 MB
+        const COUNT: u64 = 52_000; // Messages of 10 kB, about 500 MB in all.
         let daemon = with_medium_backlogs();
         let at_start = daemon.resident_kib();
         let healthy = member(&daemon, &["held", "quiet=1"]);
@@ -70,7 +70,7 @@ fn case_b09_timed_a_deaf_member_is_disconnected_and_the_others_get_every_message
         assert_eq!(
             number(&totals(done.expect_success()), "others"),
             COUNT,
-            "messages from {sender_pid} at the healthy reader"
+            "the healthy reader did not get exactly the messages that process {sender_pid} sent"
         );
         assert!(finish(elsewhere) > 100);
         assert!(deaf.ended().is_none(), "the disconnected process must keep running");
@@ -140,7 +140,7 @@ fn timed_many_deaf_members_block_senders_no_longer_than_one() {
         for _ in &deaf {
             sender.expect_line("left");
         }
-        // Their timeouts run concurrently and do not add up.
+        // The deaf members' timeouts run concurrently and do not add up.
         let held = began.elapsed();
         assert!(held < Duration::from_secs(4), "the sender was blocked for {held:?}");
         let done = std::thread::spawn(move || finish(sender));
@@ -178,8 +178,8 @@ fn other_groups_continue_while_one_is_blocked() {
 /// Accepted messages are delivered even if their sender exits while a deaf member blocks it.
 #[test]
 fn messages_that_a_blocked_sender_left_behind_are_delivered() {
-    // Messages of 10 kB. The total exceeds the deaf member's soft limit, but the excess fits into the sender's request
-    // queue.
+    // Messages of 10 kB. The total exceeds the deaf member's ring buffer and soft limit together, but the excess fits
+    // into the sender's request ring buffer.
     const COUNT: u64 = 1200;
     let daemon = with_small_backlogs(60_000);
     let mut healthy = member(&daemon, &["held"]);

@@ -19,7 +19,8 @@ const STALL: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_secs(300);
 const QUORUM: &str = "quorum {\n provider: corosync_votequorum\n}";
 
-/// Checks the longest iteration since the last check.
+/// Asserts that the longest iteration since the last call took less than a tenth of the token timeout. Then resets that
+/// statistic, which is cleared together with `schedmiss`.
 #[track_caller]
 fn assert_responsive(node: &Node, during: &str) {
     let longest = node.stat("stats.loop.longest_iteration_us");
@@ -122,11 +123,13 @@ fn case_c01_interface_events_while_the_kernel_holds_its_lock(transport: &str) {
     node.launch_program(Evensong, node.program(Evensong.path()).env("LD_PRELOAD", &shim));
     node.ready();
     let ring = lab.wait_for_ring(&[1, 2]);
+    // While /run/rtnl exists, the shim blocks the daemon's netlink requests, as if the kernel's RTNL lock were held.
     node.shell("touch /run/rtnl; ip link add one up type veth peer name other; sleep 0.5");
     assert_responsive(node, "an interface event");
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
 
-    // The notifications overflow the socket of the stopped daemon, and the one about its address is lost.
+    // The notifications overflow the paused daemon's netlink socket, so the one about the removal of its address is
+    // lost. The daemon can learn of the removal only by a netlink request, which waits until /run/rtnl is gone.
     node.pause();
     add_interfaces(node, 100);
     node.shell("ip address flush dev eth0");
@@ -142,7 +145,7 @@ fn case_c01_interface_events_while_the_kernel_holds_its_lock(transport: &str) {
 fn case_f12_unrelated_interfaces_start_no_mtu_search() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().knet().token(TOKEN_MS));
-    // The kernel reports the carrier of a new interface up to a second late, and that does start a search.
+    // The kernel reports the carrier of a new interface up to a second late, and that does start an MTU search.
     let has_carrier = |node: &Node| node.shell("ip link show eth0").contains("state UP");
     lab.wait_until("the interfaces are up", || lab.nodes().iter().all(has_carrier));
     lab.form(&[Evensong; 2]);

@@ -177,8 +177,8 @@ fn plugins(service: &str, generations: &[Generation], argument_lists: &[&[&str]]
 
 #[test]
 fn plug_ins_of_different_generations_do_not_mix() {
-    // The generation of libevs.so.1 is selected for the whole process, so only one of its three can be tested here.
     const BOTH: &[&[&str]] = &[&[], &["-g"]];
+    // libevs.so.1 has three generations. A process selects one for all its plug-ins, so only one is tested here.
     plugins("evs", &[EVS[0], EVS[3], EVS[4]], BOTH);
     plugins("cpg", &[CPG[1], CPG[2]], BOTH);
     plugins("cpg", &[CPG[2], CPG[0]], BOTH);

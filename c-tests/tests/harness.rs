@@ -82,7 +82,7 @@ fn case_a18_a_required_test_fails_instead_of_skipping() {
     }
 }
 
-/// Runs `body` as the test harness runs a test of this name.
+/// Runs `body` in a thread with this name, as Rust's test runner does for a test.
 fn as_test(name: &str, body: impl FnOnce() + Send + 'static) -> std::thread::Result<()> {
     std::thread::Builder::new().name(name.to_owned()).spawn(body).expect("a thread").join()
 }
@@ -97,8 +97,8 @@ fn only_a_test_that_runs_alone_may_measure_time() {
 /// stops this process for a while and then fails.
 fn follow(plan: &str) {
     let steps = std::cell::RefCell::new(plan.split(' '));
-    // With a margin of 1 s only the planned stall counts as a stall of the host. Without one in the plan, nothing may
-    // count.
+    // The margin is the shortest pause that counts as a stall of the host. A planned stall of 1.2 s must exceed it. If
+    // the plan has no stall, the margin is so long that no real pause causes a repetition.
     let margin = Duration::from_secs(if plan.contains("stall") { 1 } else { 3600 });
     c_tests::timed(margin, || {
         let step = steps.borrow_mut().next().expect("a planned run");

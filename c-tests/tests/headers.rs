@@ -68,7 +68,7 @@ fn each_legacy_header_compiles_alone_in_each_dialect() {
         }
         count += 1;
     }
-    assert!(count >= 12, "only {count}");
+    assert!(count >= 12, "found only {count} legacy headers");
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn each_header_defines_only_macros_of_its_interface() {
             count += 1;
         }
     }
-    assert!(count > 100, "only {count}");
+    assert!(count > 100, "found only {count} macros");
 }
 
 /// The prefixes of the macros that belong to the interfaces.

@@ -141,7 +141,8 @@ fn an_installation_follows_prefix_and_libdir_and_can_be_removed() {
     ] {
         assert!(unit.lines().any(|found| found == line), "{line}: {unit}");
     }
-    // Clients share System V IPC and the run directory with the daemon.
+    // The unit must set none of these keys. The last two are ruled out because clients share System V IPC and the run
+    // directory with the daemon.
     for key in ["Restart", "Alias", "PrivateIPC", "RuntimeDirectory"] {
         assert!(!unit.contains(&format!("\n{key}=")), "{key}: {unit}");
     }
@@ -318,8 +319,8 @@ fn augeas_changes_one_setting_and_nothing_else() {
     assert_eq!(read(&file), read(&example()).replace("alice", "carol"));
 }
 
-/// Runs the script behind `make deps` with a `PATH` that has only stubs of `id`, `cargo` and `apt-get`. Returns the
-/// result and the arguments with which `apt-get` was called.
+/// Runs the script behind `make deps` with a `PATH` that has only stubs of `id`, `cargo` and `apt-get`. The stub of
+/// `id` prints the user id `user`. Returns the result and the arguments with which `apt-get` was called.
 fn deps(user: u32, dir: &Path) -> (Finished, String) {
     let program = |name: &str, text: &str| {
         let path = dir.join(name);

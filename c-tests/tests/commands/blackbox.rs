@@ -59,9 +59,9 @@ fn case_a15_a_file_of_corosync_reads_as_with_libqb() {
     let (evensong, libqb) =
         (show(&stage::usr().join("bin/corosync-blackbox")), show(Path::new("/usr/sbin/qb-blackbox")));
     assert!(evensong.stdout.contains("A new membership (1."), "{evensong:?}");
-    // qb-blackbox describes the ring buffer first.
+    // qb-blackbox prints a description of the ring buffer before the records.
     let records: Vec<&str> = libqb.stdout.lines().skip_while(|line| !line.contains("):")).collect();
-    // It also prints stale text after a percent sign.
+    // qb-blackbox prints stale text after a percent sign, so the record that has one is not compared.
     let percent = " ms (75% of Token Timeout)";
     assert!(evensong.stdout.contains(percent), "{evensong:?}");
     evensong

@@ -35,6 +35,7 @@ pub fn without_pids(text: &str) -> String {
 pub fn member(lab: &Lab, number: usize, group: &str) -> Running {
     let program = compile(&source("lab/member.c"), Against::Staged);
     let mut running = lab.node(number).client(&program).arg(group).spawn();
+    // The client prints a line that begins with `v` for each membership change, the first being its own join.
     running.expect_line("v");
     running
 }

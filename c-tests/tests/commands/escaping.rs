@@ -1,5 +1,5 @@
-//! Text that users supply, such as names and cmap values, is escaped in every command and in the log. It therefore
-//! cannot control a terminal or forge a line.
+//! Text that users supply, such as names and cmap values, is escaped in the output of the commands and in the log.
+//! It therefore cannot control a terminal or forge a line. The end of the test covers the exceptions for scripts.
 
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::stage;
@@ -57,7 +57,7 @@ fn case_a16_text_of_users_is_escaped() {
     assert_escaped("notifyd", &notifyd.stderr_text(), ESCAPED);
     assert_escaped("the log", &node.log(), WORD_ESCAPED);
 
-    // Scripts still get the exact value.
+    // A script that reads a key with `-g`, or decodes the output of `--json`, still gets the exact value.
     assert_eq!(command("sbin/corosync-cmapctl -g tests.text").run().stdout, format!("tests.text (str) = {TEXT}\n"));
     let json = command("sbin/corosync-cmapctl --json tests.text").run().stdout;
     assert_eq!(serde_json::from_str::<Value>(&json).expect("JSON")[0]["value"], TEXT);

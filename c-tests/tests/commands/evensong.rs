@@ -87,7 +87,7 @@ pub fn terminal(lab: &Lab, line: &str, keys: &str) -> Finished {
         terminal.say(keys);
     }
     // `finish` closes the input of `script`, which the terminal would see as end of file. So wait for the output of
-    // `stty -a` first.
+    // `stty -a` first, up to its line with the flag `echo`.
     while let Some(line) = terminal.line() {
         if line.contains("echo") {
             break;
@@ -128,8 +128,9 @@ fn top_suspends_and_resumes() {
     let top = stage::usr().join("bin/evensong").display().to_string() + " top";
     let shown = terminal(&lab, &format!("set -m; {top}; echo stopped $?; fg"), "\u{1a}q").stdout;
     let parts: Vec<&str> = shown.split(SCREEN[0]).collect();
-    assert_eq!(parts.len(), 3, "two screens: {shown:?}");
+    assert_eq!(parts.len(), 3, "top did not enter the alternate screen exactly twice: {shown:?}");
     let between = parts[1].split(SCREEN[1]).nth(1).unwrap_or_default();
+    // The shell reports 128 + SIGTSTP for a suspended job.
     assert!(between.contains("stopped 148"), "{shown:?}");
     assert!(parts[2].contains("status 0"), "{shown:?}");
 }
@@ -307,7 +308,7 @@ fn case_vm_3_status_needs_few_calls() {
     lab.configure(Config::default().knet().links(&[0, 1]));
     lab.form(&[Engine::Evensong; 3]);
     let node = lab.node(1);
-    // The signal makes the daemon log its counters.
+    // SIGUSR1 makes the daemon log its counters. `requests(n)` returns the count of IPC requests in the nth such line.
     let requests = |line: usize| {
         node.signal(nix::sys::signal::Signal::SIGUSR1);
         let count = || node.log().split(" connected, ").nth(line)?.split_once(" requests")?.0.parse::<u64>().ok();

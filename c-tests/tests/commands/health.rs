@@ -69,7 +69,7 @@ fn a_stall_shows_in_the_status_and_the_log() {
 #[test]
 fn a_member_that_gets_only_the_token_is_named() {
     let Some(lab) = Lab::new(3) else { return };
-    // The high limit keeps node 3 in the ring, so that only the stalled delivery reveals the fault.
+    // The high `fail_recv_const` keeps node 3 in the ring, so that only the stalled delivery reveals the fault.
     lab.configure(config("udpu").totem("fail_recv_const: 10000000"));
     lab.disable_gso();
     lab.form(&[Evensong; 3]);
@@ -161,7 +161,8 @@ fn a_blocked_group_shows_on_an_uninvolved_node() {
     await_recovery(&lab);
 }
 
-/// The access list relies on corosync sending multicasts from its listed address, which need not be the primary one.
+/// The daemon rejects packets from addresses that are not in the nodelist. That relies on corosync sending multicasts
+/// from its address in the nodelist, even if that is not the primary address of the interface.
 #[test]
 fn corosync_on_a_host_with_several_addresses_is_no_stray() {
     if !Corosync.is_available() {

@@ -1,8 +1,8 @@
 //! Tests the command-line tools: `evensong` and the `corosync-*` commands.
 //!
 //! Most tests of a `corosync-*` command put a corosync cluster and an evensong cluster into the same state. Debian's
-//! command on corosync gives the reference output. Both Debian's command and evensong's must print the same on evensong
-//! (see `same.rs`).
+//! command on corosync gives the reference output. On evensong, both Debian's command and evensong's must print that
+//! output (see `same.rs`).
 
 mod blackbox;
 mod cfgtool;

@@ -33,7 +33,7 @@ fn file(name: &str) -> String {
     std::fs::read_to_string(stage::root().join(name)).expect(name)
 }
 
-/// The value of the first sample that begins with `evensong_` and `start`.
+/// The value of the first sample whose line begins with `evensong_` followed by `start`.
 fn value(text: &str, start: &str) -> Option<f64> {
     text.lines().find(|line| line.starts_with(&format!("evensong_{start}")))?.rsplit(' ').next()?.parse().ok()
 }

@@ -68,6 +68,7 @@ fn events_are_reported_as_on_corosync() {
     let mut listeners = [first, second];
     let outputs =
         |[reference, actual]: &[Running; 2]| [reference, actual].map(|listener| normalize(&listener.stderr_text()));
+    // Waits until each listener on evensong has the same output as its twin on corosync, and that output has `words`.
     let agree = |listeners: &[[Running; 2]; 2], words: &str| {
         for (pair, label) in listeners.iter().zip(["Debian's program", "evensong's program"]) {
             let compared = || {
@@ -131,7 +132,7 @@ fn d_bus_signals_match_those_of_corosync_notifyd() {
     let await_signal = |words: &str, count: usize| {
         let senders =
             |shown: &str| signals(shown).values().filter(|sent| sent.iter().any(|one| one.contains(words))).count();
-        wait_for(&format!("no {words:?} by {count}"), seen, |shown| senders(shown) == count);
+        wait_for(&format!("{words:?} did not come from {count} senders"), seen, |shown| senders(shown) == count);
     };
     let system = ("DBUS_SYSTEM_BUS_ADDRESS", bus);
     let _debians = lab.node(1).client("/usr/sbin/corosync-notifyd").args(["-f", "-d"]).env(system.0, system.1).spawn();
@@ -170,6 +171,7 @@ fn runs_in_the_background_and_writes_to_the_system_log() {
         String::from_utf8_lossy(&line[..len]).into_owned()
     };
     let first = next();
+    // 29 is the syslog priority daemon.notice.
     assert!(first.starts_with("<29>") && first.contains(" notifyd["), "{first}");
     assert!(first.ends_with("node1[1] is now quorate"), "{first}");
     lab.node(1).kill();

@@ -19,6 +19,7 @@ pub fn normalize(text: &str) -> String {
     text.lines().map(line).collect()
 }
 
+/// Starts both clusters with votequorum, and with the lines `more` added to the `quorum` section.
 fn votes(nodes: usize, more: &str) -> Option<Twins> {
     Twins::new(nodes, &Config::default().section(&format!("quorum {{\n  provider: corosync_votequorum\n{more}\n}}")))
 }

@@ -34,6 +34,7 @@ fn command(lab: &Lab, number: usize, line: &str, tool: Tool) -> Program {
     }
 }
 
+/// The text that is compared: standard output, standard error if `errors` is set, and the exit status.
 fn shown(done: &Finished, errors: bool) -> String {
     let errors = if errors { done.stderr.as_str() } else { "" };
     format!("{}{errors}(status {:?})\n", done.stdout, done.code())
@@ -54,8 +55,8 @@ impl Twins {
             lab.wait_for_ring(&all);
             Some(lab)
         };
-        // On a busy machine, corosync sometimes loses a node while its ring forms. That shows in `join_count`, so start
-        // again.
+        // On a busy machine, corosync sometimes loses a node while its ring forms. The `join_count` keys of the two
+        // labs would then differ, so start such a lab again.
         let mut corosync = lab(Engine::Corosync)?;
         for _ in 0..3 {
             if formed_without_rejoin(&corosync, nodes) {

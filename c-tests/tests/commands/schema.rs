@@ -98,7 +98,7 @@ fn case_ops_4_the_schema_allows_new_fields_and_rejects_missing_and_mistyped_ones
     }
 }
 
-/// This F07 is the request of corosync's users for JSON output; docs/CASES.md has another case with that id.
+/// docs/CASES.md has two cases with the id F07. This one is the request of corosync's users for JSON output.
 #[test]
 fn case_f07_the_json_of_all_commands_matches_the_schema() {
     let Some(lab) = Lab::new(2) else { return };
@@ -115,5 +115,5 @@ fn case_f07_the_json_of_all_commands_matches_the_schema() {
     let defined: BTreeSet<&str> =
         schema.0["$defs"].as_object().into_iter().flatten().map(|(name, _)| &**name).collect();
     let seen: BTreeSet<&str> = COMMANDS.iter().map(|(name, _)| *name).chain(PARTS).collect();
-    assert_eq!(defined, seen, "each definition is shown by a command");
+    assert_eq!(defined, seen, "COMMANDS and PARTS must cover exactly the definitions of the schema");
 }

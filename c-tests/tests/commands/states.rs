@@ -21,8 +21,10 @@ const STATES: usize = 10;
 struct RandomWalk {
     dice: Dice,
     alive: BTreeSet<usize>,
+    /// The nodes of each network partition.
     parts: Vec<Vec<usize>>,
     token_ms: u32,
+    /// Additional lines of the `quorum` section.
     votes: String,
 }
 

@@ -3,8 +3,8 @@
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::stage;
 
-/// Valid configurations: the number of nodes, and the lines of the `totem` section. The value 0 selects the default. If
-/// a key appears twice, the last value applies.
+/// Valid configurations: the number of nodes, and the lines of the `totem` section. The value 0 selects the default.
+/// The lines follow the lab's own settings and override them, because the last value of a repeated key applies.
 const GOOD: [(usize, &[&str]); 18] = [
     (1, &["token: 0"]),
     (2, &["token: 0"]),

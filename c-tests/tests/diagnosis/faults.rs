@@ -20,7 +20,7 @@ pub struct Fault {
     pub prepare: fn(&mut Scene),
     pub inject: fn(&mut Scene),
     pub repair: fn(&mut Scene),
-    /// The problem that all members must list.
+    /// The problem that nodes 1 and 2 must list, and node 3 too if `third` is `None`.
     pub shown: Shown,
     /// Text that must appear in the problem's description or advice.
     pub words: &'static str,
@@ -28,8 +28,8 @@ pub struct Fault {
     pub logged: Option<&'static str>,
     /// Other kinds of problem that the fault may cause.
     pub also: &'static [&'static str],
-    /// `None` if node 3 stays a member. Otherwise the problem that node 3 itself must list, or `Some(None)` if it
-    /// cannot be queried.
+    /// What node 3 must list. With `None` it must list the same problems as the others. Otherwise it is outside the
+    /// ring and must list the given problem, or, with `Some(None)`, it cannot be queried.
     pub third: Option<Option<Shown>>,
 }
 

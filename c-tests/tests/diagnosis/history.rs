@@ -16,7 +16,8 @@ use crate::scene::{knet, Scene};
 
 const STATE: &str = "/var/lib/corosync";
 
-/// Waits for an event that has all these fields, and returns it.
+/// Waits for an event that has all these fields, and returns it. The field `charged` lists the nodes to which the
+/// history attributes the event.
 #[track_caller]
 fn await_event(scene: &Scene, node: usize, fields: &Value) -> Value {
     let find = |scene: &Scene| {
@@ -63,6 +64,7 @@ fn a_fenced_node_records_its_own_view_and_the_files_merge() {
     let dir = tempfile::tempdir().expect("a directory");
     for node in 1..=3 {
         let mut bytes = fs::read(lab.node(node).path(&format!("{STATE}/history_{node}"))).expect("a history");
+        // Flip a bit in the first record of node 2's file.
         bytes[30] ^= u8::from(node == 2);
         fs::write(dir.path().join(format!("history_{node}")), bytes).expect("writable");
     }
@@ -98,7 +100,8 @@ fn a_blocked_or_full_disk_delays_no_ring() {
         scene.shell(&format!("cd {STATE}; {damage}"));
         let ring = lab.wait_for_ring(&[1, 2, 3]);
         group.talk(&[0], 100, 100);
-        // Break the file. Each reload then fails, which adds a record of about 300 bytes to the history.
+        // Break node 3's corosync.conf. Each reload then fails, which adds a record of about 300 bytes to the history.
+        // 400 such records fill the pipe.
         scene.edit("nodelist {", &format!("{}\nnodelist {{", "x".repeat(100)));
         for _ in 0..if repair.is_some() { 1 } else { 400 } {
             lab.node(3).signal(Signal::SIGHUP);

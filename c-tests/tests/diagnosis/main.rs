@@ -32,8 +32,9 @@ fn find<'a>(problems: &'a [Value], (kind, nodes): (&str, &[u32])) -> Option<&'a 
 }
 
 impl Fault {
-    /// Checks that all members list the same problems, which include this fault and nothing unrelated. If node 3 has
-    /// left the ring, checks its own diagnosis too. Stores the advice in `advice`.
+    /// Checks that the nodes list the same problems, which include this fault and nothing unrelated. If `third` is set,
+    /// node 3 is left out of that comparison and must list the problem in `third`, if any. Stores the advice for the
+    /// fault in `advice`.
     fn check(&self, scene: &Scene, advice: &RefCell<String>) -> Result<(), String> {
         let answers = scene.problems(if self.third.is_some() { &[1, 2] } else { &[1, 2, 3] }, self.shown.0 == "paused");
         let is_related =
@@ -117,7 +118,7 @@ fn a_healthy_cluster_under_load_raises_no_alarm_in_ten_minutes() {
         for _ in 0..20 {
             assert_eq!(scene.problems(&[1, 2, 3], true).concat(), Vec::<Value>::new());
         }
-        // This bounds the test's memory.
+        // Checking and forgetting the deliveries after each round bounds the test's memory.
         group.settle(&[0, 1, 2]);
         group.check();
         group.forget();

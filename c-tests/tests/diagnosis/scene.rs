@@ -18,10 +18,12 @@ pub fn udpu() -> Config {
     Config::default().token(2000).totem("token_coefficient: 0").section("quorum {\n  provider: corosync_votequorum\n}")
 }
 
+/// Encrypted knet with one link.
 pub fn one_link() -> Config {
     udpu().knet().crypto("aes256", "sha256")
 }
 
+/// Encrypted knet with two links.
 pub fn knet() -> Config {
     one_link().links(&[0, 1])
 }
@@ -30,7 +32,9 @@ pub struct Scene {
     /// Programs that run until the repair.
     pub running: Vec<Running>,
     pub group: Option<Group>,
+    /// A socket that occupies one of the daemon's ports until the repair.
     pub socket: Option<std::net::UdpSocket>,
+    /// The correct configuration, which `restore_files` writes.
     pub config: Config,
     /// What status has advised for the fault.
     pub advice: String,
@@ -112,7 +116,7 @@ impl Scene {
         self.lab.node(3).write(FILE, text.replace(from, to));
     }
 
-    /// Restarts node 3 after a change.
+    /// Stops node 3's daemon if it runs, calls `change`, and starts the daemon again.
     pub fn restart_with(&self, change: impl FnOnce(&Scene)) {
         if self.lab.node(3).is_running() {
             self.lab.node(3).stop();
@@ -134,7 +138,7 @@ impl Scene {
         self.lab.node(1).program(stage::usr().join("sbin/corosync-cfgtool")).arg("-R").timeout(TIMEOUT).run()
     }
 
-    /// Puts this configuration on all nodes.
+    /// Makes this configuration the correct one and writes it to all nodes, without a reload.
     pub fn change_all(&mut self, config: Config) {
         self.config = config;
         self.restore_files();

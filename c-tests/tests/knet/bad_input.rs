@@ -14,7 +14,8 @@ use crate::cluster::{config, lab, link_stat, Cluster};
 const GROWTH_KIB: u64 = 16 << 10;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Nodes 1 (the receiver under test) and 2 under load. Node 3 is not in the nodelist.
+/// Starts a ring under load, of evensong on node 1, which is the receiver under test, and corosync on node 2. Node 3
+/// runs no daemon and is not in the nodelist.
 fn pair(config: Config) -> Option<Cluster> {
     let mut cluster = Cluster::start(lab(3, config.members(&[1, 2]))?, &[Evensong, Corosync]);
     cluster.lab.disable_gso();
@@ -154,6 +155,7 @@ fn case_b75_spoofed_nodes_and_links() {
     let before = link_1();
     // Send pings and pongs for link 1 from node 2's address on link 0, as if the cables were swapped.
     Sender::on(cluster.node(2)).assert_dropped(&cluster, "unlisted", &[1; 5].map(heartbeats).concat());
+    // Also send them for links that are not configured or cannot exist.
     [2, 8, 255].map(heartbeats).concat().iter().for_each(|packet| Sender::on(cluster.node(2)).send(packet));
     let unlisted = Sender::on(cluster.node(3));
     unlisted.assert_dropped(&cluster, "unlisted", &[0, 1].map(heartbeats).concat());

@@ -2,8 +2,8 @@
 
 use c_tests::lab::{Config, Engine, Group, Lab, Node, RingId};
 
-/// Makes malloc return zeroed memory. Without that, libknet 1.25 often miscalculates its MTU after a reload to a hash
-/// without a cipher and gives up its links, among corosync nodes too.
+/// Makes malloc return zeroed memory in corosync. Without that, a reload to settings with a hash but no cipher often
+/// makes libknet 1.25 miscalculate its MTU and give up its links. That also happens in a ring without evensong.
 const ZEROED_HEAP: &str = "glibc.malloc.perturb=255:glibc.malloc.tcache_count=0";
 
 /// A knet configuration with these links, encrypted with aes256/sha256. Link failures are detected long before the
@@ -30,7 +30,7 @@ pub fn lab(nodes: usize, config: Config) -> Option<Lab> {
 pub struct Cluster {
     pub group: Group,
     pub lab: Lab,
-    /// The group's members on running nodes.
+    /// The members on running nodes, by their index in `group`.
     pub members: Vec<usize>,
     /// The ring after the last intended membership change.
     ring: RingId,
@@ -41,7 +41,7 @@ impl Cluster {
         Some(Cluster::start(lab(engines.len(), config)?, engines))
     }
 
-    /// Starts the first nodes of `lab` and waits for all their links.
+    /// Starts a daemon for each of `engines`, from node 1 on, waits for all their links, and joins the group.
     pub fn start(lab: Lab, engines: &[Engine]) -> Cluster {
         let nodes: Vec<usize> = (1..=engines.len()).collect();
         for (node, engine) in lab.nodes().iter().zip(engines) {
@@ -72,7 +72,7 @@ impl Cluster {
         self.group.talk(&self.members, 50, 0);
     }
 
-    /// Waits until each member has received `count` more messages from each.
+    /// Waits until each member has received `count` more messages from every member.
     #[track_caller]
     pub fn progress(&mut self, count: u64) {
         let Cluster { group, lab, members, .. } = self;

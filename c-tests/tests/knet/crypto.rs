@@ -1,4 +1,4 @@
-//! Ciphers, keys, compression and send workers against corosync.
+//! Tests ciphers, keys, compression and send workers, mostly in rings that include a corosync node.
 
 use std::time::Duration;
 
@@ -70,7 +70,7 @@ fn rotations(engines: [Engine; 3]) {
     }
     cluster.progress(30);
     cluster.assert_undisturbed();
-    // A new daemon knows only the last key.
+    // A new daemon knows only the last key, so it can join only if the ring uses that key.
     cluster.node(3).stop();
     cluster.left(3);
     cluster.join(3, Corosync);
@@ -131,7 +131,8 @@ fn every_compression_model() {
             assert!(size > 0 && uncompressed > 2 * size, "{model}, node {}: {uncompressed} to {size}", node.number());
         }
     }
-    // These messages are more than bzip2 can compress in time.
+    // bzip2 cannot compress these messages within the time limit of a token visit, so evensong sends part of them
+    // uncompressed.
     cluster.group.talk(&[0], 10, 1_000_000);
     cluster.progress(10);
     assert_eq!(cluster.node(1).stat("stats.network.dropped.malformed"), 0);

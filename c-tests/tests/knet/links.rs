@@ -1,4 +1,7 @@
 //! Redundant links: failover, policies, reloads and the path MTU.
+//!
+//! The statistic `mtu` is the payload that fits into one encrypted packet: 1093 bytes at a path MTU of 1200, 1397 at
+//! 1500, and 8885 at 9000.
 
 use std::net::UdpSocket;
 use std::sync::mpsc::RecvTimeoutError;
@@ -45,7 +48,7 @@ fn wait_for_shares(cluster: &mut Cluster, expected: [u64; 3]) {
     const COUNT: u64 = 60;
     let received = |cluster: &Cluster| [0, 1, 2].map(|link| link_stat(cluster.node(2), 1, link, "rx_data_bytes"));
     let mut seen = Vec::new();
-    // A late pong on a loaded machine moves traffic for a moment.
+    // A late pong on a loaded machine moves traffic to another link for a moment, so measure up to ten times.
     for _ in 0..10 {
         let (before, sender) = (received(cluster), cluster.group.stream(0).own);
         let first = cluster.group.stream(1).count_of(sender);
@@ -203,7 +206,8 @@ fn case_f04_data_leaves_a_congested_link() {
     let config = config(&[0, 1]).interface(0, "knet_ping_interval: 250");
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config) else { return };
     cluster.group.talk(&[0, 1], 10, 1000);
-    // A queue of 0.4 s, which 2.8 Mbit/s of other traffic fill gradually.
+    // Limit link 0 of node 2 to 2 Mbit/s, with a queue of 100 kB or 0.4 s. The thread below sends 2.8 Mbit/s of other
+    // traffic, which fills that queue gradually.
     cluster.lab.switch_port(2).shape(2, 100);
     let socket = cluster.node(1).within(|| UdpSocket::bind((link_address(1, 0), 0))).expect("a socket");
     let (running, stopped) = std::sync::mpsc::channel::<()>();
@@ -217,7 +221,7 @@ fn case_f04_data_leaves_a_congested_link() {
                 }
             }
         });
-        // Dropping it ends the traffic, also after a panic.
+        // Dropping the channel's sender ends that thread, also after a panic.
         let _running = running;
         cluster.node(1).wait_for_log("link: host: 2 link: 0 is slow (round trip ");
         cluster.node(1).wait_for_log("host: host: 2 (passive) best link: 1 (pri: 1)");
@@ -291,6 +295,7 @@ fn ip_dscp_marks_every_packet() {
         cluster.load();
         cluster.progress(17);
         let rules = cluster.node(2).shell("nft list chain netdev lab loss");
+        // nft prints DSCP 46 as `ef`.
         assert!(rules.contains("!= ef counter packets 0 ") && rules.matches("packets 0 ").count() == 1, "{rules}");
     }
 }
