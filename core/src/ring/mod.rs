@@ -2,7 +2,8 @@
 //! and rules of corosync 3.1. `docs/PROTOCOL.md` lists the differences from both.
 //!
 //! [`Ring`] only routes events between its parts, which `docs/ARCHITECTURE.md` lists. A *visit* is one stay of the
-//! token at a node. `hold` explains when the token is held, resting or throttled, and `send_policy` light senders.
+//! token at a node. `hold` explains when the token is held, resting or throttled, and `send_policy` explains light and
+//! heavy senders.
 //!
 //! Messages are opaque: values of type `M` on a ring of one, where they never leave the node, and bytes otherwise.
 
@@ -130,7 +131,7 @@ impl<M> Ring<M> {
         self.configure(true);
     }
 
-    /// Sets the sizes that the kernel granted, in bytes. Other nodes learn of them with the next ring.
+    /// Sets the socket buffer sizes that the kernel granted, in bytes. Other nodes learn of them with the next ring.
     pub fn set_socket_buffers(&mut self, receive: u32, send: u32) {
         self.policy.socket_buffers = (receive, send);
         self.configure(false);
@@ -160,7 +161,8 @@ impl<M> Ring<M> {
         self.outbox.regular.repack(rewrite);
     }
 
-    /// Service synchronization has ended. Client messages are sent again, unless a newer ring has been installed.
+    /// Service synchronization has ended. The sending of client messages resumes, unless a newer ring has been
+    /// installed.
     pub fn sync_done(&mut self) {
         self.outbox.syncing = self.ordering.is_installing();
         self.ordering.reassembler.end_sync();
@@ -188,7 +190,8 @@ impl<M> Ring<M> {
         self.env.rules.switch_off(Mutation::QuickRetransmit);
     }
 
-    /// Starts the sequence numbers of every ring here instead of at 0. All nodes must do so before they start.
+    /// Starts the sequence numbers of every ring at `start` instead of at 0. All nodes must call this before they
+    /// start.
     #[cfg(feature = "simulated")]
     pub fn number_from(&mut self, start: Seq) {
         self.env.rules.start_at(start);
@@ -423,7 +426,7 @@ impl<M> Ring<M> {
         let last_aru = self.ordering.on_aru(token.aru, env);
         let backlog = self.ordering.backlog(&self.outbox);
         let frames = self.policy.allowance(&token, backlog, view, env);
-        // Retransmissions leave half of a byte budget to new frames.
+        // If client messages are waiting, retransmissions leave half of a byte budget to them.
         let budget = self.policy.budget(env).map_or(u64::MAX, |(bytes, _)| bytes);
         let limit = Sent { frames, bytes: if self.outbox.regular.is_empty() { budget } else { budget / 2 } };
         let resent = self.ordering.retransmit(&mut token, limit, view, env, outputs);
@@ -435,6 +438,8 @@ impl<M> Ring<M> {
         self.ordering.update_aru(&mut token, env);
         let lagging = Some(token.aru_addr).filter(|member| *member != NodeId(0) && token.aru == last_aru);
         let suspicion = self.detector.on_visit(lagging, env);
+        // A member is about to leave because it fails to receive a frame. If this node sent that frame and no member
+        // has it, all of them would leave. So this node leaves first, if the others are a majority.
         let is_unheard = self.detector.is_near_failure() && self.membership.is_spare(env.me);
         match suspicion.or((is_unheard && self.ordering.is_only_holder(env.me)).then_some(Suspicion::FailedToSend)) {
             Some(Suspicion::Stalled(member)) => {
@@ -700,7 +705,7 @@ impl<M> Ring<M> {
         self.env.rules.on(rule)
     }
 
-    /// Whether the token is here, and stays for the moment.
+    /// Whether the token is here, so that a new message would leave at once.
     pub fn has_token(&self) -> bool {
         self.membership.is_singleton() || self.hold.has_token()
     }
@@ -722,18 +727,19 @@ impl<M> Ring<M> {
         self.membership.members()
     }
 
-    /// The highest sequence number of the ring; 0 while there is none.
+    /// The sequence number of the ring's newest frame; 0 before the first one.
     pub fn seq(&self) -> Seq {
         self.ordering.high()
     }
 
-    /// Identifies the last visit that sent frames. Each message sent with a resting token counts as a visit.
+    /// A value that changes with every visit that sends new frames: the number of frames that this node has originated.
+    /// It also changes whenever messages are sent with a resting token.
     #[inline]
     pub fn last_visit(&self) -> Seq {
         Seq(self.ordering.originated())
     }
 
-    /// Payloads that wait for the token, and the free space for more.
+    /// The number of frame payloads that wait for the token, and how many more the clients may add.
     pub fn waiting(&self) -> (usize, usize) {
         (self.outbox.len(), self.outbox.regular.room())
     }
@@ -762,7 +768,7 @@ impl<M> Ring<M> {
         self.sends_regular().then_some(visit)
     }
 
-    /// What keeps the ring itself from delivering; service synchronization is not its fault.
+    /// What keeps the ring itself from delivering. A wait for service synchronization is not reported here.
     pub fn fault(&self, now: Instant) -> Option<Fault> {
         self.detector.fault(self.membership.fault(self.env.me, now), self.has_peers(), &self.env.config, now)
     }

@@ -80,7 +80,7 @@ pub enum Mutation {
     QuickRetransmit,
     /// A silent member is removed as soon as the promise to it has expired.
     SilentRemoval,
-    /// A node that was removed for the first time needs only a short period of good contact to be readmitted.
+    /// A removed node that has not used up its stall budget needs only a short period of good contact to be readmitted.
     ShortProbation,
     /// Nodes whose leases expire get time to form a ring together.
     MinorityRing,
@@ -89,7 +89,7 @@ pub enum Mutation {
 impl Mutation {
     /// The rules that the simulator's model of corosync lacks.
     pub const NOT_IN_COROSYNC: [Mutation; 2] = [Mutation::IdleCount, Mutation::CalmGather];
-    /// The rules of the self-test.
+    /// The rules that the self-test disables, one at a time.
     pub const ALL: [Mutation; 33] = [
         Mutation::RetransmitList,
         Mutation::Asking,

@@ -1,9 +1,9 @@
 //! The stall budget: how much a node may stall the ring before it is removed, and how long it is then kept out.
 //!
 //! A *stall* is a period in which the ring cannot deliver. The budget is a leaky bucket. Each stall that a node causes
-//! adds its duration, including a stall that ends in the node's removal and a failed merge. A node whose bucket is full
-//! is removed. To be readmitted, a removed node must stay in unbroken two-way contact for a while: its *probation*.
-//! Restarting the daemon empties the bucket.
+//! adds its duration, including a stall that ends in the node's removal and a failed merge. A node is removed when its
+//! bucket reaches the size of the budget, unless the ring needs it for a majority. To be readmitted, a removed node
+//! must stay in unbroken two-way contact for a while: its *probation*. Restarting the daemon empties the bucket.
 
 use crate::time::{Instant, Span};
 
@@ -14,13 +14,14 @@ pub const LONG_WAIT: Span = Span::from_millis(10_000);
 /// The bucket leaks a tenth of the elapsed time, so a node may stall the ring for a tenth of the time.
 const LEAK_DIVISOR: u64 = 10;
 /// Two stalls alone, such as the two pauses of a VM snapshot, never use up the budget: the stalls other than the two
-/// longest must add up to a tenth of it.
+/// longest must add up to a tenth of the budget.
 const REST_DIVISOR: u64 = 10;
 
 /// The stalls charged to one run of another node's daemon.
 #[derive(Debug, Default)]
 pub struct Budget {
-    /// The level of the bucket at the end of the last stall, that time, and the number of stalls since it was empty.
+    /// The level of the bucket after the last stall, when that stall ended, and the number of stalls since the bucket
+    /// was last empty.
     level: Span,
     charged_at: Instant,
     stalls: u32,
@@ -79,7 +80,8 @@ mod tests {
 
     const BUDGET: Span = Span::from_millis(20_000);
 
-    /// Charges stalls, given as (ms since the previous stall, ms of the stall). Returns when the budget is used up.
+    /// Charges stalls, given as (ms since the previous stall, ms of the stall). Returns the time in ms at which the
+    /// budget is used up, if it is.
     fn exhausted_at(stalls: &[(u64, u64)]) -> Option<u64> {
         let (mut budget, mut now) = (Budget::default(), Instant(0));
         let is_last = |(calm, stall): &&(u64, u64)| {
@@ -104,6 +106,7 @@ mod tests {
         assert_eq!(exhausted_at(&[(1000, 25_000); 2]), None);
     }
 
+    /// Case VM-5 of `docs/CASES.md`.
     #[test]
     fn case_vm_5_the_short_stalls_that_follow_two_pauses_remove_nobody() {
         assert_eq!(exhausted_at(&[(5000, 17_000), (50, 700), (5000, 17_000), (50, 700)]), None);

@@ -60,7 +60,7 @@ pub struct Candidacy {
     /// Since when the node reports `flag::ACCEPTED`: all members of this ring have found it ready to join.
     pub accepted_since: Instant,
     poll_until: Instant,
-    /// Extra time on the timeouts above, for large clusters that poll less often than every `PERIOD`.
+    /// Extra time on the timeouts in this module, for large clusters that poll less often than every `PERIOD`.
     slack: Span,
     flags: u16,
     /// The members of the node's ring, and (`hears`) the nodes outside that ring with which it has contact.
@@ -79,8 +79,8 @@ impl Candidacy {
         self.flags & flag != 0 && self.contact(now).is_some()
     }
 
-    /// Whether the node still takes part in a merge with this node. While this node `is_gathering`, the other one may
-    /// still be on its old ring, waiting for the join that invites it.
+    /// Whether the foreign node still takes part in a merge with this node. While this node `is_gathering`, the foreign
+    /// node may still be on its old ring, waiting for the join that invites it.
     pub fn is_willing(&self, is_gathering: bool, now: Instant) -> bool {
         let has_left_its_ring = !self.says(flag::SETTLED, now) && (self.says(flag::READY, now) || !is_gathering);
         has_left_its_ring || is_gathering && self.says(flag::ACCEPTED, now)
@@ -129,22 +129,22 @@ impl Candidacy {
     /// Whether a status request is due, if requests are `periods` periods apart and the last status went out at `sent`.
     pub fn take_turn(&mut self, periods: u64, sent: Option<Instant>, now: Instant) -> bool {
         let is_due = periods == 1 || sent.is_none_or(|sent| now.since(sent) >= PERIOD * periods);
-        // The contact must last until the answer to the next request.
+        // Extend the timeouts, so that the contact lasts until the answer to the next request.
         self.slack = (GAP * (periods - 1)).max(if is_due { self.slack / 2 } else { self.slack });
         is_due
     }
 
     /// Records a sign that the node is running, which does not prove two-way contact. The sign counts only while the
-    /// node is being polled, because otherwise it cannot be called unreachable.
+    /// node is being polled, because a node that gets no requests must not be reported as unreachable.
     pub fn on_sign(&mut self, now: Instant) {
         let running = self.running(now);
         self.reported &= running.is_some();
         self.running = self.is_polled(now).then(|| (now - running.unwrap_or_default(), now));
     }
 
-    /// Records a fresh status. `answers` is true if it echoes a later timestamp of this node than any status before.
-    /// Returns the flags that are newly set; all flags count as new if the contact is new or the node's ring has
-    /// changed.
+    /// Records a fresh status (see `exchange`). `answers` is true if it came back fast enough, and echoes a later
+    /// timestamp of this node than any status before. Returns the flags that are newly set; all flags count as new if
+    /// the contact is new or the node's ring has changed.
     pub fn on_status(&mut self, status: Status, answers: bool, now: Instant) -> u16 {
         let lasted = self.contact(now);
         let raised = status.flags & !lasted.filter(|_| self.members == status.members).map_or(0, |_| self.flags);
@@ -169,8 +169,8 @@ impl Candidacy {
         self.contact = self.contact.map(|(since, last)| (since, now.min(last + pause)));
     }
 
-    /// Makes the node pass the admission check again, after this node's ring has changed or a merge has failed. If it
-    /// `is_to_blame`, its contact so far no longer counts.
+    /// Makes the node pass the admission check again, after this node's ring has changed or a merge has failed. If the
+    /// node `is_to_blame`, its contact so far no longer counts.
     pub fn start_over(&mut self, is_to_blame: bool) {
         self.flags &= !(flag::ACCEPTED | flag::READY);
         self.contact = self.contact.filter(|_| !is_to_blame);

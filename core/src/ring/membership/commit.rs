@@ -81,16 +81,17 @@ impl Membership {
             State::Commit(members) if token.ring == self.ring && complete && *members == token.addrs => {
                 Some(self.shift_to_recovery(token, call))
             }
-            // The token is back at the representative after its second rotation. A retransmitted token of the first
-            // rotation, which has fewer hops, means that the second was lost and must be sent again.
+            // The token is back at the representative after its second rotation. `token_seq` counts the hops, and so
+            // tells it from a retransmitted token of the first rotation. Such a token is ignored: it means that the
+            // second rotation was lost, so this node must keep retransmitting.
             State::Recovery { started: started @ false, .. }
                 if self.ring.rep == me && token.ring == self.ring && token.token_seq.0 as usize > nodes =>
             {
                 *started = true;
                 Some(Transition::CreateToken)
             }
-            // The representative has abandoned the ring and sent a new commit token; its join has overtaken the old
-            // one.
+            // The representative has abandoned the ring and sent a new commit token. Its join for the new attempt
+            // overtook the old token, so this node has committed to the abandoned ring.
             State::Commit(members) | State::Recovery { members, .. }
                 if *members == token.addrs && token.ring.seq > self.ring.seq =>
             {
@@ -125,8 +126,8 @@ impl Membership {
         let (transitional, entries) = self.origin(call).transitional(&token);
         self.counters.recovered += 1;
         self.negotiation.conclude(&token);
-        // The other members make promises to this node before it gets the first token, so its sentinel must be able to
-        // tell them from here on if the daemon exits.
+        // The other members make promises to this node before it gets the first regular token. So from now on, its
+        // sentinel must be able to report an exit of the daemon to them.
         let orders =
             self.negotiation.agreement.iter().map(|it| it.sentinel_orders(call.env.me, self.exchange.incarnation));
         call.outputs.extend(orders.map(|orders| Output::Sentinel(Box::new(orders))));
@@ -237,7 +238,8 @@ impl Membership {
         self.admission.timer.hasten(env.now);
     }
 
-    /// Turns former members into foreign nodes: polls them, charges the stall to them and puts them on probation.
+    /// Turns former members into foreign nodes: polls them, puts them on probation, and may charge the stall to them.
+    /// Members whose daemon has exited or left are skipped.
     fn dismiss(&mut self, former: BTreeMap<NodeId, Member>, terms: Terms, env: &Env) {
         let stall = env.now.since(self.monitor.stalls.progress()) - UNCHARGED;
         for (node, member) in former {

@@ -4,13 +4,13 @@
 //! received from its addressee. A status is *fresh* if its stamp is newer than that of every earlier fresh status, and
 //! the echoed stamp is recent, or young enough that the promise in the status has not expired. (A promise is a time for
 //! which the sender will not be quorate without the addressee.) Only a fresh status shows that its sender is alive, so
-//! replayed and forged frames have no effect.
+//! replayed and forged frames do not count as contact.
 
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 use crate::wire::status::{Incarnation, Status};
 
-/// An echoed stamp may be as old as the failure timeout, or as this if the timeout is shorter.
+/// An echoed stamp is recent if it is no older than the failure timeout or this time, whichever is longer.
 const ECHO_AGE_MIN: Span = Span::from_millis(2000);
 /// An answer may take this much longer than one and a half round trips.
 const JITTER: Span = Span::from_millis(50);
@@ -48,11 +48,12 @@ pub struct Contact {
     /// When this node sent the latest stamp that was echoed in a direct reply, and that reply's round-trip time.
     pub replied: Instant,
     pub round_trip: Span,
+    /// When this node last sent a status to the other node.
     pub sent: Option<Instant>,
 }
 
 impl Contact {
-    /// The time that an answer may take.
+    /// The time after which a request without an answer counts as missed.
     pub fn allowance(&self) -> Span {
         self.round_trip.min(LONG_PATH) * 3 / 2 + JITTER
     }

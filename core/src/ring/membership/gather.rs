@@ -102,7 +102,7 @@ impl Membership {
         members
     }
 
-    /// Recomputes the proposal of a closed gather. Returns whether it has become permitted.
+    /// Recomputes the proposal of a closed gather. Returns whether this call has obtained a permit for it.
     pub(super) fn propose(&mut self, call: &mut Call<'_>) -> bool {
         let merged = self.admission.merge.as_ref().map(|merge| merge.members.clone());
         let members = merged.unwrap_or_else(|| self.remaining(call.env.me));
@@ -124,7 +124,7 @@ impl Membership {
     /// Sends this node's join. Joins from all nodes to all others have a quadratic cost, so a closed gather broadcasts
     /// only two: the representative's, which starts the gather, and that of a merge's proposer, which invites the
     /// guests. Any other join goes to the representative, and to its sender's successor in case that node has received
-    /// neither broadcast.
+    /// neither broadcast. Once the gather is late, every join is broadcast.
     pub(super) fn send_join(&mut self, call: &mut Call<'_>) {
         let env @ &Env { me, .. } = call.env;
         let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers).map(Lists::into_parts) else {
@@ -138,7 +138,7 @@ impl Membership {
         audience.into_iter().for_each(|node| send(call.outputs, node, frame.clone()));
     }
 
-    /// On consensus, the representative creates the commit token.
+    /// On consensus, the representative creates the commit token. A ring of one is installed at once instead.
     pub(super) fn check_consensus(&mut self, call: &mut Call<'_>) -> Option<Transition> {
         let me = call.env.me;
         if self.round.awaited(me).next().is_some() && call.env.rules.on(Mutation::Consensus) {
@@ -166,7 +166,7 @@ impl Membership {
     }
 
     /// Requests the permit for a ring of these sorted members. If promises to other nodes forbid the ring, this node
-    /// stops renewing them, and tries again when they have expired.
+    /// rejects the members outside it, and tries again when the promises have expired.
     pub(super) fn permit(&mut self, members: &[NodeId], call: &mut Call<'_>) -> Option<Permit> {
         let permit = self.ask_permit(members, call.env);
         if let Err(from) = permit {

@@ -10,13 +10,14 @@ use evensong_proto::ids::{NodeId, NODES_MAX};
 pub enum News {
     /// The join added nothing.
     None,
-    /// The join lists failed nodes that this node did not adopt: only members of its old ring may mark others failed.
+    /// The join lists failed nodes that this node did not adopt: only the members of this node's old ring may mark
+    /// others failed.
     Disagreement,
     /// At least one list has grown.
     Growth,
 }
 
-/// Both lists are sorted.
+/// The `proc` and `failed` lists, both sorted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lists {
     proc: Vec<NodeId>,
@@ -24,7 +25,7 @@ pub struct Lists {
 }
 
 impl Lists {
-    /// Takes lists in any order.
+    /// The given lists need not be sorted.
     pub fn new(proc: &[NodeId], failed: &[NodeId]) -> Lists {
         let mut lists = Lists::default();
         grow(&mut lists.proc, proc);

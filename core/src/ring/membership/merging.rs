@@ -46,18 +46,18 @@ pub struct Admission {
     pub merge: Option<Merge>,
     /// Expires when the next status requests to foreign nodes are due.
     pub timer: Timer,
-    /// This node's ring is leased, has several members and holds a majority of the votes.
+    /// Whether this node's ring is leased, has several members and holds a majority of the votes.
     pub is_protected: bool,
-    /// This node was a guest of the last merge that began since its ring was installed.
+    /// Whether this node was a guest of the last merge that began since its ring was installed.
     pub is_guest: bool,
-    /// This daemon has been on a ring with other nodes.
+    /// Whether this daemon has been on a ring with other nodes.
     has_merged: bool,
     /// The `config_version` of the first ring that this daemon tried to join, if it is higher than the daemon's own.
     pub newer_config: Option<u64>,
 }
 
 impl Admission {
-    /// Whether a merged ring with this node is being formed.
+    /// Whether a merged ring that includes `node` is being formed.
     pub fn is_merging(&self, node: NodeId) -> bool {
         self.merge.as_ref().is_some_and(|merge| merge.members.contains(&node))
     }
@@ -66,7 +66,7 @@ impl Admission {
         self.merge.as_ref().is_some_and(|merge| merge.proposer == node)
     }
 
-    /// All proposed members have agreed. The deadline ends here, because the commit token may take long to arrive.
+    /// All proposed members have agreed. The deadline is cancelled, because the commit token may take long to arrive.
     pub fn on_consensus(&mut self) {
         self.merge.iter_mut().for_each(|merge| merge.deadline = None);
     }
@@ -87,8 +87,8 @@ impl Membership {
         Rank::of(self.rank_flags(), &self.members)
     }
 
-    /// Handles a fresh status of a node outside the ring. `sent` is when this node sent the timestamp that it echoes,
-    /// and `answers` is true if that echo is new and came back fast enough.
+    /// Handles a fresh status of a node outside the ring. `sent` is when this node sent the timestamp that the status
+    /// echoes, and `answers` is true if that echo is new and came back fast enough.
     pub(super) fn on_foreign_status(
         &mut self,
         from: NodeId,
@@ -140,7 +140,8 @@ impl Membership {
         (raised & flag::ACCEPTED != 0).then(|| self.admit(false, env)).flatten()
     }
 
-    /// As in corosync, a node with an older configuration must not join its first ring.
+    /// Records which of the two nodes has an outdated `config_version`, if either has. As in corosync, a daemon that
+    /// has not yet been on a ring with others must not join one with a newer configuration.
     fn compare_config(&mut self, node: NodeId, status: &Status, call: &mut Call<'_>) {
         let (own, theirs) = (call.env.config_version, status.config_version);
         if status.flags & flag::PROTECTED != 0 && !self.admission.has_merged && (1..theirs).contains(&own) {
@@ -167,9 +168,9 @@ impl Membership {
         }
     }
 
-    /// As a candidate, promises `host` not to be quorate in a ring without it. If the host ring loses a member, it can
-    /// then keep its quorum until this node has replaced that member. Where the quorum threshold has been lowered, the
-    /// promise also prevents a second quorate ring.
+    /// As a candidate, promises not to be quorate in a ring without `host`. If the host ring loses a member, that ring
+    /// can then keep its quorum until this node has replaced that member. Where the quorum threshold has been lowered,
+    /// the promise also prevents a second quorate ring.
     fn vouch_for(&mut self, host: NodeId, now: Instant) {
         let is_free = self.state == State::Settled || self.admission.is_merging(host);
         if is_free && !self.rule.could_be_quorate(&self.members) {
@@ -246,8 +247,9 @@ impl Membership {
         let is_guest = |node: &&NodeId| !remaining.contains(node);
         let is_welcome = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);
         match &self.admission.merge {
-            // Only the proposer's join can abort the merge. The proposer also aborts it for a differing join of another
-            // node, except in a rescue: there the other members propose a ring without guests until they get its join.
+            // A join of the proposer that lists other members aborts the merge. Such a join of any other node aborts it
+            // only at the proposer, and not in a rescue: there the other members propose a ring without guests until
+            // they get the proposer's join.
             Some(merge) if merge.proposer != join.from && (merge.proposer != env.me || is_rescue) => {}
             Some(merge) if merge.members != join.proc => self.abort_merge(env),
             // Follow a merge that another member has begun. In a rescue only the join of the lowest remaining member
@@ -261,7 +263,7 @@ impl Membership {
             }
             _ => {}
         }
-        // The sender has abandoned the newest leased ring without ever receiving its regular token, so no node has
+        // If the sender has abandoned the newest leased ring without ever receiving its regular token, no node has
         // installed that ring. Fall back to the members of the installed one.
         if !self.is_operational() && mark.ring_seq < self.confirmed().seq {
             self.give_up(|node| !members.contains(&node), Cause::Omitted, call);
@@ -314,6 +316,7 @@ impl Membership {
             deadline.filter(|at| *at > now).inspect(|at| self.admission.timer.hasten(*at));
             let is_late =
                 self.state == State::Gather && now >= deadline.unwrap_or(*began + env.config.token + OUTSIDE_TIMEOUT);
+            // Whether this node is still in contact with every node of the merge that is outside its own ring.
             let is_whole =
                 members.iter().all(|node| self.members.contains(node) || self.peers.is_in_contact(*node, now));
             return (is_late || !is_whole).then(|| {

@@ -4,7 +4,7 @@
 //! stalled, the members poll each other with status frames, and [`Monitor::check`] applies these rules:
 //!
 //! - If this node's own lease has expired, it steps down (`step_down`).
-//! - A member is rejected when this node's promise to it has expired (`reject_silent`).
+//! - A member is rejected when this node's promise to it has expired, or later if its daemon hangs (`reject_silent`).
 //! - If one member has rejected another, which is a *conflict*, one of the two is rejected (`resolve_conflicts`).
 //! - A member that stalls the ring too often or for too long is rejected (`limits`).
 //!
@@ -44,8 +44,9 @@ const RECENTLY: Span = Span::from_millis(2000);
 const SAME_AGE: Span = Span::from_millis(3000);
 /// The rotations that a new ring needs until it is installed.
 const JOIN_ROTATIONS: u64 = 8;
-/// After a pause, a busy machine reads the queued frames at least this much faster than they arrived.
+/// After a pause, a busy machine reads the queued frames at least this many times as fast as they arrived.
 const READING_SPEEDUP: u64 = 16;
+/// The most time that is granted for reading those frames.
 const READING_MAX: Span = Span::from_millis(1000);
 
 /// The members to ask for their status.
@@ -59,9 +60,9 @@ pub enum Poll {
 /// What the service synchronization of this node waits for.
 #[derive(Clone, Debug, Default)]
 pub struct SyncWait {
-    /// Its quorum device.
+    /// Whether it waits for its quorum device.
     pub device: bool,
-    /// The barriers of these members.
+    /// The members whose barrier message has not arrived.
     pub missing: Vec<NodeId>,
 }
 
@@ -73,7 +74,7 @@ pub struct Scene<'a> {
     pub rule: &'a QuorumRule,
     pub peers: &'a mut Peers,
     pub state: &'a State,
-    /// The highest sequence number of the ring, and its sender.
+    /// The sequence number of the ring's newest frame, and that frame's sender.
     pub high: (Seq, NodeId),
     /// The members of the installed ring; `None` if this node is itself a guest in a merge.
     pub hosts: Option<&'a [NodeId]>,
@@ -98,14 +99,15 @@ pub struct Monitor {
     high: (Seq, Instant),
     /// When the sequence number was last seen to grow in consecutive checks without a token visit in between.
     streamed: Instant,
-    /// The last round of status requests.
+    /// When the last round of status requests was due.
     polled: Instant,
-    /// When a large visit of this node last called for status requests to all members, and whether those are unsent.
+    /// When `on_visit` last scheduled status requests to give all members a new timestamp, and whether those requests
+    /// have yet to be sent.
     stamped: Instant,
     stamps_due: bool,
-    /// Frames of a long visit are still arriving here.
+    /// Whether frames of a long visit are still arriving here.
     receiving: bool,
-    /// How many members have kept this node waiting in this stall.
+    /// How many members have kept this node waiting for at least `SUSPECT_AFTER` in this stall.
     suspects: usize,
     /// Set if members were rejected since [`Monitor::take_news`]; true if the other members may not know the reason.
     news: Option<bool>,
@@ -128,7 +130,8 @@ impl Monitor {
             self.pacer.end_grace();
         }
         // If this node's link slows down, its statuses queue up behind its data. The members can then renew their
-        // promises only by echoing a timestamp that left earlier, so a heavy sender sends them one regularly.
+        // promises only by echoing a timestamp that left earlier. So if the failure timeout is set below its default, a
+        // heavy sender sends them a new timestamp regularly.
         if sent > MAX_MESSAGES && terms.is_shortened() && now.since(self.stamped) > terms.stall_limit / 8 {
             (self.stamped, self.stamps_due) = (now, true);
             self.pacer.set_deadline(Some(now));
@@ -261,6 +264,7 @@ impl Monitor {
     fn observe(&mut self, terms: Terms, scene: &mut Scene<'_>) {
         let now = scene.env.now;
         let previous = std::mem::replace(&mut self.polled, now);
+        // If the ring has made progress since the previous round, the evidence belongs to an earlier stall.
         if previous < self.stalls.progress().min(self.leases.stall_began()) {
             self.leases.excuse_all(now);
         }
@@ -323,9 +327,9 @@ impl Monitor {
         scene.rule.could_be_quorate(&nodes).then(|| expiry + time)
     }
 
-    /// If this node's lease has expired, rejects the members whose promises have lapsed, so that the others can form a
-    /// ring. If that ring is not ready by the hard deadline, quorum is suspended. Without a quorum provider, the node
-    /// forms a ring of one instead, because nothing else would tell its clients.
+    /// If this node's lease has expired, rejects the members whose promises have lapsed, so that it can form a ring
+    /// with the remaining members. If that ring is not ready by the hard deadline, quorum is suspended. Without a
+    /// quorum provider, the node forms a ring of one instead, because nothing else would tell its clients.
     fn step_down(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
         let (now, obeys) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
         let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
@@ -362,7 +366,7 @@ impl Monitor {
         silent.into_iter().for_each(|(node, cause)| self.reject(node, cause, now, scene.outputs));
     }
 
-    /// The open conflicts, as (active member, its record, an active member that it has rejected).
+    /// The open conflicts, as (active member, its entry in the lease table, an active member that it has rejected).
     fn reports(&self) -> impl Iterator<Item = (NodeId, &Member, NodeId)> {
         self.leases.active().flat_map(move |(node, member)| {
             let accused = member.rejects.iter().filter(|other| self.leases.is_active(**other));
@@ -400,7 +404,8 @@ impl Monitor {
         let eldest = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);
         Record {
             is_guest: scene.is_guest(node),
-            // Silence needs a missed request, because during short stalls a large ring polls only the suspects.
+            // A member is silent only if it has missed a request, because during short stalls a large ring polls only
+            // the suspects.
             is_silent: member.responses.is_missing() && self.leases.is_late(member, terms.lease() / 2, now),
             is_convicted: self.reports().any(|(_, by, accused)| accused == node && self.shares_verdict(by, scene)),
             is_spare: self.can_spare(&[node], scene),

@@ -47,15 +47,17 @@ pub struct Negotiation {
     pub owed: Span,
     /// The agreement for that ring, kept until its first regular token arrives.
     pub agreement: Option<Agreement>,
-    /// Every node that may be quorate with this one obeys its lease, so leases may replace corosync's timeouts.
+    /// Whether every node that may be quorate with this one obeys its lease, so that leases may replace corosync's
+    /// timeouts.
     pub is_leased: bool,
-    /// When a new ring is to apply changed settings.
+    /// Expires when a new ring must be formed to apply changed settings.
     pub renew: Timer,
 }
 
 impl Negotiation {
     /// During the commit token's first rotation, adds this node's timeouts and incarnation (`run`) to the offer. If the
-    /// node has no terms of its `own`, it removes the offer.
+    /// node has no terms of its `own`, it removes the offer. `extends_quorum` is true if the new ring contains a ring
+    /// in which this node is already quorate; the new ring then need not withhold quorum.
     pub fn sign(&mut self, token: &mut CommitToken, own: Option<Terms>, run: Incarnation, extends_quorum: bool) {
         (self.offered, self.reloaded, self.renew, self.agreement) = (own, None, Timer::default(), None);
         if token.memb_index == 0 {
@@ -86,7 +88,8 @@ impl Negotiation {
         // A corrupt value must not suspend quorum for days.
         self.owed = owing.zip(self.terms).map_or(Span::ZERO, |(it, terms)| ms(it.owed_ms).min(terms.longest_promise()));
         self.is_leased &= self.terms.is_some();
-        // This node reloaded after it had made its offer, but another member has offered the new terms already.
+        // If this node reloaded after it had made its offer, but another member has offered the new terms already, no
+        // further ring is needed.
         if self.reloaded.is_some() && self.terms == self.reloaded {
             self.renew.stop();
         }

@@ -33,7 +33,7 @@ impl Origin<'_> {
         }
         token.entries[at] = self.entry;
         let mut old = Vec::from_iter(token.entries[..=at].iter_mut().filter(|entry| entry.ring == self.entry.ring));
-        // Members whose aru is below the highest one need recovery.
+        // Members whose aru is below the highest one need recovery, which a `received` of 0 signals.
         let highest = old.iter().map(|entry| entry.aru).fold(self.entry.aru, Seq::later);
         old.iter_mut().filter(|entry| entry.aru.is_before(highest)).for_each(|entry| entry.received = 0);
         if token.compact {
@@ -47,7 +47,8 @@ impl Origin<'_> {
         }
     }
 
-    /// Whether all entries are filled in, and the one at index `at` was written by this run of the daemon.
+    /// Whether all entries are filled in, and the one at index `at` is as this run of the daemon wrote it, judging by
+    /// its ring id.
     pub fn is_complete(&self, token: &CommitToken, at: usize) -> bool {
         let ring = if self.needs_no_entry(token) { Default::default() } else { self.entry.ring };
         token.memb_index as usize == token.addrs.len() && token.entries[at].ring == ring

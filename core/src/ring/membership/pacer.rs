@@ -42,8 +42,9 @@ impl Pacer {
         }
     }
 
-    /// Whether a round of status requests is due. If so, schedules the next at a random time within `interval`. With
-    /// fixed intervals, the loss of every other packet could hit every retransmission of the token but no status.
+    /// Whether a round of status requests is due. If so, schedules the next at a random time in the last third of
+    /// `interval`. With fixed intervals, the loss of every other packet could hit every retransmission of the token but
+    /// no status.
     pub fn take_poll(&mut self, interval: Span, now: Instant) -> bool {
         let due = self.next_poll <= now;
         if due {
@@ -86,7 +87,7 @@ impl Pacer {
         self.check.min(self.deadline)
     }
 
-    /// Whether a timer has expired by `now`.
+    /// Stops the timers that have expired by `now`, and returns whether there were any.
     pub fn expire(&mut self, now: Instant) -> bool {
         self.check.expire(now) | self.deadline.expire(now)
     }

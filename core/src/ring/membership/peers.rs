@@ -20,7 +20,7 @@ pub struct Peer {
     /// The incarnation (run of the node's daemon) that the next two fields describe.
     run: Option<Incarnation>,
     pub budget: Budget,
-    /// The path to the node may drop large frames, so only statuses padded to full size prove contact.
+    /// Whether the path to the node may drop large frames, so that only statuses padded to full size prove contact.
     pub needs_full_size: bool,
 }
 
@@ -29,8 +29,8 @@ pub struct Peer {
 pub struct Peers {
     known: BTreeMap<NodeId, Peer>,
     unknown: Peer,
-    /// This node's ring is a majority with quorum. Only such a ring imposes the long probation on a node that has used
-    /// up its stall budget.
+    /// Whether this node's ring is a majority with quorum. Only such a ring imposes the long probation on a node that
+    /// has used up its stall budget.
     pub is_strict: bool,
 }
 
@@ -89,7 +89,8 @@ impl Peers {
         nodes.iter().for_each(|node| self.entry(*node).needs_full_size = true);
     }
 
-    /// A ring of these members was installed: resets their records, and makes all other nodes pass admission again.
+    /// A ring of these members was installed: ends their admission and probation, and makes all other nodes pass
+    /// admission again.
     pub fn on_install(&mut self, members: &[NodeId]) {
         self.known.values_mut().for_each(|peer| peer.candidacy.start_over(false));
         for node in members {

@@ -8,9 +8,10 @@
 //! A promise ends early only if its holder is known not to rely on it: the holder's daemon has exited, the holder has
 //! confirmed a later ring, or a quorate ring has formed without it.
 //!
-//! Normally a ring is not formed until its members' promises to outside nodes have expired. A node with no quorum to
-//! lose does not wait, namely when it merges while it lacks quorum and when its daemon has restarted. Its ring forms at
-//! once but withholds quorum until the promises expire. The ring is said to [owe](Permit::owed) that time.
+//! Normally a ring that could be quorate is not formed until its members' promises to outside nodes have expired. A
+//! node with no quorum to lose is exempt in two cases: a node that merges while it lacks quorum waits only for its
+//! short promises as a candidate, and a restarted daemon does not wait for the promises of its predecessor. The ring
+//! then forms early, but withholds quorum until the promises expire. The ring is said to [owe](Permit::owed) that time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +49,7 @@ struct Promise {
     incarnation: Incarnation,
     /// The ring on which it was made.
     ring_seq: u64,
-    /// Each visit of that ring's token renews it.
+    /// Whether each visit of that ring's token renews the promise.
     follows_token: bool,
 }
 
@@ -187,7 +188,8 @@ impl Promises {
     /// have rejected this node.
     fn made_until(&self, members: &[NodeId], rivals: &[NodeId], rule: &QuorumRule) -> Instant {
         // If the rivals could be quorate too (`two_node`, a quorum device), neither side gives up quorum, and each
-        // would wait for the other to confirm a new ring. So promises to the rivals then bind only a majority.
+        // would wait for the other to confirm a new ring. So the promises to the rivals then forbid only a ring that is
+        // a majority.
         let is_rivalry = rule.could_be_quorate(rivals) && !rule.is_majority(members.iter().copied());
         let binds = |node: &NodeId| members.binary_search(node).is_err() && !(is_rivalry && rivals.contains(node));
         let last = self.made.iter().filter(|(node, _)| binds(node)).map(|(_, promise)| self.end_of(promise)).max();
@@ -195,7 +197,7 @@ impl Promises {
     }
 
     /// Until when this node's promises as a candidate forbid a ring of these `members`. A candidate has missed the
-    /// other nodes' rings, which may have moved the tie-breaker, so it assumes that any node could hold that.
+    /// other nodes' rings, which may have moved the tie-breaker, so it assumes that any node could decide a tie.
     fn as_candidate_until(&self, members: &[NodeId], rule: &QuorumRule) -> Instant {
         let candidate =
             self.as_candidate.iter().filter(|(node, _)| members.binary_search(node).is_err()).map(|(_, until)| *until);
@@ -267,7 +269,8 @@ mod tests {
         QuorumRule::majority_of(&ids(&[1, 2, 3]))
     }
 
-    /// The promises of node 1 after a token visit at second 0 of ring 8, which has all three nodes.
+    /// The promises of node 1 after a token visit at second 0 of ring 8, which has all three nodes. They expire at
+    /// second 8.
     fn after_visit() -> Promises {
         let mut promises = Promises::default();
         promises.follow_token([(NodeId(2), RUN), (NodeId(3), RUN)], 8, at(0));
@@ -275,7 +278,8 @@ mod tests {
         promises
     }
 
-    /// Requests a permit. Returns how long the ring would withhold quorum, or as the error when it will be permitted.
+    /// Requests a permit. `Ok(at(n))` means that the ring would withhold quorum for n seconds, and `Err(at(n))` that it
+    /// is forbidden until second n.
     fn ask(promises: &Promises, members: &[u32], seconds: u64) -> Result<Instant, Instant> {
         promises.permit(&ids(members), &[], false, &three(), at(seconds)).map(|permit| at(0) + permit.owed())
     }

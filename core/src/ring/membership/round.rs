@@ -15,9 +15,10 @@ use crate::time::{Instant, Span};
 
 /// The time to send one copy of a join.
 const JOIN_COST: Span = Span(50_000);
-/// The join interval is `totem.join` for every this many nodes, which keeps each node's packet rate constant.
+/// The join interval grows by one `totem.join` for each group of this many nodes, which keeps each node's packet rate
+/// constant.
 const NODES_PER_INTERVAL: u64 = 8;
-/// Fewest joins per consensus timeout.
+/// The join interval grows only as far as this many joins still fit into the consensus timeout.
 const JOINS_MIN: u64 = 4;
 
 /// The gather that is running, or that would follow the installed ring.
@@ -26,7 +27,7 @@ pub struct Round {
     /// Whether the gather is classic. It stays so, and keeps its lists, after a failed attempt to form the ring.
     is_classic: bool,
     own: Lists,
-    /// A closed join may be sent.
+    /// Whether this node's promises permit the proposal, so that its closed join may be sent.
     is_permitted: bool,
     /// The last lists of each other node.
     others: BTreeMap<NodeId, Lists>,
@@ -35,7 +36,8 @@ pub struct Round {
     sent: Option<Instant>,
     join: Timer,
     consensus: Timer,
-    /// All had agreed when the consensus timeout expired, so the commit token has one token timeout to arrive.
+    /// Whether all nodes had agreed when the consensus timeout expired. The commit token then has one token timeout to
+    /// arrive.
     awaits_commit: bool,
     jitter: Jitter,
 }
@@ -152,8 +154,8 @@ impl Round {
         self.join.expire(due)
     }
 
-    /// If the consensus timer expires at `due`, marks the nodes failed that have not agreed. Returns whether the gather
-    /// must start again.
+    /// If the consensus timer expires at `due`, marks as failed the nodes that have not agreed, and returns whether the
+    /// gather must start again. Otherwise returns `None`.
     pub fn expire_consensus(&mut self, due: Instant, env: &Env) -> Option<bool> {
         let awaited = self.consensus.expire(due).then(|| Vec::from_iter(self.awaited(env.me)))?;
         if self.own.fail(&awaited) || std::mem::replace(&mut self.awaits_commit, true) {

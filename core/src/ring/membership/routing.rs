@@ -71,7 +71,8 @@ impl Membership {
         }
     }
 
-    /// Handles a leave message. That of an earlier run of the daemon has a lower ring sequence number, and is ignored.
+    /// Handles a leave message. One from an earlier run of the sender's daemon has a lower ring sequence number, and is
+    /// ignored.
     fn on_leave(&mut self, join: &Join, call: &mut Call<'_>) -> Option<Demand> {
         self.monitor.leases.promises.on_leave(join.from, join.ring_seq);
         if join.ring_seq >= self.monitor.leases.ring.seq {
@@ -133,6 +134,7 @@ impl Membership {
 
     fn on_classic_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
         let (me, is_current) = (call.env.me, join.ring_seq >= self.ring.seq);
+        // This is false only in the simulator, whose model of corosync reacts to more joins.
         let is_calm = call.env.rules.on(Mutation::CalmGather);
         let is_heeded = match &self.state {
             // Ignore a join that marks this node failed, unless its sender is proposed already. Its lists would make
@@ -195,8 +197,8 @@ impl Membership {
         self.members.contains(&from) && ring.seq < self.ring.seq && env.rules.on(Mutation::CalmGather)
     }
 
-    /// Reacts to a node of another ring. A leased ring polls it for its status, unless it `is_classic`. In all other
-    /// cases the node is added to a classic gather.
+    /// Reacts to a node of another ring. A leased ring polls it for its status, unless the node `is_classic`. In all
+    /// other cases the node is added to a classic gather.
     fn on_foreign_node(&mut self, node: NodeId, is_classic: bool, call: &mut Call<'_>) -> Option<Transition> {
         if self.negotiation.is_leased && !is_classic {
             self.probe(node, false, call);

@@ -30,12 +30,13 @@ impl Stall {
         self.end.unwrap_or(self.observed)
     }
 
+    /// The length of the stall without its excused time.
     pub fn duration(&self) -> Span {
         self.end().since(self.start) - self.excused
     }
 
-    /// Whether the stall can be charged to a member: less than half of it is excused. The start and the end of a long
-    /// visit are not excused, and would otherwise look like a stall.
+    /// Whether the stall can be charged to a member: less than half of it is excused. Without this rule, the start and
+    /// the end of a long visit, which are not excused, would be charged as a stall.
     pub fn is_chargeable(&self) -> bool {
         self.excused < self.duration()
     }

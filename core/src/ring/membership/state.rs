@@ -12,8 +12,10 @@ pub enum State {
     #[default]
     Idle,
     Gather,
+    /// This node has agreed to a ring of these members.
     Commit(Vec<NodeId>),
-    /// `transitional`: the members that come from this node's old ring. `started`: the regular token was created.
+    /// `transitional`: the members that come from this node's old ring. `started`: whether this node, as the
+    /// representative, has created the regular token.
     Recovery {
         members: Vec<NodeId>,
         transitional: Vec<NodeId>,
@@ -60,9 +62,10 @@ pub enum Demand {
 pub enum Transition {
     /// The current ring, or the attempt to form one, has ended.
     Gather,
-    /// This node has agreed to a new ring. The token must be forwarded.
+    /// This node has agreed to a new ring. The commit token must be forwarded.
     Commit(CommitToken),
-    /// The token must be forwarded again. The entries are those of the transitional members.
+    /// Recovery begins, and the commit token must be forwarded on its second rotation. The entries are those of the
+    /// transitional members.
     Recovery(CommitToken, Vec<CommitEntry>),
     /// The representative must create the regular token.
     CreateToken,

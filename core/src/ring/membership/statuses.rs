@@ -78,8 +78,8 @@ impl Membership {
     ) -> Option<Demand> {
         let (&Env { me, now, .. }, has) = (call.env, |flag: u16| status.flags & flag != 0);
         let (stamp, replies, is_foreign) = (status.stamp, status.replies.min(HANDSHAKE), !status.members.is_empty());
-        // A node that has settled on a ring without this one no longer needs its promise, even if the frame is not
-        // fresh.
+        // A node that has settled on a ring without this one no longer needs this node's promise, even if the frame is
+        // not fresh.
         let moved_on = has(flag::SETTLED) && is_foreign && !status.members.contains(&me);
         let mut demand = moved_on.then(|| self.release(from, run, ring.seq, Cause::MovedOn, call)).flatten();
         let (is_member, peer) = (self.watches(from), self.peers.entry(from));
@@ -106,9 +106,9 @@ impl Membership {
             }
         }
         if replies > 0 {
-            // Echo nothing to a node that still counts this one as a member, or whose large frames do not arrive. The
-            // reply is then unpadded: it shows that this node is running, but cannot pass for proof that large frames
-            // arrive.
+            // If the path may drop large frames, echo nothing to a node that still counts this one as a member, or
+            // whose status was unpadded or not fresh. The reply is then unpadded: it shows that this node is running,
+            // but cannot pass for proof that large frames arrive.
             let echo = if needs_padding && (!is_foreign || receipt == Receipt::Unproven) { 0 } else { stamp };
             self.send_status(from, replies - 1, Some(echo), call);
         }
@@ -200,8 +200,8 @@ impl Membership {
         demand.or(news)
     }
 
-    /// Starts to poll a node that is not known to be a member. The first request goes out at once if there is no
-    /// contact or if it `is_urgent`.
+    /// Starts to poll a node that is not known to be a member. A request goes out at once if there is no contact or if
+    /// it `is_urgent`, unless the node was sent a status within the last `PERIOD`.
     pub(super) fn probe(&mut self, node: NodeId, is_urgent: bool, call: &mut Call<'_>) {
         let now = call.env.now;
         if !self.watches(node) {
@@ -267,7 +267,7 @@ impl Membership {
     /// Sends status requests to the members that are due, or to `all` that have not exited or left.
     pub(super) fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
         // A busy large ring takes some time to rotate, and longer to change its membership. A round of requests would
-        // prolong both, so that usual time does not count as a stall here.
+        // prolong both. The time that they usually take therefore does not count as a stall here.
         let usual = self.monitor.leases.slack() * if self.state == State::Settled { 1 } else { 2 };
         let stalled = self.monitor.stalls.is_stalled(call.env.now - usual);
         let asked = self.monitor.leases.ask(all, stalled, call.env.now);

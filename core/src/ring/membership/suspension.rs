@@ -10,12 +10,12 @@ use crate::time::{Instant, Span};
 /// The two reasons to suspend quorum. Neither changes the membership.
 #[derive(Debug, Default)]
 pub struct Suspension {
-    /// This node's lease has expired, and the next ring has not formed in time.
+    /// Whether this node's lease has expired, and the next ring has not formed in time.
     stepped_down: bool,
     /// Until then, quorum on the installed ring would break a promise.
     owed_until: Option<Instant>,
-    /// Ends `owed_until`. It starts only once the ring has synchronized, so that all members report the same initial
-    /// quorum state.
+    /// Clears `owed_until` at that time. The timer starts only once the ring has synchronized, so that all members
+    /// report the same initial quorum state.
     timer: Timer,
 }
 

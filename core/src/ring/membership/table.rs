@@ -52,9 +52,9 @@ pub struct Member {
     /// When the member's sentinel last reported that the daemon hangs.
     stalled_at: Option<Instant>,
     pub rejected: Option<Cause>,
-    /// The member is known not to rely on this node's promises any more.
+    /// Whether the member is known not to rely on this node's promises any more.
     pub released: bool,
-    /// The member was rejected, but a classic gather has included it in the ring that is being formed.
+    /// Whether the member was rejected, but a classic gather has included it in the ring that is being formed.
     pub reinstated: bool,
     /// The flags of the member's last status, the nodes that it has rejected, and since when it has rejected any.
     pub flags: u16,
@@ -82,6 +82,7 @@ pub struct Leases {
     from_candidates: BTreeMap<NodeId, Instant>,
     /// The token's visits. [`Leases::update`] applies them to the members lazily, so that a visit takes constant time.
     visits: Visits,
+    /// Whether there has been a visit since the last `update`.
     outdated: bool,
     /// When the frames of a long token visit were last known to arrive at some member. That counts as progress.
     received: Instant,
@@ -128,7 +129,8 @@ impl Leases {
     }
 
     /// A classic gather has agreed on `members`. Rejected ones among them become active again, because this node's
-    /// lease still depends on them.
+    /// lease still depends on them. Those that no longer rely on this node's promises are dropped from the table
+    /// instead.
     pub fn reinstate(&mut self, members: &[NodeId], now: Instant) {
         self.members.retain(|node, member| !member.released || !members.contains(node));
         for node in members {
@@ -144,7 +146,8 @@ impl Leases {
     pub fn on_visit(&mut self, token: &mut Token, reach: Reach, env: &Env) -> bool {
         let Some(terms) = self.terms else { return false };
         let is_productive = self.visits.record(token, env.me, reach, env.now);
-        // Only the node named as `withholder` clears that field, so this node takes over a value that names no member.
+        // Only the node named as `withholder` clears that field, so this node takes over a value that names no active
+        // member.
         if token.withholder != NodeId(0) && !self.is_active(token.withholder) {
             token.withholder = env.me;
         }
@@ -210,7 +213,8 @@ impl Leases {
         self.all().any(|(node, it)| nodes.contains(&node) && it.rejected.is_some_and(|cause| !is_planned(cause)))
     }
 
-    /// The members that do not answer, and the rejected ones that this node's promise may still make it wait for.
+    /// The members that do not answer, and the rejected ones that may still rely on this node's promise, which can
+    /// delay the next ring.
     pub fn unresponsive(&self, now: Instant) -> Vec<NodeId> {
         self.nodes(|member| match member.rejected {
             None => now.since(self.renewed()) > STALL && self.is_late(member, STALL, now),
@@ -410,6 +414,7 @@ impl Leases {
             held.entry(node).and_modify(|until| *until = member.lease_until.max(*until)).or_insert(member.lease_until);
         }
         let mut lapses = Vec::from_iter(held.iter().map(|(node, until)| (*until, *node)));
+        // This entry removes no votes. It covers a node that is outvoted even with all the promises that it holds.
         lapses.push((Instant(0), NodeId(0)));
         lapses.sort_unstable();
         let mut votes = rule.sum(held.keys().copied().chain([me]));

@@ -2,12 +2,12 @@
 //!
 //! A member is removed when this node's promise to it expires (see `promises`), so the main decision is how far each
 //! answer to a status request extends that promise. If every answer earned a full promise, a link that fails
-//! intermittently could stop the ring for much longer than the failure timeout. So all promises in a *stall*, a period
-//! without delivery, are measured from its start. The member that causes the stall must be out one failure timeout
-//! later, however often it answers meanwhile. Any other member gets as much time as corosync would give it.
+//! intermittently could stop the ring for much longer than the failure timeout. So during a *stall*, a period without
+//! delivery, an answer earns less. The member that causes the stall must be out about one failure timeout after the
+//! stall began, however often it answers meanwhile. Any other member gets as much time as corosync would give it.
 //!
-//! The second decision settles a *conflict*: one member has rejected another, and only one of them can stay. Times
-//! called margins are `Terms::margin`.
+//! The second decision settles a *conflict*: one member has rejected another, and only one of them can stay. A *margin*
+//! is the time `Terms::margin`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,8 +16,8 @@ use evensong_proto::ids::NodeId;
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
 
-/// The length of a promise to a suspect. It spans several status requests, and fits into the 2 s by which a removal may
-/// exceed the failure timeout.
+/// The length of a promise to a suspect. It spans several status requests, and fits into the 2 s by which
+/// `docs/CONTRACT.md` allows a removal to exceed the failure timeout.
 const SHORT_PROMISE: Span = Span::from_millis(1150);
 /// A member is no suspect until it has kept this node waiting for this long.
 pub const SUSPECT_AFTER: Span = Span::from_millis(300);
@@ -41,9 +41,9 @@ pub struct Evidence {
     pub waited: Span,
     pub worst: Span,
     pub has_missed_lately: bool,
-    /// The member reports that it is itself waiting for another member.
+    /// Whether the member reports that it is itself waiting for another member.
     pub is_waiting: bool,
-    /// Another member is being removed, which explains the stall.
+    /// Whether a member is already being removed, which explains the stall.
     pub is_explained: bool,
 }
 
@@ -80,9 +80,9 @@ pub fn promise_end(trust: Trust, answer: Answer, terms: Terms) -> Instant {
         Trust::Failing => (proof + short).min(term + terms.margin() * 2),
         Trust::Doubted => now + short,
         Trust::Clear => {
-            // corosync waits for the token, and then gathers in rounds of `consensus`. That is 1.2 times `token` by
-            // default, and so 6/11 of the failure timeout. A node that is heard in one round stays until the end of the
-            // next.
+            // corosync waits for the token, and then gathers in rounds of `consensus`. By default `consensus` is 1.2
+            // times `token` and the failure timeout is their sum, so a round is 6/11 of the failure timeout. A node
+            // that is heard in one round stays until the end of the next.
             let round = terms.timeout * 6 / 11;
             let rounds = proof.since(stall_began + (terms.timeout - round)).0.div_ceil(round.0);
             (stall_began + terms.promise() + round * rounds).clamp(now + short, now + terms.promise())
@@ -103,20 +103,21 @@ pub fn outliers(mut measures: Vec<(Span, NodeId)>, factor: u64) -> Vec<NodeId> {
 pub struct Record {
     pub is_guest: bool,
     pub is_silent: bool,
-    /// Another member has rejected it for stalls, and this node has seen those stalls too.
+    /// Whether another member has rejected the party for stalls, and this node has seen those stalls too.
     pub is_convicted: bool,
-    /// The other members are a majority without it.
+    /// Whether the other members are a majority without the party.
     pub is_spare: bool,
-    /// It has missed many requests of this node, and one of them recently.
+    /// Whether the party has missed many requests of this node, and one of them recently.
     pub is_faulty: bool,
     /// Its recently missed status requests; see `Responses::loss`.
     pub loss: u32,
-    /// It has not rejected any node for stalls. A faulty node spreads its blame over all peers, so it is rarely the
-    /// first to reject one.
+    /// True if the party has not rejected any node for stalls. A faulty node spreads its blame over all peers, so it is
+    /// rarely the first to reject one.
     pub is_no_accuser: bool,
     /// The level of its stall budget.
     pub stalled: Span,
-    /// How much later than the oldest member it joined. A newer member runs fewer resources, so removing it costs less.
+    /// How much later than the oldest member the party joined, in units of the monitor's `SAME_AGE`. A newer member
+    /// runs fewer resources, so removing it costs less.
     pub juniority: u64,
 }
 
@@ -124,8 +125,8 @@ pub struct Record {
 pub type Conflicts = BTreeSet<(NodeId, NodeId)>;
 
 /// The parties that lose at once, each with its opponent: nodes that are only being admitted (guests), and members that
-/// this node also finds silent or stalling. The last case exists because the members' stall budgets differ slightly, so
-/// one member is the first to reject the stalling nodes.
+/// this node also finds silent or stalling. A conflict with a stalling node arises because the members charge its
+/// stalls slightly differently, so that one of them rejects it before the others do.
 pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(NodeId, NodeId)> {
     let evidence = |node: &NodeId| (records[node].is_guest, records[node].is_silent, records[node].is_convicted);
     let both_ways = pairs.iter().flat_map(|&(by, node)| [(node, by), (by, node)]);
@@ -167,6 +168,7 @@ pub fn losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(Nod
 mod tests {
     use super::*;
 
+    /// The losers of the conflicts in `pairs`, if only the node `lossy` has missed requests.
     fn loser_ids(pairs: &[(u32, u32)], lossy: u32, misses: u32) -> Vec<u32> {
         let pairs = pairs.iter().map(|(one, other)| (NodeId(*one), NodeId(*other))).collect();
         let record = |id| (NodeId(id), Record { loss: if id == lossy { misses } else { 0 }, ..Record::default() });

@@ -24,11 +24,11 @@ struct Visit {
     /// The token's sequence number, and up to which frame this node could deliver.
     sent: Seq,
     deliverable: Seq,
-    /// The token left without a mark.
+    /// Whether the token was unmarked when it left this node.
     has_promised: bool,
 }
 
-/// The visits of one ring's token. Each takes constant time.
+/// The visits of one ring's token. Recording one takes constant time.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Visits {
     last: Option<Visit>,
@@ -57,7 +57,8 @@ impl Visits {
         }
         if now.since(self.productive) > PROMPT {
             token.withholder = me;
-            // Promise from the previous visit, so that a ring that delivers is kept even if all its rotations are late.
+            // Count the promise from the previous visit, so that a ring that delivers is kept even if all its rotations
+            // are late.
             if is_complete || has_advanced {
                 self.promised = previous.at;
             }

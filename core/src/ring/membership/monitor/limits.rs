@@ -31,6 +31,7 @@ impl Monitor {
         // one.
         let is_innocent = |it: &&mut Member| !it.responses.has_missed_within(now.since(stall.end()) + duration, now);
         self.leases.all_mut().map(|(_, it)| it).filter(is_innocent).for_each(|it| it.responses.excuse(now));
+        // A member is charged if it has kept this node waiting more than twice as long as the median member.
         let charged = if stall.is_chargeable() { self.leases.culprits(2, now) } else { Vec::new() };
         scene.outputs.push_back(Observation::Stall { duration, charged: charged.clone() }.into());
         let mut exhausted = Vec::new();
@@ -47,12 +48,13 @@ impl Monitor {
         if self.leases.worst_wait(now) > Span::ZERO {
             log(scene.outputs, LogLevel::Warning, notices::stalled(duration, culprit));
         }
-        // With loss on all links, single stalls are charged at random, so a member's total must also stand out.
+        // With loss on all links, single stalls are charged at random, so a member's total must also be more than four
+        // times the median.
         let levels = self.leases.active().map(|(node, _)| (scene.peers[node].budget.charges(now).1, node));
         let outliers = verdict::outliers(levels.collect(), 4);
         exhausted.retain(|node| outliers.contains(node));
-        // Nodes that were cut off together are removed together or not at all. Otherwise they would see each other
-        // leave.
+        // Nodes that were cut off together are removed together or not at all. Otherwise their clients would see a
+        // connected node leave.
         let can_spare = self.can_spare(&exhausted, scene) && scene.env.rules.on(Mutation::StallBudget);
         for node in exhausted.into_iter().filter(|_| can_spare) {
             let (count, total) = scene.peers[node].budget.charges(stall.end());
@@ -72,11 +74,13 @@ impl Monitor {
         if waited < terms.stall_limit + LIMIT_MARGIN {
             return None;
         }
+        // A synchronization that sends no more frames and lacks one barrier is blamed on that barrier's sender.
         let is_stuck = *scene.state == State::Synchronizing && now.since(self.high.1) >= terms.stall_limit;
         let stuck = match self.sync.missing[..] {
             [node] if is_stuck && self.leases.is_active(node) => Some(node),
             _ => None,
         };
+        // Whether at least half of the other active members, not counting `node`, report the stall too.
         let is_shared = |node: &NodeId| {
             let witnesses = || self.leases.active().filter(|(other, _)| other != node);
             2 * witnesses().filter(|(_, it)| it.flags & flag::STALLED != 0).count() >= witnesses().count().max(1)
