@@ -11,7 +11,7 @@ use crate::time::{Instant, Span};
 
 /// Shortest interval between two logged retransmit lists. A lossy ring has thousands a second.
 const RETRANSMIT_INTERVAL: Span = Span::from_millis(1000);
-/// UDP payload that every IPv4 path carries.
+/// The bytes of UDP payload that every IPv4 path carries.
 const ALWAYS_FITS: usize = 548;
 
 /// The line for a new ring, whose id is hexadecimal as in corosync.
@@ -82,7 +82,7 @@ pub fn late_token(took: Span, config: &TotemConfig) -> Option<String> {
     })
 }
 
-/// Rate limiter for the retransmit list.
+/// Limits how often the token's retransmit list is logged.
 #[derive(Debug, Default)]
 pub struct RetransmitLog {
     last: Option<Instant>,

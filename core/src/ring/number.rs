@@ -13,9 +13,10 @@ pub(super) const STEP: u64 = 4;
 const USUAL: u64 = 1 << 48;
 /// The most by which one join raises a number above `USUAL`.
 const LEAP: u64 = 1 << 20;
-/// The highest number that a node accepts from its ring id file. Other nodes catch up with it within a minute.
+/// The highest number that a node accepts from its ring id file. Other nodes catch up with it within a minute: that
+/// takes about 1024 joins, which are 50 ms apart by default.
 const STORED_MAX: u64 = USUAL + (LEAP << 10);
-/// Frames with a higher number than this are ignored.
+/// Joins and commit tokens with a higher number than this are ignored.
 pub(super) const MAX: u64 = 1 << 56;
 
 /// Whether a node may continue from this stored number. Otherwise the sequence restarts from zero.

@@ -37,7 +37,7 @@ use crate::wire::commit::CommitEntry;
 use crate::wire::frame::{self, FrameHeader, FrameType, Mcast, MCAST_HEADER, ORDINARY, RECOVERY, RELAYED, SAFE};
 use crate::wire::token::{Token, RTR_MAX};
 
-/// Most missing frames that are tracked at a time.
+/// The maximum number of missing frames that are tracked at a time.
 const MISSING_MAX: usize = 1024;
 
 /// What the ring delivers, in order.
@@ -73,7 +73,7 @@ enum Pending<M> {
     OldRingDone(Vec<NodeId>),
 }
 
-/// Frames that one call has sent.
+/// An amount of frames and bytes: either what was sent, or a limit on what may be sent.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sent {
     pub frames: u32,
@@ -87,15 +87,15 @@ pub struct Ordering<M> {
     recovery: Option<Box<Recovery<M>>>,
     /// The token's aru on its last arrival.
     last_aru: Seq,
-    /// Missing frames, and for how many visits.
+    /// The missing frames, each with the number of visits for which it has been missing.
     missing: Vec<(Seq, u32)>,
-    /// The visits after which a missing frame is requested.
+    /// The number of visits after which a missing frame is requested.
     request_after: u32,
     /// Frames that the last visit retransmitted.
     retransmitted: Vec<Seq>,
     /// The first frame that some member misses, if this node sent it and another member has retransmitted it.
     repaired: Option<Seq>,
-    /// Frames that this node has originated on any ring.
+    /// The number of frames that this node has originated on any ring.
     originated: u32,
     pub forwarder: Forwarder,
     pending: VecDeque<Pending<M>>,
@@ -139,7 +139,8 @@ impl<M> Ordering<M> {
         if let Some(recovery) = self.recovery.as_mut().filter(|_| is_copy) {
             recovery.on_copy(&frame);
         }
-        // The first members to install a ring begin to synchronize while the others still recover.
+        // Frames are relayed during recovery too, because the first members to install a ring begin to synchronize
+        // while the others still recover.
         let circulates = view.operational || self.recovery.is_some();
         let relayed = next_hop(mcast, view, env).filter(|_| circulates).map(|to| (to, frame.clone()));
         let content = if is_copy { Content::Copy(frame) } else { Content::Frames(frame.into()) };
@@ -216,7 +217,7 @@ impl<M> Ordering<M> {
         loss
     }
 
-    /// The frames that were missing at the last count.
+    /// The number of frames that were missing at the last `count_missing`.
     pub fn missing(&self) -> usize {
         self.missing.len()
     }
@@ -255,7 +256,8 @@ impl<M> Ordering<M> {
         last
     }
 
-    /// Lowers the token's aru to this node's. Only the node that lowered it last may raise it.
+    /// Lowers the token's aru to this node's. Once it is lowered, only the node that did so last (`aru_addr`) may raise
+    /// it.
     pub fn update_aru(&self, token: &mut Token, env: &Env) {
         let my_aru = self.live().my_aru();
         let lowers = my_aru.is_before(token.aru) && env.rules.on(Mutation::LowerAru);
@@ -280,7 +282,8 @@ impl<M> Ordering<M> {
             if ring != view.ring || seq.is_up_to(window.stable()) || token.seq.is_before(seq) {
                 return false;
             }
-            // If the last retransmission did not arrive, another member may have a route to the requester.
+            // If this node's last retransmission did not arrive, leave the request to another member, which may have a
+            // route to the requester.
             let failed = view.members.len() > 2 && self.retransmitted.contains(&seq);
             let fits = sent.frames < limit.frames && sent.bytes < limit.bytes;
             let Some(frame) = window.frame(seq).filter(|_| fits && !failed && env.rules.on(Mutation::RetransmitList))
@@ -304,7 +307,7 @@ impl<M> Ordering<M> {
         sent
     }
 
-    /// Frames that wait for the token.
+    /// The number of frames that wait for the token.
     pub fn backlog(&self, outbox: &Outbox) -> u32 {
         let frames = self.recovery.as_ref().map_or(outbox.backlog(), |recovery| recovery.backlog());
         u32::try_from(frames).unwrap_or(u32::MAX)
@@ -459,7 +462,8 @@ impl<M> Ordering<M> {
         // Frames that any transitional member has delivered must be delivered in the old regular configuration.
         old.set_stable(delivered.earlier(old.high()));
         self.pending.extend(std::iter::from_fn(|| old.deliver()).map(Pending::Frame));
-        // After a gap, an earlier message of a node outside the transitional configuration may be missing.
+        // After a gap, drop the frames of nodes outside the transitional configuration, because the missing frame may
+        // hold an earlier message of such a node.
         let rest =
             old.drain(|node| transitional.members.contains(&node) || !env.rules.on(Mutation::TransitionalFilter));
         let left = transitional.left.iter().copied().filter(|_| env.rules.on(Mutation::ForgetParts)).collect();

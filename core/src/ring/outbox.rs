@@ -1,7 +1,7 @@
 //! The messages that wait for the token.
 //!
-//! During service synchronization only its own messages are sent. They have a queue of their own, so that a fragmented
-//! client message that the membership change interrupted can continue afterwards.
+//! While the services synchronize, only synchronization messages are sent. They have a queue of their own, so that a
+//! fragmented client message that the membership change interrupted can continue afterwards.
 
 use super::env::Env;
 use super::mutation::Mutation;
@@ -15,8 +15,9 @@ pub struct Outbox {
     /// Client messages.
     pub regular: Queue,
     pub sync: Queue,
+    /// Whether the services are synchronizing, so that client messages must wait.
     pub syncing: bool,
-    /// A ring of one has yet to synchronize, or to deliver the messages that were queued before it formed.
+    /// Whether a ring of one has yet to synchronize, or to deliver the messages that were queued before it formed.
     pub draining: bool,
 }
 
@@ -36,12 +37,12 @@ impl Outbox {
         !self.sync.is_empty() || !self.syncing && !self.regular.is_empty()
     }
 
-    /// Complete payloads in both queues.
+    /// The number of complete payloads in both queues.
     pub fn len(&self) -> usize {
         self.regular.len() + self.sync.len()
     }
 
-    /// The complete payloads that may be sent: client messages do not count during synchronization.
+    /// The number of complete payloads that may be sent: client messages do not count during synchronization.
     pub fn backlog(&self) -> usize {
         self.sync.len() + if self.syncing { 0 } else { self.regular.len() }
     }
@@ -76,7 +77,8 @@ impl Outbox {
     }
 
     /// How many frames to send in a token visit of about `frames` frames and `bytes` bytes, so that it ends at a
-    /// message boundary. `None` during synchronization, or if its messages fill the visit. See [`Queue::visit`].
+    /// message boundary. `None` during synchronization, or if synchronization messages that are still queued fill the
+    /// visit. See [`Queue::visit`].
     pub fn fit(&self, frames: u32, bytes: u64) -> Option<u32> {
         let sync = self.sync.len() as u32;
         (sync < frames && !self.syncing).then(|| sync + self.regular.visit(frames - sync, bytes, self.full_frame()))

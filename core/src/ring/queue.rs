@@ -17,7 +17,7 @@ use crate::wire::frame::MCAST_HEADER;
 /// Packed payloads, each with room in front for the header of its frame.
 #[derive(Debug)]
 pub struct Waiting {
-    /// Header space and payload of each.
+    /// The payloads, each preceded by the space for its header.
     pub batch: Batch,
     /// Whether they hold safe messages.
     pub safe: bool,
@@ -30,7 +30,7 @@ pub struct Queue {
     /// Whether the messages in the packer's unfinished payload are safe.
     staged_safe: bool,
     waiting: VecDeque<Waiting>,
-    /// Payloads in `waiting`, and how many make the queue full.
+    /// The number of payloads in `waiting`, and how many make the queue full.
     count: usize,
     target: usize,
     /// The frames already sent of a fragmented message whose last fragment is still queued. The message is the last
@@ -76,7 +76,8 @@ impl Queue {
     /// How many payloads to send in a token visit that is limited to `frames` frames and `bytes` bytes.
     ///
     /// If the membership changes between two visits, the nodes that join miss a partly sent message. So the visit does
-    /// not end within a message of up to `whole` bytes, and its first message may exceed both limits.
+    /// not end within a message of up to `whole` bytes, and may exceed both limits to complete such a message if it is
+    /// the visit's first.
     pub fn visit(&self, frames: u32, bytes: u64, whole: usize) -> u32 {
         // The number of payloads within the limits, and of those before the current message.
         let (mut fitting, mut before) = (0, 0);
@@ -295,7 +296,7 @@ impl Queue {
         self.target.saturating_sub(self.count + self.packer.complete())
     }
 
-    /// Whether clients may add to it.
+    /// Whether clients may add messages to the queue.
     #[inline]
     pub fn has_room(&self) -> bool {
         self.room() > 0
@@ -336,9 +337,9 @@ mod tests {
         messages.iter().map(Bytes::len).collect()
     }
 
-    /// However many frames were sent before corosync joins, the old members get every message, and a new member loses
-    /// only the message that was partly sent. No later frame mixes a fragment with other messages, so corosync discards
-    /// no more than that.
+    /// However many frames were sent before corosync joins (`set_fills(false)`), the old members get every message, and
+    /// a new member loses only the message that was partly sent. No later frame mixes a fragment with other messages,
+    /// so corosync discards no more than that.
     #[test]
     fn filled_frames_are_repacked_for_corosync() {
         for before in 0..9 {
@@ -346,7 +347,7 @@ mod tests {
             let mut old = Assembler::default();
             let mut seen: Vec<usize> = Vec::new();
             for _ in 0..before {
-                seen.extend(take(&mut old, &send(&mut queue).expect("more than eight frames")));
+                seen.extend(take(&mut old, &send(&mut queue).expect("the queue ran out of frames")));
             }
             queue.set_fills(false);
             let (mut new, mut later) = (Assembler::default(), Vec::new());
@@ -370,7 +371,7 @@ mod tests {
             let mut old = Assembler::default();
             let mut seen: Vec<usize> = Vec::new();
             for _ in 0..before {
-                seen.extend(take(&mut old, &send(&mut queue).expect("eight frames")));
+                seen.extend(take(&mut old, &send(&mut queue).expect("the queue ran out of frames")));
             }
             queue.restart();
             let mut new = Assembler::default();

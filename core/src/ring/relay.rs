@@ -2,9 +2,10 @@
 //!
 //! A *visit* is a node's turn with the token, and a *rotation* the token's trip around the ring.
 //!
-//! A direct sender transmits every frame once per peer, so a ring of n nodes carries 1 / (n - 1) of its link's rate.
-//! Relaying costs each link one copy, but adds every hop to the rotation and passes one member's loss on to the rest.
-//! So a heavy sender tries it when its load delays the token, and keeps it only while it is clearly faster.
+//! A direct sender transmits every frame once per peer, so a ring of n nodes carries 1 / (n - 1) of the sender's link
+//! rate. Relaying costs each link one copy, but adds every hop to the rotation and passes one member's loss on to the
+//! rest. So a heavy sender starts a *trial* of relaying when its load delays the token, and relaying continues only
+//! while it is clearly faster.
 //!
 //! A rotation measures the network's capacity only if the traffic has made it slower than an idle rotation. Any other
 //! rotation shows how much the clients had to send, or how far the window has grown, and so decides nothing.
@@ -15,7 +16,7 @@ use super::congestion::{Rotation, DELAY_TARGET};
 use crate::time::{Instant, Span};
 use crate::wire::token::RTR_MAX;
 
-/// The number of frames from which a visit is relayed.
+/// A visit with at least this many frames is *large*. Such a visit is relayed while relaying is on.
 pub const LARGE_VISIT: u32 = 3;
 /// A rate is measured over this many consecutive delayed rotations in which this node had a large visit.
 const SAMPLE_ROTATIONS: u32 = 4;
@@ -31,21 +32,21 @@ struct Sample {
     rotations: u32,
     /// Frames per second in the fastest of these rotations, which a busy CPU has disturbed least.
     rate: u64,
-    /// One of them lost frames.
+    /// Whether any of these rotations lost frames.
     lossy: bool,
 }
 
 /// One node's part in the choice.
 #[derive(Debug, Default)]
 pub struct Relay {
-    /// The token's flag when it last left.
+    /// The value of the relay flag when the token last left this node.
     on: bool,
     /// The value to which this node wants to set the flag at this visit.
     wish: Option<bool>,
     sample: Sample,
     /// The rate of the last direct sample.
     direct_rate: u64,
-    /// The last rotation with a large visit of any node, and the last change of the flag.
+    /// The times of the last rotation with a large visit of any node, and of the last change of the flag.
     loaded_at: Instant,
     changed_at: Instant,
     backoff: Span,
@@ -84,7 +85,8 @@ impl Relay {
         }
         self.sample = Sample::default();
         if self.on {
-            // Three nodes can gain a factor of two at most, and busy CPUs take a part of that.
+            // A gain of more than 25 % suffices: three nodes can gain a factor of two at most, and busy CPUs take a
+            // part of that.
             let pays = 4 * sample.rate > 5 * self.direct_rate;
             self.wish = (!pays).then_some(false);
             // If relaying is still faster after a second, the earlier failed trials no longer lengthen the backoff.
@@ -101,8 +103,8 @@ impl Relay {
         now.since(self.loaded_at) > Span(IDLE.0.saturating_add(rotation.0))
     }
 
-    /// Takes the token's flag, and returns the one to pass on. This node lacks `missing` frames; a member that lacks
-    /// more than one token can request ends relaying, since its successors lack them too.
+    /// Takes the token's flag, and returns the one to pass on. This node lacks `missing` frames. If those do not fit
+    /// into one token's retransmit list, it ends relaying, since its successors lack them too.
     pub fn exchange(&mut self, flag: bool, missing: usize, now: Instant) -> bool {
         // This node's decision is out of date if another member has just changed the flag.
         let wish = self.wish.take().filter(|_| flag == self.on);

@@ -3,7 +3,8 @@
 //! The congestion controller sets the window for a whole rotation. *Heavy* senders, which use all that they are
 //! allowed, get equal shares of it. A *light* sender is a client that sends little and needs low latency: a visit may
 //! exceed its share to include such a client's message, and all members shorten the rotations while one is active.
-//! Large visits may be *relayed* from member to member instead of being sent to all (see `relay`).
+//! Large visits may be *relayed* from member to member instead of being sent to all (see `relay`). The token's `fcc`
+//! (flow control count) is the number of frames that were sent in the last rotation.
 
 use evensong_proto::ids::NodeId;
 
@@ -22,11 +23,12 @@ use crate::time::{Instant, Span};
 use crate::wire::frame::MCAST_HEADER;
 use crate::wire::token::{Limit, Token, RTR_MAX};
 
-/// Frames from which a rotation counts as loaded.
+/// A rotation with at least this many frames counts as loaded.
 const LOADED: u32 = 8;
-/// Gaps in a flood that are shorter than this do not end it.
+/// Other nodes count as sending heavily for this long after they have loaded a rotation, which bridges short gaps.
 const CONTENDED_FOR: Span = Span::from_millis(100);
-/// A light sender counts as active for twice the interval of its messages, within these bounds.
+/// A light sender counts as active for twice the interval of its messages, and at least for `SHARED_MIN`. If twice the
+/// interval exceeds `SHARED_MAX`, only `SHARED_MIN` applies.
 const SHARED_MIN: Span = Span::from_millis(20);
 const SHARED_MAX: Span = Span::from_millis(500);
 /// Frames of a visit that heavy local senders leave to light ones.
@@ -34,7 +36,7 @@ const LIGHT_RESERVE: u32 = 3;
 /// corosync's default `netmtu` on udpu.
 const UDPU_FRAME: u32 = 1500;
 
-/// Creates a controller. The flag is set if frames may span many datagrams.
+/// Creates a controller. The `bool` is true if frames may span many datagrams.
 pub type Selector = fn(&Bounds, bool) -> Box<dyn Controller>;
 
 /// Light senders, whose latency comes before the throughput of heavy ones.
@@ -44,7 +46,7 @@ struct LightSenders {
     /// Until when a light sender is expected to wait behind a heavy sender on any node, and behind one on this node.
     shared_until: Instant,
     queue_shared_until: Instant,
-    /// A local light sender has queued a message since the last visit.
+    /// Whether a local light sender has queued a message since the last visit.
     waiting: bool,
     /// Frames sent beyond this node's share in order to include such messages. The next visit is shorter by as many.
     debt: u32,
@@ -61,7 +63,7 @@ impl LightSenders {
 /// The flow control of one node.
 #[derive(Debug)]
 pub struct SendPolicy {
-    /// The simulator replaces it, with effect from the next ring.
+    /// Creates the controller. The simulator replaces this function, with effect from the next ring.
     pub selector: Selector,
     controller: Box<dyn Controller>,
     pub frame_size: FrameSize,
@@ -72,12 +74,12 @@ pub struct SendPolicy {
     large_frames: bool,
     path: Path,
     relay: Relay,
-    /// The lowest overflow limit of any member, in bytes per rotation.
+    /// The bytes per rotation above which some member loses frames: the lowest overflow limit of any member.
     limit: u64,
     /// The token's sequence number on its last arrival, and the load of the rotation that ended then.
     arrived_seq: Seq,
     load: RotationLoad,
-    /// That rotation lost nothing, and had small visits of many members.
+    /// Whether that rotation lost nothing, and had small visits of many members.
     many_small_visits: bool,
     /// Until then, other nodes count as sending heavily.
     contended_until: Instant,
@@ -85,7 +87,7 @@ pub struct SendPolicy {
     sent: Sent,
     backlog: u32,
     light: LightSenders,
-    /// A slow client on some node is blocking the senders of its groups.
+    /// Whether a slow client on some node is blocking the senders of its groups.
     pub backpressure: bool,
 }
 
@@ -144,7 +146,7 @@ impl SendPolicy {
         receive_window(self.frame_size, self.socket_buffers.0, env)
     }
 
-    /// The payload of a full frame.
+    /// The payload of a full frame, in bytes. It leaves space for the second header that a frame gets in recovery.
     pub fn payload_limit(&self) -> usize {
         (self.bounds.frame as usize).saturating_sub(2 * MCAST_HEADER)
     }
@@ -168,8 +170,8 @@ impl SendPolicy {
         outbox.regular.is_empty() && self.sent.frames < self.share(env)
     }
 
-    /// The most frames to which a visit may be extended if that empties the queue. The extension may exceed the delay
-    /// target, but no other limit.
+    /// The most frames to which a visit may be extended if that empties the queue. The extension may exceed the
+    /// controller's `DELAY_TARGET`, but no other limit.
     fn extended_share(&self) -> u32 {
         let senders = self.load.competitors + 1;
         let bound = self.bounds.visit_of(self.limit).min(self.bounds.window / senders);
@@ -272,7 +274,8 @@ impl SendPolicy {
         if self.path.is_probing() && view.operational {
             return 1;
         }
-        // A light sender's message is at the end of the queue.
+        // A light sender's message is at the end of the queue, so an extension helps only if it covers the whole
+        // backlog.
         let extends = self.light.waiting && backlog <= self.extended_share();
         let allowed = self.share(env).max(if extends { backlog } else { 0 });
         if env.is_adaptive() {
@@ -398,7 +401,8 @@ impl SendPolicy {
     }
 }
 
-/// How many frames a socket buffer holds. The kernel charges each its allocation and metadata.
+/// How many frames a socket buffer holds. The kernel counts each frame's allocation and metadata against the buffer,
+/// which is estimated as twice the frame's size and at least 1 KiB more than the frame.
 fn frames_in(buffer: u32, frame: u64) -> u32 {
     (u64::from(buffer) / (frame + frame.max(1024))).max(1) as u32
 }
@@ -421,14 +425,15 @@ fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, is_long:
         frame,
         window: window.min(receive_window(size, receive, env)).min(frames_in(receive, smallest)),
         visit: visit.min(frames_in(send, smallest)),
-        // The kernel charges a datagram about twice its size, and the receive buffer takes more than one visit.
+        // The kernel charges a datagram about twice its size, and the receive buffer must hold more than one visit.
         buffered: (receive / 4).min(send / 2).into(),
         timeout: env.rotation_limit(),
         receivers,
         corosync: (config.max_messages, size.is_large(false)),
     };
-    // A high-latency path needs visits as large as corosync's. Unless the failure timeout is set below its default, the
-    // membership survives such a visit wherever corosync's does.
+    // A high-latency path needs visits as large as corosync's. On such a path, a visit of that `usual` size may
+    // therefore take a whole lease to transmit, unless the failure timeout is set below its default. The membership
+    // then survives such a visit wherever corosync's does.
     let lease = env.terms.filter(|terms| is_long && !terms.is_shortened()).map_or(Span(0), Terms::lease);
     let usual = u64::from(MAX_MESSAGES) * u64::from(size.configured);
     (bounds.draining_within(Span(bounds.timeout.0 / 3 * 2), usual, lease), large_frames)
@@ -463,7 +468,7 @@ mod tests {
         assert_eq!([0, 35, 50].map(allowance), [17, 15, 12]);
         token.fcc = 50;
         policy.on_sent(&mut token, Sent::default(), Sent { frames: 12, bytes: 0 }, true, &env);
-        assert_eq!(token.fcc, 50, "corosync would take more for an unlimited window");
+        assert_eq!(token.fcc, 50, "fcc must not exceed window_size, or corosync ignores its window");
     }
 
     /// The share of 17 frames may be extended to 34. A visit of 30 exceeds it by 13, which leaves 4 for the next one.

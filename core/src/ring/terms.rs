@@ -8,7 +8,8 @@ use crate::config::{FailureConfig, Inherited, NodeConfig};
 use crate::time::Span;
 
 const TICK_MAX: Span = Span::from_millis(200);
-/// If the token were held for less time, an idle daemon would use more CPU time than corosync.
+/// An idle token is held for at least this long, or for two ticks if that is less. With a shorter hold, an idle daemon
+/// would use more CPU time than corosync.
 const HOLD_MIN: Span = Span::from_millis(80);
 const MARGIN_MIN: Span = Span::from_millis(100);
 /// The most by which a promise exceeds the failure timeout, so that a failure does not stop delivery for noticeably
@@ -32,7 +33,7 @@ impl From<FailureConfig> for Terms {
 
 impl Terms {
     /// How long a promise of full length binds its maker: the failure timeout plus the guard time. If the guard time
-    /// were taken out of the timeout, the holder would give up earlier than corosync would remove it.
+    /// were taken out of the timeout, the holder would give up quorum earlier than corosync would remove it.
     pub fn promise(self) -> Span {
         self.timeout + (self.margin() + self.timeout / 100).min(GUARD_MAX)
     }
@@ -58,7 +59,7 @@ impl Terms {
         self.hold() * 2 + self.ticks(1)
     }
 
-    /// Whether the failure timeout is configured below its default.
+    /// Whether the failure timeout is configured below its default. The stall limit does not shrink with it.
     pub fn is_shortened(self) -> bool {
         self.timeout < self.stall_limit
     }

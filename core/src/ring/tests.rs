@@ -64,6 +64,7 @@ fn safe_frames_wait_unless_that_is_switched_off() {
             assert_eq!(ordering.high(), header.seq);
             ordering.awaits_safe()
         };
+        // In a frame's header, the guarantee 3 means safe and 2 means agreed.
         assert_eq!((waits(3), waits(2)), (honour_safe, false));
     }
 }
@@ -93,13 +94,14 @@ fn joins_do_not_multiply_with_the_number_of_peers() {
         let joins = |outputs: &Outputs| outputs.iter().filter(|it| matches!(it, Output::Send { .. })).count();
         assert!(joins(&outputs) <= 5, "{} joins among {count} nodes", joins(&outputs));
         ring.tick(now.after(crate::time::Span(ring.env.join_round().0 / 2)), &mut outputs);
-        assert!(joins(&outputs) >= 2, "the changes are announced");
+        assert!(joins(&outputs) >= 2, "the changed lists must be sent in a further join");
     }
 }
 
 #[test]
 fn a_foreign_join_ends_a_ring_of_one_unless_that_is_new_or_the_sender_withdraws() {
     let peer = NodeId(9);
+    // A ring of one counts as new for 50 ms (`totem.join`). A node withdraws by listing itself as failed.
     for (failed, ms, ends) in [(vec![peer], 50, false), (Vec::new(), 49, false), (Vec::new(), 50, true)] {
         let mut ring = started(&NodeConfig { nodes: vec![config(false).node, peer], ..config(false) });
         let mut frame = Vec::new();
@@ -125,11 +127,12 @@ fn a_node_with_peers_looks_for_them() {
     assert_eq!(ring.next_deadline(), None);
 }
 
-/// Two nodes that send a large message on every common ring, over a path that drops such frames for 70 s.
+/// Whenever two nodes have merged, the first sends a large message. The path drops large frames for the first 70 s.
 #[test]
 fn merges_back_off_and_resume_when_the_path_heals() {
     const HEALS_MS: u64 = 70_000;
-    // `victims`: which nodes lose large packets. Status frames test the path, so only one merge is attempted.
+    // `victims`: which nodes lose large packets. Status frames test the path, so the nodes do not merge a second time
+    // until it heals.
     for victims in [[true, true], [false, true]] {
         let nodes = [NodeId(7), NodeId(9)];
         let both = NodeConfig { nodes: nodes.to_vec(), ..config(false) };
@@ -162,7 +165,7 @@ fn merges_back_off_and_resume_when_the_path_heals() {
             }
         }
         assert_eq!(merges, 1, "{victims:?}");
-        assert!(delivered && rings.iter().all(|ring| ring.members() == nodes), "{victims:?}: no recovery");
+        assert!(delivered && rings.iter().all(|ring| ring.members() == nodes), "{victims:?}: did not heal");
     }
 }
 

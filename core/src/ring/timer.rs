@@ -36,7 +36,7 @@ impl Timer {
         }
     }
 
-    /// Stops the timer and returns true if it is due at `now`.
+    /// If the timer is due at `now`, stops it and returns true.
     pub fn expire(&mut self, now: Instant) -> bool {
         self.0 <= now && std::mem::take(self).is_running()
     }
@@ -51,7 +51,7 @@ impl Jitter {
         Jitter(seed ^ 0x9e37_79b9_7f4a_7c15)
     }
 
-    /// The next delay; zero if `limit` is.
+    /// A random delay below `limit`, or zero if `limit` is zero.
     pub fn below(&mut self, limit: Span) -> Span {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;

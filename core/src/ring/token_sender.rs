@@ -15,8 +15,9 @@ use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
 use crate::wire::token::Token;
 
-/// Rotation times before the first retransmission. Duplicates are dropped, and waiting for `token_retransmit` would
-/// stall a lossy ring for a quarter of a second at every lost token.
+/// The first retransmission follows after this many times the duration of a rotation. A needless one is harmless,
+/// because duplicates are dropped, whereas waiting for `token_retransmit` would stall a lossy ring for a quarter of a
+/// second at every lost token.
 const QUICK_ROTATIONS: u64 = 4;
 const QUICK_MIN: Span = Span::from_millis(2);
 /// The wait while the rotation time is unknown.
@@ -27,6 +28,7 @@ const QUICK_START: Span = Span::from_millis(100);
 pub enum Activity {
     /// The ring is idle, so the representative may hold the token.
     Idle,
+    /// The ring is neither idle nor loaded, so nothing should delay the token.
     Light,
     /// The ring is loaded, so the token may be queued behind data.
     Loaded,
@@ -50,7 +52,7 @@ pub struct TokenSender {
     arrived: Option<Instant>,
     /// The smoothed rotation time; zero if unknown.
     rotation: Span,
-    /// The last loaded rotations, newest last; zero for those that lost frames.
+    /// The durations of the last loaded rotations, newest last; zero for those that loss or a hold prolonged.
     loaded: [Span; 3],
     last: Option<(NodeId, Bytes)>,
     timer: Timer,
@@ -61,7 +63,8 @@ pub struct TokenSender {
 }
 
 impl TokenSender {
-    /// Starts a ring. Unless it is a ring of one, its rotations will take about as long as before.
+    /// Starts a ring. Unless it is a ring of one, its rotations will take about as long as before, so the estimate is
+    /// kept.
     pub fn reset(&mut self, singleton: bool, env: &Env) {
         let rotation = if singleton { Span(0) } else { self.rotation };
         let (token_seq, jitter) = (env.rules.start().previous(), Jitter::new(env.now.0));
@@ -156,7 +159,8 @@ impl TokenSender {
             0 => QUICK_START,
             rotation => Span(rotation.saturating_mul(QUICK_ROTATIONS)).max(QUICK_MIN),
         };
-        // On a slow link the token waits behind the data, and copies would only join that queue.
+        // On a slow link the token waits behind the data, and copies would only join that queue. So wait at least 1.5
+        // times as long as the fastest of the last loaded rotations took.
         let loaded = self.loaded.iter().min().filter(|_| activity == Activity::Loaded);
         let first = first.max(Span(loaded.map_or(0, |took| took.0.saturating_add(took.0 / 2))));
         Span(first.0.checked_shl(self.retries.min(20)).unwrap_or(u64::MAX)).min(configured)
@@ -188,7 +192,8 @@ fn smoothed(rotation: Span, took: Span) -> Span {
     let (old, took) = (rotation.0, took.0);
     Span(match old {
         0 => took,
-        // The first sample may have been an outage, which must be forgotten before the ring goes idle.
+        // A far shorter sample lowers the estimate quickly. The first sample may have been an outage, which must be
+        // forgotten before the ring goes idle.
         _ if took < old / 64 => old / 4,
         _ if took < old => old - (old - took) / 4,
         _ => old + (took.min(old.saturating_mul(2)) - old) / 16,

@@ -4,9 +4,9 @@
 //!
 //! | offset | width | field |
 //! |---|---|---|
-//! | 0 | 16 | service header: 20 << 16, 1 |
-//! | 16 | 4 | version of the sender's message, 1 |
-//! | 20 | 4 | lowest version whose readers understand it, 1 |
+//! | 0 | 16 | service header, with service 20 and function 1 |
+//! | 16 | 4 | version of the sender's message, currently 1 |
+//! | 20 | 4 | lowest version whose readers understand the message, currently 1 |
 //! | 24 | 8 | flags, see [`Capability::flags`] |
 //! | 32 | 12 | id of the ring that it was sent for, followed by 4 bytes of padding |
 //! | 48 | 4 | the window that the sender supports, in frames per token rotation |
@@ -34,7 +34,7 @@ pub const ANNOUNCE: u32 = 1;
 /// flag, a 0.2.0 node postpones its token timeout while old frames arrive, and so keeps quorum when it is cut off.
 /// Without the flag it uses corosync's window and timeout.
 pub const CONGESTION_CONTROL: u64 = 1 << 8;
-/// The node decodes [compact](super::cpg::compact) cpg messages.
+/// Flag: the node decodes [compact](super::cpg::compact) cpg messages.
 pub const COMPACT_CPG: u64 = 1 << 3;
 /// Flag: the node exchanges [health summaries](super::summary).
 pub const SUMMARY: u64 = 1 << 9;

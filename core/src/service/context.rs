@@ -30,7 +30,8 @@ pub struct Outgoing {
     pub bytes: Vec<u8>,
     /// Requests safe delivery. Messages sent during synchronization are always delivered in agreed order.
     pub safe: bool,
-    /// The service sends it in every synchronization, so the node need not resend it after an aborted one.
+    /// Whether the service sends this message in every synchronization, so that the node need not resend it after an
+    /// aborted one.
     pub resent_each_sync: bool,
 }
 
@@ -117,7 +118,7 @@ impl Context<'_> {
         self.outputs.push_back(Output::Reply { client, reply: Box::new(Reply::from(answer.map(ReplyBody::from))) });
     }
 
-    /// Reports a fact to the daemon.
+    /// Reports an `Observation` to the daemon.
     pub fn observe(&mut self, observation: Observation) {
         self.outputs.push_back(observation.into());
     }
@@ -162,11 +163,12 @@ impl<A> Outcome<A> {
 /// What a service with bulk traffic needs from the node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Demand {
-    /// [`ControlService::poll_message`] has a message.
+    /// Whether [`ControlService::poll_message`] has a message.
     pub has_output: bool,
-    /// [`ControlService::defers`] currently returns true for some requests.
+    /// Whether [`ControlService::defers`] currently returns true for some requests.
     pub congested: bool,
-    /// The service is spreading the work for one message over several ticks, and further deliveries should wait.
+    /// Whether the service is spreading the work for one message over several ticks, so that further deliveries should
+    /// wait.
     pub busy: bool,
 }
 
@@ -197,10 +199,10 @@ pub trait ControlService: Any + Debug + Send {
     /// The node's configuration has changed.
     fn on_reconfigure(&mut self, _context: &mut Context<'_>) {}
 
-    /// A client connected for this service.
+    /// A client has connected to this service.
     fn connect(&mut self, _client: ClientId, _context: &mut Context<'_>) {}
 
-    /// A client of any service disconnected.
+    /// A client of any service has disconnected.
     fn disconnect(&mut self, _client: ClientId, _context: &mut Context<'_>) {}
 
     /// The ring's configuration changed: transitional, then regular.
@@ -252,7 +254,7 @@ pub trait ControlService: Any + Debug + Send {
         false
     }
 
-    /// A request for this service.
+    /// Handles a client's request to this service.
     fn on_request(
         &mut self,
         _client: ClientId,
@@ -275,7 +277,7 @@ pub trait ControlService: Any + Debug + Send {
     /// The quorum provider has decided whether the partition is quorate.
     fn on_verdict(&mut self, _verdict: &Verdict, _context: &mut Context<'_>) {}
 
-    /// The addresses or states of links changed.
+    /// The addresses or states of links have changed.
     fn on_links(&mut self, _context: &mut Context<'_>) {}
 
     /// The daemon completed [`Output::Reload`]; `None` if the new configuration was rejected.

@@ -12,7 +12,7 @@ use crate::wire::bundle::{self, HEADER, PREFIX};
 /// The buffered frames, which fill at most one bundle.
 #[derive(Debug, Default)]
 pub struct Forwarder {
-    /// Most bytes of a bundle.
+    /// The maximum size of a bundle, in bytes.
     pub limit: usize,
     to: NodeId,
     frames: Vec<Bytes>,

@@ -2,7 +2,8 @@
 //! ones.
 //!
 //! A *copy* is an old-ring frame that is encapsulated in a frame of the new ring. The *transitional* members are those
-//! that come from the same old ring as this node.
+//! that come from the same old ring as this node. The token's *retransmit flag* (`retrans`) is set while a member has
+//! copies left to send.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -33,17 +34,17 @@ pub struct Recovery<M> {
     /// Old-ring frames that this node still has to copy, and those that another member has copied.
     copies: VecDeque<(Seq, Bytes)>,
     copied: BTreeSet<u32>,
-    /// This node has set the token's retransmit flag.
+    /// Whether this node has set the token's retransmit flag.
     set_flag: bool,
-    /// Consecutive visits with the flag clear.
+    /// The number of consecutive visits with the flag clear.
     flag_clear: u32,
-    /// The sequence number of the last copy, and the consecutive visits at which all members had it.
+    /// The sequence number of the last copy, and the number of consecutive visits at which all members had it.
     install_seq: Seq,
     complete: u32,
 }
 
 impl<M> Recovery<M> {
-    /// `entries` are those of the transitional members.
+    /// `entries` are the commit token entries of the transitional members.
     pub fn new(old: &Window<M>, entries: &[CommitEntry], env: &Env) -> Recovery<M> {
         let low = entries.iter().map(|entry| entry.aru).fold(old.high(), Seq::earlier);
         let mut copies = VecDeque::new();
@@ -93,7 +94,7 @@ impl<M> Recovery<M> {
         Some(copy.into())
     }
 
-    /// Stores the old-ring frames of all copies that have arrived in sequence in the `old` window.
+    /// Unwraps the copies that have arrived in sequence, and stores their old-ring frames in the `old` window.
     pub fn unwrap_copies(&mut self, old: &mut Window<M>, env: &Env) {
         while let Some(Entry { content: Content::Copy(copy), .. }) = self.window.deliver_copy() {
             let Some((frame, mcast)) = decapsulate(&copy) else { continue };
@@ -103,15 +104,16 @@ impl<M> Recovery<M> {
         }
     }
 
-    /// Clears a corrupt retransmit flag after `quiet` visits without a new frame. A member with copies left would have
-    /// sent some in every rotation.
+    /// Clears a corrupt retransmit flag if the number of visits without a new frame (`quiet`) exceeds `QUIET`. A member
+    /// with copies left would have sent some in every rotation.
     pub fn correct_flag(&self, token: &mut Token, quiet: u32) {
         if quiet > QUIET && token.rtr.is_empty() && self.copies.is_empty() {
             token.retrans = 0;
         }
     }
 
-    /// Sets the retransmit flag while this node has copies left. Only the node that set it clears it.
+    /// Sets the retransmit flag while this node has copies left. Apart from `correct_flag`, only the node that set the
+    /// flag clears it.
     pub fn update_flag(&mut self, token: &mut Token) {
         if !self.copies.is_empty() && token.retrans == 0 {
             (token.retrans, self.set_flag) = (1, true);
@@ -120,7 +122,8 @@ impl<M> Recovery<M> {
         }
     }
 
-    /// Returns whether the ring can be installed.
+    /// Returns whether the ring can be installed. Two consecutive visits with the flag clear show that all copies have
+    /// been sent. Two further visits must then show that all members have received them.
     pub fn end_visit(&mut self, token: &mut Token, env: &Env) -> bool {
         self.skip_copied();
         self.update_flag(token);

@@ -32,7 +32,7 @@ pub enum Content<M> {
 }
 
 impl<M> Content<M> {
-    /// Its bytes on the network.
+    /// Its size on the network, in bytes.
     pub fn size(&self) -> u64 {
         match self {
             Content::Frames(run) => run.bytes().len() as u64,
@@ -318,12 +318,12 @@ mod tests {
         assert!(window.insert(entry(3, 1, false)));
         assert!(window.insert(entry(1, 1, false)));
         assert_eq!((window.my_aru(), delivered(&mut window)), (Seq(1), vec![1]));
-        assert!(!window.insert(entry(3, 1, false)), "a duplicate of a stored frame");
-        assert!(!window.insert(entry(1, 1, false)), "a duplicate of a delivered frame");
+        assert!(!window.insert(entry(3, 1, false)), "a duplicate of a stored frame must be refused");
+        assert!(!window.insert(entry(1, 1, false)), "a duplicate of a delivered frame must be refused");
         assert!(window.insert(entry(4, 1, false)));
         assert!(window.insert(entry(2, 1, false)));
         assert_eq!((window.my_aru(), delivered(&mut window)), (Seq(4), vec![2, 3, 4]));
-        assert!(!window.insert(entry(4 + WINDOW + 1, 1, false)), "too far ahead");
+        assert!(!window.insert(entry(4 + WINDOW + 1, 1, false)), "a frame that is too far ahead must be refused");
         window.set_stable(Seq(3));
         assert!(window.frame(Seq(3)).is_none() && window.frame(Seq(4)).is_some());
     }
@@ -373,7 +373,7 @@ mod tests {
         }
         assert_eq!(delivered(&mut window), [1]);
         let rest: Vec<u32> = window.drain(|origin| origin == NodeId(1)).iter().map(|entry| entry.first.0).collect();
-        assert_eq!(rest, [2, 5], "2 is contiguous, 4 follows a gap and its sender is gone");
+        assert_eq!(rest, [2, 5], "after the gap at frame 3, only the frames of node 1 may remain");
         window.check();
     }
 }

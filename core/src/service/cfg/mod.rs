@@ -227,7 +227,7 @@ fn answer(client: ClientId, status: Status, context: &mut Context<'_>) {
 }
 
 fn set(context: &mut Context<'_>, key: &str, value: Value) {
-    // This fails only if the map is full, and then the important keys exist already.
+    // This fails only if the map is full and the key is new. By then the important keys exist already.
     let _full = context.maps.config.set(key, value);
 }
 

@@ -9,7 +9,8 @@ use crate::config::NodeConfig;
 use crate::links::{self, Link};
 use crate::service::context::Context;
 
-/// On-wire versions. udp and udpu have none, and corosync reports none with libknet 1.x.
+/// The versions of knet's on-wire protocol in a node's status. udp and udpu have none, and corosync reports none with
+/// libknet 1.x.
 const NO_VERSIONS: [u8; 3] = [0; 3];
 
 /// The addresses of a node, one for each link on which it has one.
@@ -55,7 +56,7 @@ fn link_status(link: &Link, reachable: bool, config: &NodeConfig) -> LinkStatus 
 
 /// The status text of each link of this node. It is `OK` if the transport does not monitor links. Otherwise it has one
 /// character per node, in order of node id: `n` for this node, or else a digit whose bits mean enabled (1), connected
-/// (2) and dynamic (4).
+/// (2) and dynamic (4). A link whose state is unknown gets `?`.
 pub fn ring(context: &Context<'_>) -> Answer {
     let text = |own: &Link| {
         let address = own.address.map(|address| address.to_string()).unwrap_or_default();

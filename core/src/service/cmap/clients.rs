@@ -21,7 +21,7 @@ pub const STATS: u32 = 1;
 /// The maximum number of open iterations of one client.
 const ITERATIONS_MAX: usize = 4096;
 
-/// A bulk reply ends with the entry that reaches this size, which leaves room for the largest possible entry.
+/// A bulk reply takes no further entry once it has reached this size, which leaves room for the largest possible entry.
 const BULK_BYTES: usize = REPLY_SIZE as usize / 2;
 const ENTRY_OVERHEAD: usize = 16;
 const _: () = assert!(BULK_BYTES + VALUE_MAX + 1024 < REPLY_SIZE as usize);
@@ -52,7 +52,8 @@ fn status(refused: Refused) -> Status {
     }
 }
 
-/// The value that a client reads for a key. For [`SECRET_KEY`], the real key replaces the value stored in the map.
+/// The value that a client reads for a key. For [`SECRET_KEY`], the cluster's secret replaces the value stored in the
+/// map.
 fn shown(key: &str, stored: &Value, secret: Option<&InlineKey>) -> Value {
     secret.filter(|_| key == SECRET_KEY).map_or_else(|| stored.clone(), InlineKey::reveal)
 }

@@ -65,13 +65,13 @@ pub struct Cmap {
     highest_version: u64,
     /// Whether the config versions have been compared. That happens only once.
     compared: bool,
-    /// The daemon is exiting because its config version differs from the cluster's.
+    /// Whether the daemon is exiting because its config version differs from the cluster's.
     refused: bool,
     /// Whether the node has a ring on which to announce a new config version.
     on_ring: bool,
     /// Which settings must be updated from changed keys: those of the ring, logging, the network and quorum.
     changed: [bool; 4],
-    /// An operator has asked for a new membership round.
+    /// Whether an operator has asked for a new membership round.
     force_gather: bool,
     /// When the tracked statistics are polled next.
     next_poll: Option<Instant>,
@@ -111,6 +111,7 @@ impl Cmap {
 
     /// Handles a client's request.
     fn request(&mut self, client: ClientId, request: Request, context: &mut Context<'_>) -> Outcome<Answer> {
+        // While notifications are pending, refuse a write that could add more.
         if let Request::Set { key, .. } | Request::Delete { key } | Request::Adjust { key, .. } = &request {
             if !self.notifications.is_empty() && self.is_tracked(key) {
                 return Outcome::Refused(Status::TryAgain);
@@ -315,7 +316,8 @@ impl ControlService for Cmap {
     }
 
     /// A node whose config version is below the cluster's has an outdated file, and exits. As in corosync, this is
-    /// checked only once after the start, and not if the node's file has no version.
+    /// checked only once, on the ring that follows the node's initial ring of one, and not if the node's file has no
+    /// version.
     fn activate(&mut self, context: &mut Context<'_>) {
         let own = context.config.config_version;
         if let [alone] = context.members {

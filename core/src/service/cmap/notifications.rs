@@ -10,9 +10,10 @@ use evensong_proto::ids::ClientId;
 use crate::map::Change;
 use crate::service::context::Context;
 
-/// The bytes that are sent in one batch.
+/// A batch ends once it has reached this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
-/// Notifications beyond this many are sent at once. They then wait in the clients' backlogs, which have memory limits.
+/// If more than this many notifications are pending, the oldest are sent immediately. They then wait in the clients'
+/// backlogs, which have memory limits.
 const PENDING_MAX: usize = 1 << 17;
 /// The bytes that a notification counts for in addition to its values.
 const OVERHEAD: usize = 512;

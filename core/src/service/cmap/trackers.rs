@@ -33,7 +33,8 @@ pub struct Tracker {
 /// All trackers of a node.
 #[derive(Debug, Default)]
 pub struct Trackers {
-    /// By map and key, in corosync's order of notification: exact trackers, newest first, then prefixes, oldest first.
+    /// The trackers by map, key and rank. The rank gives corosync's order of notification: exact trackers, newest
+    /// first, then prefixes, oldest first.
     by_key: [BTreeMap<String, BTreeMap<i64, Tracker>>; 2],
     by_client: BTreeMap<ClientId, Vec<Location>>,
     count: usize,
@@ -98,7 +99,7 @@ impl Trackers {
         })
     }
 
-    /// The keys and prefixes that must be read periodically, each once.
+    /// The keys and prefixes that must be read periodically, without duplicates.
     pub fn polled(&self, map: u32) -> impl Iterator<Item = &str> {
         let keys = self.by_key[map as usize].iter();
         keys.filter(|(_, same)| same.values().any(|tracker| tracker.polls)).map(|(key, _)| key.as_str())

@@ -8,7 +8,7 @@
 //! | 24 | 1 | number of items; padding and two reserved fields up to 48 |
 //! | 48 | | items |
 //!
-//! An item is 280 bytes and a value, rounded up to 8:
+//! An item has 280 bytes, followed by its value, which is padded to a multiple of 8 bytes:
 //!
 //! | offset | width | field |
 //! |---|---|---|

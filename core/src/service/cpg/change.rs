@@ -24,8 +24,8 @@ use crate::service::{GroupIndex, Membership};
 /// A membership change that is being synchronized.
 #[derive(Debug)]
 pub(super) struct Change {
-    /// The nodes that were in every transitional configuration since the last completed synchronization; `None` if
-    /// there has been none.
+    /// The nodes that were in every transitional configuration since the last completed synchronization; `None` if no
+    /// transitional configuration has been delivered since then.
     survivors: Option<Vec<NodeId>>,
     /// The latest regular configuration.
     config: Arc<TotemConfchg>,

@@ -62,6 +62,7 @@ mod tests {
             message.extend_from_slice(&data);
             prop_assert_eq!(decode(&message), Some((&name[..], pid, head)));
             prop_assert!(matches!(crate::wire::service::decode(&message, Order::NATIVE), Ok(None)));
+            // The second call must leave the message unchanged.
             for _ in 0..2 {
                 expand(NodeId(3), &mut message);
                 let (group, from, range) =

@@ -1,7 +1,8 @@
 //! The table of cpg groups: their member processes, which are the same on all nodes, and their local clients.
 //!
 //! A group keeps its index in the table while it is in use, so that sending a message needs no lookup by name. All
-//! processes are also kept in one list, sorted by node and pid, which determines the order of iterations.
+//! processes are also kept in one list, sorted by node and pid, which determines the order in which clients iterate
+//! over them.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ pub struct Group {
     pub attached: Vec<ClientId>,
     /// The attached clients whose join has completed. They receive the group's messages.
     pub listeners: Vec<ClientId>,
-    /// A warning has been logged that the group has more members than a member list can hold.
+    /// Whether a warning has been logged that the group has more members than a member list can hold.
     pub warned_of_truncation: bool,
 }
 
