@@ -2,7 +2,7 @@
 //!
 //! It holds the configuration from the file, and the keys that services and operators set at run time. This module is
 //! the plain data structure: rules for names, sorted iteration, and a list of changes. The cmap service turns those
-//! changes into notifications, and other services use them to follow their settings.
+//! changes into notifications, and other services learn from them that their settings have changed.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -17,7 +17,8 @@ pub const NAME_MAX: usize = 255;
 pub const RELOADING: &str = "config.totemconfig_reload_in_progress";
 /// Key that holds the result of the last reload.
 pub const RELOAD_STATUS: &str = "config.reload_status";
-/// Key that holds the cluster's secret. Only privileged clients can see it.
+/// Key under which privileged clients read the cluster's secret; other clients cannot see it. The map itself holds only
+/// a fingerprint of the secret.
 pub const SECRET_KEY: &str = "totem.key";
 /// Key that lists loopback addresses whose packets knet drops. The sandbox (a local trial cluster) uses it to partition
 /// its nodes.
@@ -83,7 +84,8 @@ impl Map {
             Some(there) if *there == value => {}
             Some(there) => {
                 let old_len = there.bytes().len();
-                // A small value is accepted even in a full map, so that services can keep their state keys current.
+                // An existing key accepts a small value even in a full map, so that services can keep their state keys
+                // current.
                 if new_len > old_len.max(ENTRY_COST) && self.bytes - old_len + new_len > BYTES_MAX {
                     return Err(Refused::Full);
                 }

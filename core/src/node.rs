@@ -125,7 +125,8 @@ impl Node {
         self
     }
 
-    /// A new node that delivers only until it has this many `outputs` in each `interval`, for the simulator.
+    /// A new node that pauses delivery for `interval` each time that it has queued this many `outputs`, for the
+    /// simulator.
     #[cfg(feature = "simulated")]
     pub fn delivering_slowly(mut self, outputs: usize, interval: crate::time::Span) -> Node {
         self.shared.budget = budget::DeliveryBudget::new(outputs, interval);
@@ -138,8 +139,8 @@ impl Node {
         let is_reload = matches!(input, Input::Reconfigure(_) | Input::Reloaded(_));
         let Node { shared, flow, multicast, control, .. } = self;
         match input {
-            // These three inputs deliver nothing. They return early, so that they do not start the services' bulk
-            // traffic, which is waiting for a tick.
+            // The first three inputs deliver nothing. They return early, because `drain_ring` would start the services'
+            // bulk traffic, which may be waiting for a tick (see `Control::send_bulk`).
             Input::ReaderLevel { client, level } => {
                 return flow.on_level(client, level, &mut multicast.environment(shared));
             }
@@ -270,7 +271,7 @@ impl Node {
             }
             admission.executed += 1;
             if builds_frames {
-                // Queue each message at once, because the next admission depends on the free space in the send queue.
+                // Queue each message now, because the next admission depends on the free space in the send queue.
                 self.frame_part_of(&burst, client, len, source);
             }
         }
@@ -334,7 +335,7 @@ impl Node {
                 self.shared.outputs.push_back(Output::ReadStat { key });
             }
         }
-        // Notifies the clients that track those keys.
+        // Even an empty call propagates changes, and so notifies the clients that track those keys.
         self.control.call(&mut self.shared, |_, _| ());
     }
 
@@ -366,7 +367,7 @@ impl Node {
 
     fn on_packets(&mut self, run: &Run) {
         self.monitor().check();
-        // The token may be among these frames.
+        // The token may be among these frames, so any pending backpressure message is queued first.
         self.flow.announce(&mut self.multicast.environment(&mut self.shared));
         let Shared { ring, outputs, now, .. } = &mut self.shared;
         let waiting = ring.waiting().0;
@@ -405,7 +406,7 @@ impl Node {
             let Shared { ring, outputs, budget, now, .. } = &mut self.shared;
             if budget.is_spent(outputs.len()) && ring.pause_delivery(true, *now) {
                 budget.pause(*now);
-                // A lasting backlog must not keep the services from sending.
+                // A lasting backlog of deliveries must not keep the services from sending.
                 if self.control.registry.demand().has_output {
                     self.control.send_bulk(&mut self.shared);
                 }
@@ -555,12 +556,12 @@ impl Node {
         self.shared.ring.has_room()
     }
 
-    /// Whether this node holds the token, so that a message would leave at once.
+    /// Whether a new message would leave at once, because this node holds the token or is alone.
     pub fn has_token(&self) -> bool {
         self.shared.ring.has_token()
     }
 
-    /// Whether the token is due soon, and no message can be sent until it arrives.
+    /// Whether new messages will leave soon but not at once: the token is on its way, or waits here for more messages.
     pub fn awaits_token(&self) -> bool {
         self.shared.ring.awaits_token()
     }
@@ -684,7 +685,7 @@ impl Node {
         self.flow.has_holds()
     }
 
-    /// The hashes of the SA Forum replica, for the simulator.
+    /// The hashes of the history and the contents of the SA Forum replica, for the simulator.
     #[cfg(feature = "simulated")]
     pub fn saf_digest(&self) -> Option<(u64, u64)> {
         self.control.registry.instance::<crate::service::saf::Saf>().digest()

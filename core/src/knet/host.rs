@@ -45,6 +45,7 @@ pub(super) enum Arrival {
     Frame,
     Reassembled(Vec<u8>),
     Duplicate,
+    /// There is no frame to deliver: the packet was ignored, or its frame is still incomplete.
     Nothing,
 }
 
@@ -55,15 +56,18 @@ pub(super) struct Host {
     /// In order of preference.
     pub links: Vec<Link>,
     usable: LinkSet,
+    /// The most preferred usable link that is not impaired, or else the most preferred usable link.
     best: Option<Path>,
     /// The links that carry data.
     chosen: LinkSet,
+    /// In round-robin mode, the index among the chosen links of the link that was used last.
     turn: u32,
     /// When data or a pong last arrived; `None` before the first pong.
     last_received: Option<Instant>,
-    /// The grace period is cancelled until the peer is reachable again.
+    /// Whether the grace period is cancelled. It stays so until the peer is reachable again.
     grace_cancelled: bool,
-    /// Until data is sent to the peer, pings carry sequence number 0, which tells it that this node restarted.
+    /// Whether any data has been sent to the peer. Until then, pings carry sequence number 0, which tells the peer that
+    /// this node has restarted.
     sent_data: bool,
     dedup: Dedup,
     replays: ReplayWindow,
@@ -76,7 +80,7 @@ impl Host {
         self.links.iter().map(|link| link.deadline(all)).min()
     }
 
-    /// The lowest data MTU of the links in use, and the lowest of those whose MTU discovery has finished.
+    /// The lowest data MTU among all links in use, and among the links in use whose MTU discovery has finished.
     pub fn data_mtus(&self, all: &Settings) -> [Option<u32>; 2] {
         let measured = self.links_in_use().filter(|link| link.pmtu.is_measured());
         [self.links_in_use().map(|link| link.data_mtu(all)).min(), measured.map(|link| link.data_mtu(all)).min()]
@@ -152,10 +156,10 @@ impl Host {
         self.chosen = self.choose(local.settings.policy, now);
     }
 
-    /// This node has sent a join message of corosync's membership protocol ("classic", without leases). As with
-    /// libknet, an unreachable peer then gets no grace period, and lossy links are taken down early. Otherwise the few
-    /// packets that cross a lossy link would restart the consensus timeout, which stalls the healthy nodes or keeps the
-    /// lossy node quorate beside them.
+    /// Called when this node sends a join message of corosync's membership protocol ("classic", without leases). As
+    /// with libknet, an unreachable peer then gets no grace period, and lossy links are taken down early. Otherwise the
+    /// few packets that cross a lossy link would restart the consensus timeout, which stalls the healthy nodes or keeps
+    /// the lossy node quorate beside them.
     ///
     /// Returns whether anything changed.
     pub fn on_classic_gather(&mut self) -> bool {
@@ -193,10 +197,11 @@ impl Host {
 
     /// Chooses the links that carry data.
     ///
-    /// If the best link is suspect (a pong is overdue, or MTU probes are lost), a second link is added at once, because
-    /// waiting for the ping timeout would use up most of the token timeout. If all links are impaired, passive mode
-    /// uses two, which masks loss and avoids flapping between them. A lossy link also stays in use beside a much slower
-    /// good one, because the receiver delivers the copy that arrives first.
+    /// In passive mode, a second link is added at once if the best link is suspect (a pong is overdue, or MTU probes
+    /// are lost), because waiting for the ping timeout would use up most of the token timeout. If all links are
+    /// impaired, passive mode uses two, which masks loss and avoids flapping between them. The preferred link also
+    /// stays in use when it is lossy but much faster than the good one, because the receiver delivers the copy that
+    /// arrives first.
     fn choose(&self, policy: Policy, now: Instant) -> LinkSet {
         if !self.is_reachable() {
             return LinkSet::of(self.links.iter().filter(|link| self.chosen.has(link) && self.is_in_grace(link, now)));
@@ -235,7 +240,8 @@ impl Host {
         LinkSet::of(self.links.iter().filter(|link| link.address.is_some() && !link.heartbeat.is_failing()))
     }
 
-    /// The links for the next batch; all of them if it is `urgent`.
+    /// The links for the next batch. An `urgent` batch (a retransmitted token) takes every link whose address is known,
+    /// unless no link carries data at all.
     pub fn route(&mut self, policy: Policy, urgent: bool) -> LinkSet {
         match self.chosen.len() {
             1.. if urgent => self.addressed(),
@@ -252,8 +258,8 @@ impl Host {
         !std::mem::replace(&mut self.sent_data, true)
     }
 
-    /// Checks a packet against the access list, and returns the link it arrived on. `strict` is the option
-    /// `block_unlisted_ips`.
+    /// Checks a packet's link and source address against the peer's configuration, and returns the link it arrived on.
+    /// `strict` is the option `block_unlisted_ips`.
     pub fn admit(&mut self, on: LinkId, from: IpAddr, body: &Body<'_>, strict: bool) -> Result<&mut Link, Rejected> {
         let named = match body {
             Body::Data(..) => None,

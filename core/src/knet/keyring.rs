@@ -39,6 +39,7 @@ impl Role {
 #[derive(Debug)]
 struct Next<K> {
     key: K,
+    /// When the key becomes active, and the reason that will be reported then.
     due: Instant,
     activation: Activation,
 }
@@ -80,9 +81,9 @@ impl<K: PartialEq> Keyring<K> {
         self.next.is_some()
     }
 
-    /// Reports that all members have loaded or activated the new key. `Loading` means that one more member has loaded
-    /// it, which restarts the wait for the others. A valid packet with the
-    /// [next key](super::OpenedPacket::has_next_key) counts as [`CryptoPhase::Loaded`].
+    /// Records the members' progress. `Loaded` and `Activated` mean that all members have loaded or activated the new
+    /// key. `Loading` means that one more member has loaded it, which restarts the wait for the others. The caller also
+    /// passes [`CryptoPhase::Loaded`] for a valid packet with the [next key](super::OpenedPacket::has_next_key).
     pub fn confirm(&mut self, phase: CryptoPhase, now: Instant) {
         match (phase, &mut self.next, &mut self.previous) {
             (CryptoPhase::Loading, Some(Next { due, activation: Activation::TimedOut, .. }), _) => {

@@ -27,6 +27,7 @@ struct Reported {
     up: bool,
     failing: bool,
     impaired: bool,
+    /// Whether the link carries packets of at least the minimum MTU.
     valid: bool,
     mtu: u32,
     black_hole: Option<u32>,
@@ -42,9 +43,10 @@ pub(super) struct Link {
     pub quality: Quality,
     pub pmtu: Pmtu,
     pub counters: LinkCounters,
-    /// Data above the minimum MTU was sent since the last ping, so a new black hole would matter.
+    /// Whether a frame that may exceed the minimum MTU was sent since `verified`, so that a new MTU black hole would
+    /// matter. A later ping then triggers a check of the MTU.
     pub sent_large: bool,
-    /// When `sent_large` last triggered an MTU probe.
+    /// When `sent_large` last triggered a check of the MTU.
     verified: Instant,
     /// The mean round-trip time in nanoseconds.
     latency: u64,
@@ -233,6 +235,7 @@ impl Link {
                 let len = local.settings.overhead.data_mtu(size, self.is_ipv6()) as usize + HEADER_MAX;
                 let probe = Probe { link: self.path.link, size: size as u16 };
                 self.send(Kind::Probe, Body::Probe(probe, len - PROBE_HEADER), local);
+                // A probe counts as lost only if a later ping is answered, so a ping follows each probe.
                 ping = true;
             }
             self.report(local);

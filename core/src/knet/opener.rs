@@ -25,8 +25,9 @@ pub enum Protection {
 pub struct OpenedPacket<'a> {
     /// The packet.
     pub bytes: &'a [u8],
-    /// The packet opened with the key that is loaded but not yet active. If that key is clear text, every datagram
-    /// opens with it, so this proves that the sender has switched keys only if the engine accepts the packet.
+    /// Whether the datagram was opened with the next key, which is loaded but not yet active. That shows that the
+    /// sender has switched keys, but only if the engine also accepts the packet: the next key may be clear text, which
+    /// opens every datagram.
     pub has_next_key: bool,
     /// How it was sealed.
     pub protection: Protection,
@@ -56,7 +57,7 @@ impl<K: PacketKey> Default for Opener<K> {
 }
 
 impl<K: PacketKey + PartialEq> Opener<K> {
-    /// Opens datagrams of `stride` bytes each.
+    /// Opens datagrams of `stride` bytes each, of which the last may be shorter.
     pub fn open(&mut self, keys: &Keyring<K>, session: &mut Session<K>, datagrams: &[u8], stride: usize) {
         self.buffer.clear();
         self.results.clear();
@@ -71,6 +72,7 @@ impl<K: PacketKey + PartialEq> Opener<K> {
             match session.open(keys, datagram, &mut self.buffer) {
                 Some((at, role, serial)) => self.results.push(Ok((at, role, Protection::Session(serial)))),
                 None => {
+                    // The random IV of a datagram in libknet's format may look like the start of a session datagram.
                     let index = self.results.len();
                     self.open_envelopes(keys, &[false], datagram, stride);
                     let result = self.results.drain(index..).find(Result::is_ok);
@@ -81,8 +83,9 @@ impl<K: PacketKey + PartialEq> Opener<K> {
     }
 
     /// Opens datagrams in libknet's format. The first key is tried on the whole batch, and each further key on the
-    /// datagrams that have failed so far. In each of the `passes`, false tries the real keys and true tries clear text,
-    /// which must come last because it never fails. If all keys fail, the first key's error is kept.
+    /// datagrams that have failed so far. `passes` lists the kinds of key to try: false stands for the real keys, and
+    /// true for clear text, which must come last because it never fails. If all keys fail, the first key's error is
+    /// kept.
     fn open_envelopes(&mut self, keys: &Keyring<K>, passes: &[bool], datagrams: &[u8], stride: usize) {
         let Opener { buffer, results } = self;
         let first = results.len();
@@ -184,8 +187,8 @@ mod tests {
         }
     }
 
-    /// Opens four datagrams, sealed with the keys `a` to `d`. In the result, `+` marks a packet that opened with the
-    /// next key, and `!` precedes an error.
+    /// Opens the packets `1` to `4`, sealed with the keys `a` to `d`. In the result, `+` marks a packet that was opened
+    /// with the next key. `!` marks an error, and is followed by the key that was tried first.
     fn open(keys: &Keyring<Letter>) -> String {
         let (mut datagrams, mut opener) = (BytesMut::new(), Opener::default());
         (0..4).for_each(|n| Letter(b'a' + n).seal([([b'1' + n], [])], &mut datagrams));

@@ -54,7 +54,8 @@ pub trait PacketKey {
 pub struct Overhead {
     /// Bytes in front of the packet, such as an IV.
     pub header: usize,
-    /// Padding adds 1 to `block` bytes, up to a multiple of it; 0 without padding.
+    /// The cipher's block size, or 0 if there is no padding. Padding adds 1 to `block` bytes, so that the packet's
+    /// length becomes a multiple of `block`.
     pub block: usize,
     /// Bytes of the authentication tag.
     pub tag: usize,

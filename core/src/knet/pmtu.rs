@@ -1,7 +1,7 @@
 //! Path MTU discovery for one link, without relying on ICMP. All sizes are those of IP packets.
 //!
-//! A search verifies the current MTU, tries the route's, and bisects if that fails. A probe counts as lost only
-//! if a later ping was answered, so an outage or a long queue does not lower the MTU.
+//! A search verifies the current MTU, then tries the MTU of the local route, and bisects if that fails. A probe counts
+//! as lost only if a later ping was answered, so an outage or a long queue does not lower the MTU.
 
 use crate::time::{Instant, Span};
 
@@ -24,8 +24,9 @@ struct Search {
     bad: u32,
     /// The route's MTU, once known.
     route: u32,
-    /// This is no full search, only a check that the current MTU still works.
+    /// Whether this is only a check that the current MTU still works, rather than a full search.
     verifying: bool,
+    /// The size that is being probed, how many of its probes were lost, and when the latest one was sent.
     size: u32,
     lost: u32,
     sent: Option<Instant>,
@@ -81,17 +82,17 @@ impl Pmtu {
         self.black_hole
     }
 
-    /// Requests a full search.
+    /// Requests a full search, and abandons any search that is under way.
     pub fn restart(&mut self) {
         (self.searched, self.search) = (None, None);
     }
 
-    /// Requests a full search, unless a search is under way.
+    /// Requests a full search, unless one is under way.
     pub fn refresh(&mut self) {
         self.searched = None;
     }
 
-    /// Requests one probe of the current MTU.
+    /// Requests a check that the current MTU still works, unless a search is under way.
     pub fn verify(&mut self) {
         self.search.get_or_insert(Search::new(self.mtu, true));
     }
@@ -112,10 +113,11 @@ impl Pmtu {
         search.lost += u32::from(search.sent.is_some());
         if search.lost >= if search.size == self.minimum { ATTEMPTS_AT_MINIMUM } else { ATTEMPTS } {
             if search.good > 0 {
-                // A search takes seconds and the path may shrink meanwhile, so the good size is confirmed.
+                // A search takes seconds and the path may shrink meanwhile, so the good size is probed again.
                 *search = Search { good: 0, bad: search.size, size: search.good, lost: 0, ..*search };
             } else {
-                // The MTU in use failed. The new search will try it once more, because the cause may be congestion.
+                // No size is known to work, so the search falls back to the minimum, unless that has just failed. The
+                // failed size is not recorded as too large, because the cause may be congestion.
                 self.next_size(now);
             }
         }
@@ -133,7 +135,7 @@ impl Pmtu {
         }
     }
 
-    /// The last probe exceeded the local route's MTU.
+    /// Called when the kernel has rejected the last probe because it exceeds `route`, the MTU of the local route.
     pub fn too_big(&mut self, route: u32, now: Instant) {
         let Some(search) = self.search.as_mut().filter(|search| search.size > route) else { return };
         (search.route, search.bad) = (route, route + 1);

@@ -9,8 +9,8 @@ use super::heartbeat::Answer;
 use crate::stats::knet::{Condition, LinkQuality};
 use crate::time::{Instant, Span};
 
-/// A pong is slow if its round trip exceeds the link's best by this much, and is also twice the best. On a link of 2
-/// Mbit/s, the pings and status frames that queue up while a node holds the token add about half of this.
+/// A pong is slow if its round trip exceeds the link's best by this much, and is also more than twice the best. On a
+/// link of 2 Mbit/s, the pings and status frames that queue up while a node holds the token add about half of this.
 const QUEUE_MIN: Span = Span::from_millis(100);
 /// A link's best round trip counts as at most this much above that of the peer's fastest link, because a link that was
 /// congested from the start has never shown its real round trip.
@@ -20,12 +20,12 @@ const DETOUR_MIN: Span = Span::from_millis(5);
 /// Pongs must be slow for this long to impair a link. The late pongs of a paused peer all arrive at once, and so do not
 /// count.
 const SLOW_FOR: Span = Span::from_millis(2000);
-/// The number of consecutive slow pongs that is also needed. A quarter as many restart the probation.
+/// To impair a link, this many consecutive pongs must also be slow. A quarter as many restart the probation.
 const SLOW_PONGS: u32 = 40;
 /// Slow pongs raise the ping rate only after this long. Otherwise every burst of the ring would cause extra pings.
 const SLOW_WATCHED: Span = Span::from_millis(500);
-/// The weight of losses in the last 64 pings that impairs a link. A loss weighs 2, or 1 under load. Half of this weight
-/// restarts the probation.
+/// A link is impaired if its losses in the last 64 pings weigh this much. Each series of consecutive lost pings weighs
+/// 2, or 1 under load. Half of this weight restarts the probation.
 const LOSS_WEIGHT: u32 = 8;
 /// The length of the first probation, in good pongs.
 const PROBATION: u32 = 128;
@@ -58,6 +58,7 @@ pub(super) struct Quality {
     /// Good pongs that are still needed to end the probation; 0 if the link is not impaired.
     probation_left: u32,
     doublings: u32,
+    /// The time of the last pong that arrived while the link was impaired.
     recovered: Option<Instant>,
 }
 

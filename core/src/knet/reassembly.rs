@@ -31,8 +31,9 @@ impl FrameId {
 #[derive(Debug)]
 struct Partial {
     id: FrameId,
-    /// The header with fragment number 0.
+    /// The header that all fragments share, with the fragment number set to 0.
     header: Data,
+    /// One bit for each fragment number, set once that fragment has arrived.
     received: [u64; 4],
     missing: u8,
     /// All fragments but the last. It stays empty until one of them arrives and shows the fragment size.
@@ -99,7 +100,8 @@ impl PartialFrames {
         Ok(Some(body))
     }
 
-    /// Drops stale frames, before their sequence numbers are used again.
+    /// Drops the incomplete frames that have timed out or whose sequence number is no longer recent, before that number
+    /// is used again.
     pub fn expire(&mut self, now: Instant, is_recent: impl Fn(u16) -> bool) {
         self.0.retain(|partial| is_recent(partial.header.seq) && now.since(partial.updated) < TIMEOUT);
     }

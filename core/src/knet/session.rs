@@ -29,7 +29,7 @@ use crate::time::Instant;
 
 /// Starts every datagram of a session. Its first byte is not a valid knet version.
 const MAGIC: [u8; 4] = [0xe5, 0x6e, 0xc3, 0x01];
-/// Bytes of the header.
+/// Bytes of the header, which is also the nonce.
 pub const NONCE: usize = 12;
 /// Bytes of the tag.
 pub const TAG: usize = 16;
@@ -50,7 +50,7 @@ pub trait SessionKey: Clone + Debug {
 /// Identifies an authentic packet among all that this node has opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Serial {
-    /// Counts this node's sessions.
+    /// The number of the session. Each node counts its sessions itself.
     pub(super) session: u32,
     pub(super) sender: NodeId,
     pub(super) counter: u64,
@@ -97,7 +97,7 @@ pub struct Session<K: PacketKey> {
     salt: Salt,
     /// Sorted by node id.
     members: Vec<(NodeId, DerivedKeys<K::Session>)>,
-    /// All members can open this node's packets.
+    /// Whether all members can open this node's packets.
     started: bool,
     counter: u64,
     /// The [`Keyring::generation`] from which the members' keys were derived.
@@ -125,8 +125,8 @@ impl<K: PacketKey + PartialEq> Session<K> {
         }
     }
 
-    /// Whether frames for all peers are sealed with session keys. A reachable node outside the ring must be able to
-    /// read them, or two busy rings would not find each other.
+    /// Whether this node seals the ring's frames with session keys. It does not while it also sends to a node outside
+    /// the ring: that node must be able to read the frames, or two busy rings would not find each other.
     pub fn is_in_use(&mut self, engine: &Engine, keys: &Keyring<K>) -> bool {
         self.started && engine.recipients().all(|node| self.position(node).is_some()) && self.own_key(keys).is_some()
     }
@@ -171,7 +171,8 @@ impl<K: PacketKey + PartialEq> Session<K> {
         self.members[own].1.with_key(Role::Active, phase, derive, |key| Some(key.clone()))
     }
 
-    /// Must be called before datagrams are opened. It refills the rate limit on key derivations for forged packets.
+    /// Must be called before datagrams are opened. It refills the rate limit that bounds the key derivations which
+    /// forged packets can cause.
     #[inline]
     pub fn on_reception(&mut self, now: Instant) {
         self.tries.refill(now);

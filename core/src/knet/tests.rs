@@ -95,7 +95,7 @@ impl Pair {
             self.now = self.now.after(Span(500_000));
             (0..2).for_each(|link| self.drain(1 - side, LinkId(link)));
             self.engines[side].tick(self.now);
-            assert!(self.engines[side].deadline() > Some(self.now), "the caller would spin");
+            assert!(self.engines[side].deadline() > Some(self.now), "an expired deadline would make the caller spin");
             while let Some(control) = self.engines[side].poll_control() {
                 match control.packet.len() + 28 > 1500 {
                     true => self.engines[side].too_big(control.path, 1500, self.now),
@@ -106,7 +106,7 @@ impl Pair {
         }
     }
 
-    /// Sends from node 1, and returns the links used.
+    /// Sends a frame from node 1 to node `to`, or to all peers if that is 0. Returns the links used.
     fn send(&mut self, to: u32, frame: &[u8]) -> Vec<u8> {
         let mut paths = Vec::new();
         let batch = self.engines[0].send(NodeId(to), Bytes::copy_from_slice(frame).into(), 0, self.now, &mut paths);
@@ -176,7 +176,7 @@ fn a_status_frame_arrives_once_over_any_link_in_any_state() {
         let mut pair = Pair::new(policy);
         pair.engines = [0, 1].map(|side| engine(side, policy, pair.now));
         pair.send(2, &status());
-        assert_eq!(pair.delivered, [status()], "before the first pong");
+        assert_eq!(pair.delivered, [status()], "a status frame must arrive even before the first pong");
     }
 }
 
@@ -268,7 +268,7 @@ fn a_link_that_carries_only_pings_gets_a_backup_before_it_is_marked_unusable() {
 fn a_path_that_shrinks_during_a_search_is_noticed() {
     let mut pair = Pair::new(Policy::Passive);
     // When the path grows to 1400 bytes, the MTU stays at 1000 during the search. When it shrinks to 800 before the
-    // search has ended, the MTU falls to the minimum of 576.
+    // search has ended, the MTU falls to the minimum of 576. `fits` is the data MTU, which is 54 bytes less.
     for (path_mtu, ms, fits) in [(1000, 4000, 946), (1400, 100, 946), (800, 500, 522)] {
         pair.path_mtu[0] = path_mtu;
         pair.engines[0].recheck(pair.now);
@@ -282,8 +282,9 @@ fn the_nonce_sets_the_first_sequence_number() {
     let mut pair = Pair::new(Policy::Passive);
     pair.engines[1] = Engine::new(NodeId(2), pair.engines[1].settings().clone(), 0x1233 << 48, pair.now);
     pair.run(50);
+    // Bytes 23 and 24 of a ping are its sequence number, which is 0 from a restart until data is sent.
     let mut pings = pair.captured.iter().filter(|control| control.kind == Kind::Ping);
-    assert!(pings.all(|ping| ping.packet[23..25] == [0, 0]), "pings announce the restart");
+    assert!(pings.all(|ping| ping.packet[23..25] == [0, 0]), "every ping must announce the restart");
     let batch = pair.engines[1].send(NodeId(0), Bytes::from_static(b"x").into(), 0, pair.now, &mut Vec::new());
     assert_eq!(batch.map(|batch| batch.first.seq), Some(0x1234));
 }
@@ -307,6 +308,7 @@ fn the_access_list_checks_node_link_and_address() {
     let mut ping = captured[0].packet.clone();
     assert_eq!(engine.receive(LinkId(1), address(1, 1), &ping, now), Err(Rejected::Link(LinkId(0))));
     assert_eq!(engine.receive(LinkId(0), address(1, 1), &ping, now), Err(Rejected::Address(NodeId(2))));
+    // Make the ping claim to come from node 1, the receiver itself.
     ping[3] = 1;
     assert_eq!(engine.receive(LinkId(0), address(1, 0), &ping, now), Err(Rejected::Node(NodeId(1))));
     assert_eq!((engine.stats().dropped.unlisted, engine.poll_control()), (3, None));

@@ -33,13 +33,13 @@ const PROBE_REPLY: u8 = 0x84;
 pub enum Rejected {
     /// Shorter than its header, or data without a payload.
     Truncated,
-    /// Unknown version or type.
+    /// Unknown version or type, or a packet under a session key that is not data from the owner of that key.
     Format,
     /// Impossible fragment numbers or sizes.
     Fragment,
     /// The sender is not a configured peer.
     Node(NodeId),
-    /// It names another link than the one it arrived on.
+    /// The packet names a link other than the one it arrived on, or that link is not configured.
     Link(LinkId),
     /// The source address is not that of this sender on the link.
     Address(NodeId),
@@ -63,7 +63,7 @@ impl fmt::Display for Rejected {
 pub struct Data {
     /// The frame's sequence number.
     pub seq: u16,
-    /// The compression model, or 0.
+    /// The compression model, or 0 if the frame is not compressed.
     pub compression: u8,
     /// Whether the frame is for all peers.
     pub broadcast: bool,
@@ -71,7 +71,7 @@ pub struct Data {
     pub count: u8,
     /// The number of this fragment, from 1 to `count`; 0 if the frame is not fragmented.
     pub number: u8,
-    /// 0 for Totem, 1 for nozzle.
+    /// 0 for Totem, 1 for nozzle (a virtual network interface that corosync can run over knet).
     pub channel: u8,
 }
 
@@ -97,7 +97,7 @@ pub struct Ping {
     pub link: LinkId,
     /// A timestamp that the pong echoes. Only the sender of the ping interprets it.
     pub time: [u8; 16],
-    /// The sender's last data sequence number; 0 after a start.
+    /// The sender's last data sequence number. After a start, it is 0 until the sender has sent data to this peer.
     pub seq: u16,
     /// True for a heartbeat ping, false for an extra ping that only reports the sequence number.
     pub timed: bool,

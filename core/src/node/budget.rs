@@ -3,7 +3,7 @@
 
 use crate::time::{Instant, Span};
 
-/// Most outputs of one call. The daemon needs between 3 and 30 ms to carry them out.
+/// Delivery pauses once a call has queued this many outputs. The daemon needs between 3 and 30 ms to carry them out.
 const OUTPUTS: usize = 32_768;
 /// Applying this many bytes of a control service's messages costs about as much as one output.
 const BYTES_PER_OUTPUT: usize = 32;
@@ -12,6 +12,7 @@ const BYTES_PER_OUTPUT: usize = 32;
 #[derive(Debug)]
 pub struct DeliveryBudget {
     limit: usize,
+    /// The number of queued outputs at which delivery pauses: `limit` less the charges, or 0 during a pause.
     left: usize,
     /// The length of a pause: zero, except in the simulator.
     interval: Span,

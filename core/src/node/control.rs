@@ -96,9 +96,9 @@ impl Control {
         self.call(shared, |registry, context| registry.iter_mut().for_each(|service| work(service, context)));
     }
 
-    /// Sends a service's message. During service synchronization it uses the synchronization queue, up to this node's
-    /// last barrier. Receivers reassemble anything after that barrier as a client message, so it must then go into the
-    /// client queue, where it cannot overtake a partly sent message.
+    /// Sends a service's message. During service synchronization the message goes into the synchronization queue, until
+    /// this node has queued its last barrier. Receivers reassemble anything after that barrier as a client message. A
+    /// later message must therefore go into the client queue, where it cannot overtake a partly sent client message.
     fn send(&mut self, message: Outgoing, shared: &mut Shared) {
         if !shared.ring.is_changing() || shared.is_past_last_barrier {
             Control::queue(message, shared);
@@ -113,7 +113,8 @@ impl Control {
         }
     }
 
-    /// Queues a message behind those of clients. Even a single node delivers it later, so no service is re-entered.
+    /// Queues a message behind those of clients. Even a single node delivers it only after the current call into the
+    /// services has returned, so no service is re-entered.
     fn queue(message: Outgoing, shared: &mut Shared) {
         shared.traffic.sent(traffic::of_bytes(&message.bytes));
         let (len, safe) = (message.bytes.len() as u64, message.safe);
@@ -133,7 +134,7 @@ impl Control {
     }
 
     /// Queues bulk traffic, which services produce only when the ring has space for it. Returns whether there was any.
-    /// A part of the send queue stays free for cpg and evs, but one bulk message per token visit may use that part too.
+    /// A quarter of the send queue stays free for cpg and evs, but one bulk message per token visit may use that too.
     pub fn send_bulk(&mut self, shared: &mut Shared) -> bool {
         let Shared { ring, outputs, now, .. } = shared;
         // Let pending frames and the token leave first, so that this node encodes while the other nodes receive.

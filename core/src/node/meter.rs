@@ -7,6 +7,7 @@ use crate::wire::status::is_status;
 
 /// The number of frame types.
 const TYPES: usize = 6;
+/// The frame type of the regular token.
 const TOKEN: usize = 0;
 /// Roughly the number of token visits that the moving averages cover.
 const VISITS: u64 = 64;
@@ -117,6 +118,7 @@ mod tests {
     fn token_times_appear_in_the_statistics() {
         let (mut meter, mut now) = (Meter::default(), Instant(0));
         for _ in 0..1000 {
+            // These four bytes are the start of a token.
             meter.received(&[0xc0, 0x70, 3, 0], 7, now);
             meter.sent(&[0xc0, 0x70, 3, 0], now.after(Span::from_millis(10)));
             now = now.after(Span::from_millis(50));

@@ -18,8 +18,9 @@ use crate::time::{Instant, Span};
 pub struct MonitorState {
     /// When the ring last proved that it delivers; at first, the time of the first check.
     progress: Option<Instant>,
-    /// No membership change has begun since `progress`.
+    /// Whether the ring is still the same as at `progress`, with no membership change begun since.
     same_ring: bool,
+    /// The alarms for interrupted delivery, an unstable membership and a blocked group.
     interrupted: Alarm,
     unstable: Alarm,
     blocked: Alarm,

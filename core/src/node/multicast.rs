@@ -1,7 +1,7 @@
 //! The path of cpg and evs messages: from a request into the ring, and from the ring to the local recipients.
 //!
-//! A ring of one builds no frames. It assigns sequence numbers to a client's message and delivers it at once, without
-//! reading its payload. A *burst* is a series of multicasts that one client submits together.
+//! A ring of one normally builds no frames. It assigns sequence numbers to a client's message and delivers it at once,
+//! without reading its payload. A *burst* is a series of multicasts that one client submits together.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -75,7 +75,7 @@ impl Multicast {
         Recipients { sender, others: clients.len() - usize::from(sender), in_place: !shared.ring.builds_frames(), pid }
     }
 
-    /// The local recipients of a message, and its sender's process if it is a cpg message.
+    /// The local recipients of a message, and its sender's pid if it is a cpg message.
     #[inline]
     fn list_recipients(&mut self, client: ClientId, request: &Request) -> (&[ClientId], Option<u32>) {
         let groups = match request {
@@ -133,8 +133,8 @@ impl Multicast {
         }
     }
 
-    /// Numbers a burst and delivers it as a unit, on a node that builds no frames. Returns false and does nothing if
-    /// earlier messages are queued, or if some of these would be dropped.
+    /// Assigns sequence numbers to a burst and delivers it as a unit, on a node that builds no frames. Returns false
+    /// and does nothing if earlier messages are queued, or if any message of the burst would be dropped.
     #[inline]
     pub fn deliver_burst(&mut self, client: ClientId, burst: Burst<'_>, shared: &mut Shared) -> bool {
         let empty = match (self.cpg.sender(client), self.evs.groups(client)) {
@@ -147,7 +147,7 @@ impl Multicast {
             _ => return false,
         };
         let headers = empty.wire_len();
-        // Only the first call can fail, because a numbered message leaves nothing queued.
+        // `number_next` can fail only for the first message, because a numbered message leaves nothing queued.
         if !burst.lens.iter().all(|len| shared.ring.number_next(headers + u64::from(*len))) {
             return false;
         }
@@ -238,8 +238,8 @@ impl Multicast {
         }
     }
 
-    /// Delivers `message` if it is an unfragmented cpg multicast, which need not be contiguous. Otherwise returns its
-    /// bytes.
+    /// Delivers `message` if it is a cpg multicast that its client sent in one piece; it may still span several frames.
+    /// For any other message, returns its bytes for the caller to route.
     #[inline]
     pub fn deliver_cpg(
         &mut self,
@@ -280,7 +280,8 @@ impl Multicast {
         });
     }
 
-    /// Decodes any other cpg or evs message, whose bytes are the payload `held`. `None` if it concerns no local client.
+    /// Decodes a cpg or evs message that `deliver_cpg` has not delivered, and whose bytes are the payload `held`.
+    /// `None` if there is nothing to deliver, as for a multicast to a cpg group that this node does not know.
     pub fn decode(
         &mut self,
         incoming: &Incoming<'_>,

@@ -25,15 +25,16 @@ pub struct Negotiation {
 }
 
 impl Negotiation {
-    /// Starts over for a new ring. Queued messages are encoded for the previous ring, so its features remain until
-    /// [`Negotiation::finish`]. The exception is `all_evensong`, which services need while they synchronize.
+    /// Starts over for a new ring. Queued messages are encoded for the previous ring, so that ring's features remain
+    /// until [`Negotiation::finish`]. Only `all_evensong` is updated earlier, because services need it while they
+    /// synchronize.
     pub fn start(&mut self, ring: RingId, members: &[NodeId]) {
         *self = Negotiation { ring, members: members.to_vec(), features: self.features, ..Negotiation::default() };
         self.update_all_evensong();
     }
 
-    /// Records that a node's service list for `ring` includes the capability service, so that it runs evensong. These
-    /// lists arrive before any service synchronizes.
+    /// Records that a node's service list for `ring` includes the capability service, which shows that the node runs
+    /// evensong. These lists arrive before any service synchronizes.
     pub fn on_service_listed(&mut self, node: NodeId, ring: RingId) {
         if ring == self.ring && self.members.contains(&node) {
             self.evensong.insert(node);
@@ -48,7 +49,7 @@ impl Negotiation {
         }
     }
 
-    /// Stores a fresh salt from the transport.
+    /// Stores a fresh salt from the transport, unless this node already has one.
     pub fn offer_salt(&mut self, salt: Salt) {
         self.own_salt.get_or_insert(salt);
     }
@@ -83,7 +84,7 @@ impl Negotiation {
         self.features = RingFeatures {
             all_evensong: self.features.all_evensong,
             compact_cpg: self.members.iter().all(|node| self.supports(*node, COMPACT_CPG)),
-            // `None` sorts first.
+            // `None` is the minimum, so one member without congestion control makes the result `None`.
             adaptive_window: self.members.iter().map(window).min().flatten(),
             relay: self.members.len() > 2 && self.members.iter().all(|node| self.supports(*node, RELAY)),
             peer_obeys_backpressure: peers().any(|node| self.supports(*node, BACKPRESSURE)),

@@ -48,13 +48,13 @@ pub enum Progress {
 #[derive(Debug, Default)]
 pub struct ServiceSync {
     barriers: Sync,
-    /// Steps that wait for the current service.
+    /// The steps that remain to be executed. They wait until the current service is complete.
     steps: VecDeque<Step>,
     /// The service that is synchronizing.
     current: Option<u32>,
     /// When synchronization counts as stalled.
     deadline: Option<Instant>,
-    /// All members have sent a salt.
+    /// Whether all members have sent a salt, so that the ring gets session keys.
     has_session: bool,
 }
 
@@ -231,6 +231,7 @@ pub fn announcement(registry: &Registry, shared: &Shared) -> Capability {
             | if relays { capability::RELAY } else { 0 },
         ring: shared.negotiation.ring(),
         window: shared.ring.receive_window(),
+        // With any other value, release 0.1.0 would use `window` as a fixed window.
         max_messages: 0,
     }
 }

@@ -17,14 +17,14 @@ use crate::time::Instant;
 /// Counts of dropped messages and frames by reason, since the node was created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Client messages that were not sent: the client was in no group, the ring had not formed, or the message and its
-    /// groups exceeded the size limit.
+    /// Messages that were not sent: the client was in no group, the ring had not started or had stopped, or the message
+    /// and its groups exceeded the size limit.
     pub not_sent: u64,
     /// Malformed messages in valid frames.
     pub bad_messages: u64,
     /// Invalid frames on this ring.
     pub bad_frames: u64,
-    /// cpg messages of nodes without a process in the group.
+    /// cpg messages from nodes that have no process in the group.
     pub unknown_node: u64,
 }
 
@@ -34,7 +34,7 @@ pub struct Shared {
     pub config: NodeConfig,
     pub ring: Ring<Message>,
     pub negotiation: Negotiation,
-    /// This node has queued the last barrier of the running synchronization.
+    /// Whether this node has queued the last barrier of the running synchronization.
     pub is_past_last_barrier: bool,
     pub outputs: VecDeque<Output>,
     pub budget: DeliveryBudget,
@@ -67,7 +67,7 @@ impl Shared {
         self.outputs.push_back(Output::Log(Box::new(LogEvent { level, subsystem, text })));
     }
 
-    /// Sends a message of service synchronization, ahead of all others.
+    /// Sends a message of service synchronization, ahead of the messages in the client queue.
     pub fn send_sync(&mut self, message: &[u8]) {
         self.traffic.sent(traffic::of_bytes(message));
         self.ring.mcast_change(&[message], self.now, &mut self.outputs);

@@ -36,7 +36,7 @@ impl Statistics {
         set_keys(maps, all.into_iter().filter(|(key, _)| key.starts_with(prefix)));
     }
 
-    /// Updates or clears the keys that a request concerns. `stats_map`: its client uses the statistics map.
+    /// Updates or clears the keys that a request concerns. `stats_map` is true if its client uses the statistics map.
     pub fn before_request(&mut self, request: &Request, stats_map: bool, maps: &mut Maps, shared: &mut Shared) {
         let stats = self.current(shared);
         match (stats_map, request) {

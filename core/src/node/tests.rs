@@ -163,6 +163,7 @@ pub(crate) fn reply(client: u32, status: Status) -> Seen {
     Seen(Output::Reply { client: ClientId(client), reply }, vec![])
 }
 
+/// A successful reply with a body; the error code 1 is `CS_OK`.
 pub(crate) fn answer(client: u32, body: ReplyBody) -> Seen {
     Seen(Output::Reply { client: ClientId(client), reply: Box::new(Reply { error: 1, body }) }, vec![])
 }
@@ -238,7 +239,7 @@ fn evs_behaves_as_in_openais() {
         assert_eq!(bench.ask(1, Request::EvsJoin { groups: groups(&[1, 2, 2]) }), [reply(1, Status::Ok)]);
         let payload = bench.message(b"one");
         let joined = Request::EvsMcastJoined { guarantee: Guarantee::Safe, payload };
-        assert_eq!(bench.ask(1, joined.clone()), [evs_deliver(1, b"one")], "once, though in several groups");
+        assert_eq!(bench.ask(1, joined.clone()), [evs_deliver(1, b"one")], "one delivery for two joined groups");
         assert_eq!(bench.ask(2, Request::EvsJoin { groups: groups(&[2]) }), [reply(2, Status::Ok)]);
         let payload = bench.message(b"two");
         let joined = Request::EvsMcastJoined { guarantee: Guarantee::Safe, payload };
@@ -272,6 +273,7 @@ fn evs_limit_rounds() -> usize {
 
 #[derive(Clone, Debug)]
 enum Act {
+    /// Connects to evs if true, and to cpg otherwise.
     Connect(bool),
     Disconnect,
     Join(u32, u8, u32),
@@ -365,8 +367,8 @@ fn input(bench: &mut Bench, client: u32, act: &Act) -> Call {
 }
 
 proptest! {
-    /// Runs one script on a node that delivers from the caller's memory and on one that builds frames. Both must
-    /// produce the same outputs and sequence numbers.
+    /// Runs one script on a node that delivers from the caller's memory (`kept`) and on one that builds frames
+    /// (`framed`). Both must produce the same outputs and sequence numbers.
     #[test]
     fn frames_make_no_difference(script in proptest::collection::vec((0u32..5, act()), 1..80)) {
         let mut kept = Bench::new(false);

@@ -199,7 +199,7 @@ fn data_returns_after_a_probation_that_doubles_with_each_relapse() {
     let pings = |pair: &Pair| pair.engines[0].stats().links[0].2.ping.tx_packets;
     let before = pings(&pair);
     pair.run(7500);
-    assert_eq!(pings(&pair) - before, 10, "pings return to their interval");
+    assert_eq!(pings(&pair) - before, 10, "pings must return to their interval of 750 ms");
 }
 
 /// A pair in which link 1 is dead, and link 0 has this `loss` in percent for each direction.
@@ -269,6 +269,7 @@ fn only_a_classic_join_ends_the_grace_and_only_until_the_link_is_up() {
     let mut leased_join = frame(FrameType::Join, 1);
     Mark { flags: 0, incarnation: Default::default(), ring_seq: 4 }.encode(&mut leased_join);
     let mut pair = lossy_pair([0; 2], 1);
+    // A join from node 0 is a leave message.
     for (frame, ends) in [(frame(FrameType::Join, 1), true), (frame(FrameType::Join, 0), false), (leased_join, false)] {
         assert_eq!(pair.send(0, &frame), [0]);
         pair.loss[0] = [100, 0];
@@ -342,11 +343,12 @@ fn pings_per_second(peers: u8, silent: bool) -> usize {
 
 #[test]
 fn extra_pings_do_not_add_to_an_overload_of_many_peers() {
-    // Up to 16 peers, each silent peer gets a ping every 50 ms.
+    // With up to 16 peers, each silent peer gets a ping every 50 ms.
     assert_eq!([1, 16].map(|peers| pings_per_second(peers, true)), [20, 320]);
     assert!(pings_per_second(16, false) >= 1500);
     assert!((63..=126).contains(&pings_per_second(63, true)));
-    assert!(pings_per_second(63, false) <= 63, "a late token leaves no other link to try");
+    // Extra pings help to choose among links, and here each of the many peers has only one.
+    assert!(pings_per_second(63, false) <= 63, "a late token must cause no extra pings");
 }
 
 #[test]

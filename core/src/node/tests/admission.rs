@@ -34,6 +34,7 @@ fn a_burst_is_delivered_as_a_unit_and_numbered_as_in_frames() {
     let each = [&b"a"[..], b"", b"bc"].map(|bytes| [deliver(1, 1, bytes), deliver(2, 1, bytes)]);
     assert_eq!(framed.drain(), each.concat());
     assert_eq!(direct.node.shared.ring.seq(), framed.node.shared.ring.seq());
+    // Function 3 of cpg is the multicast.
     let count = |bench: &Bench| {
         ["tx", "rx"].map(|way| bench.node.shared.traffic.value(&format!("runtime.services.cpg.3.{way}")))
     };

@@ -129,6 +129,7 @@ fn links_and_addresses() {
     let second = about(false, status("10.1.0.1", "fd00::2", false, 1300));
     assert_eq!(bench.answer(Request::NodeStatus { node: NodeId(2) }), second);
     let Answer::Links { links } = bench.answer(Request::RingStatus) else { panic!("links") };
+    // The status has a character for each node: `n` for this node, and 1 for a link that is enabled but not connected.
     assert_eq!((links[0].name.as_str(), links[0].status.as_str()), ("0 10.1.0.1", "n1"));
 }
 
@@ -144,7 +145,7 @@ fn all_must_agree_in_time() {
     let mut bench = Bench::new(4);
     (1..4).for_each(|client| drop(bench.ask(client, Request::TrackStart)));
     assert_eq!(bench.ask(0, STOP), [Seen::Asked(1, 0), Seen::Asked(2, 0), Seen::Asked(3, 0)]);
-    assert_eq!(bench.ask(1, STOP), [Seen::Reply(1, Status::Exist as u32)], "one at a time");
+    assert_eq!(bench.ask(1, STOP), [Seen::Reply(1, Status::Exist as u32)], "only one vote may run at a time");
     for _ in 0..3 {
         let seen = bench.ask(1, Request::ReplyShutdown { yes: true });
         assert_eq!(seen, [Seen::Reply(1, OK)], "a repeated vote counts once");
@@ -205,7 +206,7 @@ fn reloads_run_one_after_another() {
     assert_eq!(bench.key("totem.token"), Some(Value::U32(1000)));
     let bad = Status::InvalidParam;
     let seen = bench.feed(Input::Reloaded(None));
-    assert_eq!(seen, [Seen::Reply(1, bad as u32)], "the new client with the third id gets no reply");
+    assert_eq!(seen, [Seen::Reply(1, bad as u32)], "the new client that reuses id 2 must get no reply");
     assert_eq!((bench.key(RELOADING), bench.key(RELOAD_STATUS)), (Some(Value::U8(0)), Some(Value::I32(bad as i32))));
 }
 

@@ -35,12 +35,13 @@ struct Cluster {
     wire: VecDeque<(Instant, u32, Bytes)>,
     /// Pairs of nodes that cannot reach each other.
     cut: Vec<(u32, u32)>,
+    /// The ring sequence number that each node has stored for its next start.
     stored: BTreeMap<u32, u64>,
-    /// The events that the client of each node has received, as short strings. A cpg message is `node:text`. A group
-    /// change is `[members] -left +joined`, in which each process is `node/reason`. The reason is 0 for none, 1 for a
-    /// join, 3 if its node is down and 4 if its node is up.
+    /// The events that the clients of each node have received, and its key rotation phases, as short strings. A cpg
+    /// message is `node:text`. A group change is `[members] -left +joined`, in which each process is `node/reason`. The
+    /// reason is 0 for none, 1 for a join, 3 if its node is down and 4 if its node is up.
     seen: BTreeMap<u32, Vec<String>>,
-    /// Every n-th frame is lost, including tokens; 0 for no loss.
+    /// If this is n, every n-th frame is lost, including tokens; 0 for no loss.
     lose: u32,
     /// A type of frame that is always lost.
     filtered: Option<FrameType>,
@@ -153,6 +154,7 @@ impl Cluster {
             let all: Vec<u32> = self.nodes.keys().copied().filter(|other| *other != id).collect();
             self.sent += 1;
             let lost = self.lose != 0 && self.sent.is_multiple_of(self.lose);
+            // Byte 3 of a frame is its type.
             let lost = lost || self.filtered.is_some_and(|kind| frame[3] == kind as u8);
             for other in all.into_iter().filter(|other| (to == 0 || to == *other) && !lost) {
                 if !self.cut.contains(&(id, other)) && !self.cut.contains(&(other, id)) {
@@ -226,7 +228,7 @@ fn three_nodes_form_a_ring_and_agree() {
     cluster.run(500);
     for id in 1..=3 {
         assert_eq!(cluster.members(id), [1, 2, 3]);
-        assert!(cluster.nodes[&id].has_room(), "synchronization is complete");
+        assert!(cluster.nodes[&id].has_room(), "service synchronization must be complete");
     }
     for id in [2, 3, 1] {
         cluster.join(id);
@@ -286,13 +288,14 @@ fn an_idle_ring_takes_a_message_at_once() {
             cluster.run(3);
             for id in ids {
                 let seen = cluster.take(id);
-                assert_eq!(seen, [format!("{sender}:now")], "{id}, {idle} ms after {before} had sent");
+                assert_eq!(seen, [format!("{sender}:now")], "node {id}, {idle} ms after node {before} had sent");
             }
         }
     }
 }
 
-/// Either the hold cancel is lost, or the token that it has released.
+/// Depending on the step in which frames are dropped, the sender's hold cancel is lost, or the token that the cancel
+/// has released.
 #[test]
 fn an_idle_ring_takes_a_message_soon_when_frames_are_lost() {
     let ids = [1, 2, 3];
@@ -313,7 +316,7 @@ fn an_idle_ring_takes_a_message_soon_when_frames_are_lost() {
             cluster.lose = 0;
             cluster.run(30);
             for id in ids {
-                assert_eq!(cluster.take(id), [format!("{sender}:now")], "{id}, lost in step {lost}");
+                assert_eq!(cluster.take(id), [format!("{sender}:now")], "node {id}, frames lost in step {lost}");
             }
         }
     }
@@ -440,6 +443,7 @@ fn all_nodes_deliver_a_safe_message_on_the_same_side_of_a_change() {
         assert_eq!(seen.len(), 3, "{seen:?}");
         before_change += u32::from(seen[0] == "safe");
     }
+    // The runs must cover both orders: the message before the configuration change, and after it.
     assert!((1..20).contains(&before_change), "{before_change}");
 }
 
@@ -464,6 +468,7 @@ fn even_a_ring_of_one_waits_for_its_quorum_device() {
     };
     for id in ids {
         cluster.feed(id, Input::Connect { client: ClientId(1), service: Service::Votequorum, pid: id });
+        // Flag 2 is `CS_TRACK_CHANGES`.
         ask(&mut cluster, id, votequorum::Request::TrackStart { context: 0, flags: 2, lists: true });
         ask(&mut cluster, id, votequorum::Request::Register { name: name.clone() });
         poll(&mut cluster, id);
@@ -475,7 +480,7 @@ fn even_a_ring_of_one_waits_for_its_quorum_device() {
     poll(&mut cluster, 1);
     assert!(cluster.nodes[&1].has_room() && !cluster.nodes[&2].has_room());
     cluster.run(30_000);
-    assert!(cluster.nodes[&2].has_room(), "the device of node 2 is late");
+    assert!(cluster.nodes[&2].has_room(), "node 2 must stop waiting when its device times out");
     cluster.cut.clear();
     cluster.run(2_000);
     assert_eq!(cluster.members(1), ids);
