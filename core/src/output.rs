@@ -41,8 +41,8 @@ pub enum Output {
         /// The message.
         payload: Payload,
     },
-    /// Delivers all executed messages of the burst (see `submit::Burst`) that was just submitted to a local client. The
-    /// caller still has their payloads.
+    /// All executed messages of the latest burst (see `submit::Burst`), for one local recipient. The caller has just
+    /// submitted that burst, so it still has the payloads.
     BurstDeliver {
         /// The recipient.
         to: ClientId,
@@ -50,7 +50,7 @@ pub enum Output {
         node: NodeId,
         /// The process that sent cpg messages; `None` for evs.
         pid: Option<u32>,
-        /// The recipient is their sender.
+        /// Whether the recipient is also the sender of the burst.
         own: bool,
     },
     /// A fragment of a large cpg message, for a local member.
@@ -116,7 +116,7 @@ pub enum Output {
     Shutdown {
         /// Why, for the log.
         reason: &'static str,
-        /// The daemon's exit status; 0 if an operator requested the shutdown.
+        /// The daemon's exit status.
         status: u8,
     },
     /// Reload the configuration file; answered by `Input::Reloaded`.
@@ -150,12 +150,12 @@ pub enum Output {
         /// The votes.
         votes: u32,
     },
-    /// Write the flight recorder to its file; answered by `Input::Dumped`.
+    /// Write the flight recorder (the blackbox) to its file; answered by `Input::Dumped`.
     Dump {
         /// Identifies the request in the answer.
         ticket: u64,
     },
-    /// Whether the ring delivers, and why not. This answers `Input::CheckHealth`.
+    /// A report on whether the ring delivers and, if it does not, why. This answers `Input::CheckHealth`.
     Health(Box<Report>),
     /// Log the daemon's current state.
     LogState,
@@ -219,7 +219,7 @@ impl From<SessionStep> for Output {
 /// A node's progress in a key rotation. The values are those of the cfg service's `crypto_reconfig` message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CryptoPhase {
-    /// Never sent: one more member accepts the new key, but not all do yet.
+    /// One more member accepts the new key, but not all do yet. This value is never sent to other nodes.
     Loading = 0,
     /// The node accepts the new key.
     Loaded = 1,
@@ -262,7 +262,7 @@ impl Reading {
     /// Parses a limit. As in corosync, only the leading number counts, so `95%` is valid.
     pub fn limit(text: &str) -> Option<f64> {
         let text = text.trim_start();
-        // Try the longest prefix first; no number has more than 64 characters.
+        // Try the longest prefix first, but none of more than 64 bytes.
         let mut ends = (1..=text.len().min(64)).rev().filter(|end| text.is_char_boundary(*end));
         ends.find_map(|end| text[..end].parse().ok()).filter(|limit: &f64| limit.is_finite())
     }
@@ -292,7 +292,7 @@ pub struct Cleared {
     pub schedmiss: bool,
 }
 
-/// Severity of a log event, syslog's order.
+/// The severity of a log event. As in syslog, the most severe level comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogLevel {
     /// The operator must act.

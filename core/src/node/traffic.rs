@@ -14,7 +14,7 @@ const PREFIX: &str = "runtime.services.";
 /// The route of a cpg multicast, resolved at compile time.
 pub const CPG_MCAST: Option<Route> = route(cpg::wire::SERVICE, cpg::wire::MCAST);
 
-/// Message counts, indexed by [`Route`].
+/// Message counts, indexed by [`Route`], which identifies a service and one of its functions.
 #[derive(Debug)]
 struct Counts([Box<[u64]>; ENTRIES.len()]);
 
@@ -78,7 +78,7 @@ impl Traffic {
         }
     }
 
-    /// Updates these keys if an iteration over `prefix` may reach them.
+    /// Updates the counters' keys in the map if an iteration over `prefix` may reach them.
     pub fn show(&self, prefix: &str, map: &mut Map) {
         if !PREFIX.starts_with(prefix) && !prefix.starts_with(PREFIX) {
             return;
@@ -102,7 +102,7 @@ impl Traffic {
     }
 }
 
-/// The route under which a message is counted.
+/// The route under which a message is counted. The numbers are the function ids of `cpg::wire`.
 #[inline]
 pub fn route_of(message: &Message) -> Option<Route> {
     match message {
@@ -129,6 +129,7 @@ mod tests {
     #[test]
     fn the_load_test_is_counted_under_the_keys_of_corosync() {
         let mut traffic = Traffic::default();
+        // pload's functions have the ids 2 and 3 in ring messages, but the numbers 0 and 1 in the keys.
         for function in [2, 3, 3] {
             traffic.sent(route(crate::service::pload::wire::SERVICE, function));
         }

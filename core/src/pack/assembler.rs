@@ -35,7 +35,7 @@ struct Part {
     len: u32,
 }
 
-/// The location of a complete message.
+/// The location of a complete message. Unlike a *piece* of a payload, this is never just a fragment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Piece {
     /// The message is within one frame, at this range of the frame's buffer.
@@ -52,9 +52,9 @@ struct Rest {
     lengths: usize,
     count: usize,
     at: usize,
-    /// The next piece continues a message from the previous frame.
+    /// Whether the next piece continues a message from the previous frame.
     continues: bool,
-    /// The last piece does not end its message.
+    /// Whether the message of the last piece continues in the next frame.
     fragmented: bool,
 }
 
@@ -160,7 +160,8 @@ impl Assembler {
         &self.joined
     }
 
-    /// Whether fragments of the last frame were discarded.
+    /// Whether a fragment in the last frame was discarded, because its message is too long or lacks an earlier
+    /// fragment. The call resets this flag.
     pub fn take_discarded(&mut self) -> bool {
         std::mem::take(&mut self.discarded)
     }

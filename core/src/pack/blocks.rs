@@ -29,7 +29,8 @@ impl Blocks {
         self.current.capacity() - self.current.len() >= len
     }
 
-    /// Returns the frame that is being written, with space for `len` more bytes. It moves to another block if necessary.
+    /// Returns the frames that are being written, with space for `len` more bytes. If the current block lacks that
+    /// space, they are first copied to another block.
     #[inline]
     pub fn with_room(&mut self, len: usize) -> &mut BytesMut {
         if !self.has_room(len) {
@@ -38,12 +39,12 @@ impl Blocks {
         &mut self.current
     }
 
-    /// Removes and returns the frame that is being written.
+    /// Removes and returns the frames that are being written.
     pub fn take(&mut self) -> BytesMut {
         self.current.split()
     }
 
-    /// Discards the frame that is being written.
+    /// Discards the frames that are being written.
     pub fn clear(&mut self) {
         self.current.clear();
     }

@@ -30,9 +30,10 @@ pub use packer::{chain_payload, frames_for, next_step, Packer};
 pub const PACK_HEADER: usize = 8;
 /// The overhead of each piece: its length field.
 pub const PIECE_COST: usize = 2;
-/// Smallest payload that frames can be packed into.
+/// The lowest size limit for payloads that a packer uses.
 pub const PAYLOAD_MIN: usize = 64;
-/// Largest payload of a frame: piece lengths are 16 bits wide.
+/// The largest payload of a frame: 64 KiB, less the two headers that the frame has in recovery. The length of a piece
+/// thus fits its 16-bit field.
 pub const PAYLOAD_MAX: usize = 65446;
 
 #[cfg(test)]

@@ -55,8 +55,10 @@ pub struct Packer {
     head: usize,
     /// The lengths of the staged pieces.
     lengths: Vec<u16>,
-    /// The memory for the payloads. The staged pieces follow space for the headers and for `ahead` length fields.
+    /// The memory for the payloads.
     blocks: Blocks,
+    /// The number of length fields for which space is reserved between the headers and the staged pieces. It is a
+    /// guess, which `fit_space` corrects when the payload is closed.
     ahead: usize,
     /// The number of closed payloads of the current batch, which precede the staged one in `blocks`.
     full: usize,
@@ -117,7 +119,7 @@ impl Packer {
         self.limit
     }
 
-    /// Complete payloads that were not emitted yet.
+    /// The number of closed payloads that have not been emitted yet.
     pub fn complete(&self) -> usize {
         self.full
     }
@@ -148,7 +150,7 @@ impl Packer {
     }
 
     /// Adds a message that consists of `head` and `len` further bytes. `fill` is called for each fragment to write the
-    /// next of those bytes directly into the frame.
+    /// next of those bytes directly into the frame. The name refers to that callback, and not to filled frames.
     pub fn push_filled(
         &mut self,
         mut head: &[u8],
@@ -267,7 +269,7 @@ impl Packer {
         memory.truncate(end + to - from);
     }
 
-    /// Emits the payloads that are complete.
+    /// Emits the closed payloads.
     fn emit(&mut self, emit: &mut impl FnMut(Batch)) {
         if std::mem::take(&mut self.full) > 0 {
             let bytes = self.blocks.take();

@@ -57,7 +57,8 @@ proptest! {
         prop_assert_eq!(payloads.len() as u32, frames_for(len as u64, limit));
     }
 
-    /// Whichever frame is lost, the delivered messages are intact and in order, and all later messages are delivered.
+    /// Whichever frame is lost, the delivered messages are intact and in order, and a further series of messages
+    /// arrives completely.
     #[test]
     fn a_lost_frame_never_yields_a_corrupt_message(limit in 64usize..300, messages in messages(), lost in any::<prop::sample::Index>()) {
         let mut payloads = pack(limit, &messages);

@@ -3,7 +3,7 @@
 //!
 //! | controller | used on |
 //! |---|---|
-//! | [`AdaptiveWindow`] | rings whose frames fit into one datagram |
+//! | [`AdaptiveWindow`] | most rings; their frames usually fit into one datagram |
 //! | [`Budget`] | knet rings with corosync, whose frames have up to 64 KiB |
 //! | `FixedWindow` | the simulator's model of corosync |
 //!
@@ -32,11 +32,12 @@ use crate::time::{Instant, Span};
 
 /// Time that the load may add to a rotation.
 pub const DELAY_TARGET: Span = Span::from_millis(5);
-/// On a short path, a window that is not used for this long is reset. Rotations there regain it within milliseconds.
+/// On a short path, a window that is not used for this long is reset. It grows back within milliseconds, because
+/// rotations are fast there.
 const VALID_FOR: Span = Span::from_millis(100);
 /// The rate, in bytes per second (10 Mbit/s), down to which a link may suddenly slow without causing a token timeout.
 const FALLBACK_RATE: u64 = 1_250_000;
-/// The smallest window, in frames: two per visit.
+/// The smallest window, in frames. A visit gets about a third of the window, so this allows two frames per visit.
 const WINDOW_MIN: u64 = 6;
 
 /// A congestion controller. The default methods describe a fixed window at the upper [`Bounds`].
@@ -56,8 +57,9 @@ pub trait Controller: Debug + Send {
         None
     }
 
-    /// Frames that this node may send per visit even if nodes with a fixed window, such as corosync, have used it up.
-    /// Those nodes take only the unused part of the window, so if all n members flood, each averages 1 / (n + 1) of it.
+    /// Frames that this node may send per visit even if nodes without congestion control, such as corosync, have used
+    /// up the window. Those nodes take only its unused part, so if all n members flood, each averages 1 / (n + 1) of
+    /// it.
     fn guaranteed(&self, window_size: u32, members: u32) -> u32 {
         (window_size / (members + 1)).max(1)
     }
@@ -118,8 +120,9 @@ pub struct Bounds {
 
 impl Bounds {
     /// Limits a visit to the frames that drain within `time` at `FALLBACK_RATE`, since queued frames cannot be
-    /// recalled. One visit is enough to consider, because the next node sees the delay before it sends. A visit of up
-    /// to `usual` bytes may take the `longest` time instead.
+    /// recalled. Only one visit needs to be considered, because the next node sees the delay before it sends. A visit
+    /// of up to `usual` bytes may take the `longest` time instead. This never lowers a visit below corosync's default
+    /// of `MAX_MESSAGES` frames.
     pub fn draining_within(self, time: Span, usual: u64, longest: Span) -> Bounds {
         let bytes = |time: Span| scale(FALLBACK_RATE, time.0, 1_000_000_000) / self.receivers.max(1);
         let drains = bytes(time).max(usual.min(bytes(longest))) / self.frame;
@@ -132,7 +135,7 @@ impl Bounds {
         (window / self.frame).clamp(1, self.window.into()) as u32
     }
 
-    /// Frames per visit in a window of this many bytes.
+    /// Frames per visit in a window of this many bytes, in the ratio of corosync's defaults: 17 of every 50.
     pub fn visit_of(&self, window: u64) -> u32 {
         scale(window, MAX_MESSAGES.into(), self.initial()).clamp(1, self.visit.into()) as u32
     }

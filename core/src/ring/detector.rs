@@ -5,7 +5,7 @@
 //!
 //! Here a ring is *stalled* if the token rotates but retransmissions do not bring a member the frame that it misses.
 //! That member is *lagging*. The usual cause is a path that drops full-size packets. The token of a stalled ring is
-//! *paced* (slowed down by `hold`) to save CPU time.
+//! *paced* (slowed down by the `hold` module) to save CPU time.
 
 use evensong_proto::ids::NodeId;
 
@@ -19,7 +19,8 @@ use crate::time::{Instant, Span};
 const FUTILE_ROTATIONS: u32 = 48;
 /// A member fails to receive when it has missed a frame for both `fail_recv_const` rotations and `fail_recv_time`. A
 /// pause of a node can use up these limits without any retransmission, so extra rotations are required once 15/16 of
-/// both have passed. The frame's sender may leave after this many, and the lagging member only after twice as many.
+/// both have passed. After this many extra rotations the frame's sender may leave the ring (`FailedToSend`). The
+/// lagging member leaves only after twice as many (`FailedToReceive`).
 const LAST_CHANCES: u32 = 3;
 /// A frame may be this late on a healthy network.
 const STALL_AFTER: Span = Span::from_millis(20);
@@ -52,15 +53,17 @@ pub struct FailureDetector {
     /// The last visit at which the token's aru had advanced or equalled its seq, and the number of visits since.
     progress_at: Instant,
     aru_count: u32,
-    /// The time of the first of those visits. `lagging`: the member that held the aru down in the latest one, and when.
+    /// The time of the first visit without progress.
     lagging_since: Instant,
+    /// The member that held the aru down at the latest visit, and the time of that visit.
     lagging: Option<(NodeId, Instant)>,
     /// The visits since the lagging member has used up 15/16 of both limits for the failure to receive.
     last_chances: u32,
     /// During a stall, the rotation time before the token was paced.
     unpaced: Option<Span>,
+    /// The lagging member, once the stall has been reported.
     confirmed: Option<NodeId>,
-    /// The last input, and the last one that followed a pause.
+    /// The time of the last input, and of the last input that followed a pause.
     last_input: Instant,
     resumed_at: Option<Instant>,
 }
@@ -117,7 +120,8 @@ impl FailureDetector {
         }
     }
 
-    /// Records a token visit. `lagging`: the member that has kept the token's aru unchanged since the last one.
+    /// Records a token visit. `lagging` is the member, if any, that has kept the token's aru unchanged since the
+    /// previous visit.
     pub fn on_visit(&mut self, lagging: Option<NodeId>, env: &Env) -> Option<Suspicion> {
         let (now, config) = (env.now, &env.config);
         self.await_token(env);
@@ -144,15 +148,16 @@ impl FailureDetector {
         (overdue && self.confirmed.replace(member).is_none()).then_some(Suspicion::Stalled(member))
     }
 
-    /// Whether the lagging member has used up 15/16 of both limits for the failure to receive (rotations and time).
+    /// Whether the ring is stalled, and more than `LAST_CHANCES` visits have passed since the lagging member used up
+    /// 15/16 of both limits for the failure to receive (rotations and time).
     #[inline]
     pub fn is_near_failure(&self) -> bool {
         self.is_stalled() && self.last_chances > LAST_CHANCES
     }
 
-    /// Whether the lagging member has used up this many sixteenths of both limits. With fast membership, 7/8 of the
-    /// stall limit counts instead of the rotations if those are slow: a new ring would form at that limit, and start
-    /// the count again.
+    /// Whether the lagging member has used up this many sixteenths of both limits, `fail_recv_const` and
+    /// `fail_recv_time`. With fast membership, a stall of 7/8 of the stall limit also counts as `fail_recv_const`
+    /// rotations. Otherwise, if rotations are slow, a new ring would form at the stall limit and restart the count.
     fn has_lagged(&self, sixteenths: u64, env: &Env) -> bool {
         let (lasted, part) = (env.now.since(self.lagging_since), |limit: u64| limit.saturating_mul(sixteenths) / 16);
         // Pacing must not prolong `fail_recv_const`, so the rotations that it prevented count too.
@@ -172,7 +177,7 @@ impl FailureDetector {
         self.progress_at
     }
 
-    /// What keeps the ring from delivering. `forming`: why no ring is installed.
+    /// What keeps the ring from delivering. `forming` is the reason why no ring is installed, if none is.
     pub fn fault(&self, forming: Option<Fault>, has_peers: bool, config: &TotemConfig, now: Instant) -> Option<Fault> {
         let stuck = is_overdue(self.progress_at, config, now);
         let lagging = self.lagging.filter(|(_, visit)| stuck && !is_overdue(*visit, config, now));
@@ -199,7 +204,7 @@ impl FailureDetector {
         token.or_else(|| self.heartbeat.expire(now).then_some(Suspicion::HeartbeatTimeout))
     }
 
-    /// Asserts the invariants. `circulates`: a commit token or regular token is expected.
+    /// Asserts the invariants. `circulates` is true if a commit token or regular token is expected.
     pub fn check(&self, circulates: bool) {
         assert_eq!(self.token.is_running(), circulates, "every token is watched");
         assert!(self.confirmed.is_none() || self.is_stalled());

@@ -23,7 +23,7 @@ pub const ALL: NodeId = NodeId(0);
 
 /// With more nodes than this, traffic from every node to every other is avoided.
 pub const LARGE_RING: usize = 16;
-/// The merge-detect interval is at least this long for each absent node.
+/// With fast membership, the merge-detect interval is at least this time multiplied by the number of absent nodes.
 const MERGE_PER_NODE: Span = Span::from_millis(25);
 /// `Env::join_round` grows by one `totem.join` interval for every this many pairs of nodes in the nodelist.
 const PAIRS_PER_JOIN: u64 = 256;
@@ -75,7 +75,7 @@ impl Env {
         }
     }
 
-    /// Applies a new configuration. Returns whether the nodelist has another size.
+    /// Applies a new configuration. Returns whether the size of the nodelist has changed.
     pub fn reconfigure(&mut self, config: &NodeConfig, now: Instant) -> bool {
         let Env { features, rules, terms, nodes, .. } = *self;
         *self = Env { now, features, rules, ..Env::new(config) };
@@ -97,7 +97,8 @@ impl Env {
         std::mem::replace(&mut self.terms, terms) != terms
     }
 
-    /// The configured nodes outside the sorted `members`; `None` if other nodes may exist or the transport multicasts.
+    /// The configured nodes outside the sorted `members`. `None` if there is no nodelist, so that unknown nodes may
+    /// exist, or if the transport multicasts.
     pub fn absent(&self, members: &[NodeId]) -> Option<Vec<NodeId>> {
         let listed = self.listed.as_ref().filter(|_| self.data_path != DataPath::Multicast)?;
         Some(listed.iter().copied().filter(|node| members.binary_search(node).is_err()).collect())
@@ -109,7 +110,8 @@ impl Env {
         self.config.merge.max(Span(MERGE_PER_NODE.0 * absent))
     }
 
-    /// The time allowed for every node of the nodelist to send a join to every other. It keeps the total rate constant.
+    /// The time allowed for every node of the nodelist to send a join to every other. It grows with the number of
+    /// pairs, so that the total rate of joins stays constant.
     pub fn join_round(&self) -> Span {
         Span(self.config.join.0 * ((self.nodes * self.nodes.saturating_sub(1)) as u64 / PAIRS_PER_JOIN))
     }
@@ -125,7 +127,7 @@ impl Env {
         self.terms.map_or(timeout, |terms| timeout.min(terms.lease()))
     }
 
-    /// `totem.token` without the coefficient.
+    /// With fast membership, `totem.token` without `token_coefficient`; otherwise the effective token timeout.
     pub fn base_token(&self) -> Span {
         self.config.failure.map_or(self.config.token, |failure| failure.token)
     }
@@ -173,10 +175,11 @@ pub struct Call<'a> {
     pub high: (Seq, NodeId),
     /// If the ring has stalled, the member that keeps missing a frame.
     pub stalled: Option<NodeId>,
-    /// This node has just resumed from a pause, so the frames that it reads may be old.
+    /// Whether this node has just resumed from a pause, so that the frames that it reads may be old.
     pub resumed: bool,
+    /// Whether services are synchronizing.
     pub syncing: bool,
-    /// The last configuration still waits for delivery, so this node cannot commit to another ring.
+    /// Whether the last configuration still waits for delivery, so that this node cannot commit to another ring.
     pub installing: bool,
     /// Bytes of a full data frame.
     pub full_frame: usize,

@@ -6,12 +6,13 @@
 
 use crate::wire::frame::MCAST_HEADER;
 
-/// Frames up to this size (jumbo frames) are small enough for congestion control to count frames.
+/// Up to this frame size (jumbo frames), congestion control can count frames instead of bytes.
 const COUNTABLE_MAX: u32 = 9216;
 
 /// The limits on the frame size. Like `netmtu`, a size includes the second header that a frame gets in recovery.
 #[derive(Clone, Copy, Debug)]
 pub struct FrameSize {
+    /// `netmtu`.
     pub configured: u32,
     /// The largest frame that the transport does not fragment, if it reports one.
     pub datagram: Option<u32>,
@@ -25,7 +26,7 @@ impl FrameSize {
         compact.unwrap_or(u32::MAX).min(self.configured).max(1)
     }
 
-    /// Whether the frames of such a ring may consist of many datagrams.
+    /// Whether frames may consist of many datagrams. That happens only on a ring with corosync nodes.
     pub fn is_large(self, only_evensong: bool) -> bool {
         !only_evensong && self.datagram.is_some() && self.configured > COUNTABLE_MAX
     }

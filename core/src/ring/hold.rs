@@ -38,14 +38,15 @@ const PACED_PER_PACKET: Span = Span(100_000);
 pub struct Visit {
     /// Frames sent, retransmissions included.
     pub frames: u32,
-    /// Every member knows that all frames have arrived everywhere.
+    /// Whether every member knows that all frames have arrived everywhere.
     pub complete: bool,
     pub stalled: bool,
-    /// No other member has queued messages, misses a frame or waits for a safe one.
+    /// Whether the token may rest here: all members run evensong, and no other member has queued messages, misses a
+    /// frame or waits for a safe one.
     pub may_rest: bool,
-    /// This node is the only sender, and has emptied its queue without using up its share of the window.
+    /// Whether this node is the only sender, and has emptied its queue without using up its share of the window.
     pub undisturbed: bool,
-    /// Other nodes send heavily.
+    /// Whether other nodes send heavily.
     pub contended: bool,
 }
 
@@ -61,19 +62,21 @@ pub struct TokenHold {
     defer_timer: Timer,
     paced_until: Instant,
     catch_up: CatchUp,
-    /// `throttle`: the next token is to be throttled. `throttled`: the deferred token is being throttled.
+    /// Whether the next token is to be throttled.
     throttle: bool,
+    /// Whether the deferred token is being throttled.
     throttled: bool,
     /// The highest sequence number seen in the token, and the visits since it last grew.
     seq: Seq,
     seq_unchanged: u32,
-    /// The representative may be holding the token.
+    /// Whether the ring is idle, so that the representative may be holding the token.
     idle: bool,
-    /// The ring was idle, or nearly so, at the last visit. A hold cancel does not clear this.
+    /// Whether the ring was idle, or nearly so, at the last visit. A hold cancel does not clear this.
     was_idle: bool,
-    /// The token may be resting with another node, which has sent lately.
+    /// Whether the token may be resting with another node, which has sent lately.
     rests_elsewhere: bool,
-    /// Since its last visit, this node has sent a hold cancel or, as the representative of a large ring, received one.
+    /// Whether this node has sent a hold cancel since its last visit or, as the representative of a large ring, has
+    /// received one.
     requested: bool,
 }
 
@@ -92,14 +95,15 @@ impl TokenHold {
         self.hold_timer.hasten(env.now.after(env.config.hold));
     }
 
-    /// Returns an arriving token unless its visit is deferred. `may_throttle`: clients can send now.
+    /// Returns an arriving token unless its visit is deferred. `may_throttle` is true if the ring takes client
+    /// messages. If it does not, only pacing defers the token.
     pub fn admit(&mut self, token: Token, may_throttle: bool, members: usize, env: &Env) -> Option<Token> {
         // Each member may defer the token for an equal share of half of the token timeout.
         let share = Span(env.config.token.0 / 2 / members as u64);
         let catching_up = self.catch_up.wait(token.seq, share, env.now).filter(|_| may_throttle);
         let was_throttled = std::mem::replace(&mut self.throttled, self.throttle && may_throttle);
         if self.throttled {
-            // A retransmission does not extend the wait.
+            // A retransmitted token does not extend the wait.
             if !was_throttled {
                 self.defer_timer.set(env.now.after(share));
             }
@@ -141,6 +145,7 @@ impl TokenHold {
         self.throttled
     }
 
+    /// Counts a duplicate token towards an idle ring. Only the simulator's model of corosync does so.
     pub fn on_duplicate(&mut self, seq: Seq, env: &Env) {
         if !env.rules.on(Mutation::IdleCount) && seq == self.seq {
             self.seq_unchanged = self.seq_unchanged.saturating_add(1);
@@ -158,7 +163,7 @@ impl TokenHold {
         (new, self.seq_unchanged.saturating_sub(1))
     }
 
-    /// This node has sent `frames` frames at once, which left the token at `seq`.
+    /// Records that this node has sent `frames` frames together, after which the token's sequence number is `seq`.
     pub fn on_sent(&mut self, frames: u32, seq: Seq, now: Instant) {
         if std::mem::replace(&mut self.seq, seq) != seq {
             self.seq_unchanged = 0;
@@ -169,13 +174,13 @@ impl TokenHold {
     /// Ends a visit. Returns the token unless it stays here.
     pub fn keep(&mut self, token: Token, visit: Visit, view: View<'_>, env: &Env) -> Option<Token> {
         let (now, config, representative) = (env.now, &env.config, view.ring.rep == env.me);
-        // A stalled ring would rotate as fast as the CPUs allow.
+        // Without pacing, a stalled ring would rotate as fast as the CPUs allow.
         let packets = u64::from(visit.frames) * (view.members.len() as u64 - 1);
         let pause = Span(PACED_PER_PACKET.0.saturating_mul(packets)).max(PACED_MIN).min(Span(config.token.0 / 16));
         self.paced_until = if visit.stalled { now.after(pause) } else { now };
         (self.requested, self.rests_elsewhere) = (false, env.is_adaptive() && visit.contended);
-        // Other members count one visit more. The representative's count may be one ahead of theirs, and they must know
-        // of its hold in order to cancel it.
+        // A member other than the representative adds one visit to its count. The representative's count may be one
+        // ahead, and the member must know of a hold in order to cancel it.
         let visits = self.seq_unchanged.saturating_add(u32::from(!representative));
         self.idle = visits > config.seqno_unchanged_const && view.operational && visit.complete;
         self.was_idle = self.seq_unchanged > 0 && visits >= config.seqno_unchanged_const;
@@ -232,8 +237,8 @@ impl TokenHold {
         send_at.is_none()
     }
 
-    /// Whether a new message needs a hold cancel. `announced`: the token already carries this node's backlog, which
-    /// keeps it from resting elsewhere.
+    /// Whether a new message needs a hold cancel. `announced` is true if the token already carries this node's backlog,
+    /// which keeps the token from resting elsewhere.
     #[inline]
     pub fn needs_cancel(&self, announced: bool, token_late: bool, env: &Env) -> bool {
         let may_rest = self.rests_elsewhere && env.features.all_evensong && !announced;
@@ -260,7 +265,7 @@ impl TokenHold {
     }
 
     /// Repeats the hold cancel after the token was retransmitted, since its holder may have missed the cancel.
-    /// `queued`: messages are waiting.
+    /// `queued` is true if messages are waiting.
     ///
     /// On a large ring, only the representative repeats it to all members. If every waiting member did, a late token
     /// would cause traffic that grows with the square of their number, and that traffic would delay the token further.
@@ -308,7 +313,7 @@ impl TokenHold {
         self.hold_timer.min(self.defer_timer)
     }
 
-    /// Asserts the invariants. `circulates`: a token is expected.
+    /// Asserts the invariants. `circulates` is true if a token is expected.
     pub fn check(&self, circulates: bool) {
         assert_eq!(self.deferred.is_some(), self.defer_timer.is_running(), "a deferred token gets its visit");
         assert!(self.deferred.is_some() || !self.throttled);

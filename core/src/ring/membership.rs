@@ -109,11 +109,12 @@ pub struct Membership {
     /// The last regular configuration; its members are sorted.
     installed: RingId,
     members: Vec<NodeId>,
-    /// Until when the installed ring may ignore foreign classic nodes (see `is_settling`), and when it ended.
+    /// Until when the installed ring may ignore foreign classic nodes (see `is_settling`).
     settles_by: Instant,
+    /// When the last operational ring ended.
     ended: Instant,
-    /// Until then, this node neither sends merge-detects nor merges with classic nodes. It is set when a classic ring
-    /// has ended because it carried the token but not the data.
+    /// Until this time, this node neither sends merge-detects nor merges with classic nodes. It is set when a classic
+    /// ring has ended because it carried the token but not the data.
     backs_off_until: Instant,
     rule: QuorumRule,
     round: Round,
@@ -134,7 +135,7 @@ pub struct Membership {
 
 impl Membership {
     pub fn new(config: &NodeConfig) -> Membership {
-        // As in corosync, a start consumes one sequence number.
+        // As in corosync, a start consumes one ring sequence number.
         let seq = Some(config.last_ring_seq).filter(|seq| number::may_be_stored(*seq)).unwrap_or(0) + 1;
         let (ring, seed) = (RingId { rep: config.node, seq }, config.seed ^ u64::from(config.node.0));
         Membership {

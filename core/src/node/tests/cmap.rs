@@ -44,7 +44,8 @@ impl Bench {
         std::iter::from_fn(|| self.node.poll_output()).collect()
     }
 
-    /// Makes a request. Returns its error code, and the log lines and tracker notifications that it caused.
+    /// Makes a request. Returns its error code, which is 1 for `CS_OK`. Also returns the log lines that the request
+    /// caused and the keys of its tracker notifications.
     fn ask(&mut self, request: Request) -> (u32, Vec<String>) {
         let request = Asked::Control(Box::new(ControlRequest::Cmap(request)));
         let (mut code, mut lines) = (0, Vec::new());
@@ -119,7 +120,7 @@ fn votes_follow_keys_that_a_client_sets() {
     bench.has("runtime.votequorum.ev_barrier", Value::U32(1));
     assert_eq!(bench.set("quorum.expected_votes", Value::U32(3)).0, 1);
     bench.has("runtime.votequorum.ev_barrier", Value::U32(3));
-    // A change of another setting keeps the value.
+    // A change of another setting keeps the expected votes that the client has set.
     assert_eq!(bench.set("totem.token", Value::U32(2000)).0, 1);
     bench.has("runtime.votequorum.ev_barrier", Value::U32(3));
     assert_eq!(bench.set("quorum.two_node", Value::U8(1)).0, 1);

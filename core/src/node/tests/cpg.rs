@@ -21,6 +21,7 @@ fn confchg(to: u32, group: &str, members: &[u32], left: &[(u32, u32)], joined: &
     Seen(Output::CpgConfchg { to: ClientId(to), change: change.into() }, vec![])
 }
 
+/// Runs `test` on a node that builds no frames and on one that does, each with the cpg clients 1 to 5.
 fn both(test: impl Fn(&mut Bench)) {
     for always_frame in [false, true] {
         let mut bench = Bench::new(always_frame);
@@ -31,6 +32,7 @@ fn both(test: impl Fn(&mut Bench)) {
     }
 }
 
+/// Iterates over groups through client 5, and returns the group name and the pid of each item.
 fn items(bench: &mut Bench, kind: IterationKind, group: &str) -> Vec<(String, u32)> {
     let seen = bench.ask(5, Request::CpgIterationStart { kind, group: name(group) });
     let Output::Reply { reply: started, .. } = &seen[0].0 else { panic!("a reply expected") };
@@ -88,7 +90,7 @@ fn a_client_that_left_gets_no_events_and_can_join_again() {
         assert_eq!(
             bench.join(3, 10, "A"),
             [reply(3, Status::Ok), confchg(2, "A", &[10, 20], &[], &[10]), confchg(3, "A", &[10, 20], &[], &[10])],
-            "another handle of the process"
+            "the process may join again through another handle"
         );
         assert_eq!(
             bench.join(1, 10, "A"),
@@ -106,7 +108,7 @@ fn a_client_that_left_gets_no_events_and_can_join_again() {
         assert_eq!(
             bench.mcast(1, b"z"),
             [deliver(2, 10, b"z"), deliver(1, 10, b"z")],
-            "in the order in which the clients joined"
+            "clients must receive a message in the order in which they joined"
         );
         assert_eq!(bench.feed(Input::Disconnect { client: ClientId(1) }), [confchg(2, "A", &[20], &[(10, 5)], &[])]);
     });
@@ -119,7 +121,7 @@ fn a_leave_that_names_another_group() {
         bench.join(4, 10, "B");
         assert_eq!(bench.leave(4, 10, "C"), [reply(4, Status::NotExist)]);
         assert_eq!(bench.leave(4, 10, "none"), [reply(4, Status::NotExist)]);
-        assert_eq!(bench.mcast(4, b"x"), [deliver(4, 10, b"x")], "nothing has changed");
+        assert_eq!(bench.mcast(4, b"x"), [deliver(4, 10, b"x")], "a refused leave must keep the membership");
         assert_eq!(bench.mcast(3, b"x"), [deliver(3, 10, b"x")]);
         assert_eq!(bench.leave(4, 10, "B"), [reply(4, Status::Ok), confchg(4, "B", &[], &[(10, 2)], &[])]);
         bench.feed(Input::Disconnect { client: ClientId(4) });
@@ -136,7 +138,7 @@ fn finalize_ends_events_and_the_disconnect_leaves() {
         assert_eq!(bench.ask(1, Request::CpgFinalize), [reply(1, Status::BadHandle)]);
         assert_eq!(bench.mcast(2, b"x"), [deliver(2, 20, b"x")]);
         assert_eq!(bench.mcast(1, b"x"), []);
-        assert_eq!(bench.join(3, 10, "A"), [reply(3, Status::TryAgain)], "its process is still a member");
+        assert_eq!(bench.join(3, 10, "A"), [reply(3, Status::TryAgain)], "pid 10 is a member until it disconnects");
         assert_eq!(bench.feed(Input::Disconnect { client: ClientId(1) }), [confchg(2, "A", &[20], &[(10, 5)], &[])]);
         assert_eq!(bench.join(3, 10, "A").len(), 3);
     });
@@ -203,7 +205,7 @@ fn member_lists_are_truncated_at_the_library_limit() {
     for client in 0..130 {
         bench.connect(client, Service::Cpg);
         bench.join(client, 1000 + client, "A");
-        assert_eq!(bench.logs.len(), usize::from(client >= 128), "logged once, for the first member beyond the limit");
+        assert_eq!(bench.logs.len(), usize::from(client >= 128), "only the 129th member must cause a log line");
     }
     assert!(bench.logs[0].starts_with("Group A has 129 members"), "{:?}", bench.logs);
     let seen = bench.ask(0, Request::CpgMembership { group: name("A") });

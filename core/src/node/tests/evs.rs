@@ -33,6 +33,7 @@ fn as_many_groups_as_a_message_carries() {
         assert_eq!(bench.ask(1, Request::EvsJoin { groups: groups(0..1) }), [reply(1, Status::NoResources)]);
         assert_eq!(bench.ask(2, Request::EvsJoin { groups: groups(77..78) }), [reply(2, Status::Ok)]);
 
+        // The name of each group takes 32 bytes of the message.
         let room = EVS_BYTES_MAX as usize - 32 * CLIENT_GROUPS_MAX;
         for (len, arrives) in [(room, true), (room + 1, false)] {
             let (message, before) = (vec![3; len], bench.node.counters().not_sent);

@@ -49,7 +49,7 @@ fn a_test_ends_with_a_line_in_the_log() {
         now = now.after(Span::from_millis(1));
         lines.extend(feed(&mut node, Input::Tick, now).1);
     }
-    // The service sends two messages per tick, and a tick takes 1 ms here.
+    // The service sends two messages of this size per tick, and the ticks are 1 ms apart here.
     let result = " 1000 Writes 100000 bytes per write   0.499 seconds runtime,  2004.008 TP/S,   191.117 MB/S.";
     assert_eq!(lines, ["Node 1 started a load test: 1000 messages of 100000 bytes", result]);
 }

@@ -28,14 +28,14 @@ const UNMEASURED_MAX: u64 = WINDOW_SIZE as u64 * 9216;
 pub struct AdaptiveWindow {
     /// Bytes per rotation.
     window: u64,
-    /// The window limited the last rotation.
+    /// Whether the last rotation used at least three quarters of the window.
     exhausted: bool,
-    /// The windows that would have met the delay target in the last full rotations.
+    /// For each of the latest rotations that filled the window, the window that would have met the delay target.
     fitting: [u64; 4],
     /// When the load last came close to the window.
     validated: Instant,
     overflow: Overflow,
-    /// Some member has reported an overflow.
+    /// Whether some member has reported an overflow.
     limited: bool,
 }
 
@@ -61,8 +61,8 @@ impl AdaptiveWindow {
         if in_burst && path.is_long() && !self.limited {
             self.window + used
         } else {
-            // Grow by half, but double up to corosync's window. Shares are whole frames, so with one frame per sender,
-            // growing by half would add none.
+            // Grow by half, or double while the result stays within corosync's window. Shares are whole frames, so with
+            // one frame per sender, growing by half would add none.
             (used + used / 2).max((2 * used).min(bounds.initial()))
         }
     }
@@ -118,11 +118,12 @@ impl Controller for AdaptiveWindow {
         }
 
         let delay = took.0.saturating_sub(path.base().0).max(1);
+        // The delay that remains if the token was held for the longest possible time.
         let least_delay = delay.saturating_sub(hold.0).max(1);
         // Whatever the path, no target exceeds an eighth of the timeout.
         let target = delay_target(path.base(), shared).min(timeout.0 / 8);
-        // The sender's link idles while a visit is relayed hop by hop, so that may take as long as corosync's direct
-        // one.
+        // The sender's link idles while its frames are relayed hop by hop. A relayed visit may therefore take as long
+        // as corosync needs to send a visit directly to all receivers.
         let relay_target = match relayed && !shared {
             true => (RELAY_DELAY.0 * receivers).min(RELAY_RECOVERY.0 / receivers).min(timeout.0 / 8),
             false => 0,
@@ -152,7 +153,8 @@ impl Controller for AdaptiveWindow {
     }
 }
 
-/// The window that a burst starts with. With a very large `netmtu`, a default visit could outlast the token timeout.
+/// The window that a burst starts with: corosync's default, but capped, because with a very large `netmtu` a default
+/// visit could outlast the token timeout.
 fn unmeasured(bounds: &Bounds) -> u64 {
     bounds.initial().min(UNMEASURED_MAX)
 }

@@ -148,16 +148,16 @@ impl Controller for Budget {
         let (largest, timeout, base) = (own.max(other), bounds.timeout.0, path.base());
         let delay = took.0.saturating_sub(base.0).max(1);
         let least_delay = delay.saturating_sub(hold.0).max(1);
-        // Grow slowly while frames are missing: the retransmit requests that would reveal an overflow come several
-        // rotations after the loss.
+        // The budget grows by 1 / `step` of its size. It grows slowly while frames are missing: the retransmit requests
+        // that would reveal an overflow come several rotations after the loss.
         let step = match lossless {
             true if path.is_long() && self.limit == u64::MAX => 1,
             true => 2,
             false => 16,
         };
         let grown = |bytes: u64| bytes + bytes / step;
-        // Stay below the other node's visit, so that two evensong nodes do not keep each other's budget up, and
-        // keep the delay of a rotation within a third of the timeout.
+        // Stay below the largest visit of any other node, so that two evensong nodes do not keep each other's budget
+        // up. Also keep the delay of a rotation within a third of the timeout.
         let matching = (other / 4 * 3).min(scale(largest, (timeout / 3).saturating_sub(delay), delay));
         self.matching = matching.min(grown(self.bytes()));
         if largest == 0 {

@@ -7,8 +7,8 @@ use super::{scale, Bounds, WINDOW_MIN};
 
 /// Consecutive lost frames that suggest an overflow.
 const BURST: u32 = 3;
-/// A rotation whose loss suggests an overflow adds 2 to `Overflow::score`, and a clean one subtracts 1. At this
-/// score, an overflow is assumed.
+/// An overflow is assumed once `Overflow::score` reaches this value. A rotation whose loss suggests an overflow adds 2,
+/// and a clean one under as much load subtracts 1. A massive loss reaches the value in one rotation.
 const SCORE_MAX: u32 = 6;
 /// Bytes that one random drop can take when packets are merged by segmentation offload.
 const MERGED_MAX: u64 = 64 << 10;
@@ -22,7 +22,7 @@ const HOLD_LONG_PATH: u32 = 16;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Loss {
     pub frames: u32,
-    /// The longest run of consecutive ones.
+    /// The length of the longest series of consecutive lost frames.
     pub burst: u32,
 }
 

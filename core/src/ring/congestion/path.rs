@@ -8,11 +8,11 @@
 use super::{scale, Rotation, DELAY_TARGET, FALLBACK_RATE};
 use crate::time::Span;
 
-/// Most frames per visit in a rotation that gives a lower bound.
+/// A rotation gives a lower bound only if none of its visits has more frames than this.
 const LIGHT: u32 = 2;
 /// Lower bounds that must agree before the base rises. A lost token or a busy CPU delays only some rotations.
 const SAMPLES: usize = 3;
-/// Visits of a probe. The first rotation still includes full visits of other members.
+/// The number of visits that a probe lasts. Its first rotation still includes full visits of other members.
 const PROBE_VISITS: u32 = SAMPLES as u32 + 1;
 /// A probe is due once rotations have been delayed for this many base rotation times, clamped to the bounds below.
 const PROBE_AFTER: u64 = 64;
@@ -28,7 +28,8 @@ const PERIOD_MAX: u32 = 256;
 pub struct Path {
     base: Span,
     lower_bounds: [Span; SAMPLES],
-    /// Duration of the latest consecutive rotations that a longer path could explain.
+    /// The total duration of the latest consecutive rotations that carried load and took much longer than `base`. Their
+    /// delay may mean that the path has become longer.
     delayed_for: Span,
     period: u32,
     /// Visits that remain of a probe, including the current one.
@@ -59,8 +60,8 @@ impl Path {
         self.probe > 0
     }
 
-    /// Records a rotation that put `bytes` on the links, all copies counted. `filled`: the load came close to the
-    /// window.
+    /// Records a rotation that put `bytes` on the links, all copies counted. `filled` is true if the load came close to
+    /// the window.
     pub(super) fn on_rotation(&mut self, rotation: &Rotation, bytes: u64, filled: bool) {
         let Rotation { took, hold, number, load, .. } = *rotation;
         let light = load.largest <= LIGHT;

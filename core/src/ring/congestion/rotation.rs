@@ -17,11 +17,11 @@ pub struct Rotation {
     pub load: RotationLoad,
     /// Frames of the previous rotation that have still not arrived.
     pub loss: Loss,
-    /// All members have the frames of earlier rotations.
+    /// Whether all members have the frames of earlier rotations.
     pub lossless: bool,
-    /// A light sender, which needs low latency, is expected to wait behind a heavy one.
+    /// Whether a light sender, which needs low latency, is expected to wait behind a heavy one.
     pub shared: bool,
-    /// Large visits were relayed from member to member instead of being sent to all (see `ring::relay`).
+    /// Whether large visits were relayed from member to member instead of being sent to all (see `ring::relay`).
     pub relayed: bool,
 }
 
@@ -32,7 +32,7 @@ pub struct RotationLoad {
     pub frames: u32,
     pub own: u32,
     pub largest: u32,
-    /// Other nodes that compete for the window.
+    /// The number of other nodes that compete for the window: each has sent more than a quarter of a share.
     pub competitors: u32,
     /// Bytes that arrived: of all visits, of this node's, and of the largest other one.
     pub bytes: u64,

@@ -65,6 +65,8 @@ impl Link {
         self.congestion.share(1, &self.bounds)
     }
 
+    /// Runs a rotation in which `frames` frames are sent and the token is delayed by a further `stall`. Returns its
+    /// duration.
     fn rotate(&mut self, frames: u32, stall: Span) -> Span {
         let lost = frames.saturating_sub(self.queue);
         let Bounds { frame, receivers, .. } = self.bounds;
@@ -299,7 +301,8 @@ fn a_remembered_window_yields_to_a_slower_link_and_ends_with_the_long_path() {
     link.idle(10);
     (link.mbit, link.hold) = (10, Span(0));
     link.flood(1);
-    assert_eq!(link.visit(), 99, "four rotations of 60 ms at 2.4 ms per frame, rounded down");
+    // The delay target is four times the base of 60 ms, and each frame takes 2.4 ms. The result is rounded down.
+    assert_eq!(link.visit(), 99, "the visit must shrink to fit the delay target");
     link.base = Span(100_000);
     link.rotate(0, Span(0));
     link.idle(1);

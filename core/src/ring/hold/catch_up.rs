@@ -1,8 +1,8 @@
 //! Defers the token while this node's deliveries lag behind the ring, which slows the senders down.
 //!
-//! The token waits until at most a default window of frames is undelivered, but only for this node's share of the token
-//! timeout. It waits longer only if the backlog would otherwise grow from one token visit to the next. That bounds the
-//! memory, and takes no longer than delivering the frames of one rotation.
+//! The token waits until at most corosync's default window of frames is undelivered, but only for this node's share of
+//! the token timeout. It waits longer only if the backlog would otherwise grow from one token visit to the next. That
+//! bounds the memory, and takes no longer than delivering the frames of one rotation.
 
 use crate::config::WINDOW_SIZE;
 use crate::seq::Seq;
@@ -24,8 +24,9 @@ impl CatchUp {
         Some(seq.distance_from(self.delivered?)).filter(|frames| *frames > WINDOW_SIZE)
     }
 
-    /// Whether a token at `seq` must wait. Returns the time at which to check again, or `None` if it may proceed. The
-    /// caller also checks again when delivery advances.
+    /// Decides whether a token at `seq` must wait. `share` is this node's share of the token timeout. Returns the time
+    /// at which to check again, or `None` if the token may proceed. The caller also checks again when delivery
+    /// advances.
     pub fn wait(&mut self, seq: Seq, share: Span, now: Instant) -> Option<Instant> {
         let backlog = self.backlog_at(seq)?;
         let until = self.arrived.get_or_insert(now).after(share);

@@ -37,7 +37,7 @@ pub(super) struct Rest {
     burst: BurstLength,
     /// Until when the queued messages wait for more.
     lingers_until: Option<Instant>,
-    /// Another node has asked for the token since it last left.
+    /// Whether another node has sent a hold cancel since the token last left this node.
     wanted: bool,
 }
 
@@ -60,8 +60,8 @@ impl Rest {
     }
 
     /// Starts a rest if one is useful after a visit that sent this number of `frames`, and returns until when to wait
-    /// for a message. `undisturbed`: no other node has sent lately, and all members know that the token may rest after
-    /// any visit.
+    /// for a message. `undisturbed` is true if no other node has sent lately, and all members know that the token may
+    /// rest after any visit.
     pub fn begin(&mut self, frames: u32, undisturbed: bool, now: Instant) -> Option<Instant> {
         let bulk = now < self.bulk_until;
         let wait = match frames {
@@ -79,8 +79,9 @@ impl Rest {
         Some(now.after(wait))
     }
 
-    /// When to send a message that was queued during a rest: once its burst is complete and no further message
-    /// follows. `None` if the token must go on instead.
+    /// When to send a message that was queued during a rest. If its burst is incomplete, that is after `LINGER`, or at
+    /// the end of the rest if that is sooner. Otherwise it is at the next tick, so that further messages can still be
+    /// queued first. `None` if the token must go on instead.
     pub fn send_at(&mut self, now: Instant) -> Option<Instant> {
         let until = self.until.filter(|until| now < *until)?;
         self.lingers_until = (!self.burst.is_complete()).then(|| now.after(LINGER).min(until));

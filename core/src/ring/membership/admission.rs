@@ -37,7 +37,7 @@ impl Peers {
     /// representative of the host ring (`host`) is always due, because it needs this node's latest status.
     pub fn take_due(&mut self, members: usize, host: Option<NodeId>, now: Instant) -> Vec<NodeId> {
         let mut polled = self.nodes(|_, it| it.is_polled(now));
-        // The nodes outside the largest ring exchange statuses with all others.
+        // Estimate the number of polling pairs: each node outside the largest ring exchanges statuses with all others.
         let largest = polled.iter().map(|node| self[*node].candidacy.members.len()).fold(members, usize::max);
         let pairs = (members + polled.len()).saturating_sub(largest) * (members + polled.len());
         let periods = (pairs as u64 / FULL_RATE_PAIRS).clamp(1, PERIODS_MAX);
@@ -52,7 +52,8 @@ impl Peers {
         self[node].candidacy.contact(now).is_some()
     }
 
-    /// The representative of this node's host ring: the highest ring above its `own` rank whose members it all reaches.
+    /// The representative of this node's host ring. That is the highest-ranking ring that ranks above this node's `own`
+    /// ring, and with all of whose members this node is in contact.
     pub fn host(&self, own: Rank, now: Instant) -> Option<NodeId> {
         let higher = self
             .iter()
@@ -61,9 +62,9 @@ impl Peers {
         reached.max_by_key(|(_, it)| it.candidacy.rank(now)).map(|(node, _)| node)
     }
 
-    /// Whether this node would accept an invitation from `node` to join `hosts` other nodes, which may be only a part
-    /// of the inviting node's ring. That part must rank above this node's `own` ring, and the inviting node's ring must
-    /// not rank below the current host ring.
+    /// Whether this node would accept an invitation from `node`. `hosts` is the number of nodes that it would join,
+    /// which may be only a part of the inviting node's ring. That part must rank above this node's `own` ring, and the
+    /// inviting node's ring must not rank below the current host ring.
     pub fn would_join(&self, node: NodeId, hosts: usize, own: Rank, now: Instant) -> bool {
         let offered = self[node].candidacy.rank(now);
         offered.is_some_and(|rank| rank.part(hosts) > own)
@@ -71,7 +72,7 @@ impl Peers {
     }
 
     /// The length of a node's probation. The members of a ring join together, so the shortest probation among them
-    /// applies.
+    /// applies. Unless this node's ring is a majority with quorum (`is_strict`), the length is at most `SHORT_WAIT`.
     fn wait(&self, node: NodeId) -> Span {
         let own = self[node].budget.wait();
         let least = self[node].candidacy.members.iter().map(|other| self[*other].budget.wait()).fold(own, Span::min);

@@ -25,7 +25,7 @@ fn messages_released_by_a_retransmission_are_delivered_over_several_ticks() {
     let (mut cluster, messages) = with_readers();
     messages.iter().for_each(|message| cluster.mcast(2, message.as_bytes(), Guarantee::Agreed));
 
-    // The frame with the first message is lost until the last one has arrived.
+    // Every copy of the frame with the first message is dropped until the last message has arrived, which sets `open`.
     let (mut open, mut batches) = (false, Vec::new());
     for _ in 0..1000 {
         let due = cluster.nodes.iter().filter_map(|(id, node)| Some((node.next_deadline()?, *id))).min();
@@ -66,7 +66,7 @@ fn a_node_that_is_left_alone_delivers_its_queue_over_several_ticks() {
         batches.extend(Some(cluster.take(1)).filter(|seen| !seen.is_empty()));
         if batches.len() == 1 {
             cluster.mcast(1, b"later", Guarantee::Agreed);
-            assert_eq!(cluster.take(1), Vec::<String>::new(), "it waits for the earlier messages");
+            assert_eq!(cluster.take(1), Vec::<String>::new(), "the new message must wait for the earlier ones");
         }
     }
     assert!(batches.len() == 4 && batches.iter().all(|seen| seen.len() < 33_000), "{}", batches.len());

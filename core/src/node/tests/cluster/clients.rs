@@ -19,7 +19,8 @@ fn group_of(cluster: &mut Cluster, id: u32, group: &str) -> Vec<(u32, u32)> {
     members
 }
 
-/// The ring delivers a client's join, and the leave after it, only when that client has already disconnected.
+/// The client disconnects before the ring has delivered its join. The join and the resulting leave are both delivered
+/// afterwards.
 #[test]
 fn a_client_that_disconnects_before_its_join_is_delivered_leaves_no_member() {
     for finalizes in [false, true] {
@@ -95,8 +96,8 @@ fn a_request_survives_an_aborted_synchronization() {
     }
 }
 
-/// corosync nodes report the death of a process during service synchronization, even after a join list that still
-/// includes it.
+/// A corosync node reports the death of a process even during service synchronization, possibly after a join list that
+/// still includes the process. The test makes node `dying` do the same.
 #[test]
 fn a_process_that_dies_during_synchronization_stays_dead() {
     let ids = [1, 2, 3];
@@ -116,6 +117,7 @@ fn a_process_that_dies_during_synchronization_stays_dead() {
             cluster.feed(to, Input::Packet { bytes });
         }
         let mut leave = Vec::new();
+        // Reason 5 is `CPG_REASON_PROCDOWN`.
         let membership = crate::service::Membership { group: *name("g"), pid: dying, reason: 5 };
         cpg::wire::encode_membership(&membership, true, &mut leave);
         cluster.nodes.get_mut(&dying).expect("it runs").shared.send_sync(&leave);

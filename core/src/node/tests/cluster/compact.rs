@@ -48,6 +48,7 @@ fn queued_messages_are_converted_when_an_older_node_joins() {
     cluster.start(3, &[1, 2, 3]);
     let compact = run_with_old_member(&mut cluster);
     assert_eq!(cluster.members(1), [1, 2, 3]);
+    // Some of the 4000 messages leave in compact form on the ring of two, and none on the ring with node 3.
     assert!(matches!(compact[..], [1..3000, 0]), "{compact:?}");
     assert_eq!(cluster.take(2), sizes().map(|size| format!("1:{size} bytes")).collect::<Vec<_>>());
 }

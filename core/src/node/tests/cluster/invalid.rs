@@ -112,7 +112,7 @@ fn requests_for_nonexistent_frames_are_removed_from_the_token() {
     cluster.wire.remove(lost);
     cluster.run(20_000);
     assert!((1..=3).all(|id| cluster.take(id) == ["1:lost"]));
-    assert_eq!(cluster.nodes[&3].shared.ring.counters().rings, rings, "the ring was lost for a single frame");
+    assert_eq!(cluster.nodes[&3].shared.ring.counters().rings, rings, "one lost frame must not cause a new ring");
 }
 
 /// A forged frame has a sequence number that is not assigned yet. The real frame with that number must not be lost.
@@ -191,6 +191,7 @@ fn corrupt_frames(cluster: &mut Cluster, random: &mut impl FnMut(u32) -> u32, on
             continue;
         }
         let mut bytes = frame.to_vec();
+        // The frame header, which has 13 bytes, stays intact.
         let at = 13 + 4 * random((end as u32 - 13) / 4) as usize;
         let number = u32::from_ne_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]]);
         let values = [0, 1, 2, 3, 9, 1 << 16, 1 << 24, u32::MAX, number ^ 1 << random(32)];

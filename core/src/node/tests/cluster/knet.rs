@@ -15,6 +15,7 @@ fn new_frames_follow_the_datagram_size() {
         cluster.join(id);
     }
     cluster.run(500);
+    // A queued message keeps its frame `size`. The new datagram size, `next`, applies from the following message on.
     for (size, next) in [(1409, 600), (600, 9000), (9000, 1409)] {
         cluster.mcast(1, &vec![7; 300_000], Guarantee::Agreed);
         cluster.feed(1, Input::DatagramPayload(next));

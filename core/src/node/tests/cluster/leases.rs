@@ -50,7 +50,7 @@ fn a_sentinel_removes_its_own_incarnation_at_once_and_never_a_later_one() {
     let (mut cluster, frames) = formed();
     let ended = StatusFrame { to: NodeId(0), body: Body::Ended, ..frames[0].1.clone() };
     cluster.nodes.remove(&3);
-    // Node 2 learns it from node 1.
+    // Only node 1 gets the sentinel's frame. Node 2 learns of the exit from node 1.
     inject(&mut cluster, 1, &ended);
     cluster.run(300);
     assert_eq!([cluster.members(1), cluster.members(2)], [[1, 2]; 2]);
@@ -81,7 +81,8 @@ fn a_status_without_a_valid_echo_removes_nobody() {
             inject(&mut cluster, to, &StatusFrame { incarnation, body, ..real.clone() });
         }
     }
-    // The real frames still count afterwards.
+    // Real status frames must still be accepted afterwards. So while the token is lost, no node may be logged as
+    // failed, which would put "(node N: cause)" into the line.
     cluster.filtered = Some(FrameType::Token);
     cluster.run(2 * TIMEOUT_MS);
     assert!(!cluster.logs.iter().any(|(_, line)| line.contains("(node ")), "{:?}", cluster.logs);
@@ -97,7 +98,7 @@ fn replayed_frames_extend_neither_a_promise_nor_a_lease() {
         frames.iter().for_each(|(to, frame)| inject(&mut cluster, *to, frame));
         inject(&mut cluster, 1, &stalled);
         cluster.run(100);
-        assert!(cluster.members(1).len() == 3 || cluster.members(3) == [3], "the minority steps down first");
+        assert!(cluster.members(1).len() == 3 || cluster.members(3) == [3], "node 3 must step down before its removal");
     }
     assert_eq!([cluster.members(1), cluster.members(2)], [[1, 2]; 2]);
 }

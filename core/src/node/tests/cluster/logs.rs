@@ -11,7 +11,7 @@ fn take(cluster: &mut Cluster, phrase: &str) -> Vec<String> {
 fn each_completed_synchronization_is_logged() {
     let expected = ["Completed service synchronization, ready to provide service."];
     let mut cluster = Cluster::new(&[1, 2]);
-    assert_eq!(take(&mut cluster, "Completed"), expected, "the initial one-node ring");
+    assert_eq!(take(&mut cluster, "Completed"), expected, "the initial ring of one must log the line too");
     cluster.run(500);
     assert_eq!(take(&mut cluster, "Completed"), expected);
 }

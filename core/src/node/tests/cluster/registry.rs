@@ -25,6 +25,7 @@ fn a_registered_service_replicates_and_transfers_its_state() {
     let mut cluster = Cluster::new(&[1, 2, 3]);
     cluster.run(500);
     assert!(cluster.nodes[&1].offers(Service::Counter));
+    // In these keys, function 0 adds to the counter, and function 1 transfers its state.
     let count =
         |cluster: &Cluster, key| cluster.nodes[&1].shared.traffic.value(&format!("runtime.services.counter.{key}"));
     assert_eq!(count(&cluster, "1.rx"), Some(Value::U64(0)), "an unused service is not synchronized");
@@ -46,6 +47,7 @@ fn malformed_messages_are_counted_and_unknown_functions_ignored() {
         let mut cluster = Cluster::new(ids);
         cluster.run(500);
         let node = cluster.nodes.get_mut(&1).expect("a running node");
+        // Function 0 needs a body, so its empty message is malformed. Function 2 is unknown.
         for function in [0, 2] {
             let empty = Outgoing::new(|out| begin(out, Service::Counter as u32, function, SERVICE_HEADER));
             node.control.call(&mut node.shared, |_, context| context.sends.push(empty));

@@ -24,5 +24,6 @@ fn a_lone_sender_needs_no_rotation_between_bursts_and_yields_on_request() {
         burst(&mut cluster);
         cluster.run_for(DELAY);
     }
-    assert!(cluster.take(3).contains(&"3:mine".to_owned()), "one hop for the request and one for the token");
+    // Node 3 needs only two hops: one for its hold cancel, and one for the token.
+    assert!(cluster.take(3).contains(&"3:mine".to_owned()), "node 3 did not get the token in time");
 }

@@ -39,6 +39,7 @@ fn the_announced_window_is_not_taken_for_a_fixed_one() {
 
 #[test]
 fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
+    // The feedback claims to come from node 2, a member, or from node 9, which is not one.
     for node in [2, 9].map(NodeId) {
         let mut cluster = Cluster::new(&[1, 2]);
         flood(&mut cluster);
