@@ -9,8 +9,8 @@ runs_corosync() {
 	grep -qsx corosync "/proc/$pid/comm" && grep -qs /libqb "/proc/$pid/maps"
 }
 
-# undivert PATTERN [FUNCTION]: removes this package's diversions of matching files. The function may veto a file.
-# A diverted copy returns to its place if that is free, and is deleted otherwise.
+# undivert PATTERN [FUNCTION]: removes this package's diversions of matching files, except where FUNCTION fails for the
+# file. A diverted copy is moved back to the file's path if nothing is there, and is deleted otherwise.
 undivert() {
 	LC_ALL=C dpkg-divert --list evensong | while read -r _ _ file _ copy _; do
 		# shellcheck disable=SC2254 # it is a pattern

@@ -29,7 +29,7 @@ use crate::process::{self, Background, PidFile, PromiseRecord, RunDir, State, Wr
 use crate::sentinel::Sentinel;
 use crate::stats::CONFIG_FILE;
 
-/// The backlogs of all clients may take the usable memory divided by this.
+/// The backlogs of all clients together are limited to the usable memory divided by this.
 const BACKLOG_MEMORY_DIVISOR: u64 = 4;
 
 /// Signals that the event loop handles.
@@ -39,7 +39,8 @@ const SIGNALS: [Signal; 6] =
 /// Tests the configuration (`-t`): prints every problem, and returns a failure status if the file does not pass.
 pub fn test(args: &Args) -> ExitCode {
     let source = match Source::locate(args.config.as_deref()) {
-        // The systemd unit runs the daemon under this name, and requires a configuration file.
+        // The systemd unit runs the daemon under the name "corosync" and requires a configuration file, so the built-in
+        // configuration must not pass the test under that name.
         Source::BuiltIn if ident() == "corosync" => Source::File(config::DEFAULT_FILE.into()),
         source => source,
     };
@@ -68,7 +69,7 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     umask(Mode::from_bits_truncate(0o022));
     let run_dir = Arc::new(RunDir::claim(config::run_dir(), config.socket_mode)?);
     let dir = run_dir.path();
-    // Signals are blocked before any thread that inherits the mask is started.
+    // Signals are blocked here, so that the log thread and all later threads inherit the mask.
     let signals = block_signals().map_err(system("set up signal handling"))?;
     let (_pid_file, pid_file_error) = claim_pid_file(args.pid_file.as_deref(), dir)?;
     config.net.as_ref().map_or(Ok(()), process::check_endpoint)?;
@@ -109,8 +110,8 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     result
 }
 
-/// Claims the file given with `-l` or, for the default instance, corosync's. An unprivileged daemon cannot create the
-/// latter and runs without it; the second value says why.
+/// Claims the pid file given with `-l` or else, in the default run directory, corosync's pid file. An unprivileged
+/// daemon cannot create corosync's file and runs without it; the second value is then the error.
 fn claim_pid_file(named: Option<&Path>, run_dir: &Path) -> Result<(Option<PidFile>, Option<Error>), Error> {
     let default = (run_dir == Path::new(DEFAULT_RUN_DIR)).then_some(Path::new(PidFile::DEFAULT));
     default.map_or(Ok(()), PidFile::check_unlocked)?;
@@ -207,8 +208,8 @@ impl Environment for Process {
     }
 
     fn ready(&mut self) -> std::io::Result<()> {
-        // cts-lab and crm_report look for core files in the state directory. The daemon must not keep any other file
-        // system busy.
+        // The state directory becomes the working directory, because cts-lab and crm_report look for core files there.
+        // The fallback is the root, because the daemon must not keep any other file system busy.
         std::env::set_current_dir(&self.work_dir).or_else(|_| std::env::set_current_dir("/"))?;
         log::notice!(Subsystem::Main, "Ready for clients");
         if let Err(error) = evensong_notify::notify_ready() {

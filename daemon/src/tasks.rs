@@ -22,7 +22,7 @@ const REOPEN_MAX: Duration = Duration::from_secs(5);
 /// A background task. A ticket is a number by which the node matches a result to its request.
 #[derive(Clone, Debug)]
 pub enum Task {
-    /// Reload the configuration. The keys are those of the active configuration.
+    /// Read the configuration for a reload. `Keys` holds the cmap keys of the active configuration.
     Read(Source, Keys),
     /// Reopen the log files for the request with this ticket.
     ReopenLogs(u64),

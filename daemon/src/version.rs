@@ -2,7 +2,7 @@
 
 /// The version of the calling package, with the commit that `make` has passed in `EVENSONG_COMMIT`.
 ///
-/// Only programs expand it, so that a new commit recompiles no library.
+/// It is a macro that only the binaries expand, so that a new commit recompiles no library crate.
 #[macro_export]
 macro_rules! version {
     () => {

@@ -23,7 +23,7 @@ use nix::sys::reboot::{reboot, RebootMode};
 use crate::log::{self, Subsystem};
 use crate::sys::{scheduling, watchdog};
 
-/// Keys of the configuration map.
+/// The cmap keys for the device's path and its timeout in seconds.
 const DEVICE: &str = "resources.watchdog_device";
 const TIMEOUT: &str = "resources.watchdog_timeout";
 /// A keepalive: any byte other than the magic character.
@@ -67,7 +67,7 @@ enum Order {
 #[derive(Debug)]
 pub struct Watchdog {
     orders: Sender<Order>,
-    /// The loop has answered the latest probe.
+    /// Whether the event loop has answered the latest probe.
     answered: Arc<AtomicBool>,
     thread: JoinHandle<()>,
 }
@@ -93,7 +93,8 @@ impl Watchdog {
         };
         match std::thread::Builder::new().name("watchdog".to_owned()).spawn(work) {
             Ok(thread) => {
-                // Otherwise CPU load that the loop survives could starve the thread and reset a healthy host.
+                // The thread needs the event loop's scheduling class. Otherwise CPU load that the loop survives could
+                // starve the thread and reset a healthy host.
                 if let Err(error) = scheduling::share_class(&thread) {
                     log::warning!(Subsystem::Wd, "Could not set the scheduling class of the watchdog thread: {error}");
                 }
@@ -131,7 +132,7 @@ impl Watchdog {
     }
 
     fn order(&self, order: Order) {
-        // Fails when there is no device.
+        // Sending fails if the thread has ended because it could not open the device.
         let _sent = self.orders.send(order);
     }
 }
@@ -186,7 +187,7 @@ impl Device {
             }
             match orders.recv_timeout(next_probe.saturating_duration_since(Instant::now())) {
                 Ok(Order::Disarm) => return self.disarm(),
-                // Setting the timeout would also restart the device's countdown.
+                // Once keepalives have stopped, a new timeout is ignored too: setting it would restart the countdown.
                 Ok(_) if stopped => {}
                 Ok(Order::Keepalive) => self.send_keepalive(),
                 Ok(Order::Timeout(seconds)) => {
@@ -229,7 +230,8 @@ mod tests {
     use nix::sys::eventfd::EfdFlags;
     use std::os::fd::AsFd;
 
-    /// Returns the bytes written to a mock device after `probes` probes, which the loop `answers` or ignores.
+    /// Returns the bytes written to a mock device after `probes` probes, which the loop `answers` or ignores. `last` is
+    /// a command to send after the probes.
     fn written(answers: bool, probes: u32, last: Option<Order>) -> Vec<u8> {
         let file = tempfile::NamedTempFile::new().expect("a file");
         let mut device = Device::open(file.path(), 60).expect("the file exists");
@@ -257,7 +259,8 @@ mod tests {
 
     #[test]
     fn a_responsive_loop_causes_keepalives() {
-        assert!(written(true, 20, None).len() >= 15, "a thread may be held up now and then");
+        // Some keepalives may be missing, because a thread may be held up now and then.
+        assert!(written(true, 20, None).len() >= 15, "at least 15 of 20 probes must cause a keepalive");
         assert_eq!(written(true, 2, Some(Order::Disarm)).last(), Some(&b'V'));
     }
 

@@ -1,4 +1,4 @@
-//! Detects a daemon that already runs as this node under another pid file, by its UDP socket.
+//! Detects a daemon that already runs as this node under another pid file, by looking for that daemon's UDP socket.
 //!
 //! A second daemon could not reach the ring, and would serve clients as a single-node ring with the live node's id.
 //! Only a socket on the node's exact address counts, because cluster daemons bind that. If a wildcard socket has the
@@ -13,12 +13,13 @@ use crate::config::Host;
 use crate::error::Error;
 use crate::net::NetConfig;
 
-/// A daemon that was just killed may release its pid file before its sockets.
+/// How long to wait for a bound socket to disappear. A daemon that was just killed may release its pid file before its
+/// sockets.
 const EXIT_GRACE: Duration = Duration::from_millis(300);
 
 /// Fails if a socket is bound to this node's address and port.
 pub fn check_endpoint(config: &NetConfig) -> Result<(), Error> {
-    // The usual case needs no name lookup.
+    // Usually no socket has the port, and then the node's name need not be resolved.
     if !udp_sockets().iter().any(|(address, _)| address.port() == config.port) {
         return Ok(());
     }

@@ -4,10 +4,12 @@
 use super::State;
 use crate::log::{self, Subsystem};
 
-/// Returns the last ring sequence number and the tracked expected votes.
+/// Returns the last ring sequence number and the tracked expected votes. `state` is the active state directory, and
+/// `previous` is the default directory if that is a different one.
 ///
-/// The values in the `previous` directory apply until `state` has a higher ring sequence number. From then on they are
-/// ignored, so that an operator can lower or reset the tracked votes. The previous files are kept for a downgrade.
+/// Until `state` has a higher ring sequence number than `previous`, each result is the higher of the two directories'
+/// values. From then on `previous` is ignored, so that an operator can lower or reset the tracked votes. Its files are
+/// kept for a downgrade.
 pub fn restore(state: &State, previous: Option<&State>) -> (u64, u32) {
     previous.into_iter().chain([state]).for_each(State::migrate_expected_votes);
     let (seq, votes) = (state.ring_seq(), state.expected_votes());

@@ -26,8 +26,8 @@ impl PidFile {
     /// The file of the default instance.
     pub const DEFAULT: &str = "/run/corosync.pid";
 
-    /// Fails if another process has locked `path`. Call it before [`PidFile::claim`]: closing any descriptor of a file
-    /// releases this process's lock.
+    /// Fails if another process has locked `path`. Do not call it after a successful [`PidFile::claim`]: it opens and
+    /// closes the file, and closing any descriptor of a file releases this process's lock.
     pub fn check_unlocked(path: &Path) -> Result<(), Error> {
         let Ok(file) = File::options().read(true).custom_flags(OPEN_FLAGS).open(path) else { return Ok(()) };
         let mut lock = WRITE_LOCK;
@@ -50,7 +50,7 @@ impl PidFile {
     }
 
     fn try_claim(path: &Path) -> io::Result<Option<PidFile>> {
-        // The working directory changes later.
+        // `drop` needs an absolute path, because the working directory changes later.
         let path = std::path::absolute(path)?;
         // Not readable by others, as with corosync: a read lock on a stale file would prevent the start.
         let file = File::options()
@@ -68,7 +68,7 @@ impl PidFile {
             result => result?,
         };
         let mut claimed = PidFile { file, path };
-        // A daemon that was still running a moment ago has removed it.
+        // An exiting daemon may have removed the file between the open and the lock above.
         if !claimed.is_linked() {
             return Ok(None);
         }

@@ -1,5 +1,5 @@
-//! Raises resource limits, locks memory and sets the scheduling class. The daemon works without any of these, so a
-//! failure is only logged.
+//! Raises resource limits, locks memory and sets the scheduling class. The daemon works without any of these, so no
+//! failure is fatal.
 
 use std::path::Path;
 
@@ -21,7 +21,7 @@ const CLIENT_DESCRIPTORS: u64 = 3;
 const PENDING_DESCRIPTORS: u64 = 512;
 
 /// Applies the configured process settings. Call it in the event loop's thread after the log thread has started, so
-/// that the latter keeps the normal scheduling class.
+/// that the log thread keeps the normal scheduling class.
 pub fn prepare(config: &SystemConfig, clients_max: usize) {
     descriptors(clients_max as u64 * CLIENT_DESCRIPTORS + PENDING_DESCRIPTORS + OWN_DESCRIPTORS);
     file_sizes();
@@ -82,8 +82,8 @@ fn lock_memory() {
             return;
         }
     }
-    // The rest is locked on first use, which reads no disk: the clients' ring buffers and the threads' stacks are large
-    // and mostly untouched.
+    // All other memory is locked only on first use, because the clients' ring buffers and the threads' stacks are large
+    // and mostly untouched. Unlike with code, that first use reads nothing from disk.
     let how =
         MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
     if let Err(error) = mlockall(how) {

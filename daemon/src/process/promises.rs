@@ -21,14 +21,17 @@ use crate::sys::clock::boot_time;
 
 const FILE: &str = "promises";
 
-/// The contents of the file. It is empty while a daemon runs.
+/// The contents of the file after a clean shutdown. While a daemon runs, the file is empty.
 #[derive(Debug, Deserialize, Serialize)]
 struct Record {
+    /// The kernel's boot id. A record from an earlier boot is invalid.
     boot: String,
-    /// The stored ring sequence number. If that has changed, a daemon that keeps no record has run since.
+    /// The ring sequence number in the state directory at shutdown. If the next daemon finds another number there, a
+    /// daemon that writes no such record has run in between, and the record is invalid.
     ring_seq: u64,
     /// The time since boot at which the last promise expires.
     until: Duration,
+    /// The nodes that hold the promises; `None` if that could be any node.
     holders: Option<Vec<u32>>,
 }
 
@@ -44,7 +47,7 @@ impl PromiseRecord {
         PromiseRecord { path: run_dir.join(FILE) }
     }
 
-    /// Reads and empties the record. `has_state`: the state directory shows that a daemon has run here.
+    /// Reads and empties the record. `has_state` says whether the state directory shows that a daemon has run here.
     pub fn take(&self, config: &NodeConfig, has_state: bool) -> Inherited {
         let (now, has_record) = (boot_time(), self.path.symlink_metadata().is_ok());
         let record = std::fs::read(&self.path).ok().and_then(|bytes| serde_json::from_slice::<Record>(&bytes).ok());
@@ -59,7 +62,7 @@ impl PromiseRecord {
         }
     }
 
-    /// Records the promises of a daemon that has stopped, beside the ring sequence number that it has stored.
+    /// Writes the record at shutdown. `ring_seq` is the ring sequence number in the state directory.
     pub fn leave(&self, promises: Inherited, ring_seq: u64) {
         let Some(boot) = boot_id() else { return };
         let holders = promises.holders.map(|holders| holders.into_iter().map(|node| node.0).collect());
@@ -112,7 +115,7 @@ mod tests {
         let taken = record.take(&config(260), true);
         assert_eq!(taken.holders, promises.holders);
         assert!((Span::from_millis(300_000)..=promises.left).contains(&taken.left), "{taken:?}");
-        assert!(assumes_crash(record.take(&config(260), true)), "that daemon has crashed");
+        assert!(assumes_crash(record.take(&config(260), true)), "a record must be valid only once");
     }
 
     #[test]
@@ -120,11 +123,11 @@ mod tests {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let (record, path) = (PromiseRecord::new(dir.path()), dir.path().join(FILE));
         let leave = || record.leave(Inherited { left: Span::ZERO, holders: Some(Vec::new()) }, 260);
-        assert!(assumes_crash(record.take(&config(260), true)), "no record");
+        assert!(assumes_crash(record.take(&config(260), true)), "a missing record must count as a crash");
         leave();
-        assert!(assumes_crash(record.take(&config(0), false)), "no ring sequence number");
+        assert!(assumes_crash(record.take(&config(0), false)), "a lost ring number must count as a crash");
         leave();
-        assert!(assumes_crash(record.take(&config(516), true)), "another release has run since");
+        assert!(assumes_crash(record.take(&config(516), true)), "a changed ring number must count as a crash");
         leave();
         let text = std::fs::read_to_string(&path).expect("it was written");
         for damaged in [text.replace(&boot_id().expect("procfs"), "earlier"), text[..text.len() - 1].to_owned()] {

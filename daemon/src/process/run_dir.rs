@@ -18,7 +18,7 @@ use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
 use super::instance::Instance;
 use crate::error::Error;
 
-/// The time that `rm -r` gets to finish. It would fail if the files came back before it removes the directory.
+/// The delay before deleted files are restored. `rm -r` would fail if they came back before it removes the directory.
 const SETTLING: Duration = Duration::from_millis(500);
 
 /// A claimed run directory.
@@ -27,7 +27,7 @@ pub struct RunDir {
     path: PathBuf,
     socket_mode: u32,
     instance: Mutex<Instance>,
-    /// Missing if the user's inotify instances are used up.
+    /// Reports deletions in the directory; `None` if the user's inotify instances are used up.
     watch: Option<Inotify>,
 }
 
@@ -64,7 +64,7 @@ impl RunDir {
 
     fn start_watching(&self) {
         let changes = AddWatchFlags::IN_DELETE | AddWatchFlags::IN_MOVED_FROM | AddWatchFlags::IN_MOVE_SELF;
-        // The daemon works without it.
+        // A failure is ignored, because the daemon works without the watch.
         let _watched = self.watch.as_ref().map(|watch| watch.add_watch(&self.path, changes));
     }
 
@@ -73,11 +73,11 @@ impl RunDir {
         self.watch.as_ref().map(AsFd::as_fd)
     }
 
-    /// Recreates what is missing, and returns the new socket if there is one. This blocks.
+    /// Recreates the directory, pid file and socket where missing, and returns the socket if it is new. This blocks.
     pub fn restore(&self) -> io::Result<Option<UnixListener>> {
         std::thread::sleep(SETTLING);
         while self.watch.as_ref().is_some_and(|watch| watch.read_events().is_ok()) {}
-        // A directory that was deleted with its parent belonged to a sandbox or a test that is over.
+        // If the parent directory is gone too, nothing is restored: it belonged to a sandbox or a test that is over.
         self.path.parent().map_or(Ok(()), |parent| parent.metadata().map(drop))?;
         let mut instance = self.instance.lock().unwrap_or_else(PoisonError::into_inner);
         if !instance.is_in_place() {

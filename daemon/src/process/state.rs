@@ -32,7 +32,7 @@ pub struct State {
 }
 
 impl State {
-    /// The files of a node in `dir`.
+    /// The files of a node in `dir`. `alone` says whether the node is configured without peers.
     pub fn new(dir: &Path, node: NodeId, alone: bool) -> State {
         let ring = dir.join(format!("ringid_{}", node.0));
         State { dir: dir.to_owned(), ring, votes: dir.join("expected_votes"), durable: !alone }

@@ -4,10 +4,10 @@
 //! before they are used. The stored value is [`AHEAD`] above the current one, and is raised again when half of that
 //! reserve is used up.
 //!
-//! If a ring's number is not covered yet, the event loop keeps running but holds its frames, for at most [`WAIT_MAX`].
-//! After that, an error is logged and the ring continues, as after a failed write. No frames are held again until the
-//! disk has caught up; meanwhile each new value replaces the unwritten one before it. Frames never wait for the
-//! expected votes. At shutdown, the last writes get another [`WAIT_MAX`].
+//! If a new ring's number is above the stored value, the event loop keeps running but holds back its outgoing frames,
+//! for at most [`WAIT_MAX`]. After that, an error is logged and the ring continues, as after a failed write. No frames
+//! are held again until the disk has caught up; meanwhile each new value replaces the unwritten one before it. Frames
+//! never wait for the expected votes to be written. At shutdown, the last writes get another [`WAIT_MAX`].
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -25,7 +25,7 @@ const AHEAD: u64 = 256;
 pub struct Writer {
     state: State,
     shared: Arc<Shared>,
-    /// The thread was started.
+    /// Whether the thread was started.
     runs: bool,
     /// The ring sequence number that frames wait for, and until when.
     awaited: Option<(u64, Instant)>,
@@ -45,11 +45,11 @@ struct WriteQueue {
     votes: Option<u32>,
     /// The ring sequence number on disk. After a restart, new rings have higher numbers.
     stored: u64,
-    /// The thread has taken values and is writing them.
+    /// Whether the thread has taken values and is writing them.
     writing: bool,
-    /// A wait for the disk has timed out, and the thread has not caught up since.
+    /// Whether a wait for the disk has timed out and the thread has not caught up since.
     stalled: bool,
-    /// The `Writer` has been dropped.
+    /// Whether the `Writer` has been dropped.
     closed: bool,
 }
 
@@ -240,14 +240,14 @@ mod tests {
         let state = State::new(dir.path(), NodeId(7), false);
         let mut writer = Writer::new(state.clone(), 0);
         store(&mut writer, 4);
-        wait_for("the second number is never written", || !writer.shared.queue().is_busy());
+        wait_for("timed out waiting for the first writes", || !writer.shared.queue().is_busy());
         let first = writer.shared.queue().stored;
         assert!(first >= AHEAD);
         block(dir.path());
         (8..=first).for_each(|seq| store(&mut writer, seq));
-        assert!(!writer.shared.queue().stalled, "these numbers were stored before");
+        assert!(!writer.shared.queue().stalled, "numbers that are already reserved must not wait for the disk");
         writer.store_ring_seq(first + 4);
-        assert!(!writer.shared.queue().stalled, "the call itself does not wait");
+        assert!(!writer.shared.queue().stalled, "store_ring_seq itself must not wait for the disk");
         store(&mut writer, first + 4);
         assert!(writer.shared.queue().stalled);
         let began = Instant::now();
@@ -255,12 +255,12 @@ mod tests {
             store(&mut writer, seq);
             writer.store_expected_votes(seq as u32);
         }
-        assert!(began.elapsed() < WAIT_MAX * 100, "every store waited for the stalled disk");
+        assert!(began.elapsed() < WAIT_MAX * 100, "later stores must not wait for the stalled disk again");
         assert_eq!((state.ring_seq(), state.expected_votes()), (first, 0));
         release(dir.path());
-        wait_for("the writer never recovers", || !writer.shared.queue().stalled);
+        wait_for("timed out waiting for the writer to recover", || !writer.shared.queue().stalled);
         // The two values are in separate files, so they do not appear at the same moment.
-        wait_for("the latest values are never stored", || {
+        wait_for("timed out waiting for the latest values to be stored", || {
             (state.ring_seq(), state.expected_votes()) == (1000 + AHEAD, 1000)
         });
         store(&mut writer, 5000);
@@ -301,6 +301,6 @@ mod tests {
         let shared = Arc::downgrade(&writer.shared);
         drop(writer);
         release(dir.path());
-        wait_for("the thread never ends", || shared.strong_count() == 0);
+        wait_for("timed out waiting for the thread to end", || shared.strong_count() == 0);
     }
 }

@@ -10,13 +10,13 @@ use crate::net::Route;
 /// The datagrams that the sentinel may have to send, and their destinations. Each briefing replaces the previous one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Briefing {
-    /// The interval of the ring's failure detection, at which `stalled` is repeated.
+    /// The interval at which `stalled` is repeated. It is the polling interval of the ring's failure detection.
     pub tick: Duration,
     /// The datagram to send after the daemon has exited.
     pub ended: Vec<u8>,
     /// The datagram to send while the daemon's event loop is stalled.
     pub stalled: Vec<u8>,
-    /// Empty if the ring has no other members.
+    /// The source and destination addresses on each link; empty if the ring has no other members.
     pub routes: Vec<Route>,
 }
 

@@ -15,7 +15,8 @@ use crate::sys::mapping::Mapping;
 const CLEAN_EXIT: u32 = 4;
 const SIZE: u32 = 8;
 
-/// Milliseconds of boot time, wrapping. Unlike a counter, a time lets the sentinel sleep until a stall could begin.
+/// The time of the last beat, in wrapping milliseconds since boot. Unlike a counter, a time lets the sentinel sleep
+/// until the earliest moment at which the daemon could count as stalled.
 #[derive(Debug)]
 pub struct Heartbeat(Mapping);
 
@@ -49,7 +50,7 @@ impl Heartbeat {
 
     /// The time since the last beat.
     pub fn age(&self) -> Duration {
-        // Read before the clock, so that it is never in the future.
+        // The beat is read before the clock, so that it is never later than the clock's value.
         let last = self.0.word(0).load(Acquire);
         Duration::from_millis(wrapped(boot_time()).wrapping_sub(last).into())
     }

@@ -35,14 +35,15 @@ const NODE: &str = "NODE";
 /// How often a sentinel that has closed its socket is checked until it can be reaped.
 const REAP_POLL: Duration = Duration::from_millis(10);
 
-/// The daemon's handle. Its descriptor hangs up when the process ends. Dropping it leaves the process running.
+/// The daemon's handle of the sentinel process. Its socket hangs up when that process ends. Dropping the handle does
+/// not kill the process.
 #[derive(Debug)]
 pub struct Sentinel {
     child: Child,
     socket: OwnedFd,
     heartbeat: Heartbeat,
     orders: SentinelOrders,
-    /// The process has not been sent the current orders (frames and recipients), key or addresses.
+    /// Whether the orders (frames and recipients), the key or the addresses have changed since the last briefing.
     outdated: bool,
     hung_up: bool,
 }
@@ -58,18 +59,19 @@ impl Sentinel {
         command.env(STATE_DIR, state_dir).env(NODE, node.to_string());
         let child = command.stdin(theirs).stdout(file).stderr(Stdio::null()).spawn();
         let child = child.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
-        // The daemon was granted this class, and the sentinel is still useful without it.
+        // A failure is ignored: it is unlikely, as the daemon was granted this class, and the sentinel is still useful
+        // without the class.
         let _shared = share_class_with_process(child.id());
         Ok(Sentinel { child, socket, heartbeat, orders: SentinelOrders::default(), outdated: false, hung_up: false })
     }
 
-    /// Records that the event loop runs at this boot time. Makes no system call.
+    /// Records that the event loop is running. `now` is the time since boot. Makes no system call.
     #[inline]
     pub fn beat(&self, now: Duration) {
         self.heartbeat.beat(now);
     }
 
-    /// How long the event loop may sleep without being taken for stalled.
+    /// How long the event loop may sleep without being taken for stalled or, after a hang-up, before it calls `reap`.
     pub fn longest_sleep(&self) -> Option<Duration> {
         // Half of the eight ticks after which the sentinel reports a stall.
         let watched = (!self.orders.peers.is_empty()).then(|| 4 * Duration::from_nanos(self.orders.tick.0));
@@ -82,12 +84,12 @@ impl Sentinel {
         self.orders = orders;
     }
 
-    /// The transport's key or addresses may have changed.
+    /// Called when the transport's key or addresses may have changed.
     pub fn transport_changed(&mut self) {
         self.outdated |= !self.orders.peers.is_empty();
     }
 
-    /// Brings the process up to date. Never blocks: if its socket is full, the next call tries again.
+    /// Sends a new briefing if the last one is outdated. Never blocks: if the socket is full, the next call retries.
     pub fn brief(&mut self, net: Option<&dyn Transport>) {
         if !self.outdated {
             return;
@@ -103,7 +105,7 @@ impl Sentinel {
         self.outdated = send(self.socket.as_raw_fd(), &briefing.encode(), flags).is_err();
     }
 
-    /// The descriptor has hung up.
+    /// Called when the socket has hung up.
     pub fn on_hangup(&mut self) {
         self.hung_up = true;
     }

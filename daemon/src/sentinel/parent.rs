@@ -14,7 +14,7 @@ use crate::sys::process::pidfd;
 #[derive(Debug)]
 pub struct Parent {
     pid: Pid,
-    /// Missing before Linux 5.3, and under system call filters of that age.
+    /// `None` before Linux 5.3, under a seccomp filter that refuses `pidfd_open`, or if the daemon was already gone.
     pidfd: Option<OwnedFd>,
 }
 
@@ -24,12 +24,12 @@ impl Parent {
         Parent { pid, pidfd: pidfd(pid).ok().filter(|_| getppid() == pid) }
     }
 
-    /// Readable once [`Parent::has_exited`] holds. Without it, the caller must poll.
+    /// A descriptor that is readable once [`Parent::has_exited`] holds. If there is none, the caller must poll.
     pub fn fd(&self) -> Option<BorrowedFd<'_>> {
         self.pidfd.as_ref().map(AsFd::as_fd)
     }
 
-    /// Whether all its threads have exited, which they do after closing its descriptors.
+    /// Whether all threads of the daemon have exited. By then the kernel has closed all its descriptors.
     pub fn has_exited(&self) -> bool {
         match self.fd() {
             Some(fd) => poll(&mut [PollFd::new(fd, PollFlags::POLLIN)], PollTimeout::ZERO) == Ok(1),

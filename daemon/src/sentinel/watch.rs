@@ -31,13 +31,13 @@ use crate::sys::process::close_inherited;
 use crate::sys::resident::lock_program;
 
 /// The event loop counts as stalled after this many ticks (`Briefing::tick`) without an iteration. The other members
-/// wait for 25 ticks or more.
+/// have a failure timeout of 25 ticks or more.
 const STALL_TICKS: u32 = 8;
 /// The pauses before the further copies of the "ended" datagram. systemd starts the next daemon only after the last
 /// copy is sent.
 const ENDED_PAUSES_MS: [u64; 3] = [2, 6, 12];
-/// How long writing the crash record may take. A crash keeps the host busy, and the fencing that follows loses anything
-/// that is not on disk. A hung disk delays the next daemon by this much.
+/// How long writing the crash record may take. The limit is generous, because the host is busy after a crash, and the
+/// fencing that follows loses anything that is not on disk. A hung disk delays the next daemon by this much.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 /// Without a pidfd: how often, and how long after the hangup, the daemon's exit is polled for.
 const EXIT_POLL: Duration = Duration::from_millis(2);
@@ -132,7 +132,7 @@ impl Watch {
         Ok(any)
     }
 
-    /// Reports a stall, and returns the time until the next check.
+    /// Sends the "stalled" datagram if the heartbeat is overdue, and returns the time until the next check.
     fn check_heartbeat(&mut self) -> Duration {
         let left = (STALL_TICKS * self.briefing.tick).saturating_sub(self.heartbeat.age());
         if left.is_zero() {
@@ -160,6 +160,7 @@ fn record_crash() -> Option<History> {
     // daemon must not reappear, so the sentinel enters it and writes through a relative path.
     std::env::set_current_dir(std::env::var_os(STATE_DIR)?).ok()?;
     let mut history = History::open(Path::new("."), node);
+    // `charged` lists the nodes to which the history attributes the event.
     history.add(Record { charged: vec![node], ..Record::new(event::CRASH, "The daemon crashed or was killed") });
     Some(history)
 }
@@ -177,7 +178,8 @@ fn send(datagram: &[u8], routes: &[Route], senders: &mut Vec<Option<Socket>>) {
     }
 }
 
-/// Opens a socket on a port that no daemon needs. udp also binds the port below the configured one.
+/// Opens a socket on a port that the next daemon does not need: neither a link's port nor the one below it, which the
+/// udp transport binds too.
 fn open(route: &Route, all: &[Route]) -> io::Result<Socket> {
     let is_needed = |own: SocketAddr| all.iter().any(|route| route.from.port().wrapping_sub(own.port()) <= 1);
     // Unsuitable sockets stay open during the search, so that the kernel picks another port.

@@ -13,7 +13,7 @@ pub const PROBLEMS: &str = "stats.health.problems.";
 /// The prefix of the nodes' records, by node id.
 const NODES: &str = "stats.health.nodes.";
 
-/// Knows which keys are in the map.
+/// Remembers which health keys are in the statistics map, so that obsolete ones can be deleted.
 #[derive(Debug, Default)]
 pub struct HealthKeys {
     keys: BTreeSet<String>,
@@ -22,7 +22,7 @@ pub struct HealthKeys {
 }
 
 impl HealthKeys {
-    /// Whether a key or prefix may select any of them.
+    /// Whether a query for this key or prefix may match a health key.
     pub fn overlap(prefix: &str) -> bool {
         [PROBLEMS, NODES].iter().any(|own| own.starts_with(prefix) || prefix.starts_with(own))
     }

@@ -11,7 +11,7 @@ use crate::ipc::{ClientStats, Server, Stats};
 const GLOBAL: &str = "stats.ipcs.global.";
 const SERVICE: &str = "stats.ipcs.service";
 
-/// Knows which connections have keys in the map.
+/// Remembers which connections have keys in the statistics map, and the name of each one's process.
 #[derive(Debug, Default)]
 pub struct IpcKeys {
     process_names: BTreeMap<ClientId, String>,
@@ -69,9 +69,9 @@ fn values(stats: &ClientStats, process: &str) -> Values {
         ("procname", Value::text(process)),
         ("queueing", Value::I32((stats.queued > 0).into())),
         ("queued", Value::U32(stats.queued as u32)),
-        // An invalid request closes the connection.
+        // Always 0, because an invalid request closes the connection.
         ("invalid_request", Value::U64(0)),
-        // Overload blocks senders; it drops nothing.
+        // Always 0, because overload blocks senders and drops nothing.
         ("overload", Value::U64(0)),
         ("sent", Value::U32(counters.events as u32)),
         ("requests", Value::U64(counters.requests)),

@@ -14,7 +14,7 @@ pub fn network_fault(reason: Option<String>) -> MapEdit {
     text_if_any("stats.network.trouble", reason)
 }
 
-/// Records the cipher of the session keys. The key is absent while none are in use.
+/// Records the cipher that is used with session keys. The statistics key is absent while no session keys are in use.
 pub fn session_cipher(name: Option<&str>) -> MapEdit {
     text_if_any("stats.network.session_cipher", name.map(str::to_owned))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use evensong_core::input::MapEdit;
 use evensong_proto::Value;
 
-/// The path of the configuration file; absent for the default path.
+/// The key that holds the path of the configuration file. It is absent if the file has the default path.
 pub const CONFIG_FILE: &str = "stats.config.file";
 
 /// The edit that updates the longest loop iteration, if its key starts with `prefix`.

@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 
 static WAKEUP: OnceLock<EventFd> = OnceLock::new();
 static RECEIVED: AtomicI32 = AtomicI32::new(0);
-/// A faulting thread waits in the handler and enforces the timeout.
+/// Whether a faulting thread waits in the handler and enforces the timeout. If not, the "crash" thread enforces it.
 static HANDLER_WAITS: AtomicBool = AtomicBool::new(false);
 static REPORTED: AtomicBool = AtomicBool::new(false);
 
@@ -43,7 +43,7 @@ pub fn install(report: fn(Signal)) -> io::Result<()> {
         // Without a thread there is no report, but the process must still die.
         let _reporter = Builder::new().spawn(report);
         raise_after_report(signal);
-        // Process 1 of a container ignores signals that it sends to itself.
+        // This is reached if the daemon is process 1 of a container, which ignores signals that it sends to itself.
         abort();
     })?;
     Ok(SIGNALS.into_iter().try_for_each(catch)?)

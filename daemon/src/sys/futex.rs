@@ -24,10 +24,11 @@ pub struct Timeout {
 }
 
 impl Timeout {
-    /// Also installs the signal handler, and unblocks the signal for threads that the caller starts afterwards.
+    /// Creates a timeout. It also installs the signal handler, and unblocks the signal in the calling thread and thus
+    /// in the threads that it starts afterwards.
     pub fn from_secs(seconds: i32) -> io::Result<Timeout> {
         extern "C" fn ignore(_signal: libc::c_int) {}
-        // A futex wait with a timeout is not restarted, despite the flag.
+        // `SA_RESTART` does not apply to a futex wait with a timeout, so the signal still interrupts that.
         let action = SigAction::new(SigHandler::Handler(ignore), SaFlags::SA_RESTART, SigSet::empty());
         // SAFETY: the handler does nothing.
         unsafe { sigaction(INTERRUPT, &action) }?;

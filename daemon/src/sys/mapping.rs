@@ -14,7 +14,7 @@ use evensong_shm::Body;
 
 use super::sysv::Segment;
 
-/// Most mappings at a time. The allocator needs its part of `vm.max_map_count`, by default 65530.
+/// The maximum number of mappings at a time. It leaves part of `vm.max_map_count`, by default 65530, to the allocator.
 pub const MAPPINGS_MAX: usize = 30_000;
 const READ_WRITE: libc::c_int = libc::PROT_READ | libc::PROT_WRITE;
 const ANONYMOUS: libc::c_int = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
@@ -39,7 +39,7 @@ pub fn page_size() -> u32 {
     unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u32 }
 }
 
-/// Wakes all processes that wait on a word of a mapping. Has no effect if its file was truncated.
+/// Wakes all processes that wait on a word of a mapping. Has no effect if the word was truncated from its file.
 pub fn futex_wake(word: &AtomicU32) {
     // SAFETY: FUTEX_WAKE uses the address only as a key.
     unsafe { libc::syscall(libc::SYS_futex, word.as_ptr(), libc::FUTEX_WAKE, i32::MAX) };

@@ -16,7 +16,7 @@ const LINK_HEADER: usize = 16;
 const ADDRESS_HEADER: usize = 8;
 const ATTRIBUTE_HEADER: usize = 4;
 const DATAGRAM_MAX: usize = 64 << 10;
-/// Attempts to read a table that keeps changing.
+/// The maximum number of attempts to read a table that keeps changing.
 const ATTEMPTS: usize = 5;
 const GROUPS: u32 = (libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP_IPV6_IFADDR) as u32;
 
@@ -38,7 +38,7 @@ pub struct Address {
     pub ip: IpAddr,
     /// The index of the interface.
     pub index: u32,
-    /// The prefix length and peer, which identify an IPv4 address. `None` for IPv6.
+    /// The prefix length and peer, which tell apart several assignments of one IPv4 address. `None` for IPv6.
     pub network: Option<(u8, [u8; 4])>,
 }
 
@@ -129,10 +129,10 @@ fn receive(fd: &OwnedFd, buffer: &mut [u8], updates: &mut Vec<Update>) -> nix::R
 }
 
 fn link(body: &[u8], exists: bool) -> Option<Update> {
-    // With the family AF_BRIDGE, the same messages say that a port was added to a bridge or removed from it.
+    // Only the family AF_UNSPEC counts. With AF_BRIDGE, the same messages say that a port joined or left a bridge.
     body.first().filter(|family| i32::from(**family) == libc::AF_UNSPEC)?;
     let (index, flags) = (u32_at(body, 4)?, u32_at(body, 8)?);
-    // Wireless events have no MTU, and change nothing.
+    // A message without an MTU is ignored. Wireless events have none, and do not change the interface's state.
     let mtu = u32_at(attribute(body.get(LINK_HEADER..)?, libc::IFLA_MTU)?, 0)?;
     let (up, running) = (flags & libc::IFF_UP as u32 != 0, flags & libc::IFF_RUNNING as u32 != 0);
     Some(Update::Link(index, exists.then_some(LinkState { up, running, mtu })))

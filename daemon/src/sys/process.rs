@@ -17,7 +17,7 @@ pub fn pidfd(pid: Pid) -> nix::Result<OwnedFd> {
 pub fn close_inherited() {
     let entries = std::fs::read_dir("/proc/self/fd").into_iter().flatten().flatten();
     let listed: Vec<RawFd> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
-    // Without /proc, the low numbers are the likely ones.
+    // Descriptors 3 to 63 are closed even if they are not listed, as a best guess for when /proc is not mounted.
     for fd in listed.into_iter().filter(|fd| *fd >= 64).chain(3..64) {
         let _unused = nix::unistd::close(fd);
     }

@@ -43,7 +43,7 @@ impl Drop for Vault {
     }
 }
 
-/// A value in pages that are excluded from core dumps and wiped on drop. The caller wipes the stack on which it has
+/// A value in pages that are excluded from core dumps and wiped on drop. The caller must wipe the stack on which it
 /// built the value.
 pub struct Secret<T>(Vault, PhantomData<T>);
 
@@ -88,7 +88,7 @@ impl SecretBytes {
     /// Copies `bytes` into protected pages.
     pub fn new(bytes: &[u8]) -> SecretBytes {
         let mut vault = Vault::new(bytes.len());
-        // Byte by byte, because a vectorized copy would leave the key in registers, which a core dump has.
+        // Byte by byte, because a vectorized copy would leave the key in registers, which a core dump includes.
         for (to, byte) in vault.bytes_mut().iter_mut().zip(bytes) {
             to.write(std::hint::black_box(*byte));
         }

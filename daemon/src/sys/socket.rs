@@ -33,8 +33,8 @@ pub fn peer_has_read_all(socket: impl AsFd) -> bool {
     let mut memory: libc::c_int = 0;
     // SAFETY: SIOCOUTQ, which equals TIOCOUTQ, writes one integer through the pointer.
     let answer = unsafe { libc::ioctl(socket.as_fd().as_raw_fd(), libc::TIOCOUTQ, &raw mut memory) };
-    // The kernel counts buffer memory, hundreds of bytes for any unread data. It still counts 1 while it wakes the
-    // writer after the last buffer.
+    // The result is buffer memory, which is hundreds of bytes for any unread data. A result of 1 also means that all
+    // was read: the kernel holds back that one byte of the last buffer's count while it wakes the writer.
     answer == 0 && memory <= 1
 }
 

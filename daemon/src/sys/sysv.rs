@@ -14,7 +14,7 @@ pub struct Segment(pub i32);
 pub struct SemaphoreSet(pub i32);
 
 impl Segment {
-    /// Looks up a key. With size 0, not even `IPC_PRIVATE` creates a segment.
+    /// Finds the segment with this key. It passes size 0, so not even the key `IPC_PRIVATE` creates a segment.
     pub fn find(key: u32) -> Result<Segment> {
         // SAFETY: takes no pointer.
         Errno::result(unsafe { libc::shmget(key as libc::key_t, 0, 0) }).map(Segment)
@@ -37,7 +37,7 @@ impl Segment {
 }
 
 impl SemaphoreSet {
-    /// Looks up a key. With size 0, not even `IPC_PRIVATE` creates a set.
+    /// Finds the set with this key. It asks for 0 semaphores, so not even the key `IPC_PRIVATE` creates a set.
     pub fn find(key: u32) -> Result<SemaphoreSet> {
         // SAFETY: takes no pointer.
         Errno::result(unsafe { libc::semget(key as libc::key_t, 0, 0) }).map(SemaphoreSet)

@@ -14,7 +14,7 @@ pub fn set_timeout(device: &File, seconds: u32) -> Option<u32> {
     // SAFETY: the descriptor is open, and the argument is an `int`, as `linux/watchdog.h` specifies.
     let _fixed = unsafe { wdioc_settimeout(device.as_raw_fd(), &mut wanted) };
     let mut set: c_int = 0;
-    // SAFETY: as above; the number is written.
+    // SAFETY: as above; the kernel writes the `int`.
     unsafe { wdioc_gettimeout(device.as_raw_fd(), &mut set) }.ok()?;
     u32::try_from(set).ok()
 }

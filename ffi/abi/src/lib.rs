@@ -5,7 +5,7 @@
 //! package's build script calls [`link`], which generates:
 //!
 //! - `symver.rs` in `OUT_DIR`, with one `.symver` directive per versioned function. The library includes it at the end
-//!   of its `lib.rs`. A version script cannot assign the versions, because the one that rustc passes overrides it.
+//!   of its `lib.rs`. A version script cannot assign the versions, because rustc's own script overrides it.
 //! - `nodes.map`, a version script that only declares the nodes.
 //! - The linker arguments.
 
@@ -37,7 +37,7 @@ pub fn link(soname: &str, list: &str) {
 ///
 /// # Panics
 ///
-/// If the package has no row there.
+/// If the package has no row in that table.
 pub fn link_listed() {
     let package = std::env::var("CARGO_PKG_NAME").unwrap_or_default();
     let manifest = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());

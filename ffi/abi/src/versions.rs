@@ -22,12 +22,12 @@ pub struct Node {
     pub parent: Option<String>,
 }
 
-/// A whole list.
+/// The nodes of one `.versions` file, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Versions(pub Vec<Node>);
 
 impl Versions {
-    /// Reads a list; `#` starts a comment.
+    /// Parses the text of a `.versions` file; `#` starts a comment.
     pub fn parse(text: &str) -> Result<Versions, String> {
         let text: String = text.lines().map(|line| line.split('#').next().unwrap_or("")).collect::<Vec<_>>().join("\n");
         let mut nodes = Vec::new();
@@ -45,7 +45,7 @@ impl Versions {
         Ok(Versions(nodes))
     }
 
-    /// Every function of the list.
+    /// The functions of all nodes.
     pub fn functions(&self) -> impl Iterator<Item = &str> {
         self.0.iter().flat_map(|node| node.functions.iter().map(String::as_str))
     }

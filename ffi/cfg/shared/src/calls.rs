@@ -34,7 +34,7 @@ pub struct Quirks {
     pub no_daemon: Status,
     /// The result of `corosync_cfg_kill_node` for a node that is not a member.
     pub kill_non_member: Status,
-    /// The result of `corosync_cfg_get_node_addrs` for an unknown node.
+    /// The result of `corosync_cfg_get_node_addrs` for an unknown node. With `Ok`, the call returns no addresses.
     pub unknown_node: Status,
 }
 
@@ -177,5 +177,6 @@ pub unsafe fn kill(handle: u64, node: c_uint, reason: *const c_char, quirks: &Qu
 
 /// Sends the client's reply to a shutdown request. Succeeds even if the request is no longer pending.
 pub fn reply_to_shutdown(handle: u64, yes: bool) -> Status {
+    // The daemon returns `CS_ERR_ACCESS` if no shutdown request is pending.
     status(|| replace_error(execute(handle, Request::ReplyShutdown { yes }), Status::Access, Status::Ok))
 }

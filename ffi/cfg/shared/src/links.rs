@@ -61,7 +61,7 @@ fn rings(links: &[LinkText]) -> Vec<LinkText> {
 /// A link is faulty if some node is connected on another link but not on this one. A node that is connected on no link
 /// is down, which is not a fault of the link.
 fn has_fault(link: &LinkText, links: &[LinkText]) -> bool {
-    // The status has one digit per node, in which the bit with value 2 means "connected".
+    // The status has one digit per peer, in which the bit with value 2 means "connected". The local node has an `n`.
     let disconnected =
         |link: &LinkText, node: usize| matches!(link.status.as_bytes().get(node), Some(b'0' | b'1' | b'4' | b'5'));
     (0..link.status.len()).any(|node| disconnected(link, node) && links.iter().any(|other| !disconnected(other, node)))

@@ -80,7 +80,7 @@ pub unsafe extern "C" fn confdb_key_get(
     value: *mut c_void,
     value_len: *mut c_int,
 ) -> confdb_error_t {
-    // SAFETY: the client passes a valid name, and a buffer of 256 bytes, which is the most that `small` accepts.
+    // SAFETY: the client passes a valid name, and a buffer of 256 bytes, and `small` rejects longer values.
     outcome(|| unsafe {
         let name = evensong_confdb::bytes(key_name, length(key_name_len))?;
         let (value, value_len) = (arguments::required(value)?, arguments::required(value_len)?);
