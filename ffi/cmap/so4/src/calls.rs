@@ -25,8 +25,7 @@ pub fn initialize(map: u32) -> Result<u64, Status> {
     Ok(handle)
 }
 
-/// Converts a key name for a request. Invalid UTF-8 is replaced, which is harmless because such a name is invalid
-/// either way.
+/// Converts a key name for a request. Invalid UTF-8 becomes U+FFFD, which is harmless because valid names are ASCII.
 pub fn name(bytes: &[u8]) -> Result<String, Status> {
     match bytes.len() {
         NAME_END.. => Err(Status::NameTooLong),
@@ -34,7 +33,7 @@ pub fn name(bytes: &[u8]) -> Result<String, Status> {
     }
 }
 
-/// Builds a value of type `kind` from the client's bytes. A string may include its terminating NUL, but no other.
+/// Builds a value of type `kind` from the client's bytes. A string may contain a NUL only as its last byte.
 pub fn value(kind: u32, bytes: &[u8]) -> Result<Value, Status> {
     match bytes.len() {
         REQUEST_MAX.. => return Err(Status::TooBig),

@@ -2,7 +2,8 @@
 //!
 //! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
 //! and output pointers are writable. Names are NUL-terminated. NULL in place of a required pointer gives
-//! `CS_ERR_INVALID_PARAM`. The library keeps only context pointers and tracker callbacks after a call returns.
+//! `CS_ERR_INVALID_PARAM`. After a call returns, the library keeps no pointers except context pointers and the
+//! callbacks and user data of trackers.
 //!
 //! Each function validates and converts its arguments and calls a safe function, with panics caught and thread
 //! cancellation disabled. `cmap_dispatch` is the exception; see `evensong_runtime::dispatch`.

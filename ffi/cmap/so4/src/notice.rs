@@ -97,6 +97,7 @@ impl Library for Cmap {
     }
 }
 
+/// Copies a value into 64-bit words, so that it is aligned for any numeric type.
 fn words(value: Option<&Value>) -> Vec<u64> {
     aligned(&value.map(Value::c_bytes).unwrap_or_default())
 }

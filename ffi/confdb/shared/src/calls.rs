@@ -1,7 +1,8 @@
 //! The confdb operations on objects and keys, implemented with cmap requests. An object's path is its cmap key prefix;
 //! see `view.rs`.
 //!
-//! Corosync 1 reported every failure of its object database as `CS_ERR_ACCESS`, so these functions do too.
+//! Corosync 1 reported every failure of its object database, such as a missing object or key or an invalid name, as
+//! `CS_ERR_ACCESS`, so these functions do too.
 
 use std::ffi::c_void;
 use std::sync::Arc;
@@ -87,6 +88,7 @@ pub fn create(handle: u64, parent: u32, object_name: &[u8]) -> Result<u32, Statu
 pub fn destroy(handle: u64, object: u32) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let path = path_of(&instance, object)?;
+    // Built-in objects, such as the root and `runtime.connections`, cannot be destroyed.
     if view::is_fixed(&path) {
         return Err(Status::Access);
     }
@@ -135,7 +137,8 @@ pub fn key_create(handle: u64, object: u32, key: &[u8], value: &[u8], kind: u32)
     };
     let existing = match existing(&path)? {
         Some(existing) => Some(existing),
-        // A setting that corosync.conf omits still has an active value under `runtime.config`, which gives its type.
+        // A setting that corosync.conf omits still has an active value under `runtime.config`, which gives the new key
+        // its type.
         None => existing(&format!("runtime.config.{path}"))?,
     };
     let value = view::created(&path, existing.as_ref(), value, kind).ok_or(Status::Access)?;

@@ -38,7 +38,7 @@ pub enum ObjectEvent {
     Created(String),
     /// An object was destroyed.
     Destroyed(String),
-    /// A key of an object has changed.
+    /// A key of an object has changed. `change` is a `confdb_change_type_t` value.
     Key { object: String, key: String, change: u32, value: Option<Value> },
     /// A configuration reload reached a phase, given as a `confdb_reload_type_t` value.
     Reload(u32),
@@ -60,6 +60,7 @@ pub struct Tracked {
     recursive: bool,
     /// The map whose changes this tracker receives.
     map: u32,
+    /// The confdb names of the tracked keys that exist.
     keys: BTreeSet<String>,
     /// The paths of the known IPC connections, by their key prefixes in the statistics map.
     connections: BTreeMap<String, String>,
@@ -73,6 +74,7 @@ impl Tracker {
                 *succeeded = new.and_then(Value::as_u64) == Some(u64::from(Status::Ok.code()));
                 Vec::new()
             }
+            // The reported phases are 0 for start, 1 for end and 2 for failed.
             Tracker::Reload(succeeded) if key == RELOADING => match new.and_then(Value::as_u64) {
                 Some(0) => vec![ObjectEvent::Reload(if *succeeded { 1 } else { 2 })],
                 _ => vec![ObjectEvent::Reload(0)],
@@ -138,7 +140,8 @@ impl Tracked {
     }
 
     /// Translates a change of an IPC connection's statistics. The connection's object is created when its `procname`
-    /// key is added, and destroyed when that key is deleted. Other keys are reported only in between.
+    /// key is added, and destroyed when that key is deleted. Other keys are reported only in between. `start` is the
+    /// connection's key prefix, and `counter` the last component of the changed key.
     fn on_connection_change(
         &mut self,
         event: u32,
@@ -168,18 +171,21 @@ impl Tracked {
         events
     }
 
-    /// Returns an object and its ancestors, up to the tracked object.
+    /// Returns an object and its ancestors, up to and including the tracked object.
     fn ancestors<'a>(&self, object: &'a str) -> Vec<&'a str> {
         let all = std::iter::successors(Some(object), |path| view::parent(path));
         all.take_while(|path| path.len() >= self.path.len() && !path.is_empty()).collect()
     }
 
+    /// Whether the object at `path` exists, judging by the keys that this tracker knows.
     fn has(&self, path: &str) -> bool {
         let start = view::key_prefix(path);
         view::is_fixed(path) || self.keys.range(start.clone()..).next().is_some_and(|key| key.starts_with(&start))
     }
 
+    /// Whether an event is within the tracking depth.
     fn wants(&self, object_event: &ObjectEvent) -> bool {
+        // `next` says whether the event concerns a key of the tracked object itself or one of its direct children.
         let (object, next) = match object_event {
             ObjectEvent::Key { object, .. } => (object, object.as_str() == self.path),
             ObjectEvent::Created(path) | ObjectEvent::Destroyed(path) => (path, view::parent(path) == Some(&self.path)),
@@ -189,7 +195,8 @@ impl Tracked {
     }
 }
 
-/// Starts tracking an object. Tracking the root reports only configuration reloads.
+/// Starts tracking an object. `depth` is a `confdb_track_depth_t` value. Tracking the root reports only configuration
+/// reloads.
 pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     // Tracking an unknown object succeeds and reports nothing, as in corosync 1.
@@ -202,7 +209,8 @@ pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), Status> {
     for (map, prefix) in view::tracked_prefixes(&path, recursive) {
         let tracker = Tracker::Object(Tracked { path: path.to_string(), recursive, map, ..Tracked::default() });
         let mark = begin(&instance, tracker, |mark| match map {
-            // Changes to the counters of individual connections are requested only for recursive tracking.
+            // `values` requests changes of counter values too. It is false only if `runtime.connections` is tracked
+            // without recursion, which does not report the keys of the individual connections.
             STATS => Request::TrackStats {
                 prefix: prefix.clone(),
                 values: recursive || prefix != connections::STATS_PREFIX,

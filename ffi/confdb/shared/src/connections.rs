@@ -3,7 +3,7 @@
 //! In the statistics map, the keys of a connection have a prefix such as `stats.ipcs.service2.4711.0x5.`, which holds
 //! the service id, the process id and the connection number. The confdb object for it is named `chat:CPG:4711:5`, where
 //! `chat` is the process name. That name is also the last component of the object's path (see `view.rs`). Dots separate
-//! the components of a path, so a dot in the process name is replaced there.
+//! the components of a path, so the path has `DOT` in place of each dot in the process name.
 
 use std::borrow::Cow;
 
@@ -13,9 +13,9 @@ use evensong_proto::Value;
 pub const PARENT_PATH: &str = "runtime.connections";
 /// The prefix of all connection keys in the statistics map.
 pub const STATS_PREFIX: &str = "stats.ipcs.service";
-/// The statistics key that holds the process name. The daemon adds it first and deletes it first.
+/// The statistics key that holds the process name. The daemon adds and deletes it before a connection's other keys.
 pub const PROCESS: &str = "procname";
-/// Replaces a dot of a process name in a path.
+/// The character that stands for a dot of a process name in a path.
 const DOT: char = '\u{1}';
 
 /// For each service: its name in corosync 1, its id in corosync 1, and its id in the statistics map.
@@ -36,7 +36,7 @@ enum Source {
     Service,
     /// The client's process id.
     Pid,
-    /// Always 0: the key counts semaphore retries, and the daemon uses no semaphores.
+    /// Always 0: the key counts semaphore retries, for which the daemon has no counter.
     Zero,
     /// The connection's statistics key with this name.
     Counter(&'static str),
@@ -62,6 +62,7 @@ const KEYS: [(&str, Source); 13] = [
 /// An IPC connection, as parsed from the path of its object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Connection {
+    /// The service's row in `SERVICES`.
     service: (&'static str, u32, u32),
     pid: i32,
     number: usize,
@@ -141,7 +142,8 @@ impl Connection {
     }
 }
 
-/// Converts a statistics counter to the key name and type that it had in corosync 1. Returns `None` if it had none.
+/// Converts a statistics counter to the key name and type that it had in corosync 1. Returns `None` if corosync 1
+/// had no such key.
 pub fn legacy_counter(counter: &str, value: &Value) -> Option<(&'static str, Value)> {
     let is_it = |source: &Source| matches!(source, Source::Counter(name) if *name == counter);
     let (key, _) = KEYS.iter().find(|(_, source)| is_it(source))?;

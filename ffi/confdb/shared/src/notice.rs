@@ -107,7 +107,8 @@ impl Library for Confdb {
     }
 }
 
-/// Builds the notice for an event. Returns `None` if the client has no callback for it.
+/// Builds the notice for an event. `tracked` is the path of the tracked object. Returns `None` if the client has no
+/// callback for the event, or an object could not be given a number.
 fn notice(instance: &Instance<Confdb>, object_event: ObjectEvent, tracked: &str) -> Option<Notice> {
     let callbacks = &instance.state.callbacks;
     let number = |path: &str| objects::number(&instance.connection, path).map(handle_of).ok();
@@ -159,7 +160,7 @@ pub fn number_of(handle: u64) -> Result<u32, Status> {
 }
 
 impl Notices {
-    /// Runs the client's callback.
+    /// Runs the client's callback for each notice.
     ///
     /// # Safety
     /// The storage that `Library::call` returned with this value has not been dropped.

@@ -43,7 +43,7 @@ pub fn number(connection: &Connection, path: &str) -> Result<u32, Status> {
     Ok(number)
 }
 
-/// Returns the path for a number. An unknown number gives `CS_ERR_ACCESS`, like every confdb failure.
+/// Returns the path for a number. An unknown number gives `CS_ERR_ACCESS`, confdb's error for a missing object.
 pub fn path(connection: &Connection, number: u32) -> Result<Arc<str>, Status> {
     if number == ROOT {
         return Ok("".into());
@@ -54,8 +54,8 @@ pub fn path(connection: &Connection, number: u32) -> Result<Arc<str>, Status> {
 
 /// Releases the numbers of an object and its descendants.
 pub fn forget(connection: &Connection, path: &str) {
-    // In a forked child, the lock may never be released. Stale numbers are harmless, because each call looks the object
-    // up in cmap.
+    // Locking can fail in a forked child, where the lock may never be released. The stale numbers then remain, which is
+    // harmless because each call looks the object up in cmap.
     let Some(mut objects) = connection.lock(&OBJECTS) else { return };
     let mut gone = objects.inside(path);
     gone.push(path.into());

@@ -1,8 +1,8 @@
 //! Reads and writes confdb objects with requests to the configuration map and the statistics map.
 //!
 //! An object is identified by its path, which is its key prefix without the final dot. A key has a confdb name (its
-//! object's path, a dot and its own name) and a cmap name, which differ only for the prefixes that `view.rs` lists as
-//! moved.
+//! object's path, a dot and its own name) and a cmap name, which differ only for the prefixes in `view::MOVED` and for
+//! the keys of IPC connections (`connections.rs`).
 
 use evensong_connection::{Service, Session};
 use evensong_proto::cmap::{Answer, Request};
@@ -15,7 +15,8 @@ use crate::notice::Confdb;
 use crate::objects;
 use crate::view::{self, CONFIG, STATS};
 
-/// Sends a request to one of the maps. If the map rejects it, the error becomes `CS_ERR_ACCESS`, as in corosync 1.
+/// Sends a request to one of the maps. Errors such as a missing or read-only key become `CS_ERR_ACCESS`, as in
+/// corosync 1.
 fn ask(instance: &Instance<Confdb>, map: u32, request: Request) -> Result<Option<Answer>, Status> {
     let answer = match map {
         CONFIG => instance.ask(request),
@@ -82,7 +83,7 @@ pub fn adjust(instance: &Instance<Confdb>, path: &str, key: &str, step: i32) -> 
     }
 }
 
-/// Calls `wanted` for each key of a map that has this prefix, until it returns false.
+/// Calls `wanted` for each key with this prefix in a map, and stops early if `wanted` returns false.
 fn each(
     instance: &Instance<Confdb>,
     map: u32,

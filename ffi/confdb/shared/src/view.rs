@@ -58,7 +58,8 @@ pub fn confdb_name(map: u32, key: &str) -> Option<String> {
     moved.or_else(|| (map == CONFIG).then(|| key.to_owned()))
 }
 
-/// Returns the maps and cmap prefixes to track for an object. With `below`, they cover its descendants too.
+/// Returns the maps and cmap prefixes to track for an object. With `below`, they also cover the descendants whose keys
+/// have other cmap prefixes.
 pub fn tracked_prefixes(path: &str, below: bool) -> Vec<(u32, String)> {
     if let Some(connection) = Connection::at(path) {
         return vec![(STATS, connection.stats_prefix())];
@@ -118,7 +119,7 @@ pub fn parent(path: &str) -> Option<&str> {
 }
 
 /// Returns the name of an object, without the number that distinguishes the paths of siblings with the same name. The
-/// root object is named `parent`.
+/// name of the root object is the string "parent".
 pub fn name(path: &str) -> Cow<'_, str> {
     if path.is_empty() {
         return "parent".into();
@@ -214,7 +215,7 @@ fn number_text(value: &Value) -> Option<String> {
 }
 
 /// Converts the bytes that a client writes to a key. If the key has an `existing` value, its type is kept, as in
-/// corosync 1. Returns `None` if the bytes are invalid for that type.
+/// corosync 1; a number may also be given as decimal text. Returns `None` if the bytes are invalid for that type.
 pub fn set(path: &str, existing: Option<&Value>, bytes: &[u8]) -> Option<Value> {
     let from_file = is_from_file(path);
     match existing {
@@ -241,7 +242,7 @@ pub fn created(path: &str, existing: Option<&Value>, bytes: &[u8], kind: u32) ->
 /// Converts the bytes of a new key with the confdb type `kind`. An unknown type is treated as `Type::Any`. Returns
 /// `None` if the bytes are invalid for the type.
 fn typed(path: &str, kind: u32, bytes: &[u8]) -> Option<Value> {
-    // The cmap type numbers, indexed by confdb type.
+    // The cmap type numbers (`cmap_value_types_t`), indexed by confdb type. 11 is the string type.
     const KINDS: [u8; 9] = [3, 4, 5, 6, 7, 8, 9, 10, 11];
     match KINDS.get(kind as usize) {
         Some(11) => as_text(bytes),

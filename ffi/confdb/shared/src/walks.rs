@@ -68,7 +68,7 @@ pub fn start_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> 
     Ok(())
 }
 
-/// Ends an iteration over children. An exhausted one gives `CS_ERR_ACCESS` and keeps its cursor.
+/// Ends an iteration over children. If the iteration is exhausted, the call gives `CS_ERR_ACCESS` and keeps the cursor.
 pub fn end_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let mut walks = instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?;
@@ -82,7 +82,7 @@ pub fn end_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> {
     }
 }
 
-/// Returns the next child of an object that has this name. An empty name matches every child.
+/// Returns an object's next child with the given name. An empty name matches every child.
 pub fn find(handle: u64, object: u32, which: Which, name: &[u8]) -> Result<u32, Status> {
     let name = name.strip_suffix(&[0]).unwrap_or(name);
     next_child(handle, object, which, |path| name.is_empty() || view::name(path).as_bytes() == name)
@@ -115,8 +115,8 @@ fn next_child(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> b
     };
     let mut found = None;
     while let Some(child) = rest.pop() {
-        // The child may have been destroyed since it was listed, and the client may search for another name in this
-        // call.
+        // Check the child again: it may have been destroyed since it was listed, and this call may search for another
+        // name than the first call did.
         if wanted(&child) && store::exists(&instance, &child)? {
             found = Some((objects::number(&instance.connection, &child)?, view::name(&child).into_owned()));
             break;
@@ -124,6 +124,7 @@ fn next_child(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> b
     }
     let next = match &found {
         Some(_) => Walk::Remaining(rest),
+        // Iterating over an object without children does not exhaust the cursor.
         None if is_first && which == Which::Iterate => Walk::Begun,
         None => Walk::Exhausted,
     };

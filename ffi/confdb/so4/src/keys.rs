@@ -207,7 +207,7 @@ fn next_key(handle: confdb_handle_t, object: hdb_handle_t) -> Result<(String, Cl
     evensong_confdb::next_key(handle, number_of(object)?)
 }
 
-/// Gets the next key and its value. The buffers must hold 257 and 256 bytes.
+/// Gets the next key and its value. `key_name` must hold 257 bytes, and `value` 256.
 ///
 /// Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_key_iter_start` was not called, and
 /// `CS_ERR_TOO_BIG` if the value is longer; the next call then continues with the following key.

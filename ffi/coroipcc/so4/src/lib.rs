@@ -26,7 +26,7 @@ const SOCKET: &CStr = c"corosync.ipc";
 /// Always fails: no service accepts raw connections.
 ///
 /// Returns `CS_ERR_TRY_AGAIN` if the daemon is not running or the socket name is not corosync's,
-/// and otherwise `CS_ERR_NOT_EXIST`.
+/// and `CS_ERR_NOT_EXIST` if the daemon can be reached.
 #[no_mangle]
 pub unsafe extern "C" fn coroipcc_service_connect(
     socket_name: *const c_char,
@@ -43,6 +43,7 @@ pub unsafe extern "C" fn coroipcc_service_connect(
         if unsafe { CStr::from_ptr(required(socket_name.cast_mut())?) } != SOCKET {
             return Err(Status::TryAgain);
         }
+        // This connection only tests whether the daemon can be reached.
         match Connection::connect(Service::Cmap) {
             Ok(_) => Err(Status::NotExist),
             Err(Status::Library) => Err(Status::TryAgain),

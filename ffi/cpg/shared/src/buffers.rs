@@ -1,8 +1,8 @@
 //! The zero-copy buffers of `cpg_zcb_alloc`. A buffer is memory shared with the daemon or, when that is exhausted,
 //! private pages.
 //!
-//! The contents of a message have been consumed by the time `cpg_zcb_mcast_joined` returns, because clients write the
-//! next message into the buffer immediately.
+//! Clients write the next message into a buffer as soon as `cpg_zcb_mcast_joined` returns. That call therefore returns
+//! only after the daemon has read the message or the library has copied it.
 
 use std::collections::BTreeMap;
 use std::ffi::c_void;
@@ -75,6 +75,7 @@ fn mcast<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *const c_vo
         return Status::NotExist;
     }
     let part = libc::iovec { iov_base: start.cast_mut(), iov_len: len };
+    // `Ok(false)` means that the daemon does not read this message in place, so a copy must be sent.
     match message.send_in_place(Guarantee::from_c(guarantee)) {
         Ok(true) => Status::Ok,
         // SAFETY: the buffer has `len` bytes, and stays mapped as long as the connection exists.

@@ -55,7 +55,7 @@ pub unsafe fn initialize<G: Generation>(
     })
 }
 
-/// Invalidates a handle and closes its connection, regardless of the daemon's reply.
+/// Sends the finalize request. Whatever the daemon replies, it then invalidates the handle and closes its connection.
 pub fn finalize<G: Generation>(handle: u64) -> Status {
     guard(|| {
         let Some(instance) = G::handles().get(handle) else { return Status::BadHandle };

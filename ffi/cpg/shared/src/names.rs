@@ -1,8 +1,8 @@
 //! The group names that callbacks receive. Each is stored at an address that stays valid as long as the handle.
 //!
 //! A message event carries no group name, because a handle is in one group at a time: the message belongs to the group
-//! of the preceding configuration change. So passing the name to a callback needs no copy, and a client that keeps the
-//! pointer after the callback still reads valid memory.
+//! of the preceding configuration change. The name is stored at that change, so passing it to a callback needs no copy,
+//! and a client that keeps the pointer after the callback still reads valid memory.
 
 use std::collections::BTreeMap;
 use std::ffi::c_char;

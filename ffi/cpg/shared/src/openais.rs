@@ -170,7 +170,7 @@ pub fn mode(number: u32) -> Mode {
 }
 
 /// Connects to the daemon and stores a new handle. If the daemon is not running, returns `CPG_ERR_TRY_AGAIN` like every
-/// release of openais, because clients retry on that code to wait for it.
+/// release of openais, because clients retry on that code to wait for the daemon.
 pub unsafe fn initialize(handle: *mut cpg_handle_t, callbacks: *const cpg_callbacks_t) -> cpg_error_t {
     // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();

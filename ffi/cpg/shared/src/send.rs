@@ -28,7 +28,7 @@ pub unsafe fn mcast_joined<G: Generation>(
     })
 }
 
-/// As [`mcast_joined`], on a connection.
+/// As [`mcast_joined`], on a connection. `number` is the guarantee, a `cpg_guarantee_t` value.
 pub(crate) unsafe fn mcast(connection: &Connection, number: u32, iov: *const libc::iovec, iov_len: usize) -> Status {
     let send = |message: &[IoSlice<'_>], len: usize| match len > connection.max_atomic() as usize {
         false => cpg::send(connection, Guarantee::from_c(number), message),

@@ -19,6 +19,8 @@ use libc::iovec;
 
 type Callbacks = cpg_callbacks_t;
 
+/// Whether the client numbers its dispatch flags from 0 or, as since corosync 0.93, from 1. The soname is the same for
+/// both, so an environment variable names the client's release.
 static NUMBERING: DispatchNumbering = DispatchNumbering::new(c"EVENSONG_CPG2_RELEASE");
 
 /// The error for a handle that has joined no group: `CPG_ERR_NOT_EXIST`.
@@ -145,6 +147,8 @@ pub extern "C" fn cpg_groups_get(_handle: cpg_handle_t, _num_groups: *mut c_uint
     cpg_error_t::CPG_ERR_NOT_SUPPORTED
 }
 
+// These functions also have a symbol version of the same name as in `libcpg.so.4`. In a process with both libraries,
+// calls meant for that one can bind here, and are forwarded to it.
 evensong_runtime::forward! { c"libcpg.so.4":
     cpg_context_get(handle: u64, context);
     cpg_context_set(handle: u64, context);

@@ -1,5 +1,5 @@
-//! Iterators over groups and their members. Each has its own handle, which becomes invalid when the connection's handle
-//! is finalized.
+//! Iterators over groups and their members. Each has its own handle, which also becomes invalid when the connection's
+//! handle is finalized.
 
 use std::sync::Arc;
 

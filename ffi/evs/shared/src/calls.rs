@@ -28,7 +28,7 @@ pub(crate) unsafe fn groups_of(start: *const evs_group, len: usize) -> Result<Ve
 }
 
 /// Connects to the daemon and stores a new handle. If the daemon is not running, returns `CS_ERR_TRY_AGAIN` like every
-/// upstream libevs, because clients retry on that code to wait for it.
+/// upstream libevs, because clients retry on that code to wait for the daemon.
 pub unsafe fn initialize<G: Generation>(handle: *mut u64, callbacks: G) -> Status {
     guard(|| {
         if handle.is_null() {
@@ -118,8 +118,8 @@ pub fn context_set<G: Generation>(handle: u64, context: *mut c_void) -> Status {
     })
 }
 
-/// Joins groups. The daemon enforces the limit per call, so an oversized list is sent truncated to one group more than
-/// the limit.
+/// Joins groups. The daemon rejects a request with more than `EVS_JOIN_GROUPS_MAX` groups. A longer list is truncated
+/// to one group more than that, which is enough for the daemon to reject it.
 pub unsafe fn join<G: Generation>(handle: u64, groups: *const evs_group, count: usize) -> Status {
     guard(|| {
         with::<G>(handle, |instance| {
@@ -153,6 +153,7 @@ pub unsafe fn leave<G: Generation>(handle: u64, groups: *const evs_group, count:
             let Some(mut joined) = instance.connection.lock_checked(&instance.joined) else { return Status::TryAgain };
             let error = reply_status(instance.call(request::kind::EVS_LEAVE, &request::evs_groups(&groups)));
             if matches!(error, Status::Ok | Status::NotExist) {
+                // After `CS_ERR_NOT_EXIST` too, the daemon has left the groups before the one that was not joined.
                 joined.leave(&groups);
                 instance.groups.store(joined.count(), Ordering::Relaxed);
             }
