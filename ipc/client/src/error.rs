@@ -25,9 +25,10 @@ pub enum Error {
     /// The daemon has stopped or restarted, or has disconnected this client because it did not read its events.
     #[error("the connection to the daemon has ended: see its log, and connect again")]
     Disconnected,
-    /// The local daemon has not answered or taken a message in time. No message was sent. But if the call was to set or
-    /// remove a key, a frozen daemon may still do that when it resumes. A replica from
-    /// [`Replica::join`](crate::Replica::join) also returns this error for any [`Wait`].
+    /// The local daemon has not answered a call or accepted a message in time. No message was sent. But if the call was
+    /// to set or remove a key, a frozen daemon may still do that when it resumes. A replica from
+    /// [`Replica::join`](crate::Replica::join) also returns this error for each [`Wait`] that `NoQuorum` does not
+    /// cover.
     #[error(
         "timed out waiting for the local daemon or its ring: check `evensong status`; \
          for a replica, Replica::status names what it waits for"
@@ -66,13 +67,13 @@ pub enum Error {
          node that may have newer updates; Replica::status says which. Do not restart the running replicas"
     )]
     NoQuorum,
-    /// The application has refused this loss, and the replica has left its group. Its state is unchanged.
+    /// The application has refused this loss, and the replica has left its group. The replica's state is unchanged.
     #[error("the replica has stopped, because {0}")]
     Lost(Box<Loss>),
     /// The configuration does not say how many nodes there are, so a replica cannot recognize a majority.
     #[error("the number of nodes is unknown: set quorum.expected_votes to it in corosync.conf, or add a nodelist")]
     UnknownSize,
-    /// The update was sent, but this replica cannot tell whether it takes effect. It does so at most once.
+    /// The update was sent, but this replica cannot tell whether it takes effect. The update takes effect at most once.
     #[error("the outcome of the update is unknown: read the state before repeating it")]
     UnknownOutcome,
     /// The replica has no current state, because a snapshot or restore has failed. It keeps retrying.

@@ -30,7 +30,8 @@ pub enum Event<'a> {
     Message(Message<'a>),
     /// Processes have joined or left. The first event of a group is the caller's own join.
     Membership(Membership),
-    /// The current ring. It follows the caller's own join, and the membership events that a new ring has caused.
+    /// The current ring. This event comes after the caller's own join, and for each new ring after the membership
+    /// events that the ring has caused.
     Ring(Ring),
 }
 
@@ -61,7 +62,7 @@ pub struct Membership {
 pub struct RingId {
     /// The ring sequence number.
     pub sequence: u64,
-    /// Its lowest node id.
+    /// The lowest node id in the ring.
     pub representative: u32,
 }
 

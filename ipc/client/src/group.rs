@@ -17,8 +17,8 @@ use crate::{event, Daemon, Error, Event, Member, Result, Sender};
 /// `CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF`.
 const DELIVER_INITIAL_RING: u32 = 1;
 
-/// This process's membership of a group. C clients can join the same group with `cpg_join`. Dropping it leaves the
-/// group.
+/// This process's membership of a group. C clients can join the same group with `cpg_join`. Dropping this handle leaves
+/// the group.
 ///
 /// - Members receive messages and membership changes in the same order, their own messages included.
 /// - A new member receives nothing from before its join.
@@ -149,6 +149,7 @@ impl Group {
         retry(self.sender.timeout, || cpg::leave(self.receiver.connection(), &self.name)).map_err(from_status)
     }
 
+    /// Returns whether an event is ready for `take`.
     #[inline(always)]
     pub(crate) fn find(&mut self) -> Result<bool> {
         if self.has_joined { self.receiver.find() } else { self.find_join() }.map_err(from_status)

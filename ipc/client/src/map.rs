@@ -33,6 +33,7 @@ const TRACK_ALL_BY_PREFIX: u32 = 15;
 pub struct Map {
     connection: Connection,
     daemon: Daemon,
+    /// Which map this is: 0 for the configuration, 1 for the statistics.
     number: u32,
 }
 
@@ -168,12 +169,12 @@ impl std::fmt::Debug for Map {
 }
 
 impl Value {
-    /// An integer of any width that is not negative.
+    /// The value, if it is a non-negative integer of any width.
     pub fn as_u64(&self) -> Option<u64> {
         self.clone().into_raw().ok()?.as_u64()
     }
 
-    /// A text.
+    /// The value, if it is a text.
     pub fn as_str(&self) -> Option<&str> {
         let Value::Text(text) = self else { return None };
         Some(text)

@@ -13,7 +13,8 @@ use crate::{Error, Result};
 /// The largest message that can be sent, in bytes. Larger ones from C programs are received whole.
 pub const MAX_MESSAGE_SIZE: usize = MAX_ATOMIC as usize;
 
-/// A blocked sender is woken when the daemon takes messages, and otherwise retries after these pauses.
+/// A blocked sender retries after a pause that doubles from the first value to the second. A blocked thread is woken
+/// earlier if the daemon takes messages.
 const FIRST_PAUSE: Duration = Duration::from_micros(400);
 const LONGEST_PAUSE: Duration = Duration::from_millis(10);
 

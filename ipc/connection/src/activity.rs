@@ -9,14 +9,14 @@ use crate::sys;
 
 #[derive(Default)]
 pub struct Activity {
-    /// A request was sent since the last `take_sent`. Sending checks that the daemon is alive, so a dispatch call can
-    /// skip that check.
+    /// Whether a request was sent since the last `take_sent`. Sending checks that the daemon is alive, so a dispatch
+    /// call can skip that check.
     sent: AtomicBool,
     /// The thread that dispatched last ([`sys::thread_id`]); 0: none.
     dispatcher: AtomicUsize,
     /// Messages sent since the event queue was last drained, up to 2.
     messages: AtomicU32,
-    /// The client waits for an event after each message.
+    /// Whether the client has been waiting for an event after each message that it sends.
     ping_pong: AtomicBool,
 }
 

@@ -39,7 +39,7 @@ impl Claims {
         self.queue.is_empty()
     }
 
-    /// Continues at another position.
+    /// Moves the freed position, after another process has read the ring buffer up to there.
     pub fn restart_at(&mut self, position: u32) {
         debug_assert!(self.is_empty());
         self.freed = position;

@@ -41,7 +41,8 @@ pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) ->
     })?;
     let hello = Hello { version_min: VERSION, version_max: VERSION, service: service as u32, pid: std::process::id() };
     match retry(|| send(fd.as_raw_fd(), &hello.to_bytes(), MsgFlags::MSG_NOSIGNAL)) {
-        // A daemon that is out of descriptors reports that without reading the request.
+        // `EPIPE`: a daemon that is out of descriptors sends its refusal and closes the socket without reading the
+        // hello. The refusal can still be read.
         Ok(_) | Err(Errno::EPIPE) => {}
         Err(error) => return Err(error_code(error)),
     }

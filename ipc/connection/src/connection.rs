@@ -32,7 +32,7 @@ pub struct Connection {
     events: CheckedMutex<EventQueue>,
     pub(crate) zero_copy: Allocator,
     pub(crate) buffers: cpg::BufferTable,
-    /// Keeps the fragments of one message together.
+    /// Held while a message is sent in fragments, so that the fragments of two threads do not interleave.
     pub(crate) fragmenting: CheckedMutex<()>,
 }
 

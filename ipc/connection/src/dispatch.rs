@@ -16,7 +16,8 @@ use crate::{readiness, Connection};
 
 /// The maximum number of times that [`Mode::All`] continues because an event arrived just as it was about to end.
 const EXTENSIONS_MAX: u32 = 64;
-/// Longest wait for the daemon's backlog before a recheck, because another thread may take the events meanwhile.
+/// Longest wait for the daemon's backlog before a recheck. The wait is limited because another thread may take the
+/// events meanwhile.
 const BACKLOG_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// How many events a dispatch call delivers, and whether it waits for them.
@@ -81,12 +82,13 @@ pub struct Dispatch<'c> {
     current: Option<ClaimId>,
     /// Its body, if it was reassembled.
     reassembled: Option<Box<[u8]>>,
-    /// A mode that delivers one event has done so.
+    /// Whether the mode delivers only one event, and has done so.
     complete: bool,
-    /// The remaining fragments of a message are pending.
+    /// Whether this call has taken some fragments of a message, and more are to come.
     in_message: bool,
+    /// How often `Mode::All` has continued; see `EXTENSIONS_MAX`.
     extensions: u32,
-    /// The socket's readiness needs no update on drop.
+    /// Whether the socket's readiness needs no update on drop.
     finished: bool,
 }
 

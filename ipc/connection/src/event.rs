@@ -35,7 +35,7 @@ impl Decode<'_> for saf::Event {
 pub struct RingChange<'a> {
     /// The new ring.
     pub ring: RingId,
-    /// Whether the configuration is transitional or regular.
+    /// True for a transitional configuration, false for a regular one.
     pub transitional: bool,
     /// Its members, sorted.
     pub members: &'a mut [NodeId],

@@ -50,10 +50,11 @@ impl EventQueue {
         }
     }
 
-    /// A dispatch call starts, or resumes after a wait.
+    /// Called when a dispatch call starts, or resumes after a wait.
     #[inline]
     pub fn resume(&mut self, channel: &Channel) {
-        // Another process may have dispatched after a fork. It has published all that it read, so the head is current.
+        // Another process may have dispatched after a fork. It has published all that it read, so continue from the
+        // shared head.
         let head = channel.control().event_head().load(Ordering::Relaxed);
         if head != self.published && self.claims.is_empty() && self.consumer.follow(head).is_ok() {
             self.claims.restart_at(head);
@@ -88,7 +89,7 @@ impl EventQueue {
             };
             let Some(record) = record else {
                 match self.check_liveness(channel) {
-                    // The daemon has published more between the check above and its hangup.
+                    // The daemon has published more events between the `peek` above and its hangup.
                     Err(_) if !self.is_empty(channel) => continue,
                     liveness => return liveness.map(|()| None),
                 }
@@ -158,6 +159,7 @@ impl EventQueue {
         // A daemon that waits for space is woken when half of the quota is free, not for each event.
         let quota = event_quota(control.request_quota().load(Ordering::Relaxed), size);
         let tail = control.event_tail().load(Ordering::Relaxed);
+        // The offset at which the daemon is assumed to have wrapped: the quota, unless the head is beyond that.
         let end = if head <= quota { quota } else { size };
         let unread = if tail >= head { tail - head } else { end - (head - tail) };
         if unread <= quota / 2 && signal::must_wake(control.event_space_wanted()) {

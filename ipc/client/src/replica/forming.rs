@@ -34,6 +34,7 @@ impl Forming {
         self.close_at.is_some_and(|at| at <= now) && View::form(&self.reports, cluster).is_ok()
     }
 
+    /// Records that this member has sent its proposal.
     pub fn mark_closed(&mut self) {
         self.close_at = None;
     }

@@ -86,6 +86,7 @@ impl Log {
         self.bytes
     }
 
+    /// The position after the entry with this index, if the log starts there or has that entry.
     pub fn position(&self, index: u64) -> Option<Position> {
         match usize::try_from(index.checked_sub(self.start.position.index)?).ok()? {
             0 => Some(self.start.position),
@@ -129,7 +130,8 @@ impl Log {
         }
     }
 
-    /// Moves the entries of `later` that follow this log's end. `later` must contain that position.
+    /// Empties `later`, and appends those of its entries that follow this log's end. `later` must contain the position
+    /// of that end.
     pub fn append(&mut self, later: &mut Log) {
         while later.pop_until(self.end().index).is_some() {}
         while let Some(entry) = later.pop_until(u64::MAX) {

@@ -102,8 +102,8 @@ use crate::{Daemon, Error, Result};
 ///
 /// - An update **succeeds** once replicas on more than half of the nodes hold it in memory. Successful updates and
 ///   [`Replica::read`] are linearizable, and one replica's updates keep their order.
-/// - It **survives while fewer than half of the nodes have lost their state** or are unreachable. A node has lost it
-///   from the end of its replicas until a new one is ready.
+/// - It **survives while fewer than half of the nodes have lost their state** or are unreachable. A node counts as
+///   having lost its state from when its last replica ends until a new one is ready.
 /// - After [`Error::UnknownOutcome`], the update takes effect once or never. After any other error, it never does.
 /// - A partition without quorum, or with replicas on at most half of the nodes, returns [`Error::Unavailable`] and
 ///   keeps its state. After a merge it adopts the state of the side that went on.
@@ -117,7 +117,8 @@ use crate::{Daemon, Error, Result};
 /// # When the guarantee ends
 ///
 /// **The crate keeps no log on disk.** Once half of the nodes have new replicas, updates can be lost, and the
-/// application is told of each such [`Loss`] before it happens. It can accept it, or stop the replica.
+/// application is told of each such [`Loss`] before it happens. The application can accept the loss, or stop the
+/// replica.
 ///
 /// - The replicas continue from the newest copy that any of them has: in memory, or [saved](ReplicaOptions::resume) by
 ///   the application. If there is none, they start from the `initial` value of the lowest member.
@@ -246,7 +247,8 @@ impl<S: StateMachine> Replica<S> {
 impl<S: StateMachine> Drop for Replica<S> {
     fn drop(&mut self) {
         self.shared.close(Error::Stopped("it was dropped"));
-        // Ignore the result of the join: a panic of the thread has already been reported to the callers.
+        // Wait for the replica's thread, unless this is that thread. Its result is ignored, because a panic has already
+        // been reported to the callers.
         let other = self.thread.take().filter(|thread| thread.thread().id() != std::thread::current().id());
         let _ = other.map(JoinHandle::join);
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Version;
 
-/// Longer than the removal of a silent node takes with default settings.
+/// How long a call waits by default: longer than the ring takes to remove a silent node with default settings.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Why acknowledged updates are gone, or may be.

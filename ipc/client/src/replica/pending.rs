@@ -10,19 +10,21 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::{Error, Result};
 
-/// The replica's thread fails a call at its deadline, with the reason. If it has not done so this much later, it is
-/// blocked in the application's state, and the caller stops waiting.
+/// The replica's thread fails a call at its deadline, with the reason. If the thread has not done so this long after
+/// the deadline, it is blocked in the application's state, and the caller stops waiting.
 const GRACE: Duration = Duration::from_millis(500);
 
-/// An update from [`Replica::submit`](super::Replica::submit). Wait for it, or await it on any executor. As a future it
-/// has no timer of its own, so it outlasts its timeout while a method of the local state does not return.
+/// An update from [`Replica::submit`](super::Replica::submit). Wait for it, or await it on any executor. The future has
+/// no timer of its own. So if a method of the local state blocks the replica's thread, the future stays pending beyond
+/// its timeout.
 ///
 /// Dropping it does not cancel the update.
 #[must_use = "the update may fail"]
 pub struct Pending<T> {
     slot: Arc<Slot<T>>,
-    /// When the caller stops waiting for the replica's thread, and with which error.
+    /// When the caller stops waiting for the replica's thread.
     limit: Option<Instant>,
+    /// The error that the caller gets at `limit`.
     overdue: Error,
 }
 

@@ -69,7 +69,7 @@ pub enum Outcome<O> {
 
 enum Phase {
     Forming(Forming),
-    /// All members have reported, but they are too few to form a view.
+    /// All members have reported, but they cannot form a view without replicas on further nodes.
     Blocked(Wait),
     /// The others have closed the view before this replica's report.
     Outside,
@@ -81,7 +81,8 @@ struct Active {
     /// The incoming state transfer, until this replica holds the view's log.
     reception: Option<Reception>,
     donation: Donation,
-    /// One acknowledgement is in flight at a time, so each covers more entries as the load rises.
+    /// The last index that this replica has acknowledged. One acknowledgement is in flight at a time, so each covers
+    /// more entries as the load rises.
     sent_ack: Option<u64>,
 }
 
@@ -91,23 +92,27 @@ pub struct Protocol<T> {
     cluster: Cluster,
     quorate: bool,
     phase: Phase,
-    /// The contents of this replica's report. The extension's version is taken from the log for each report.
+    /// This field and the next two are the contents of this replica's report. The extension's version is taken from the
+    /// log for each report.
     rank: Rank,
     witnessed: Option<Rank>,
     extension: Extension,
-    /// A report is valid for whichever view delivers it, because its sender's rank cannot change while it is in flight.
+    /// Whether this replica's report is sent and not delivered yet. A report is valid for whichever view delivers it,
+    /// because its sender's rank cannot change while it is in flight.
     report_in_flight: bool,
+    /// Whether this replica has yet to send a `Restart` for a changed cluster size.
     restart_is_due: bool,
     /// How long this replica waits for a silent member's report, and for a silent donor.
     report_timeout: Duration,
     donor_timeout: Duration,
     /// Bytes of its own updates that are sent and not delivered yet.
     in_flight: usize,
-    /// Starts at the applied state, and includes `rank.position`.
+    /// The log starts at the applied state, and includes `rank.position`.
     log: Log,
     queue: Queue<T>,
     on_loss: LossHandler,
     loss: Option<Loss>,
+    /// The buffer in which outgoing messages are encoded.
     frame: Vec<u8>,
 }
 
@@ -186,10 +191,12 @@ impl<T> Protocol<T> {
         listed.clone_into(&mut self.cluster.listed);
     }
 
-    /// Starts a view. After an error, here or from a message, the replica must stop.
+    /// Applies a change of the group or the ring, and starts a view. After an error from this method or from
+    /// `on_message`, the replica must stop.
     pub fn on_change(&mut self, change: impl FnOnce(&mut Cluster)) -> Result<()> {
         change(&mut self.cluster);
         self.phase = Phase::Forming(Forming::default());
+        // A membership event lists at most 128 members, so this replica can be missing from it.
         self.cluster.members.contains(&self.me).then_some(()).ok_or(Error::Stopped("the group has too many members"))
     }
 
@@ -363,7 +370,7 @@ impl<T> Protocol<T> {
         std::mem::take(&mut self.queue.failed)
     }
 
-    /// Whether the replica is current.
+    /// Succeeds if the replica is current and accepts updates; otherwise the error says why not.
     pub fn readiness(&self) -> Result<()> {
         if let (Phase::Active(active), true) = (&self.phase, self.quorate) {
             match &active.reception {
@@ -396,6 +403,7 @@ impl<T> Protocol<T> {
 
     /// Sends pending messages until `send` returns false. Returns whether all were sent.
     pub fn flush(&mut self, now: Instant, mut send: impl FnMut(&[u8]) -> Result<bool>) -> Result<bool> {
+        // This becomes false once `send` has refused a message, so that no later message overtakes that one.
         let mut is_open = true;
         let mut offer = |frame: Frame<'_>| -> Result<bool> {
             self.frame.clear();

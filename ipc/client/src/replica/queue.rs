@@ -13,7 +13,7 @@ pub struct Call<T> {
     pub update: Option<Vec<u8>>,
     deadline: Option<Instant>,
     pub caller: T,
-    /// Some replica may have it in its log.
+    /// Whether it was ever sent, so that some replica may have it in its log.
     was_sent: bool,
 }
 
@@ -28,7 +28,7 @@ pub struct Queue<T> {
     next_id: u64,
     sent: VecDeque<Call<T>>,
     unsent: VecDeque<Call<T>>,
-    /// Those that have failed, until they are collected.
+    /// The calls that have failed, until `Protocol::take_failed` collects them.
     pub failed: Vec<(Call<T>, Error)>,
 }
 

@@ -77,7 +77,8 @@ pub fn latest(reports: &Reports) -> Option<(Member, &Report)> {
     let Some(versions) = all().map(|it| Some((it, it.1.known_version()?))).collect::<Option<Vec<_>>>() else {
         return all().max_by_key(|(_, report)| report.rank.key());
     };
-    // Within a history, only the order of the views guarantees that committed entries are kept.
+    // Within a history, compare the epochs before the lengths: only the log of the latest view is certain to have every
+    // committed entry.
     let best_of = |history: u64| {
         versions.iter().filter(|(_, version)| version.history() == history).max_by_key(|((_, report), version)| {
             (report.rank.epoch.max(version.epoch()), version.position.index, report.rank.is_live())

@@ -31,7 +31,7 @@ pub struct Request<O> {
     caller: Caller<O>,
 }
 
-/// A request that is not submitted yet, and its result.
+/// A request that is not submitted yet, and the handle through which its caller gets the result.
 type Prepared<O, T> = (Request<O>, Pending<T>);
 
 /// A number of calls, and the bytes of their updates.
@@ -52,7 +52,7 @@ pub struct Inbox<O> {
     state_changes: u64,
     exchanged_at: Instant,
     is_closed: bool,
-    /// The thread needs a wake-up for the next request.
+    /// Whether the replica's thread is asleep, and so needs a wake-up for the next request.
     is_asleep: bool,
 }
 
@@ -112,10 +112,11 @@ impl<O> Inbox<O> {
 pub struct Shared<S: StateMachine> {
     pub current: Mutex<Current<S>>,
     inbox: Mutex<Inbox<S::Output>>,
-    /// These two signal changes of the inbox.
+    /// `threads` and `tasks` wake the blocking and the async callers when the inbox changes.
     threads: Condvar,
     #[cfg(feature = "tokio")]
     pub tasks: tokio::sync::Notify,
+    /// Wakes the replica's thread.
     wakeup: EventFd,
     has_details: bool,
 }
@@ -153,7 +154,7 @@ impl<S: StateMachine> Shared<S> {
         })
     }
 
-    /// An error in the form that the application expects.
+    /// Removes the details from an error if the replica comes from the deprecated `Replica::join`.
     pub fn public(&self, error: Error) -> Error {
         if self.has_details {
             error
@@ -218,7 +219,8 @@ impl<S: StateMachine> Shared<S> {
         })
     }
 
-    /// Ends the thread, and refuses all further calls with the first such error.
+    /// Ends the thread, and makes all further calls fail with `error`. If the replica is already closed, the earlier
+    /// error stays.
     pub fn close(&self, error: Error) {
         let mut inbox = self.inbox.lock();
         if !std::mem::replace(&mut inbox.is_closed, true) {

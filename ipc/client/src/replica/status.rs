@@ -19,7 +19,8 @@ pub struct Status {
     pub waiting: Option<Wait>,
     /// The last loss in which it has taken part.
     pub loss: Option<Loss>,
-    /// Counts the changes of the state and of the fields above. A read moves the position, but is no change.
+    /// Counts the changes of the state and of the fields above. A read advances the position in `version`, but does not
+    /// count.
     pub(super) changes: u64,
 }
 
@@ -41,7 +42,7 @@ pub enum Wait {
     AbsentNodes(Vec<u32>),
     /// These replicas are in the group but do not answer, and the others are too few without them.
     Replicas(Vec<Member>),
-    /// This replica has yet to send the state.
+    /// The given member has yet to send its snapshot of the state.
     Snapshot(Member),
     /// The local daemon does not deliver: it is frozen, or its ring has stalled.
     Daemon,

@@ -31,7 +31,8 @@ pub struct Surroundings {
 }
 
 impl Surroundings {
-    /// Also returns the connection for the group of the replicas with this `name`, which has not joined yet.
+    /// Connects to the daemon. Also returns a `Group` for the replicas with this `name`, which is connected but has not
+    /// joined yet.
     pub fn connect(daemon: &Daemon, name: &str) -> Result<(Surroundings, Group)> {
         let (mut quorum, configuration) = (daemon.watch_quorum()?, Map::configuration(daemon)?);
         let (is_quorate, reloads) = (daemon.first(&mut quorum)?.quorate, configuration.watch("config.")?);

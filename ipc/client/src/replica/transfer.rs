@@ -13,6 +13,7 @@ const CHUNK: usize = 256 * 1024;
 /// The maximum bytes of chunks in flight. It limits how long the donor's own updates and acknowledgements queue behind
 /// them.
 const IN_FLIGHT: usize = 16 * CHUNK;
+/// The pause after a failed transfer doubles from `FIRST_RETRY` up to `LAST_RETRY`.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LAST_RETRY: Duration = Duration::from_secs(64);
 const REASON_MAX: usize = 500;
@@ -32,7 +33,7 @@ pub enum Donation {
 }
 
 impl Donation {
-    /// A request during a transfer is served by that transfer.
+    /// Notes a member's request for a snapshot. A request during a transfer starts no further one.
     pub fn request(&mut self) {
         if matches!(self, Donation::Idle) {
             *self = Donation::Requested;
@@ -69,7 +70,7 @@ impl Donation {
         }
     }
 
-    /// One of its chunks has been delivered.
+    /// Called when the group has delivered one of the donor's chunks back to the donor.
     pub fn on_chunk(&mut self) {
         match self {
             Donation::Sending { image, delivered, .. } if *delivered + CHUNK < image.len() => *delivered += CHUNK,
@@ -145,7 +146,7 @@ impl Reception {
         (self.is_complete, self.request_at) = (self.image.len() as u64 >= total, None);
     }
 
-    /// The donor's snapshot has failed.
+    /// Called when the donor reports that it could not take a snapshot.
     pub fn on_failure(&mut self, reason: &[u8], now: Instant) {
         if !self.is_complete && self.request_at.is_none() {
             self.fail(format!("snapshot: {}", String::from_utf8_lossy(reason)), now);

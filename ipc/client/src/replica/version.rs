@@ -40,7 +40,7 @@ pub struct Epoch {
 pub struct Position {
     /// The number of entries so far.
     pub index: u64,
-    /// A hash of their ids, seeded with the id of the replica that supplied the initial state.
+    /// A hash of their ids, seeded with the incarnation of the replica that supplied the initial state.
     pub digest: u64,
 }
 
@@ -79,7 +79,7 @@ impl Version {
         Stamp { history: self.tip.history, position: self.position.index }
     }
 
-    /// A version of which only the position is known. Its last entry may be an update.
+    /// A version of which only the position is known. Its last entry might be an update, so it counts as one.
     pub(super) fn at(position: Position) -> Version {
         let written = if position.index > 0 { position } else { Position::default() };
         Version { position, tip: Tip { written, ..Tip::default() }, ancestors: Arc::default() }
@@ -135,7 +135,7 @@ impl Version {
         self.ancestors.last().copied().unwrap_or_default()
     }
 
-    /// The history of its last update.
+    /// The tip of the history to which its last update belongs.
     fn last_written(&self) -> Tip {
         if self.has_own_updates() {
             self.tip

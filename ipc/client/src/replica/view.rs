@@ -14,7 +14,7 @@ use super::version::{Epoch, Position, Version};
 use super::{Loss, ReplicaId, Wait};
 use crate::Member;
 
-/// A history's id has a random part of up to this many nanoseconds, which makes it unique.
+/// A new history's id is a time in nanoseconds, plus a pseudo-random part of up to this size that makes it unique.
 const HISTORY_SPREAD: u64 = 1_000_000;
 
 /// The group and the cluster, as this replica sees them.
@@ -54,7 +54,7 @@ pub struct View {
     absent: u64,
     /// The highest index that any member has acknowledged.
     pub acknowledged: Option<u64>,
-    /// The highest index that a majority has.
+    /// The highest index that a majority of the nodes has acknowledged.
     pub committed: Option<u64>,
     acks: BTreeMap<Member, Option<u64>>,
     majority: usize,
@@ -204,8 +204,8 @@ fn history(members: &[&Extension], continues: Option<u64>, epoch: Epoch) -> u64 
     if last != 0 && continues == Some(last) && members.iter().all(|it| [0, last].contains(&it.last_history)) {
         return last;
     }
-    // A member that missed the last report of a view reports the same start time in the next view. The salt keeps the
-    // ids of the two histories distinct.
+    // A member that missed the last report of a view does not know the history which that view started. So the next
+    // view can start another history from the same start times. The salt keeps the two ids distinct.
     let incarnations = members.iter().map(|it| it.incarnation);
     let salt = incarnations.chain([epoch.ring, epoch.count]).fold(Position::default(), Position::after).digest;
     last.max(highest(|it| it.started)).saturating_add(1 + salt % HISTORY_SPREAD)

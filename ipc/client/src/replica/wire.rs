@@ -56,7 +56,7 @@ impl<'a> Frame<'a> {
         }
     }
 
-    /// `None` for anything that no replica of this version sends.
+    /// `None` if the version or the type is unknown, or a required field is missing.
     pub fn decode(bytes: &'a [u8]) -> Option<Frame<'a>> {
         let ([VERSION, kind], mut rest) = bytes.split_first_chunk()? else { return None };
         let mut field = || take_u64(&mut rest);

@@ -16,11 +16,13 @@ use super::surroundings::Surroundings;
 use super::{ReplicaOptions, StateMachine};
 use crate::{Error, Event, Group, Result};
 
-/// Events that are handled before their entries are acknowledged and applied.
+/// The maximum number of events, and of message bytes, that the thread receives before it acknowledges and applies
+/// their entries.
 const BATCH: usize = 1024;
 const BATCH_BYTES: usize = 8 << 20;
 /// How often timeouts are checked.
 const TICK_MS: u8 = 100;
+/// The pause before a send is retried under backpressure.
 const BACKPRESSURE_MS: u8 = 1;
 
 pub struct Worker<S: StateMachine> {
@@ -66,7 +68,7 @@ impl<S: StateMachine> Worker<S> {
 
     fn run(mut self) {
         let error = catch_unwind(AssertUnwindSafe(|| self.serve())).unwrap_or(Error::Stopped("its state has panicked"));
-        // A caller that sees the error may join again at once.
+        // Leave the group before reporting the error, because a caller that sees it may join again at once.
         self.group.sender.shut_down();
         self.shared.close(error.clone());
         let error = self.exchange().err().unwrap_or(error);
@@ -184,7 +186,7 @@ fn finish<O>(mut call: Call<Caller<O>>, outcome: Outcome<O>, finished: &mut Load
         (Caller::Update(promise), Outcome::Failed(error)) => promise.complete(Err(error)),
         (Caller::Barrier(promise), Outcome::Passed(restores)) => promise.complete(Ok(restores)),
         (Caller::Barrier(promise), Outcome::Failed(error)) => promise.complete(Err(error)),
-        // Another replica's entry had the same id.
+        // The kinds differ only if another replica's entry had the same id as this call.
         (Caller::Update(_), Outcome::Passed(_)) | (Caller::Barrier(_), Outcome::Applied(_)) => {}
     }
 }

@@ -14,8 +14,9 @@ use crate::{sys, Connection};
 
 #[derive(Default)]
 struct Entry {
-    /// 0 if no buffer starts at this unit.
+    /// The buffer's length in bytes; 0 if no buffer starts at this unit.
     len: AtomicU32,
+    /// The value of `sys::fork_epoch` at the allocation. It differs after a fork.
     fork_epoch: AtomicU64,
 }
 
@@ -79,7 +80,8 @@ impl<'c> SharedBuffer<'c> {
             .then_some(SharedBuffer { block: Block { len: len as u32, ..self.block }, ..self })
     }
 
-    /// Lets the daemon read the buffer as a message, and returns when it has. False: the caller must send a copy.
+    /// Lets the daemon read the buffer as a message, and returns once the daemon has read it. False: the caller must
+    /// send a copy.
     #[inline]
     pub fn send_in_place(self, guarantee: Guarantee) -> Result<bool, Status> {
         let least = self.connection.channel.control().offer_min().load(Ordering::Relaxed);

@@ -41,7 +41,8 @@ fn leave_arguments(pid: u32, group: &GroupName) -> [u8; NAME_OFFSET + GROUP_NAME
     arguments
 }
 
-/// The daemon answers `CS_ERR_BUSY` until the ring has delivered the previous join or leave.
+/// Repeats a join or leave while the daemon answers `CS_ERR_BUSY`, which it does until the ring has delivered the
+/// previous join or leave.
 fn call_until_accepted(connection: &Connection, kind: u16, arguments: &[u8]) -> Result<(), Status> {
     let deadline = connection.channel.deadline();
     loop {

@@ -11,7 +11,7 @@ use evensong_shm::zero_copy::Block;
 use crate::requests::{total_len, Request};
 use crate::Connection;
 
-/// Attempts to send one fragment, and the pause between them, as in corosync.
+/// The number of attempts to send one fragment, and the pause between them, as in corosync.
 const RETRIES: u32 = 100;
 const RETRY_AFTER: Duration = Duration::from_millis(10);
 
@@ -27,7 +27,8 @@ pub fn send(connection: &Connection, guarantee: Guarantee, message: &[IoSlice<'_
     send_atomic::<true>(connection, guarantee, len, message)
 }
 
-/// As [`send`], but never waits, and returns [`Status::TooBig`] above [`Connection::max_atomic`] bytes.
+/// As [`send`], but does not wait for space in the request ring buffer, and returns [`Status::TooBig`] above
+/// [`Connection::max_atomic`] bytes.
 #[inline(always)]
 pub fn try_send(connection: &Connection, guarantee: Guarantee, message: &[IoSlice<'_>]) -> Result<(), Status> {
     let len = Some(total_len(message)?).filter(|len| *len <= connection.max_atomic()).ok_or(Status::TooBig)?;

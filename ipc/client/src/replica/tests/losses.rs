@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::world::{Delivery, World};
 use crate::{Error, Loss, Wait};
 
-/// Three replicas with some updates, in a simulation that permits the loss of updates.
+/// Three replicas with some updates, in a simulation that permits the loss of updates. Also returns those updates.
 fn written() -> (World, Vec<u8>) {
     let mut world = World::new(1, 3);
     assert!(world.update(0));
@@ -85,6 +85,7 @@ fn replicas_do_not_start_over_beside_a_stopped_one_that_has_the_state() {
 #[test]
 fn case_api_6_the_later_history_wins_whatever_its_ring_numbers_and_the_other_side_is_told() {
     let (mut world, written) = written();
+    // Raise the ring sequence number well above that with which the wiped nodes start again.
     (0..10).for_each(|_| world.split(&[1; 3]));
     world.split(&[2, 1, 1]);
     world.wipe(&[1, 2]);
@@ -114,7 +115,7 @@ fn a_history_that_only_one_replica_has_seen_founded_is_not_founded_again() {
     let all = [0, 1, 2].map(|node| world.on(node));
     all.iter().for_each(|member| world.run(*member, usize::MAX, usize::MAX));
     all[1..].iter().for_each(|member| world.order(*member));
-    // The ring breaks, and only the survivor gets its own report and acknowledgement.
+    // The ring breaks, so the report and the acknowledgement of node 0, which has kept its state, reach only node 0.
     for _ in 0..3 {
         for message in std::mem::take(&mut world.process(all[0]).sent) {
             world.deliver(&all[..1], &Delivery::Message(all[0], message));

@@ -24,7 +24,7 @@ fn play(seed: u64, allows_loss: bool) -> World {
     let mut world = World::new(seed, 2 + seed as usize % 4);
     world.allows_loss = allows_loss;
     (0..2000).for_each(|_| world.step());
-    // One process misses the last change of the ring.
+    // One process is stopped during the last change of the ring, and all others run.
     let sleeper = world.any();
     world.processes.iter_mut().for_each(|(member, process)| process.is_stopped = *member == sleeper);
     world.repartition(1);
@@ -32,7 +32,7 @@ fn play(seed: u64, allows_loss: bool) -> World {
     world
 }
 
-/// Lets the stopped processes continue, and checks that all agree. Returns the updates.
+/// Lets the stopped processes continue, and checks that all agree. Returns the values of the applied updates.
 fn finish(world: &mut World) -> BTreeSet<u32> {
     world.processes.values_mut().for_each(|process| process.is_stopped = false);
     world.settle();
@@ -62,6 +62,7 @@ fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest(
         assert_eq!(world.histories(), BTreeSet::from([&world.applied[..]]));
         (unknown, refused) = (unknown + world.unknown, refused + world.refused.len());
     }
+    // The seeds must have exercised each case. An update beside a stopped process is needed only for one seed in five.
     let counts = [updates, unknown, refused, 5 * beside_stopped];
     assert!(counts.iter().all(|count| *count > seeds() as usize), "{counts:?}");
 }
@@ -82,6 +83,7 @@ fn after_any_restart_an_update_survives_or_the_application_is_told() {
             }] += 1;
         }
     }
+    // Each kind of loss must have occurred more than once per 30 seeds.
     assert!(counts.iter().all(|count| 30 * count > seeds()), "{counts:?}");
 }
 
@@ -120,6 +122,7 @@ fn donors_whose_snapshots_outlast_a_change_of_the_group_do_not_abort_each_other_
             } else if tick > 2 && world.readiness().iter().all(Result::is_ok) {
                 break;
             }
+            // The replicas must become ready within the time of 20 snapshots.
             assert!(world.now - start < Duration::from_secs(20 * seconds), "{nodes} nodes, snapshots of {seconds} s");
             world.now += Duration::from_millis(250);
         }
@@ -187,8 +190,9 @@ fn a_node_counts_with_the_lowest_acknowledgement_of_its_replicas() {
     assert_eq!(committed, [None, None, Some(3)]);
 }
 
-/// Of three nodes, two must vouch for the log. The first has the log up to index 7. The second has no state, so it
-/// vouches only if it has witnessed a view, and that view began no later than the end of this log.
+/// Of three nodes, two must vouch for the log: confirm that it has every committed entry that they have acknowledged.
+/// The first has the log up to index 7. The second has no state, so it vouches only if it has witnessed a view, and
+/// that view began no later than the end of this log.
 #[test]
 fn a_replica_without_state_vouches_only_for_a_log_as_late_as_its_last_view() {
     let [first, second] = [1, 2].map(|node| Member { node, pid: 1 });

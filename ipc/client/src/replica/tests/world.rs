@@ -80,9 +80,11 @@ pub struct Process {
     events: VecDeque<Delivery>,
     pub sent: VecDeque<Vec<u8>>,
     losses: mpsc::Receiver<Loss>,
-    /// The updates that it has applied and may not lose without being told.
+    /// The updates that it has applied, and must not lose unless its application is told.
     held: Vec<u8>,
+    /// Whether its application was told of a `Loss::Discards` since the replica was last ready.
     is_warned: bool,
+    /// Whether the replica has been ready at least once.
     pub has_recovered: bool,
     pub is_stopped: bool,
 }
@@ -109,6 +111,7 @@ pub struct World {
     /// The updates that have succeeded: each as the history up to it, and the number of losses before its call.
     pub succeeded: Vec<(Vec<u8>, usize)>,
     pub losses: Vec<(Member, Loss)>,
+    /// The values of the updates that have failed for certain, and the number of those with an unknown outcome.
     pub refused: BTreeSet<u32>,
     pub unknown: usize,
     pub open_calls: BTreeMap<Member, usize>,
@@ -135,7 +138,7 @@ impl World {
             open_calls: BTreeMap::new(),
         };
         (0..nodes).for_each(|node| world.start(node as u32));
-        // The first start is the only loss that is expected.
+        // The first start reports `Loss::StartsEmpty`, which is expected and not recorded.
         world.allows_loss = true;
         world.settle();
         world.allows_loss = false;
@@ -212,7 +215,8 @@ impl World {
         self.saved.insert(member.node, (state.clone(), version.to_string().parse().expect("a version")));
     }
 
-    /// Ends a process, unless half of the nodes would then have lost their state.
+    /// Ends a process, unless half of the nodes would then have lost their state. With `allows_loss`, it spares only
+    /// the last process. Returns whether the process has ended.
     fn crash(&mut self, member: Member) -> bool {
         let others = self.processes.iter().filter(|(other, process)| **other != member && process.has_recovered);
         let keeps_guarantee = 2 * BTreeSet::from_iter(others.map(|(other, _)| other.node)).len() > self.nodes();
@@ -229,7 +233,8 @@ impl World {
         self.start(node);
     }
 
-    /// Restarts these nodes without their state directories. They form a ring of their own.
+    /// Restarts these nodes without their daemons' state directories, so their ring sequence numbers start again. They
+    /// form a ring of their own.
     pub fn wipe(&mut self, nodes: &[u32]) {
         let part = self.parts.iter().max().expect("nodes") + 1;
         for node in nodes {
@@ -239,6 +244,7 @@ impl World {
         }
     }
 
+    /// Delivers the oldest message that `sender` has in flight to all processes of its partition.
     pub fn order(&mut self, sender: Member) {
         if let Some(message) = self.process(sender).sent.pop_front() {
             self.deliver(&self.members(self.part(sender)), &Delivery::Message(sender, message));
@@ -352,7 +358,7 @@ impl World {
     fn check_state(&mut self, member: Member) {
         let process = self.processes.get_mut(&member).expect("a process");
         for loss in process.losses.try_iter() {
-            assert!(self.allows_loss, "a false alarm: {loss}");
+            assert!(self.allows_loss, "a loss was reported although the faults permit none: {loss}");
             process.is_warned |= matches!(loss, Loss::Discards { .. });
             self.losses.push((member, loss));
         }
@@ -381,7 +387,7 @@ impl World {
             (Call::Update(value, _), Outcome::Failed(_)) => _ = self.refused.insert(value),
             (Call::Read(before), Outcome::Passed(_)) => self.check_survival(bytes, before),
             (Call::Read(_), Outcome::Failed(error)) => assert_ne!(error, Error::UnknownOutcome),
-            _ => panic!("the outcome of another call"),
+            _ => panic!("an update got the outcome of a read, or the reverse"),
         }
     }
 
