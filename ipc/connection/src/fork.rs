@@ -11,7 +11,8 @@ use parking_lot::{Mutex, MutexGuard};
 /// How long a child waits for a lock. Its own threads hold none that long, except in a call that waits for the daemon.
 pub const CHILD_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Locks a mutex that is only ever held briefly. `None`: this is a forked child, and it was locked at the fork.
+/// Locks a mutex that is only ever held briefly. `None` after a second, which suggests that this is a forked child and
+/// the mutex was locked at the fork.
 pub fn lock_with_timeout<T>(mutex: &Mutex<T>) -> Option<MutexGuard<'_, T>> {
     mutex.try_lock().or_else(|| mutex.try_lock_for(CHILD_TIMEOUT))
 }
@@ -29,7 +30,7 @@ impl Creator {
         std::process::id() == self.0
     }
 
-    /// Waits for a locked mutex.
+    /// Waits for a locked mutex. Only a forked child gives up, and returns `None`.
     #[cold]
     pub fn lock_contended<'a, T>(&self, mutex: &'a Mutex<T>) -> Option<MutexGuard<'a, T>> {
         if self.is_current() {
@@ -45,6 +46,7 @@ mod tests {
 
     #[test]
     fn a_child_does_not_wait_forever() {
+        // No process has the pid 0, so `Creator(0)` behaves as in a forked child.
         let mutex = Mutex::new(());
         let guard = mutex.lock();
         assert!(Creator(0).lock_contended(&mutex).is_none() && lock_with_timeout(&mutex).is_none());

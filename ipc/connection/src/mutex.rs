@@ -15,7 +15,7 @@ use evensong_shm::{futex_wait, futex_wake_one};
 use crate::fork::{Creator, CHILD_TIMEOUT};
 use crate::sys;
 
-/// Attempts to lock, each after a longer spin, before sleeping.
+/// How many times a thread tries to lock before it sleeps. Each attempt follows a longer spin.
 const ATTEMPTS: u32 = 30;
 /// Longest sleep before a recheck.
 const MAX_SLEEP: Duration = Duration::from_millis(100);
@@ -28,7 +28,7 @@ pub struct CheckedMutex<T> {
     holder: AtomicUsize,
     /// 1 if a thread may be sleeping on this word.
     sleepers: AtomicU32,
-    /// A thread has had to wait for it. Until then, unlocking needs no fence.
+    /// Whether any thread has ever had to wait for the mutex. Until then, unlocking needs no fence.
     contended: AtomicBool,
     item: UnsafeCell<T>,
 }
@@ -68,8 +68,8 @@ impl<T> CheckedMutex<T> {
         if self.is_held_by_this_thread() {
             return false;
         }
-        // An unlock that does not see `contended` wakes no thread, but it has already issued its store to `holder`. The
-        // loop below sees that store or, at worst, the check after one `MAX_SLEEP` does.
+        // An unlock that does not see `contended` wakes no thread, but it has already issued its store to `holder`.
+        // This thread sees that store while it spins below, or at the latest after one `MAX_SLEEP`.
         self.contended.store(true, Ordering::SeqCst);
         for attempt in 0..ATTEMPTS {
             for _ in 0..attempt {
@@ -151,7 +151,7 @@ mod tests {
     fn a_thread_does_not_wait_for_itself() {
         let (mutex, creator) = (CheckedMutex::new(5), Creator::current());
         let held = mutex.lock(&creator).expect("it is free");
-        assert!(mutex.lock(&creator).is_none() && mutex.is_held_by_this_thread(), "a failed attempt does not unlock");
+        assert!(mutex.lock(&creator).is_none() && mutex.is_held_by_this_thread(), "a failed attempt must not unlock");
         std::thread::scope(|scope| {
             let other = scope.spawn(|| mutex.lock(&creator).map(|held| *held));
             drop(held);

@@ -15,7 +15,8 @@ use evensong_shm::{signal, Consumer};
 use crate::channel::{Channel, Wakeup};
 use crate::sys;
 
-/// Attempts to read a byte that the daemon is about to send, and the spins between them, before sleeping.
+/// How many times the client tries to read a byte that the daemon is about to send before it sleeps, and the spins
+/// between those attempts.
 const BYTE_ATTEMPTS: u32 = 40;
 const BYTE_SPINS: u32 = 8;
 /// Longest sleep for that byte before a recheck.
@@ -25,11 +26,11 @@ const BYTE_TIMEOUT: Duration = Duration::from_millis(2);
 const PING_PONG_ROUNDS: u32 = 4;
 
 pub struct Readiness {
-    /// The socket is neither armed nor readable, because an event arrived while it was being armed.
+    /// Whether the socket is neither armed nor readable, because an event arrived while it was being armed.
     byte_missing: bool,
     /// Consecutive times that the queue was drained after exactly one message was sent.
     round_trips: u32,
-    /// The client dispatches without waiting for the socket, and the daemon has been told.
+    /// Whether the client dispatches without waiting for the socket, as last reported to the daemon.
     polling: bool,
 }
 
@@ -60,7 +61,8 @@ impl Readiness {
         self.set_polling(channel, channel.control().event_armed().load(Ordering::Relaxed) != 0);
     }
 
-    /// Tells the daemon whether it may defer wake-ups.
+    /// Tells the daemon whether the client dispatches without waiting for the socket. If so, the daemon may defer
+    /// wake-ups.
     #[inline]
     pub fn set_polling(&mut self, channel: &Channel, polling: bool) {
         if self.polling != polling {
@@ -69,7 +71,8 @@ impl Readiness {
         }
     }
 
-    /// Called when the queue is drained: detects a client that sends one message, polls, dispatches, and repeats.
+    /// Called when the queue is drained: detects a client that sends one message, waits for the socket, dispatches, and
+    /// repeats.
     #[inline]
     pub fn detect_ping_pong(&mut self, channel: &Channel) {
         self.round_trips = match channel.activity.take_messages() {
@@ -122,9 +125,9 @@ impl Readiness {
     }
 }
 
-/// Whether a dispatch of all events can return without taking the lock: the queue is drained, the socket is armed, and
-/// a send has checked the daemon's liveness since the last call. This is the usual case for a client that alternates
-/// between sending and dispatching.
+/// Whether a dispatch of all events can return without taking the lock: the queue is drained, the client does not wait
+/// for the socket, the socket is armed, and a send has checked the daemon's liveness since the last call. This is the
+/// usual case for a client that alternates between sending and dispatching.
 #[inline]
 pub fn is_idle(channel: &Channel) -> bool {
     let control = channel.control();

@@ -56,7 +56,7 @@ mod tests {
         assert_eq!(message.add(Part::First, 5, b"ab"), Progress::Incomplete);
         assert_eq!(message.add(Part::Continued, 5, b"cd"), Progress::Incomplete);
         assert_eq!(message.add(Part::Last, 5, b"e"), Progress::Complete(b"abcde".to_vec()));
-        assert_eq!(message.add(Part::Last, 5, b"e"), Progress::Stray, "it was already delivered");
+        assert_eq!(message.add(Part::Last, 5, b"e"), Progress::Stray, "a repeated last fragment must be dropped");
     }
 
     #[test]

@@ -74,7 +74,7 @@ impl Writer {
 
 pub struct RequestQueue {
     writer: CheckedMutex<Writer>,
-    /// A synchronous call waits for space. Other senders pause meanwhile, so that they do not starve it.
+    /// Whether a synchronous call is waiting for space. Other senders pause meanwhile, so that they do not starve it.
     call_waiting: AtomicBool,
 }
 
@@ -117,7 +117,8 @@ impl RequestQueue {
         message: &[IoSlice<'_>],
     ) -> Result<(), Status> {
         if must_dispatch_first(channel) {
-            // `try_send` checks liveness periodically. A check here would cost more than the message.
+            // Do not poll the socket here, which would cost more than sending the message. `try_send` checks
+            // periodically that the daemon is alive.
             return Err(if channel.is_disconnected() { Status::Library } else { Status::TryAgain });
         }
         let deadline = Instant::now() + SPACE_TIMEOUT;
@@ -229,8 +230,8 @@ pub fn wait_for_space(channel: &Channel, timeout: Duration) {
     }
 }
 
-/// Waits a few microseconds for the event that a ping-pong client is about to poll for. It would otherwise arrive just
-/// after the client has gone to sleep, and the wake-up costs many times as much.
+/// Waits a few microseconds for the event that a ping-pong client is about to poll for. The event would otherwise
+/// arrive just after the client has gone to sleep, and the wake-up costs many times as much.
 fn spin_for_event(channel: &Channel) {
     for _ in 0..EVENT_SPINS {
         if channel.control().event_armed().load(Ordering::Relaxed) == 0 {

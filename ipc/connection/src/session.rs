@@ -1,4 +1,4 @@
-//! A connection to a control service, with a handshake timeout and owned events. The commands use it.
+//! A connection to a control service, with a handshake timeout and owned events. The command-line tools use it.
 
 use std::os::fd::{AsFd, BorrowedFd, RawFd};
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! System calls that must not be cancellation points, one per function.
+//! Thin wrappers of system calls and libc functions. None of them may be a cancellation point.
 //!
 //! `pthread_cancel` unwinds the stack out of libc's `send`, `recv`, `poll` and `close`. Such an unwind must not cross
 //! the Rust frames under a C entry point's panic guard. Raw system calls are not cancellation points.
@@ -60,14 +60,14 @@ pub fn send_byte(fd: RawFd, byte: u8) -> io::Result<()> {
     Ok(())
 }
 
-/// Receives one byte if there is one: `Ok(0)` is the end of the stream.
+/// Receives one byte without blocking. `Ok(0)` is the end of the stream.
 pub fn receive_byte(fd: RawFd) -> io::Result<usize> {
     let mut byte = 0u8;
     // SAFETY: at most one byte on the stack is written.
     check(unsafe { libc::syscall(libc::SYS_recvfrom, fd, &raw mut byte, 1usize, libc::MSG_DONTWAIT, 0usize, 0usize) })
 }
 
-/// Waits until the socket is readable or hung up; returns the poll events (0 after the timeout).
+/// Waits until the socket is readable or hung up; returns the poll events (0 after the timeout, a signal or an error).
 pub fn poll_in(fd: RawFd, timeout: Duration) -> i16 {
     let mut entry = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
     let mut timeout = libc::timespec {

@@ -14,9 +14,9 @@ const FREE_TIMEOUT: Duration = Duration::from_micros(400);
 
 #[derive(Default)]
 pub struct Allocator {
-    /// A wait has timed out, and nothing was freed since.
+    /// Whether a wait has timed out and nothing was freed since. Senders then do not wait.
     stalled: AtomicBool,
-    /// Large units in long-lived buffers.
+    /// The number of large units that long-lived buffers occupy.
     reserved: AtomicU32,
 }
 

@@ -52,6 +52,7 @@ coded! {
 
 /// Whether executing a request of this kind sends a message on the ring.
 pub fn goes_to_the_ring(kind: u16) -> bool {
+    // `Kill`, `TryShutdown` and `Reload`.
     matches!(kind, 0x0105 | 0x0106 | 0x010a)
 }
 

@@ -18,8 +18,8 @@ pub struct RingId {
     pub seq: u64,
 }
 
-/// A local connection, numbered by the daemon; a number is not reused while outputs for it
-/// may be pending.
+/// A local connection, numbered by the daemon. A number is not reused while the core may still have replies or events
+/// for it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientId(pub u32);
 

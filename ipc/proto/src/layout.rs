@@ -77,9 +77,13 @@ pub mod offset {
     pub const CLIENT_CPU: usize = 832;
     /// Clients of 0.1.0 write a scheduling hint here, so IPC version 1 cannot reuse the word.
     pub const RESERVED: usize = 836;
+    /// The client's quota of the request ring buffer.
     pub const REQUEST_SHARE: usize = 896;
+    /// Whether the client dispatches without waiting for the socket.
     pub const EVENT_LOOKS: usize = 960;
+    /// Whether the daemon has a backlog of events, and whether the client must read before it sends.
     pub const EVENT_FOLLOWS: usize = 1024;
+    /// Whether the daemon delivers the client's own messages by reference.
     pub const LOANS_OPEN: usize = 1088;
     pub const OFFER_MIN: usize = 1092;
     pub const LOANS_USED: usize = 1152;
@@ -265,7 +269,7 @@ impl Welcome {
         }
     }
 
-    /// Accepts a client, with a layout in which each ring buffer has `ring` bytes.
+    /// The answer that accepts a client, with a layout in which each ring buffer has `ring` bytes.
     pub fn accept(ring: u32) -> Welcome {
         let request_offset = CONTROL_SIZE;
         let event_offset = request_offset + ring;

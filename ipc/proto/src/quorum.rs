@@ -33,7 +33,7 @@ coded! {
         },
         /// Answers `Model`.
         2 => Provider {
-            /// Whether there is a quorum provider: `QUORUM_SET` or `QUORUM_FREE`.
+            /// True if a quorum provider is configured (`QUORUM_SET`), false if not (`QUORUM_FREE`).
             there: bool,
         },
     }

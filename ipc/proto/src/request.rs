@@ -118,7 +118,7 @@ impl From<DecodeError> for BadRequest {
     }
 }
 
-/// Offset of header fields in errors: the header is not part of the body.
+/// The offset that errors report for a field of the header. Offsets count from the body, so such a field has none.
 const IN_HEADER: u32 = 0;
 
 fn header_fault(field: &'static str, fault: Fault) -> BadRequest {
@@ -261,7 +261,8 @@ fn decode_mcast_groups(
     Ok(Request::EvsMcastGroups { guarantee: guarantee(header)?, groups, payload })
 }
 
-/// Reads the remaining bytes as groups, and keeps the first `limit`. That is enough to detect a request with too many.
+/// Reads the remaining bytes as groups, and keeps the first `limit`. A limit of one more than the maximum is enough to
+/// detect a join with too many groups.
 fn decode_groups(reader: &mut Reader<'_>, limit: usize) -> Result<Vec<EvsGroup>, BadRequest> {
     let whole = reader.left() / EVS_GROUP_SIZE * EVS_GROUP_SIZE;
     Ok(fields::read_groups(reader.take(whole, "groups")?, limit))
@@ -304,6 +305,7 @@ pub fn cpg_membership(group: &GroupName) -> Vec<u8> {
 
 /// Arguments of `CPG_ITERATION_START`.
 pub fn cpg_iteration_start(kind: IterationKind, group: &GroupName) -> Vec<u8> {
+    // The layout is that of a join, with the iteration kind in place of the pid.
     cpg_join(kind as u32, group, 0)
 }
 

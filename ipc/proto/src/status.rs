@@ -64,7 +64,7 @@ statuses! {
     Exist = 14, "CS_ERR_EXIST";
     /// A buffer is too small.
     NoSpace = 15, "CS_ERR_NO_SPACE";
-    /// The membership changed between the fragments of a message.
+    /// The membership changed between the fragments of a message, or a blocked SA Forum call was cancelled.
     Interrupt = 16, "CS_ERR_INTERRUPT";
     /// The node is unknown.
     NameNotFound = 17, "CS_ERR_NAME_NOT_FOUND";

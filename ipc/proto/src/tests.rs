@@ -89,11 +89,11 @@ fn requests_round_trip() {
         assert!(request::service(kind).is_some());
         for len in (0..args.len()).filter(|_| kind != kind::EVS_JOIN && kind != kind::EVS_LEAVE) {
             let header = RecordHeader { len: len as u32, kind, flags, a, b: 1 };
-            assert!(request::decode(&header, &args[..len], PAYLOAD).is_err(), "{kind:#x} truncated at {len}");
+            assert!(request::decode(&header, &args[..len], PAYLOAD).is_err(), "{kind:#x}: {len} bytes accepted");
         }
         let longer = [&args[..], &[0]].concat();
         let header = RecordHeader { len: longer.len() as u32, kind, flags, a, b: 1 };
-        assert!(request::decode(&header, &longer, PAYLOAD).is_err(), "{kind:#x} with a byte too many");
+        assert!(request::decode(&header, &longer, PAYLOAD).is_err(), "{kind:#x}: a surplus byte was accepted");
     }
 }
 
@@ -107,7 +107,7 @@ fn limits_at_their_edges() {
     assert_eq!(request::lent(&header(kind::CPG_MCAST, 5, 64)), Ok(None));
     assert_eq!(request::lent(&lent(0, MAX_ATOMIC)), Ok(Some((64, MAX_ATOMIC))));
     assert_eq!(request::lent(&lent(0, MAX_ATOMIC + 1)), Err(BadRequest::MessageSize(MAX_ATOMIC + 1)));
-    assert!(request::lent(&lent(5, 5)).is_err(), "a zero-copy request has no inline body");
+    assert!(request::lent(&lent(5, 5)).is_err(), "a zero-copy request with an inline body must be rejected");
     let most = request::EVS_MCAST_GROUPS_MAX as u32;
     assert_eq!(most, 32766);
     for (len, groups) in [(most * 32, most), (request::EVS_BYTES_MAX, most), (request::EVS_BYTES_MAX, 512)] {
@@ -125,14 +125,14 @@ fn limits_at_their_edges() {
     assert!(request::payload_offset(&RecordHeader { kind: kind::CPG_JOIN, ..RecordHeader::default() }).is_err());
     let many = request::evs_groups(&[EvsGroup([0; 32]); 60]);
     let Ok(Request::EvsJoin { groups }) = decode(kind::EVS_JOIN, 0, 0, &many) else { panic!("a join expected") };
-    assert_eq!(groups.len(), request::EVS_JOIN_GROUPS_MAX + 1, "one more than the limit is kept");
+    assert_eq!(groups.len(), request::EVS_JOIN_GROUPS_MAX + 1, "one group more than the limit must be kept");
     let mut long = request::cpg_join(1, &name(128), 0);
     long[8..12].copy_from_slice(&129u32.to_ne_bytes());
     assert!(decode(kind::CPG_JOIN, 0, 0, &long).is_err());
     // The low byte of the flags is the guarantee (0 to 3), and the high byte is the part (1 to 3).
-    assert!(decode(kind::CPG_MCAST, 4, 0, &[]).is_err(), "no such guarantee");
-    assert!(decode(kind::CPG_PARTIAL_MCAST, 0x402, 9, &[]).is_err(), "no such part");
-    assert!(decode(kind::CPG_PARTIAL_MCAST, 0x102, 4, &[]).is_err(), "a fragment longer than its message");
+    assert!(decode(kind::CPG_MCAST, 4, 0, &[]).is_err(), "an unknown guarantee must be rejected");
+    assert!(decode(kind::CPG_PARTIAL_MCAST, 0x402, 9, &[]).is_err(), "an unknown part must be rejected");
+    assert!(decode(kind::CPG_PARTIAL_MCAST, 0x102, 4, &[]).is_err(), "a fragment must not exceed its message");
 }
 
 fn members(count: usize) -> Vec<CpgMember> {
@@ -168,7 +168,7 @@ fn events_round_trip() {
     let mut body = Vec::new();
     let change = CpgConfchg { group: name(1), members: members(129), left: vec![], joined: vec![] };
     event::encode_cpg_confchg(&change, &mut body);
-    assert!(event::decode_cpg_confchg(&body).is_err(), "more than CPG_MEMBERS_MAX members");
+    assert!(event::decode_cpg_confchg(&body).is_err(), "more than CPG_MEMBERS_MAX members must be rejected");
     let header = event::cpg_partial_deliver(NodeId(1), 2, Part::Continued, 5);
     // The body is the prefix of 16 bytes and the fragment of 5.
     assert_eq!(header.len, 21);
@@ -226,6 +226,7 @@ proptest! {
 
     #[test]
     fn hostile_events_and_replies(body in vec(any::<u8>(), 0..600), flags in any::<u16>(), small in 0u8..4) {
+        // With small bytes, counts and lengths are more often valid, so the decoders get further.
         let mut near = body.clone();
         near.iter_mut().for_each(|byte| *byte &= small);
         for body in [&body, &near] {

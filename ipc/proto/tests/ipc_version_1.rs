@@ -1,7 +1,7 @@
 //! Native IPC version 1, byte for byte as release 0.1.0 encoded it. Statically linked clients carry
 //! that encoding with them. `c-tests/fixtures/0.1.0/README.md` says how the fixture was recorded.
 
-// The protocol uses host byte order, and the fixture is little-endian.
+// The tests are ignored on big-endian hosts: the protocol uses host byte order, and the fixture is little-endian.
 
 use std::net::IpAddr;
 
@@ -15,7 +15,7 @@ use proto::{Guarantee, IterationKind, Part, Payload, Request};
 
 const FIXTURE: &str = include_str!("fixtures/ipc-version-1.txt");
 
-// Distinct values, so that swapped fields show.
+// The values are distinct, so that swapping two fields changes the bytes.
 const NODE: NodeId = NodeId(0x0102_0304);
 const PID: u32 = 0x1112_1314;
 const HANDLE: u64 = 0x2122_2324_2526_2728;
@@ -24,7 +24,7 @@ const CALL: u32 = 0x5152_5354;
 const MESSAGE: &[u8] = b"hello";
 const PAYLOAD: Payload = Payload::Caller { key: 0, len: 5 };
 
-/// The current encodings of one section of the fixture. Each test also decodes what it adds.
+/// The current encodings of one section of the fixture. The tests also check that each sample decodes to its value.
 #[derive(Default)]
 struct Samples(Vec<String>);
 
@@ -152,6 +152,7 @@ fn layout_and_status_codes() {
     numbers!(offset: MAGIC VERSION REQUEST_OFFSET REQUEST_SIZE EVENT_OFFSET EVENT_SIZE REPLY_OFFSET REPLY_SIZE
         REQUEST_TAIL REQUEST_HEAD REQUEST_ASLEEP REQUEST_ROOM_WANTED EVENT_TAIL EVENT_HEAD EVENT_ARMED REPLY_SEQ
         REPLY_WAITING CALL_SEQ CALL_WAITS FLOW_STATE CLOSED EVENT_ROOM_WANTED CLIENT_CPU);
+    // The fixture has this word under its name in 0.1.0.
     samples.number("offset.READS_APART", offset::RESERVED as u64);
     numbers!(offset: REQUEST_SHARE EVENT_LOOKS EVENT_FOLLOWS LOANS_OPEN LOANS_USED LOANS_FREED LOANS_WANTED);
     numbers!(proto: CONTROL_SIZE MAX_ATOMIC MAX_BODY LOAN_SMALL LOAN_SMALL_WORDS LOAN_LARGE LOAN_LARGE_WORDS

@@ -6,7 +6,7 @@ use std::ptr::NonNull;
 use crate::copy::copy;
 use crate::memory::Memory;
 
-/// Bytes in shared memory that are to be copied somewhere else.
+/// Bytes, usually in shared memory, that are to be copied somewhere else.
 #[derive(Clone, Copy, Debug)]
 pub struct Body<'a> {
     start: NonNull<u8>,

@@ -56,6 +56,8 @@ mod avx2 {
     /// As for [`std::ptr::copy`], and [`handles`] is true for `len`.
     #[target_feature(enable = "avx2")]
     pub unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
+        // The loop starts at the first cache line boundary of `to`. The two plain copies cover the bytes before and
+        // after the loop's range.
         let mut done = to.addr().wrapping_neg() % LINE;
         // SAFETY: `len` exceeds `STEP`, every access ends at or before `len`, and `to + done` is aligned.
         unsafe {
@@ -73,7 +75,7 @@ mod avx2 {
     }
 }
 
-/// Prefetches two lines for writing or for reading. Any address is allowed.
+/// Prefetches two cache lines for writing or for reading. Any address is allowed.
 #[inline]
 pub(crate) fn prefetch(at: *const u8, write: bool) {
     #[cfg(all(target_arch = "x86_64", not(miri)))]

@@ -93,6 +93,7 @@ impl BodyWriter<'_> {
 #[derive(Debug)]
 pub struct Producer {
     area: Area,
+    /// When to wrap to the start early.
     back: Return,
     /// Bytes at the start of the ring buffer that [`Reach::Quota`] allows.
     quota: u32,
@@ -243,7 +244,8 @@ impl Producer {
         Ok(true)
     }
 
-    /// Copies consecutive records with a single copy and replaces their headers, whose lengths must match the layout.
+    /// Copies consecutive `records` with a single copy, and overwrites their headers with `headers`. Each new header
+    /// must give its record the same size as before. `Ok(false)` if the records do not fit.
     #[inline]
     pub fn push_records(
         &mut self,
@@ -436,7 +438,7 @@ mod tests {
         };
         (0..5).for_each(|_| assert!(push(&mut producer)));
         head.store(4 * record_size(header.len), Ordering::Release);
-        assert!(push(&mut producer) && producer.tail() == record_size(header.len), "back at the start");
+        assert!(push(&mut producer) && producer.tail() == record_size(header.len), "the producer must wrap");
         while push(&mut producer) {}
         assert!(producer.unread(&head).expect("a valid head") < area.size() / 2);
         assert!(producer.occupied(&head).expect("a valid head") > area.size() / 2);

@@ -19,6 +19,7 @@ coded_struct! {
         pub age: u64,
         /// The number of the view in which it joined.
         pub initial_view: u64,
+        /// `NO_CHANGE`, `JOINED` or `LEFT`.
         pub change: u8,
     }
 }

@@ -149,6 +149,7 @@ impl<'a> Delivery<'a> {
     /// The size of its record in bytes.
     #[inline]
     pub fn size(&self) -> usize {
+        // The handle (8 bytes), the subscription (4) and the event's length (4) precede the event.
         16 + self.event.len()
     }
 

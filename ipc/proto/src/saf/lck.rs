@@ -14,7 +14,7 @@ coded! {
         2 => NotQueued,
         /// An orphan lock, which has outlived its holder, blocks the request, so the request was withdrawn.
         3 => Orphaned,
-        /// The handle already has an exclusive lock.
+        /// The request is rejected because the handle already has an exclusive lock.
         4 => DuplicateExclusive,
     }
 }
@@ -23,10 +23,12 @@ coded! {
     /// An operation.
     pub enum Op {
         1 => Open { handle: u64, name: Blob, create: bool },
-        /// Requests a lock, and completes when it is granted or rejected. Answer: `Lock`.
+        /// Requests a lock, and completes when it is granted or rejected. With `orphan`, a granted lock outlives its
+        /// handle. `signal` is passed to the holders that block the request. Answer: `Lock`.
         2 => Lock { handle: u64, lock: u64, exclusive: bool, no_queue: bool, orphan: bool, signal: u64, timeout: u64 },
         /// Releases a lock, or cancels a request, which then ends with `Interrupt`.
         3 => Unlock { handle: u64, lock: u64 },
+        /// Releases the resource's orphan locks.
         4 => Purge { handle: u64 },
     }
 }

@@ -30,7 +30,7 @@ pub const REQUEST_MAX: usize = DATA_MAX + (1 << 20);
 pub const PUBLISH: u16 = 0x1508;
 
 coded! {
-    /// A namespace.
+    /// The kind of a named object. Each kind has its own namespace.
     #[derive(Copy, PartialOrd, Ord)]
     pub enum Kind {
         0 => Checkpoint,
@@ -85,7 +85,7 @@ coded! {
         0x150a => View,
         /// Asks for one [`Event::View`] with this tag.
         0x150b => SendView { tag: u64 },
-        /// Starts or stops an [`Event::View`] without a tag at each membership change.
+        /// Starts or stops tracking, which sends an [`Event::View`] without a tag at each membership change.
         0x150c => TrackView { on: bool },
     }
 }
@@ -124,7 +124,8 @@ coded! {
     pub enum Event {
         /// The result of [`Request::Submit`]: a status code and, for a lock request, the lock's status.
         0x1581 => Done { tag: u64, status: u32, lock: Option<lck::LockStatus> },
-        /// Events are queued. Sent once, and again only after a [`Request::TakeEvents`].
+        /// Announces that the daemon has queued events for this session. Sent once, and again only after a
+        /// [`Request::TakeEvents`].
         0x1582 => EventsPending,
         0x1583 => View { tag: Option<u64>, view: clm::View },
         /// A lock of this session blocks a request.

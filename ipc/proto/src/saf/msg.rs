@@ -62,6 +62,7 @@ coded_struct! {
 coded! {
     /// An operation.
     pub enum Op {
+        /// Opens a queue. `notify` asks for an event for each message, and `empty` discards the queued messages.
         1 => Open { handle: u64, name: Blob, create: Option<Attributes>, notify: bool, empty: bool },
         /// Answer: `Queue`.
         2 => Status { name: Blob },
@@ -80,7 +81,7 @@ coded! {
         10 => CreateGroup { name: Blob, policy: u32 },
         11 => Insert { group: Blob, queue: Blob },
         12 => Remove { group: Blob, queue: Blob },
-        /// Answer: `Group`. `notify` sends the same as an event; `changes` starts tracking.
+        /// Answer: `Group`. With `notify`, the group is also sent as an event. With `changes`, tracking starts.
         13 => Track { group: Blob, notify: bool, changes: bool },
         14 => StopTracking { group: Blob },
     }

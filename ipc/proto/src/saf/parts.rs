@@ -9,7 +9,7 @@ use crate::Status;
 /// The maximum size of an unfragmented request or answer, and of each part of a larger one.
 pub const PART_MAX: usize = 255 * 1024;
 
-/// A byte string that is encoded with one copy.
+/// A byte string. Unlike a `Vec<u8>` field, it is encoded and decoded with one copy instead of byte by byte.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Blob(pub Vec<u8>);
 
@@ -66,6 +66,7 @@ pub fn exchange(
     mut call: impl FnMut(u16, &[u8]) -> Result<Vec<u8>, Status>,
 ) -> Result<Option<Answer>, Status> {
     let mut ask = |kind: u16, encoded: &[u8]| {
+        // The encoding starts with the kind, which goes into the record's header instead.
         let body = call(kind, &encoded[size_of::<u16>()..])?;
         (!body.is_empty()).then(|| decode(&body, Order::NATIVE).map_err(|_| Status::Library)).transpose()
     };

@@ -31,7 +31,7 @@ pub struct CpgConfchg {
 /// A change of the ring's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TotemConfchg {
-    /// Transitional or regular.
+    /// True for a transitional configuration, false for a regular one.
     pub transitional: bool,
     /// The ring.
     pub ring: RingId,

@@ -33,7 +33,8 @@ impl Guarantee {
 /// Where the bytes of a message are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payload {
-    /// In a buffer of the caller of `Node::submit`, which keeps it valid until the outputs of that call are drained.
+    /// In a buffer of the caller of the core's `Node::submit`. The caller keeps the buffer valid until the outputs of
+    /// that call are drained.
     Caller {
         /// The caller's id for the buffer, which the outputs refer to.
         key: u64,
