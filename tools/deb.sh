@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 export EVENSONG_TREE="$PWD"
 umask 022
 
-# The commit time makes apt treat a later commit as an upgrade.
+# The version includes the commit time, which makes apt treat a later commit as an upgrade.
 release=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | tr - '~')
 snapshot='' date=$(dpkg-parsechangelog -S Date)
 if [ -e .git ]; then

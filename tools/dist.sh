@@ -1,5 +1,5 @@
 #!/bin/sh
-# dist.sh - write target/dist/evensong-VERSION.tar.gz: the sources of HEAD with all crates, which build offline.
+# dist.sh - write target/dist/evensong-VERSION.tar.gz: the sources of HEAD and all crates, for offline builds.
 set -eu
 cd "$(dirname "$0")/.."
 [ -e .git ] || { echo 'dist: this is not a git checkout' >&2; exit 1; }
@@ -37,7 +37,7 @@ provide() {
 	rm target/dist/crates target/dist/provides
 }
 packages() { grep -v '^#' "$tree/$1" | cut -sf1; }
-# shellcheck disable=SC2046 # they are lists
+# shellcheck disable=SC2046 # the package list must be split into words
 provide programs evensongd $(packages cmd/commands.tsv)
 # shellcheck disable=SC2046
 provide libraries $(packages ffi/abi/libraries.tsv)

@@ -18,7 +18,7 @@ pub fn mix(value: u64) -> u64 {
 }
 
 impl Rng {
-    /// A generator that `seed` and `purpose` determine.
+    /// Creates a generator. Each value of `purpose`, an arbitrary number, gives a different sequence for the same seed.
     pub fn new(seed: u64, purpose: u64) -> Rng {
         let mut at = mix(seed) ^ mix(purpose.wrapping_mul(0x1234_5677));
         let mut next = || {
@@ -43,14 +43,14 @@ impl Rng {
         result
     }
 
-    /// A number below `limit`, which is not 0.
+    /// A number below `limit`. The limit must not be 0.
     #[inline]
     pub fn below(&mut self, limit: u64) -> u64 {
         debug_assert!(limit > 0);
         ((u128::from(self.draw()) * u128::from(limit)) >> 64) as u64
     }
 
-    /// An index below `limit`, which is not 0.
+    /// An index below `limit`. The limit must not be 0.
     pub fn index(&mut self, limit: usize) -> usize {
         self.below(limit as u64) as usize
     }

@@ -11,7 +11,7 @@ use crate::nodes::Nodes;
 use crate::properties::GAP_MARGIN;
 use crate::scenario::{Action, Scenario};
 
-/// A delay of a message by this much is a stall of the ring.
+/// A delay of a message by at least this much is a stall of the ring.
 const STALL: Duration = Duration::from_millis(600);
 /// The shortest time between two deliveries that counts as a stall: the normal interval of the messages, plus `STALL`.
 pub const SHORTEST_STALL: Duration = STALL.saturating_add(PROBE_INTERVAL);
@@ -58,7 +58,8 @@ impl<'a> Run<'a> {
         Duration::ZERO..self.scenario.end()
     }
 
-    /// The latest view of the daemon that the node has at this time.
+    /// The node's latest view at this time. `None` if it has no daemon then, or that daemon has not reported a view
+    /// yet.
     pub fn view_at(&self, node: usize, time: Duration) -> Option<&'a View> {
         let started = self.conditions.at(time).started(node)?;
         self.record(node).views.iter().rfind(|view| view.at <= time).filter(|view| view.at >= started)
@@ -81,7 +82,8 @@ impl<'a> Run<'a> {
         self.conditions.faults(period.start.saturating_sub(self.cluster.stall_limit() + GAP_MARGIN)..period.end)
     }
 
-    /// The stalls between the deliveries of one sender's messages to one receiver, while both keep their daemons.
+    /// The periods of at least `SHORTEST_STALL` in which `receiver` got no message from `sender`. A period ends early
+    /// if the daemon of either node exits.
     pub fn gaps(&self, sender: usize, receiver: usize) -> Vec<Period> {
         let deliveries = self.record(receiver).deliveries.iter().filter(|(_, from)| *from == sender);
         let mut times = vec![Duration::ZERO];
@@ -122,8 +124,8 @@ impl<'a> Run<'a> {
         stalls.into_iter().max_by_key(length).unwrap_or_default()
     }
 
-    /// Whether a ring has removed one end of a bad link, and another fault follows. Neither evensong nor corosync can
-    /// know in advance which end is better to keep.
+    /// Whether a ring has removed one end of a bad link, and the scenario has another fault after that link's. Neither
+    /// evensong nor corosync can know in advance which end is better to keep.
     pub fn has_fault_after_link_choice(&self) -> bool {
         let mut departures = self.history.records.iter().flat_map(|record| &record.departures);
         let is_choice = |at: Duration| {
@@ -132,8 +134,8 @@ impl<'a> Run<'a> {
         self.conditions.has_fault_after_choice() && departures.any(|(at, _)| is_choice(*at))
     }
 
-    /// Until when a restarted daemon among `nodes` may delay quorum, because its predecessor may have promised an
-    /// unreachable node not to be quorate without it.
+    /// The time until which a restarted daemon among `nodes` may delay quorum; zero if none may. Its predecessor may
+    /// have promised not to be quorate without a node that is now unreachable.
     pub fn promises_end(&self, nodes: Nodes, time: Duration) -> Duration {
         let state = self.conditions.at(time);
         let is_partitioned = (self.cluster.all() - nodes).iter().any(|it| !state.in_contact(nodes | Nodes::one(it)));
@@ -141,7 +143,8 @@ impl<'a> Run<'a> {
         restarted.filter(|_| is_partitioned).map_or(Duration::ZERO, |at| at + self.cluster.failure())
     }
 
-    /// When quorate rings removed a node whose daemon still existed. Pacemaker would have fenced it each time.
+    /// The times at which quorate rings removed this node while its daemon still existed. Pacemaker would have fenced
+    /// it each time.
     pub fn removals(&self, node: usize) -> Vec<Duration> {
         let mut removals = Vec::new();
         for witness in self.cluster.all().without(node).iter() {
@@ -168,7 +171,7 @@ impl<'a> Run<'a> {
             let (before, after) = (views[next - 1], views[*next]);
             before.quorate && !after.quorate && self.conditions.life_end(node, before.at) >= after.at
         };
-        // Each has its time, and the index of the first view that can end it.
+        // Each loss or start is a pair: its time, and the index of the first view that can end it.
         let losses = (1..views.len()).filter(is_loss).map(|next| (views[next].at, next));
         let starts = self.scenario.steps().iter().filter(|step| step.action == Action::Start(node));
         let starts = starts.map(|step| (step.at, views.partition_point(|view| view.at < step.at).max(1)));

@@ -55,7 +55,7 @@ pub enum Action {
     Pause(usize),
     /// A hang or pause ends.
     Resume(usize),
-    /// A reload takes a stopped node out of the nodelist, and `two_node` out of the file.
+    /// A reload removes this stopped node from the nodelist, and removes `two_node` from the configuration.
     Remove(usize),
 }
 
@@ -90,7 +90,7 @@ pub struct Step {
     pub action: Action,
 }
 
-/// A scenario begins with a settled, quorate ring of all nodes.
+/// A cluster and its timed steps. Every scenario begins with a settled, quorate ring of all nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scenario {
     /// The cluster.

@@ -21,23 +21,24 @@ pub enum Engine {
 /// The checks that a run can fail: the five properties of the contract, and four other checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Property {
-    /// A running node loses quorum before a quorate ring removes it.
+    /// A running node must lose quorum before a quorate ring removes it.
     OneQuorateSide,
-    /// A fault stops the other nodes for a bounded time.
+    /// A fault may stop delivery among the other nodes only for a bounded time.
     BoundedGap,
-    /// A node that corosync keeps is kept, and one that keeps stalling the ring is not.
+    /// A node that corosync keeps must be kept, and one that keeps stalling the ring must be removed.
     NoNeedlessRemoval,
-    /// A node that has contact again is soon back.
+    /// A node that has contact again must rejoin soon.
     NoNeedlessAbsence,
-    /// Nodes on one side of a split never see each other leave.
+    /// Nodes on one side of a split must never see each other leave.
     GroupsStayTogether,
-    /// A node loses quorum, or waits, where it does not on corosync.
+    /// A node must not lose quorum, or wait, where it does not on corosync.
     WorseThanCorosync,
-    /// An `expect` line of the scenario is false of evensong.
+    /// The scenario's `expect` lines for evensong must hold.
     Expectation,
-    /// Another checker failed, or a daemon crashed.
+    /// No other checker may fail, and no daemon may crash.
     Invariant,
-    /// An expectation or invariant failed in a run of corosync, so the scenario or the model of corosync is wrong.
+    /// Runs of corosync must meet their expectations and invariants, and must not be worse than each other. Otherwise
+    /// the scenario, the model of corosync or a check is wrong.
     Reference,
 }
 
@@ -55,8 +56,8 @@ pub fn judge(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32
     judge_by(scenario, Subject::all(scenario), repeats, play)
 }
 
-/// Applies the checks that one run decides. It plays further runs only to compare how long both sides of a split were
-/// quorate.
+/// Applies only the checks that need a single run of evensong. It plays further runs only to compare how long both
+/// sides of a split were quorate.
 pub fn judge_once(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
     judge_by(scenario, Vec::from_iter(Subject::overlap(scenario)), repeats, play)
 }

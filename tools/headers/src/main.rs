@@ -47,8 +47,8 @@ const VOTEQUORUM8: &[&str] = &[
     "ffi/votequorum/shared/src/devices.rs",
     "ffi/votequorum/shared/src/poll.rs",
 ];
-/// The header of corosync 2.3.4 to 2.3.6 declares the older callbacks, not those that `libvotequorum.so.7` expects by
-/// default.
+/// The header of corosync 2.3.4 to 2.3.6. It declares the older callbacks, while `libvotequorum.so.7` by default
+/// expects those of corosync 2.4.
 const VOTEQUORUM7_EARLY: &[&str] = &[
     "ffi/votequorum/shared/src/info.rs",
     "ffi/votequorum/shared/src/types.rs",
@@ -86,8 +86,9 @@ const CFG6: &[&str] = &[CFG_TYPES, CFG_CALLBACKS, CFG_ENTRIES, "ffi/cfg/so6/src/
 /// The sources that every `evs.h` of openais uses.
 const EVS_COMMON: &str = "ffi/evs/shared/src/types.rs";
 const EVS_OPENAIS: &str = "ffi/evs/shared/src/openais/types.rs";
-/// The callbacks that take node ids, and the `evs_address` structure that earlier callbacks took.
+/// The callbacks that take node ids.
 const EVS_NODE_ID: &str = "ffi/evs/shared/src/openais/callbacks.rs";
+/// The `evs_address` structure, which earlier callbacks took instead of a node id.
 const EVS_ADDRESS: &str = "ffi/evs/shared/src/openais/address.rs";
 const EVS2: &[&str] = &[EVS_COMMON, EVS_OPENAIS, EVS_ADDRESS, EVS_NODE_ID, "ffi/evs/so2/src/lib.rs"];
 const EVS_EARLY: &[&str] = &[EVS_COMMON, EVS_ADDRESS, "ffi/evs/shared/src/early.rs", "ffi/evs/so3/src/lib.rs"];

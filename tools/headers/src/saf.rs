@@ -155,7 +155,7 @@ fn service(root: &Path, name: &str, title: &str, generation: Generation) -> Resu
         _ => {}
     }
     let text = render(root, config, &sources)?;
-    // Parameters that a function ignores start with an underscore in Rust.
+    // Remove the leading underscore that ignored parameters have in Rust.
     let marks_unused = |at: usize| text[..at].ends_with([' ', '*']) && text[at + 1..].starts_with(char::is_lowercase);
     Ok(text.char_indices().filter(|&(at, c)| c != '_' || !marks_unused(at)).map(|(_, c)| c).collect())
 }

@@ -53,16 +53,16 @@ impl Against {
     }
 }
 
-/// The C compiler, with the options that the cc crate gives it for this target. It finds no file of an installed
-/// corosync.
+/// The C compiler, or with `cpp` the C++ compiler, with the options that the cc crate gives it for this target. Decoys
+/// hide the files of an installed corosync from it.
 pub fn compiler(cpp: bool) -> Command {
-    // Detecting the compiler takes six processes, which is more work than most compilations here.
+    // The result is cached: detecting the compiler takes six processes, which is more work than most compilations here.
     static TOOLS: [OnceLock<cc::Tool>; 2] = [OnceLock::new(), OnceLock::new()];
     let for_tests = || detect(cc::Build::new().opt_level(1).debug(true).cpp(cpp)).unwrap_or_else(|why| panic!("{why}"));
     guarded(TOOLS[usize::from(cpp)].get_or_init(for_tests))
 }
 
-/// The same for programs whose speed is measured.
+/// As `compiler`, with `-O2`, for C programs whose speed is measured.
 pub fn optimizing_compiler() -> Result<Command, String> {
     detect(cc::Build::new().opt_level(2).debug(false)).map(|tool| guarded(&tool))
 }
@@ -158,7 +158,7 @@ pub fn sources(dir: &str) -> Vec<PathBuf> {
     sources_in(&source_dir(dir))
 }
 
-/// The same for any directory.
+/// As `sources`, for any directory.
 pub fn sources_in(dir: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(dir).unwrap_or_else(|e| panic!("{}: {e}", dir.display()));
     let mut sources: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
@@ -171,7 +171,7 @@ fn source_dir(name: &str) -> PathBuf {
     stage::root().join("c-tests/c").join(name)
 }
 
-/// One C file below `c-tests/c`, or the C++ file that is there in its place.
+/// The path of a C file below `c-tests/c`. If a `.cc` file has the same stem, returns that file instead.
 pub fn source(name: &str) -> PathBuf {
     let source = stage::root().join("c-tests/c").join(name);
     let cpp = source.with_extension("cc");

@@ -71,7 +71,7 @@ impl CorosyncDaemon {
         CorosyncDaemon { running: None, pids: Vec::new(), before: shared_files(), dir, _lock: lock }
     }
 
-    /// Starts the daemon unless it runs, and waits until clients can connect.
+    /// Starts the daemon unless it is already running, and waits until clients can connect.
     pub fn revive(&mut self) {
         if self.is_running() {
             return;

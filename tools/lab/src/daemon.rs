@@ -90,7 +90,7 @@ impl Setup {
         self
     }
 
-    /// Runs it under a program that runs its arguments: `prlimit`, `setpriv`, `unshare`.
+    /// Starts the daemon through a wrapper command, such as `prlimit`, `setpriv` or `unshare`.
     pub fn under(mut self, wrapper: &[&str]) -> Setup {
         self.wrapper = wrapper.iter().map(|word| (*word).to_owned()).collect();
         self

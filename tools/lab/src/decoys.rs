@@ -37,7 +37,8 @@ const SEARCH_PATHS: [(&str, &str); 6] = [
 pub fn guard(command: &mut Command) {
     let set: BTreeMap<OsString, Option<OsString>> =
         command.get_envs().map(|(name, value)| (name.to_owned(), value.map(OsStr::to_owned))).collect();
-    // This variable replaces pkg-config's system directories, and PKG_CONFIG_PATH would take precedence over it.
+    // PKG_CONFIG_LIBDIR replaces pkg-config's system directories. A command that sets it gets no decoys in
+    // PKG_CONFIG_PATH, because they would take precedence over that directory.
     let replaces_system_packages = matches!(set.get(OsStr::new("PKG_CONFIG_LIBDIR")), Some(Some(_)));
     for (variable, subdirectory) in SEARCH_PATHS {
         if variable == "PKG_CONFIG_PATH" && replaces_system_packages {
@@ -46,7 +47,8 @@ pub fn guard(command: &mut Command) {
         let chosen = set.get(OsStr::new(variable));
         let value = chosen.cloned().unwrap_or_else(|| env::var_os(variable)).filter(|value| !value.is_empty());
         let mut entries: Vec<PathBuf> = value.iter().flat_map(env::split_paths).collect();
-        // An inherited path is the machine's, and may lead to corosync anywhere.
+        // In a path that the test has set, the decoys go before the first system directory. In an inherited path they
+        // go first, because any of its entries may lead to corosync.
         let own = if chosen.is_some() { entries.iter().take_while(|entry| !is_system(entry)).count() } else { 0 };
         entries.insert(own, directory().join(subdirectory));
         command.env(variable, env::join_paths(entries).expect("the source tree's path has no colon"));
@@ -99,7 +101,8 @@ fn create(directory: &Path, files: &BTreeMap<String, String>) -> io::Result<()> 
         fs::write(&path, text)?;
         path.ancestors().take_while(|path| path.starts_with(partial.path())).try_for_each(open)?;
     }
-    // gcc searches only one of `../lib`, `../lib32` and `../lib64` of LIBRARY_PATH before the system's directories.
+    // For each entry of LIBRARY_PATH, gcc searches only one of `../lib`, `../lib32` and `../lib64` before the system's
+    // directories, so all three must lead to the decoys.
     for alias in ["lib32", "lib64"] {
         symlink("lib", partial.path().join(alias))?;
     }
@@ -124,7 +127,7 @@ fn files() -> BTreeMap<String, String> {
         for suffix in ["so", "a"] {
             files.insert(format!("lib/{stem}.{suffix}"), format!("INPUT({MARK})\n"));
         }
-        // The loader does not go on to the next directory after a file that is too short.
+        // An empty file makes the dynamic loader fail instead of trying the next directory.
         files.insert(format!("lib/{soname}"), String::new());
     }
     let commands = column(&root.join("cmd/commands.tsv"), 0);

@@ -23,7 +23,8 @@ impl Fields {
         fields
     }
 
-    /// One line for each field that `later` lacks or gives other types. New fields are compatible.
+    /// Returns one line for each field that is missing from `later` or has other types there. New fields are
+    /// compatible.
     pub fn broken_by(&self, later: &Fields) -> Vec<String> {
         let compare = |(path, types): (&String, &BTreeSet<String>)| match later.0.get(path) {
             None => Some(format!("{path} is missing")),

@@ -1,8 +1,9 @@
 //! The test harness: runs evensong, Debian's corosync, and C clients of either, alone or as clusters. evensong comes
 //! from the staged tree, which is the installation that `make stage` creates in `target/stage/usr`.
 //!
-//! Each daemon has its own directory, so runs are independent. Dropping a guard ends and removes what it started, also
-//! in a panic. If the caller is killed, the kernel ends its processes (`setpriv --pdeathsig`).
+//! Each daemon has its own directory, so runs are independent. Dropping a `Daemon`, `Lab` or `Running` ends its
+//! processes and removes its files, also in a panic. If the caller is killed, the kernel ends its processes (`setpriv
+//! --pdeathsig`).
 //!
 //! `stage` finds the built files, `compile` builds C clients, `process` runs one program, `daemon` evensong's daemon,
 //! `corosync` Debian's, and `lab` clusters in network namespaces. `observer` times their membership changes, and `dice`
@@ -41,7 +42,7 @@ macro_rules! skip {
 }
 
 /// Reports that a test, or part of it, cannot run here. `make test` names a file in `EVENSONG_SKIP_LOG`, from which it
-/// lists these reports at the end. Panics with `EVENSONG_REQUIRE_ALL=1`.
+/// lists these reports at the end. Panics if `EVENSONG_REQUIRE_ALL` is 1.
 pub fn skipped(why: &str) {
     let reason = why.trim_end().replace('\n', "; ");
     note(&format!("SKIPPED: {reason}"));

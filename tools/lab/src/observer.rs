@@ -11,7 +11,7 @@ use crate::process::Running;
 /// The rate of [`Observer::send`].
 pub const PROBES_PER_SECOND: f64 = 4.0;
 
-/// The clock of all observers: seconds since 1970.
+/// The current time on the clock that all observers use, in seconds since 1970.
 pub fn now() -> f64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64()
 }
@@ -60,7 +60,7 @@ impl History {
         self.views.last().is_some_and(|view| view.members == members)
     }
 
-    /// Adds a line of `lab/observer.c`.
+    /// Records an output line of `lab/observer.c`. Returns `None` if the line is malformed.
     fn take(&mut self, line: &str) -> Option<()> {
         let mut words = line.split(' ');
         match (words.next()?, words.next()?, words.next()?) {

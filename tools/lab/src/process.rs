@@ -49,6 +49,7 @@ pub struct Running {
     name: String,
     deadline: Instant,
     lines: Receiver<String>,
+    /// The lines of standard output that have been read so far.
     seen: String,
     stdin: Option<ChildStdin>,
     stderr: Arc<Mutex<String>>,
@@ -61,7 +62,8 @@ pub fn find_in_path(name: &str) -> Option<PathBuf> {
     std::env::split_paths(&search).map(|directory| directory.join(name)).find(|path| path.is_file())
 }
 
-/// The path of `setpriv`. To find a bare name in a changed `PATH`, std would fork the whole test for every program.
+/// The full path of `setpriv`, looked up once. With a bare name and a changed `PATH`, std would fork the whole test
+/// process for every program.
 fn setpriv() -> &'static Path {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
     FOUND.get_or_init(|| find_in_path("setpriv").expect("setpriv is not in PATH: install util-linux"))
@@ -107,7 +109,7 @@ impl Program {
         Program { corosync_peer: true, ..self }.env_remove("LD_LIBRARY_PATH")
     }
 
-    /// Runs it under another one that runs its arguments: `prlimit`, `setpriv`, `unshare`.
+    /// Starts it through a wrapper command, such as `prlimit`, `setpriv` or `unshare`.
     pub fn under(mut self, wrapper: &[&str]) -> Program {
         self.line.splice(0..0, wrapper.iter().map(OsString::from));
         self
@@ -119,7 +121,8 @@ impl Program {
         self
     }
 
-    /// How long it may run before it is killed.
+    /// Sets its deadline, counted from its start. `Running::line` waits no longer than that, and `Running::finish`
+    /// kills the program then.
     pub fn timeout(mut self, timeout: Duration) -> Program {
         self.timeout = timeout;
         self
@@ -258,7 +261,8 @@ impl Running {
         }
     }
 
-    /// Lets the reader threads collect the last output. A surviving child may keep the pipes open, so this is bounded.
+    /// Lets the reader threads collect the last output. The wait is bounded, because a surviving child may keep the
+    /// pipes open.
     fn await_output(&self) {
         let deadline = Instant::now() + Duration::from_millis(250);
         while !self.readers.iter().all(JoinHandle::is_finished) && Instant::now() < deadline {
@@ -284,6 +288,7 @@ impl Running {
         Finished { status, stdout, stderr }
     }
 
+    /// Appends the unread lines of standard output to `seen`, waiting at most `timeout` for each.
     fn seen_rest(&mut self, timeout: Duration) {
         loop {
             match self.lines.recv_timeout(timeout) {

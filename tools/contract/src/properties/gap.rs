@@ -2,8 +2,8 @@
 //! counted from the last delivery, and a hung daemon for at most *S* + 2 s. *F* is the failure timeout, and *S* the
 //! timeout for a hung daemon.
 //!
-//! Proxmox HA resets a node that delivers nothing for 50 s. With two faults, and with a quorum device, whose arbiter
-//! has timeouts of its own, the bound is corosync's gap.
+//! Proxmox HA resets a node that delivers nothing for 50 s. With several faults, or with a quorum device (whose arbiter
+//! has timeouts of its own), the bound is instead the gap that corosync has in the same scenario.
 
 use std::time::Duration;
 
@@ -29,6 +29,7 @@ impl Gap {
         }
     }
 
+    /// Whether neither the sender nor the receiver is among the `blamed` nodes.
     fn spares(&self, blamed: Nodes) -> bool {
         !blamed.contains(self.sender) && !blamed.contains(self.receiver)
     }

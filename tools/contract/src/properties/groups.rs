@@ -10,7 +10,7 @@ use crate::conditions::State;
 use crate::nodes::Nodes;
 use crate::run::{length, seconds, Run};
 
-/// Cuts that happen within this time are one split.
+/// Cuts that are at most this far apart count as one split.
 const ONE_SPLIT: Duration = Duration::from_millis(100);
 
 pub fn check(run: &Run<'_>) -> Option<String> {
@@ -21,10 +21,11 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     })
 }
 
-/// Whether two nodes have had contact, and no fault has affected them differently, for as long as any fault can take
-/// effect.
+/// Whether two nodes have had contact, and no fault has affected them differently, except a single fault of a third
+/// host. The check looks back from `time` for as long as a fault can have effects.
 fn are_on_one_side(run: &Run<'_>, one: usize, other: usize, time: Duration) -> bool {
-    // A timeout can expire during a change that an earlier one has started.
+    // Look back twice the longest gap, because a timeout can expire during a membership change that an earlier timeout
+    // has started.
     let recently = time.saturating_sub(2 * (run.cluster.stall_limit() + GAP_MARGIN))..time;
     let (both, states) = (Nodes::from_iter([one, other]), run.conditions.during(recently.clone()));
     let have_same_reach = |state: &State| {

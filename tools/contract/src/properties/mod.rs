@@ -1,6 +1,7 @@
 //! The five properties of the membership contract. Their time limits come from what clients need, and are fixed.
 //!
-//! Where a property refers to corosync, its module provides the measure and `comparison` applies it.
+//! Some properties are relative to corosync. The `comparison` module checks those, with measurements from these
+//! modules.
 
 pub mod absence;
 pub mod gap;
@@ -15,7 +16,7 @@ use crate::verdict::{Property, Violation};
 
 /// The time that a membership change may take, in addition to the timeout that detects the fault.
 pub const GAP_MARGIN: Duration = Duration::from_secs(2);
-/// The time in which a crashed daemon is removed.
+/// The time within which a crashed daemon must be removed.
 pub const OUT_AFTER_CRASH: Duration = Duration::from_millis(500);
 
 /// The first violation of each property, as far as it can be found without a comparison with corosync.

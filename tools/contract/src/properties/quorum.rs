@@ -2,7 +2,7 @@
 //! quorum.
 //!
 //! Fencing by watchdog relies on this. With `two_node` or a quorum device the configuration does not decide the winner,
-//! and the property is only that both sides change at nearly the same time.
+//! and the property is only that both sides of a split react to it at nearly the same time.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use super::GAP_MARGIN;
 use crate::history::View;
 use crate::run::{length, seconds, Period, Run};
 
-/// How far apart the two sides may change, whatever corosync does, if the configuration does not decide the winner.
+/// If the configuration does not decide the winner, the two sides may react to a split this far apart, even where they
+/// are closer on corosync.
 pub const SIMULTANEOUS: Duration = Duration::from_millis(500);
 
 /// A time in which `loser` was still quorate although `winner` had a quorate ring without it.
@@ -47,7 +48,7 @@ fn stale_after_resume(run: &Run<'_>) -> Option<Overlap> {
     })
 }
 
-/// The longest time between the changes of the two sides.
+/// The longest time for which a node stayed quorate after another node had a quorate ring without it.
 pub fn longest_overlap(run: &Run<'_>) -> Duration {
     overlaps(run).iter().map(|overlap| length(&overlap.period)).max().unwrap_or_default()
 }
@@ -56,7 +57,7 @@ fn overlaps(run: &Run<'_>) -> Vec<Overlap> {
     let mut overlaps = Vec::new();
     for winner in run.cluster.all().iter() {
         for ring in run.record(winner).views.iter().filter(|view| view.quorate) {
-            // A daemon that does not run cannot obey any rule.
+            // A daemon that is paused, hung or gone cannot give up quorum, so it is not checked here.
             let outside = (run.cluster.all() - ring.members).iter();
             for loser in outside.filter(|node| run.conditions.at(ring.at).runs(*node)) {
                 overlaps.extend(overlap(run, winner, ring, loser).map(|period| Overlap { winner, loser, period }));

@@ -1,6 +1,7 @@
 //! The property "no needless removal": a node that corosync keeps is kept, unless it has used up its stall budget
-//! (three or more stalls of the ring that total 20 s) or the configured failure timeout is shorter than corosync's. A
-//! node that keeps stalling the ring half of the time must be removed within 90 s.
+//! (three or more stalls of the ring that total 20 s) or its fault comes near a configured failure timeout that is
+//! shorter than corosync's. A node that keeps stalling the ring half of the time must be removed within 90 s, if the
+//! other nodes are a majority.
 //!
 //! Every removal gets a node fenced, but a node that is never removed can stop the whole cluster.
 
@@ -20,7 +21,7 @@ const STALLING_LIMIT: Duration = Duration::from_secs(90);
 pub fn check(run: &Run<'_>) -> Option<String> {
     let limit = run.cluster.scaled(STALLING_LIMIT).max(STALLING_LIMIT);
     for (witness, node) in run.cluster.all().pairs().filter(|(witness, node)| witness != node) {
-        // On a very slow ring every rotation is a stall, also while the node has no fault.
+        // On a very slow ring every rotation is a stall, so count only stalls near a fault of this node.
         let mut stalls = run.stalls(witness);
         stalls.retain(|stall| run.causes(stall).involve(node));
         let periods = stalls.iter().map(|stall| stall.start..stall.start + limit);
@@ -42,8 +43,8 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     None
 }
 
-/// Whether the node `witness` stays in one ring with a node that caused all faults of a period, although the rest is a
-/// majority.
+/// Whether `witness` keeps `node` in its ring throughout the period, although `node` accounts for all faults of that
+/// period and the other members are a majority.
 fn is_kept_and_to_blame(run: &Run<'_>, witness: usize, node: usize, period: &Period) -> bool {
     let Some(view) = run.view_at(witness, period.start).filter(|view| view.members.contains(node)) else {
         return false;
@@ -72,8 +73,9 @@ pub fn has_used_up_budget(run: &Run<'_>, node: usize, time: Duration) -> bool {
     })
 }
 
-/// Whether a failure timeout that is shorter than corosync's can just have run out for a node. The manual tells
-/// operators to choose twice the longest silence that they want to survive.
+/// Whether the failure timeout is shorter than corosync's, and the node recently had a fault that lasted at least half
+/// of it. Half is enough because the manual tells operators to choose twice the longest silence that they want to
+/// survive.
 pub fn has_met_short_timeout(run: &Run<'_>, node: usize, time: Duration) -> bool {
     let failure = run.cluster.failure();
     let recently = time.saturating_sub(2 * failure + super::GAP_MARGIN)..time;

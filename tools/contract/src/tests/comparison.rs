@@ -1,4 +1,4 @@
-//! Tests of the comparison with corosync: what counts as worse, and what must not.
+//! Tests of the comparison with corosync: which differences count as worse than corosync, and which do not.
 
 use super::Story;
 use crate::{judge, judge_reference, Engine, Property, Repeats};

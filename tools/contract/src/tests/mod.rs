@@ -22,7 +22,7 @@ fn time(seconds: f64) -> Duration {
 }
 
 impl Story {
-    /// The lines of the scenario are separated by semicolons.
+    /// Starts the history of a scenario. In `text`, semicolons separate the scenario's lines.
     fn of(text: &str) -> Story {
         let scenario = parse(&text.replace(';', "\n")).expect("it is valid");
         let all = scenario.cluster.all();

@@ -56,7 +56,7 @@ fn with_two_faults_the_bound_is_the_gap_of_corosync() {
     assert_eq!(gap(25.0).beside(&gap(24.0)), [BoundedGap]);
 }
 
-/// Node 3 pauses every 10 s.
+/// Node 3 pauses this many `times`, once every 10 s. Each pause stalls the ring for `lasts` seconds.
 fn pauses(times: u32, lasts: f64) -> Story {
     let starts = Vec::from_iter((0..times).map(|number| 10.0 * f64::from(number)));
     let text = Vec::from_iter(starts.iter().map(f64::to_string)).join(" ");
@@ -64,7 +64,7 @@ fn pauses(times: u32, lasts: f64) -> Story {
     starts.iter().fold(story, |story, at| story.stall(*at, at + lasts))
 }
 
-/// As `pauses`, but node 3 is removed during its last pause.
+/// As `pauses`, but node 3 is removed during its last pause, and rejoins `back_after` seconds after it resumes.
 fn removed_after(times: u32, lasts: f64, back_after: f64) -> Story {
     let resumed = 10.0 * f64::from(times - 1) + lasts;
     let story = pauses(times, lasts).ring(resumed - 0.1, &[1, 2], true).ring(resumed, &[3], false);
@@ -75,7 +75,7 @@ fn removed_after(times: u32, lasts: f64, back_after: f64) -> Story {
 fn stalls_of_under_twenty_seconds_remove_nobody() {
     assert!(removed_after(4, 4.75, 1.0).beside(&pauses(4, 4.75)).contains(&NoNeedlessRemoval));
     assert_eq!(removed_after(4, 5.0, 1.0).beside(&pauses(4, 5.0)), []);
-    assert_eq!(removed_after(4, 4.75, 1.0).violated(), [], "corosync removes it too");
+    assert_eq!(removed_after(4, 4.75, 1.0).violated(), [], "a removal is allowed if corosync removes the node too");
 }
 
 #[test]
@@ -102,7 +102,8 @@ fn a_node_is_back_in_three_seconds_or_with_an_empty_budget_in_fifteen() {
     assert_eq!(removed_after(3, 7.0, 15.1).violated(), [NoNeedlessAbsence]);
 }
 
-/// Node 1 loses quorum at 12.6 s. That was avoidable if node 3 had had contact for 3 s by then, so since 9.6 s.
+/// Node 1 loses quorum at 12.6 s. That is a violation if node 3 started before 9.6 s, because the ring then had the
+/// allowed 3 s to admit it.
 #[test]
 fn a_ring_admits_a_waiting_node_before_it_loses_quorum() {
     let blip = |start| {

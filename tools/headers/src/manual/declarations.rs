@@ -13,7 +13,7 @@ pub enum Kind {
 pub struct Declaration {
     pub kind: Kind,
     pub name: String,
-    /// Markdown.
+    /// The text of its comment, in Markdown.
     pub comment: String,
     /// C, without comments or a function's body.
     pub code: String,
@@ -27,7 +27,7 @@ impl Declaration {
         self.code.split_once('(').filter(|_| self.kind == Kind::Function).map_or(&self.code, |(_, list)| list)
     }
 
-    /// Whether this function or callback has such a parameter.
+    /// Whether this function or callback has a parameter with this name.
     pub fn has_parameter(&self, name: &str) -> bool {
         self.code.ends_with(");") && self.parameters().split(',').any(|parameter| declared_name(parameter) == name)
     }
@@ -57,7 +57,7 @@ impl Declaration {
         }
     }
 
-    /// Whether a reader of this declaration needs `other`.
+    /// Whether this declaration refers to `other`, in a comment or in the code that `parameters` returns.
     pub fn uses(&self, other: &Declaration) -> bool {
         self.mentions(&other.name) || identifiers(self.parameters()).any(|word| word == other.name)
     }

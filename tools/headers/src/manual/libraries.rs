@@ -8,7 +8,7 @@ pub struct Library {
     pub header: &'static str,
     /// The page that lists its functions.
     pub overview: &'static str,
-    /// RETURN VALUE of the functions whose comment has no `# Returns`.
+    /// The text of the RETURN VALUE section, for functions whose comment has no `# Returns`.
     pub returns: &'static str,
     /// Pages for SEE ALSO.
     pub related: &'static [&'static str],

@@ -14,7 +14,7 @@ pub struct Api {
     /// The first line of the header's comment, up to the colon.
     title: String,
     functions: Vec<Declaration>,
-    /// Types and constants, also of the headers that it includes.
+    /// The types and constants of the header, and of the headers that it includes.
     definitions: Vec<Declaration>,
     examples: PathBuf,
 }
@@ -30,7 +30,7 @@ impl Api {
         let mut headers = header.clone();
         for name in header.lines().filter_map(|line| line.strip_prefix("#include ")) {
             let name = name.trim_matches(['<', '>', '"']);
-            // System headers are in neither place.
+            // Look below `include` and beside the header. System headers are in neither place, and are skipped.
             let text = [include.join(name), path.with_file_name(name)].map(std::fs::read_to_string);
             let text = text.into_iter().flatten().next().unwrap_or_default();
             definitions.extend(parse(&text).into_iter().filter(|declaration| declaration.kind != Kind::Function));
@@ -56,7 +56,7 @@ impl Api {
         page.section("SYNOPSIS");
         page.code(&format!("#include <{}>", self.library.header));
         prototype.into_iter().for_each(|code| page.code(code));
-        // The pages refer to `cs_strerror`.
+        // If the pages refer to `cs_strerror`, also name libcorosync_common, which has that function.
         let common = if self.library.returns.contains("cs_strerror") { " libcorosync_common" } else { "" };
         page.text(&format!("Build with `pkg-config --cflags --libs {}{common}`.", self.library.name), &|_| false);
         page.section("DESCRIPTION");

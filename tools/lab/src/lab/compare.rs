@@ -2,7 +2,7 @@
 //!
 //! All members must deliver their common messages in the same order. Members that move from one ring to the next
 //! together must have delivered the same messages in between. The events of a member between two rings are called a
-//! *stay*.
+//! *stay*. A *row* is a series of consecutively numbered messages of one sender.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,7 +36,7 @@ pub fn check(streams: &[&Stream]) -> Result<(), String> {
     Ok(())
 }
 
-/// The members whose previous ring, before `ring`, was also that of a member on a corosync node.
+/// The members that entered `ring` from a ring that had a member on a corosync node.
 fn came_with_corosync(streams: &[&Stream], ring: RingId) -> BTreeSet<Address> {
     let previous = |stream: &Stream| {
         let mut rings = stream.events.iter().rev().filter_map(|event| match event {
@@ -59,7 +59,8 @@ const RING_STEP: u64 = 4;
 
 /// Whether two cpg members were on different rings between `from` and `to`. cpg does not report a ring that ends before
 /// its synchronization does. Such a ring uses up a sequence number and carries no messages, and each member sees the
-/// other's node go down just before the next ring. evs members (pid 0) are notified of every ring.
+/// other's node go down just before the next ring. For evs members (pid 0) the result is always false, because they are
+/// notified of every ring.
 fn were_partitioned((from, to): (RingId, RingId), one: &Stream, other: &Stream) -> bool {
     let lost = |stream: &Stream, peer: &Stream| {
         let end = stream.events.iter().position(|event| matches!(event, Event::Ring(id, _) if *id == to));
@@ -149,13 +150,13 @@ fn same_stay(
     Err(text)
 }
 
-/// The messages that a newly merged member may legitimately lack. Returns, for each sender concerned, the number of the
-/// first message that both members must have.
+/// Allows for the messages that a newly merged member may legitimately lack. Returns, for each sender of such messages,
+/// the number of the first message that both members must have.
 ///
 /// A membership change can interrupt a fragmented message. If the sender or a new member runs corosync, the new member
 /// unavoidably loses that message. If both run corosync, it loses all of that sender's messages until the sender's
-/// queue is empty. An evensong sender that arrives `with_corosync` cannot restart its message either, because a
-/// corosync member holds the first fragment.
+/// queue is empty. An evensong sender normally restarts the message. It cannot if it comes from a ring with a corosync
+/// member (`with_corosync`), because that member holds the first fragment.
 fn comparable_from(
     on_corosync: &BTreeSet<Address>,
     with_corosync: &BTreeSet<Address>,
@@ -192,7 +193,7 @@ fn number_ranges(events: &[Event]) -> BTreeMap<Address, (u64, u64)> {
     number_ranges
 }
 
-/// The same events without those messages of each sender that come before a number.
+/// Returns the events without the messages whose number is below their sender's entry in `from`.
 fn from_number(events: Vec<Event>, from: &BTreeMap<Address, u64>) -> Vec<Event> {
     let mut rest = Vec::new();
     for event in events {

@@ -177,7 +177,7 @@ impl Config {
         self
     }
 
-    /// An id for a node; without one it is the node's number.
+    /// Sets the node id of a node. The default id is the node's number.
     pub fn id(mut self, number: usize, id: u32) -> Config {
         self.ids.push((number, id));
         self

@@ -35,7 +35,7 @@ pub struct Member {
 }
 
 impl Group {
-    /// A group with a member on each of these nodes. They are numbered from 0, in this order.
+    /// A group with a member on each of these nodes. The members are numbered from 0, in this order.
     pub fn join(lab: &Lab, name: &str, nodes: &[usize]) -> Group {
         Group::of("lab/member.c", lab, name, nodes)
     }
@@ -118,7 +118,7 @@ impl Group {
         running.wait_within(TIMEOUT);
     }
 
-    /// Waits until exactly these members see each other.
+    /// Waits until each of these members reports exactly these members in the group.
     pub fn wait_for_members(&mut self, members: &[usize]) {
         let (mut all, mut seen) = (BTreeSet::new(), Vec::new());
         let met = self.wait(members, |group| {
@@ -188,7 +188,7 @@ impl Group {
         self.check_those(|_| true);
     }
 
-    /// The same without members on corosync nodes.
+    /// As `check`, but ignores the members on corosync nodes.
     pub fn check_evensong_members(&mut self) {
         self.check_those(|stream| !stream.on_corosync);
     }
@@ -219,7 +219,8 @@ impl Group {
         count
     }
 
-    /// The ring on which these members, and no others, see each other.
+    /// The current ring of these members. `None` unless all of them report the same ring, and exactly these members in
+    /// the group.
     pub fn ring(&mut self, members: &[usize]) -> Option<RingId> {
         self.members.iter_mut().for_each(|member| member.read(Duration::ZERO));
         let streams: Vec<&Stream> = members.iter().map(|member| &self.members[*member].stream).collect();

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::process::Program;
 
-/// Queue size in kB that never overflows.
+/// A queue size in kB that is large enough not to overflow in the tests.
 pub const DEEP_QUEUE: u32 = 20_000;
 /// Queue size in kB of a small switch. It holds corosync's default window.
 pub const SHALLOW_QUEUE: u32 = 128;

@@ -41,7 +41,8 @@
 //! processes, which are killed with the lab, even if the test panics or is killed. So nothing needs cleaning up, and
 //! labs cannot interfere with each other. Several threads may use a lab at once.
 //!
-//! Needs root, `ip`, `tc` and `nft`. With `EVENSONG_REQUIRE_LAB=1` tests fail where there is no lab.
+//! Needs root, `ip`, `tc` and `nft`. With `EVENSONG_REQUIRE_LAB=1` tests fail instead of being skipped if a lab cannot
+//! be created.
 
 mod compare;
 mod config;
@@ -271,19 +272,20 @@ impl Lab {
             if began.elapsed() > timeout {
                 return Err(format!("{:?}", watchers.iter().map(|(_, seen)| seen).collect::<Vec<_>>()));
             }
-            // The benchmark times this wait, so it ends with the report of the node that is furthest behind.
+            // The benchmark times this wait, so it must end promptly. Instead of sleeping, block on the output of the
+            // node that is furthest behind.
             let progress = |seen: &Option<Seen>| seen.as_ref().map(|(ring, members)| (*members == ids, *ring));
             let (running, seen) = watchers.iter_mut().min_by_key(|(_, seen)| progress(seen)).expect("a node");
             match running.line_within(Duration::from_millis(50)) {
                 Some(line) => *seen = parse_ring(&line),
-                // A watcher that has ended returns at once.
+                // `line_within` returns at once for a watcher that has ended, so sleep to avoid a busy loop.
                 None => std::thread::sleep(Duration::from_millis(1)),
             }
         }
     }
 }
 
-/// Reads a line of `lab/ring.c`; none when the daemon is gone.
+/// Parses an output line of `lab/ring.c`. Returns `None` for the line that reports that the daemon is gone.
 fn parse_ring(line: &str) -> Option<Seen> {
     let mut words = line.strip_prefix("ring ")?.split(' ');
     let (rep, seq) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);

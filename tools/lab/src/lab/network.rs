@@ -1,8 +1,8 @@
 //! The network of a lab: a bridge with one veth pair to each node, and the faults that tests inject.
 //!
 //! A cut is silent: the bridge drops the packets, and the sender gets no error. All cuts change atomically, however
-//! busy the machine is, so that no ring forms in an unintended partition. Random loss is a rule on the receiving node.
-//! Loss and traffic shaping apply only to link 0.
+//! busy the machine is, so that no ring forms in an unintended partition. The random loss of `Lab::loss` is an nftables
+//! rule on the receiving node. Loss and traffic shaping apply only to link 0.
 //!
 //! The kernel passes a GSO batch of datagrams through this network as one packet, and drops it as a whole.
 //! `Lab::disable_gso` makes it segment each batch first, as a real network would carry it.
@@ -163,7 +163,7 @@ impl Lab {
         });
     }
 
-    /// Ends what `cut`, `cut_link`, `cut_one_way` and `split` did.
+    /// Removes all cuts made by `cut`, `cut_link`, `cut_one_way` and `split`.
     pub fn heal(&self) {
         self.network.cut(BTreeSet::clear);
     }
@@ -206,8 +206,8 @@ impl Lab {
         Delay::between(taps, delay)
     }
 
-    /// A node silently loses IP packets above this size, as behind a tunnel that sends no ICMP. Call `disable_gso`
-    /// first; `loss(number, 0)` ends it.
+    /// Makes a node silently lose incoming IP packets above this size, as behind a tunnel that sends no ICMP. Call
+    /// `disable_gso` first; `loss(number, 0)` ends it.
     pub fn drop_above(&self, number: usize, bytes: u32) {
         self.rules(number, &format!("add rule netdev lab loss meta length gt {bytes} drop\n"));
     }

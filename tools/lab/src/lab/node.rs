@@ -62,16 +62,17 @@ impl Engine {
     fn ready(self) -> &'static str {
         match self {
             Engine::Evensong => "Ready for clients",
-            // Quorum is the last service it loads.
+            // Quorum is the last service that corosync loads.
             Engine::Corosync => "server name: quorum",
         }
     }
 }
 
-/// A node. Its number is part of its name and addresses, and its id unless the configuration says
-/// otherwise. Dropping it ends all that runs on it.
+/// A node. Its number is part of its name and addresses, and is also its node id unless the configuration sets another.
+/// Dropping it ends all that runs on it.
 pub struct Node {
     number: usize,
+    /// The node's process 1.
     first: Option<Running>,
     place: Arc<Place>,
     daemon: Daemon,
@@ -102,7 +103,7 @@ impl Daemon {
     pub(super) fn report(&self) -> String {
         let mut state = self.state();
         let Some(engine) = state.engine else { return "no daemon was started\n".to_owned() };
-        // The clients of a crashing daemon notice before its parent does.
+        // Wait briefly for an exit status, because clients notice a crash before the daemon's parent does.
         let condition = match state.running.as_mut().map(|running| running.wait_within(EXIT_TIMEOUT)) {
             None => "was stopped by the test".to_owned(),
             Some(None) => "is running".to_owned(),
@@ -161,7 +162,7 @@ impl Node {
     }
 
     /// A program with the libraries and commands that belong to the node's daemon. Compile it against
-    /// `Against::Staged`: it runs on both.
+    /// `Against::Staged`: the result runs on both evensong and corosync.
     pub fn client(&self, path: impl AsRef<std::ffi::OsStr>) -> Program {
         if self.engine() == Some(Engine::Corosync) {
             return self.program(path).corosync_peer();
@@ -323,7 +324,7 @@ impl Node {
         self.running(|running| running.pid())
     }
 
-    /// What the present daemon has logged, or the last one.
+    /// The log of the current daemon, or of the previous one if none is running.
     pub fn log(&self) -> String {
         self.state().log()
     }

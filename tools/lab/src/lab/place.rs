@@ -39,8 +39,8 @@ impl Place {
         Ok(Place { name: name.to_owned(), jobs: Mutex::new(jobs) })
     }
 
-    /// Runs a job in the namespaces, and returns its result. The job must not start threads, because all threads of a
-    /// process must be in the same pid namespace.
+    /// Runs a job in the namespaces, and returns its result. The job must not start threads: on a node, this thread's
+    /// children go into a new pid namespace, and all threads of a process must be in the same one.
     pub fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
         let (sender, result) = mpsc::channel();
         let job = Box::new(move || {

@@ -1,11 +1,11 @@
-//! Runs lab tests that were written for udp and udpu over encrypted knet.
+//! Repeats lab tests that were written for udp and udpu, with encrypted knet as the transport.
 
 use std::time::Duration;
 
 use super::Config;
 use crate::process::Program;
 
-/// Set to 1, it overrides the transport of every lab.
+/// If this variable is 1, every lab uses encrypted knet, whatever its configuration says.
 const OVER_KNET: &str = "EVENSONG_LAB_KNET";
 
 /// Whether every lab of this process uses knet.

@@ -53,7 +53,7 @@ pub struct Stream {
     pub on_corosync: bool,
     /// How many messages it sent; known when it has ended.
     pub sent: Option<u64>,
-    /// The longest time that the daemon refused one message; known when it has ended.
+    /// The longest time for which the daemon refused one message; known when the member has ended.
     pub longest_wait_ms: Option<u64>,
     /// The library call whose failure ended the member, and its error code.
     pub gone: Option<String>,
@@ -171,7 +171,7 @@ impl Stream {
         }
     }
 
-    /// The number of ring configurations that it received.
+    /// The number of ring notifications that it received.
     pub fn changes(&self) -> usize {
         self.events.iter().filter(|event| matches!(event, Event::Ring(..))).count()
     }
@@ -245,8 +245,8 @@ impl Stream {
         shown.map(|event| format!("    {event:?}\n")).collect()
     }
 
-    /// The messages that it received between each two consecutive rings, for every ring that it was a member of from
-    /// beginning to end.
+    /// The messages that it received on each ring, with the ids of that ring and the next. Only rings during which it
+    /// was in the group from beginning to end are included.
     pub(super) fn stays(&self) -> Vec<((RingId, RingId), Vec<Event>)> {
         let mut stays = Vec::new();
         // An evs client (pid 0) receives ring changes before it joins its groups. It has joined once it receives its
