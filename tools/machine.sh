@@ -24,7 +24,7 @@ rm -rf boot lib/modules
 for package in ./*.deb; do dpkg -x "$package" .; done
 rm -f ./*.deb
 
-# The emulator starts an uncompressed kernel in half the time.
+# Extract the xz stream from vmlinuz, because the emulator starts an uncompressed kernel in half the time.
 packed=$(ls boot/vmlinuz-*)
 at=$(LC_ALL=C grep -abo -m 1 -P '\xFD7zXZ\x00' "$packed" | head -n 1 | cut -d : -f 1)
 tail -c +$((at + 1)) "$packed" | xz -dc --single-stream >vmlinux

@@ -78,9 +78,9 @@ struct Playback<'a> {
     state: State,
     /// For each node, one observer for every start of its daemon so far.
     observers: Vec<Vec<Observer>>,
-    /// The nodes whose daemon has no clients yet.
+    /// The nodes whose daemon has been started, but whose observer has not.
     starting: Nodes,
-    /// qnetd and its clients.
+    /// The processes of the quorum device: corosync-qnetd and each node's corosync-qdevice.
     helpers: Vec<Running>,
 }
 
@@ -109,6 +109,7 @@ impl<'a> Playback<'a> {
         (!has_crashed()).then_some(it)
     }
 
+    /// Starts a shell command line on a host, and keeps its process in `helpers`.
     fn serve(&mut self, host: usize, line: &str) {
         let program = self.lab.node(host).client("sh").args(["-c", line]);
         self.helpers.push(program.timeout(self.lifetime()).spawn());

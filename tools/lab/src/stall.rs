@@ -52,9 +52,9 @@ fn watch(cpu: usize, mut woke: Instant, longest_us: &Weak<AtomicU64>) {
 
 /// Runs a test that asserts a time or a rate. Its name must contain `timed_`, so that `make test` runs it alone.
 ///
-/// `margin` is the shortest stall that could break the test's bounds. A failure without such a stall is a fault, and
-/// fails the test at once. After such a stall the measurement is void and is taken again. A test passes only by a
-/// passing run.
+/// `margin` is the shortest stall that could break the test's bounds. If `test` fails without such a stall, the failure
+/// is final. If it fails with one, the measurement is void and `test` runs again. A stall never counts as a pass: the
+/// test also fails if all its runs are void.
 pub fn timed(margin: Duration, test: impl Fn()) {
     let thread = std::thread::current();
     // The test harness names a test's thread after it, or runs a single test on the main thread.
@@ -64,7 +64,7 @@ pub fn timed(margin: Duration, test: impl Fn()) {
     for _ in 0..MEASUREMENTS {
         monitor.take_longest();
         let Err(failure) = catch_unwind(AssertUnwindSafe(&test)) else { return };
-        // After a stall, the test may have run before the monitor's threads.
+        // Let the monitor's threads record a stall that has just ended; the test may have been scheduled before them.
         std::thread::sleep(2 * SLEEP);
         let stall = monitor.take_longest();
         if stall < margin {

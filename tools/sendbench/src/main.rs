@@ -19,7 +19,7 @@ const USAGE: &str = "usage: evensong-sendbench THREADS FRAMES_PER_BATCH SECONDS"
 const NODES: u32 = 3;
 /// Not a port that a cluster on this host would use by default.
 const PORT: u16 = 15_405;
-/// The data MTU of aes256/sha256 on Ethernet.
+/// The frame size in bytes: knet's data MTU with aes256/sha256 on Ethernet.
 const FRAME: usize = 1397;
 const LINK_TIMEOUT: Duration = Duration::from_secs(10);
 

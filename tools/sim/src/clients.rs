@@ -364,7 +364,8 @@ impl World {
         }
         let own = self.clients[client].groups;
         if self.clients_rng.one_in(2) {
-            // A short message has no number to look up its groups, so the checkers assume the first group.
+            // A short message has no number by which the checkers could look up its groups, so they assume the first
+            // group. A client with other groups therefore sends a longer message.
             let len = if own == 1 { len } else { len.max(NUMBERED as u32) };
             self.put(client, len, own, safe, |payload| Request::EvsMcastJoined { guarantee, payload });
             return;
@@ -402,7 +403,8 @@ impl World {
         }
     }
 
-    /// Submits a message of `len` bytes.
+    /// Submits a message of `len` bytes, in the request that `request` builds. `groups` and `safe` only inform the
+    /// checkers.
     pub(crate) fn put(
         &mut self,
         client: usize,

@@ -11,7 +11,8 @@ use evensong_proto::Payload;
 use crate::payload::Content;
 use crate::submission::Requests;
 
-/// Describes a frame.
+/// Describes a frame. Byte 3 is its type, and the arguments of `number`, `ring` and `list` are byte offsets in the wire
+/// format.
 pub fn frame(bytes: &[u8]) -> String {
     let number = |at: usize| {
         bytes.get(at..at + 4).map_or(0, |field| u32::from_ne_bytes([field[0], field[1], field[2], field[3]]))
@@ -62,6 +63,7 @@ pub fn frame(bytes: &[u8]) -> String {
     }
 }
 
+/// Names the last member that made no promise when it had the token; empty if all members made one.
 fn withholder(token: &[u8]) -> String {
     let node = Token::decode(token, Order::NATIVE).map_or(0, |token| token.withholder.0);
     if node == 0 {

@@ -21,11 +21,11 @@ pub enum Kind {
     Pair,
     /// One host is cut off from all others.
     Isolate,
-    /// A daemon is killed and started again.
+    /// A daemon is killed, or its host loses power. The daemon is started again later.
     Crash,
     /// A daemon is shut down cleanly and started again.
     Stop,
-    /// A daemon is paused.
+    /// A daemon or its whole host is paused.
     Pause,
     /// A [`Trap`] is set on a host.
     Trap,
@@ -60,18 +60,19 @@ pub enum Moment {
     AfterStore,
     /// A client receives a configuration change.
     Config,
-    /// Any output. The value is unused; [`Trap::passes`] sets the count.
+    /// Any output except `Output::Sentinel`, `Output::Observed` and the log lines in `UNCOUNTED`. The value is unused;
+    /// [`Trap::passes`] sets the count.
     Outputs(u32),
 }
 
 /// The fault that a trap injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strike {
-    /// The daemon crashes.
+    /// The daemon crashes, or its host loses power.
     Crash,
     /// The host is cut off from all others.
     Isolate,
-    /// The daemon pauses after the current input.
+    /// The daemon or its whole host pauses after the current input.
     Pause,
 }
 
@@ -86,8 +87,8 @@ pub struct Trap {
     pub strike: Strike,
 }
 
-/// Log lines that a trap does not count as outputs. List every added line here: counting it would shift
-/// the traps, and recorded seeds would no longer reproduce their runs.
+/// Log lines that a trap does not count as outputs. List every log line here that is added to the core: counting it
+/// would shift the traps, and recorded seeds would no longer reproduce their runs.
 const UNCOUNTED: [&str; 3] = ["Completed service synchronization", "Retransmit List", "Failed to receive the leave"];
 
 impl Trap {

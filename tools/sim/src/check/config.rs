@@ -23,7 +23,7 @@ pub struct Channel {
     pub segments: Vec<Vec<u64>>,
     /// The position of each join, by its key.
     pub joins: HashMap<u64, Position>,
-    /// The key and the client of each join that no other member has received yet, so that its position is unknown.
+    /// The joins whose position is unknown because no other member has received them yet, as (key, client).
     pub waiting: Vec<(u64, u32)>,
 }
 
@@ -68,7 +68,7 @@ pub struct Config {
     pub left_at: BTreeMap<(usize, usize), Position>,
     /// The nodes that installed it.
     pub visits: Vec<Visit>,
-    /// The members of each group after service synchronization, as the first node reported them.
+    /// The members of each group after service synchronization, as the first node to finish it reported them.
     pub opening: BTreeMap<usize, Vec<(NodeId, u32)>>,
     /// The host and incarnation of each member when the first member installed it.
     pub lives: Vec<(usize, u32)>,

@@ -35,7 +35,7 @@ pub struct Stream {
     pending: Vec<u64>,
     /// The latest member list that it received.
     pub members: Vec<(NodeId, u32)>,
-    /// It has received its own leave.
+    /// Whether it has received its own leave.
     ended: bool,
 }
 
@@ -274,7 +274,8 @@ impl Checker {
         Ok(())
     }
 
-    /// Checks a totem change that a cpg client receives, which marks the end of service synchronization.
+    /// Checks a ring notification that a cpg client receives. The notification of the host's cpg observer marks the end
+    /// of service synchronization, and the other clients must get the same one.
     pub fn on_ring(&mut self, host: usize, client: u32, change: &Arc<TotemConfchg>) -> Checked {
         let view = &mut self.views[host];
         if client != view.cpg_observer {

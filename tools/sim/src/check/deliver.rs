@@ -13,8 +13,9 @@ use super::{wrong, Checked, Checker, Message, Property, Wrong, NONE, NO_POSITION
 use crate::payload::{Content, NUMBERED};
 
 impl Checker {
-    /// Records a message that a client sends, and returns its number. A message shorter than [`NUMBERED`] bytes cannot
-    /// carry a number, so it is only counted, and the returned value only provides its content.
+    /// Records a message that a client sends, and returns the number that its payload must carry: its index in
+    /// `messages`. A message shorter than [`NUMBERED`] bytes cannot carry a number. It is only counted, and the
+    /// returned value is just a hash from which its content is made.
     pub fn on_send(&mut self, client: u32, len: u32, groups: u8, safe: bool) -> u64 {
         let sender = &mut self.senders[client as usize];
         if (len as usize) < NUMBERED {
@@ -109,7 +110,7 @@ impl Checker {
         self.follow(host, config, 0, &mut at, key)?;
         let view = &mut self.views[host];
         view.at = at;
-        // Short evs messages are only sent to the first group.
+        // A message without a record is too short to carry a number. Those are sent only to the first group (mask 1).
         let groups = match self.messages.get_mut(key as usize) {
             Some(message) => {
                 let sender = &self.senders[message.sender as usize];

@@ -26,9 +26,10 @@ const LIGHT_BURST_MIN: u64 = 256 * 1024;
 struct Watch {
     /// When it last had nothing to send, or a valid reason to wait.
     excused: u64,
-    /// When a reader of its group was last over the soft limit.
+    /// When a reader of its group was last over the soft limit. The time is also reset while the sender is exempt from
+    /// the checks.
     over_limit_at: u64,
-    /// Its count of messages when it was first seen blocked, and the bytes that it had received by then.
+    /// The messages that it had sent and the bytes that it had received when it was first seen blocked.
     blocked_at: Option<(u64, u64)>,
 }
 
@@ -37,13 +38,14 @@ struct Watch {
 pub struct Auditor {
     /// The number of configurations when all nodes first shared a ring.
     formed: Option<usize>,
-    /// How long a sender may go without progress or a reason.
+    /// How long a sender may make no progress unless it has a valid reason to wait, in nanoseconds.
     progress_timeout: u64,
     watches: Vec<Watch>,
 }
 
 impl Auditor {
-    /// A sender may go without progress for one second, plus the time to transmit two messages of every sender.
+    /// Computes the progress timeout: a sender may go without progress for one second, plus the time to transmit two
+    /// messages of every sender.
     pub fn new(options: &Options) -> Auditor {
         let sizes = || options.programs.iter().filter(|spec| spec.rate > 0).map(|spec| u64::from(spec.size));
         let bytes = 2 * sizes().count() as u64 * sizes().max().unwrap_or(0);
@@ -111,7 +113,7 @@ impl Watch {
         }
         let since = self.excused.max(sender.returned_at);
         // A stalled reader may block the sender for the reader timeout. The start and the end of the hold each take a
-        // message, so the normal limit is added once more.
+        // message, so `progress_timeout` is added once more.
         let stalled = if self.over_limit_at > since { world.options.readers.timeout.0 + progress_timeout } else { 0 };
         if world.now - since > progress_timeout + stalled {
             let (ms, wait) = ((world.now - since) / 1_000_000, sender.wait);
@@ -144,8 +146,8 @@ fn group_of<'a>(world: &'a World, program: &Program) -> impl Iterator<Item = &'a
     world.workload.programs.iter().filter(move |other| (other.spec.group, other.spec.evs) == group)
 }
 
-/// Whether a node may delay the token to slow the senders of a node that ignores holds. The check assumes so once a
-/// reader's backlog exceeds half of the hard limit.
+/// Whether a node may be delaying the token to slow the senders on a corosync node, which ignores holds. The check
+/// assumes so once a reader's backlog exceeds half of the hard limit.
 fn may_hold_token(world: &World) -> bool {
     let near =
         |program: &Program| is_member(world, program) && program.unread.foreign() > world.options.readers.hard / 2;
@@ -175,11 +177,13 @@ fn allowed_bytes(world: &World, sender: &Program) -> u64 {
     (sender.stats.sent * size).min(burst + earned)
 }
 
-/// Backpressure stops a backlog near the soft limit, except for what light senders add.
+/// Checks the bound on a reader's backlog. If all senders obey holds, it must stay near the soft limit, plus what light
+/// senders add. Otherwise it must stay near the hard limit.
 fn check_backlog(world: &World, reader: &Program) -> Checked {
     let capable = |program: &Program| world.hosts[program.spec.host].is_capable();
     let ReaderLimits { soft, hard, slack, .. } = world.options.readers;
-    // After a merge, senders learn of a hold only with the new ring's first messages.
+    // Only a run with a steady membership counts, because after a merge senders learn of a hold only with the new
+    // ring's first messages.
     let obeys_holds =
         world.options.steady && group_of(world, reader).all(|other| other.spec.rate == 0 || capable(other));
     // A sender whose own backlog is over the soft limit may send despite a hold, until it reaches the hard limit.

@@ -12,7 +12,7 @@ const MILLI: u64 = 1_000_000;
 /// paths.
 const SEARCH: u64 = 4000 * MILLI;
 
-/// Requires the first ring of all nodes to last.
+/// Checks that the membership never changes once all nodes have formed a ring.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Failover {
     /// The number of configurations when that ring was first seen.

@@ -69,13 +69,13 @@ impl Timeouts {
     }
 }
 
-/// The membership checkers. Minority first applies to all profiles; a [`Trial`](crate::failover::Trial) enables the
-/// others.
+/// The membership checkers. The check "minority first" applies to all profiles; a [`Trial`](crate::failover::Trial)
+/// enables the others.
 #[derive(Debug, Default)]
 pub struct Membership {
     tolerated: Tolerated,
     minority: Option<MinorityFirst>,
-    /// The first configuration that must have all nodes.
+    /// The index of the configuration from which on every configuration must have all nodes.
     complete_from: Option<usize>,
     /// Checks that the healthy nodes stay together.
     pub containment: Option<Containment>,

@@ -131,9 +131,9 @@ pub struct Message {
     pub len: u32,
     /// Groups of an evs message, one bit each.
     pub groups: u8,
-    /// It is to be delivered as safe.
+    /// Whether its sender requested safe delivery.
     pub safe: bool,
-    /// Its sender's node has delivered it to the sender.
+    /// Whether it has been delivered back to its sender or, for evs, to the observer on the sender's node.
     pub own: bool,
     /// The sender's configuration and, if known, its delivery position when it sent the message. This is the causal
     /// history.
@@ -174,15 +174,15 @@ pub struct Sender {
     pub channel: usize,
     /// Groups of an evs client, one bit each.
     pub groups: u8,
-    /// It asked to leave its group.
+    /// Whether it has asked to leave its group.
     pub leaves: bool,
-    /// It is no longer connected.
+    /// Whether it has disconnected, or its daemon has ended.
     pub gone: bool,
     /// How many messages it has sent that are long enough to carry a number.
     pub sent: u32,
     /// How many shorter messages it has sent, and how many of them were delivered back to it.
     pub short: (u32, u32),
-    /// An evs client has received a configuration change.
+    /// For an evs client, whether it has received a configuration change.
     pub told: bool,
     /// For an evs client, the node's count of evs messages at the last delivery to this client.
     serial: u64,
@@ -203,17 +203,17 @@ pub struct View {
     pub alive: bool,
     /// The evs client that is in all groups and sees everything.
     pub observer: u32,
-    /// The cpg client that is in no group and receives a totem change after each service synchronization.
+    /// The cpg client that is in no group and receives a ring notification after each service synchronization.
     pub cpg_observer: u32,
     /// Its configuration.
     pub config: Option<usize>,
-    /// The last change.
+    /// The last configuration change that its observer received.
     pub change: Option<Arc<TotemConfchg>>,
     /// How many evs messages it has delivered in its configuration.
     pub at: Position,
     /// The ring sequence number stored at its start. Its rings must have higher ones.
     floor: u64,
-    /// Service synchronization has completed in this ring.
+    /// Whether service synchronization has completed in this ring.
     pub synced: bool,
     /// The last regular configuration whose service synchronization completed.
     pub synced_change: Option<Arc<TotemConfchg>>,
@@ -221,7 +221,8 @@ pub struct View {
     together: Vec<NodeId>,
     /// The client and reason of each group change during this synchronization.
     told: Vec<(usize, u32)>,
-    /// The key of the last evs message, the count of evs messages, and how many clients have yet to receive the last.
+    /// The key of the last delivered evs message, the count of delivered evs messages, and how many clients have yet to
+    /// receive that last message.
     last: (u64, u64, usize),
     /// Its cpg clients that are members of a group.
     pub members: Vec<u32>,
@@ -261,8 +262,9 @@ pub struct Checker {
     pub honour_safe: bool,
     /// Whether hosts may lose their stored ring sequence numbers.
     pub wiping: bool,
-    /// Whether any node emulates corosync. Such a ring does not resend a fragmented message that a membership change
-    /// interrupted, so joining nodes lose it. For large messages that span a change, only the content is checked.
+    /// Whether any node emulates corosync. A ring with such a node does not resend a fragmented message that a
+    /// membership change interrupted, so joining nodes lose it. For large messages that span a change, only the content
+    /// is checked.
     pub plain: bool,
 }
 

@@ -3,8 +3,9 @@
 //! Each channel (evs, or one cpg group) of each configuration has one sequence of deliveries. The first node to reach a
 //! position records its delivery there, and every other node must deliver the same. A check thus costs one look-up.
 //!
-//! The sequence holds *keys*. The key of a message is its number in the run. Messages that are too short to carry that
-//! number, and group changes, have a key with a marker bit instead.
+//! The sequence holds *keys*. The key of a message is the number in its payload, which is its index in
+//! `Checker::messages`. Messages that are too short to carry that number, and group changes, have a key with a marker
+//! bit instead.
 
 use super::cpg::JOIN;
 use super::{wrong, Checked, Checker, Message, Position, Property, NONE, NO_POSITION};
@@ -43,7 +44,8 @@ impl Checker {
         )
     }
 
-    /// Compares a delivery with that of other nodes at position `at`, and advances `at`.
+    /// Compares a delivery with that of other nodes at position `at`, and advances `at`. A message that some nodes may
+    /// lose (`may_be_interrupted`) is skipped.
     #[inline]
     pub fn follow(&mut self, host: usize, config: usize, channel: usize, at: &mut Position, key: u64) -> Checked {
         let regular = self.configs[config].from.unwrap_or(config);

@@ -1,10 +1,10 @@
 //! Quorum: members of a ring agree, and separate rings are not both quorate.
 //!
 //! A client on each node receives every quorum notification, here called a *verdict*. The members of a ring must agree,
-//! whatever the votequorum options are. With a fixed majority, any two rings that were ever quorate must share a
-//! member. With other options, no two may be quorate at once, except under the conditions in `docs/QUORUM.md` (see
-//! `splits`). A quorum device moves its vote between rings, so with a device, each quorate ring must have had enough
-//! votes at the time.
+//! whatever the votequorum options are. With a fixed majority (no `two_node`, `last_man_standing` or tie-breaker), any
+//! two rings that were ever quorate must share a member. With other options, no two may be quorate at once, except
+//! under the conditions in `docs/QUORUM.md` (see `splits`). A quorum device moves its vote between rings, so with a
+//! device, each quorate ring must have had enough votes at the time.
 
 mod splits;
 
@@ -35,18 +35,19 @@ struct Last {
 /// The verdicts so far.
 #[derive(Debug, Default)]
 pub struct Verdicts {
-    /// The configurations in which a member has paused before it had synchronized.
+    /// The configurations in which a member was paused before its service synchronization completed.
     interrupted: BTreeSet<usize>,
     /// The first verdict in each ring and configuration. The ring id alone is not unique, because hosts that lost their
     /// state can reuse one.
     rings: BTreeMap<(RingId, Option<usize>), bool>,
     last: BTreeMap<usize, Last>,
+    /// The members of each quorate ring that did not have the vote of a quorum device.
     quorate: BTreeSet<Vec<NodeId>>,
     /// The rings that the quorum device has voted for.
     chosen: BTreeSet<(RingId, Vec<NodeId>)>,
-    /// The members of quorate rings that had its vote. `quorate` has the others.
+    /// The members of each quorate ring that had the device's vote.
     quorate_with_device: BTreeSet<Vec<NodeId>>,
-    /// The first two disjoint rings that were ever quorate.
+    /// A description of the first two disjoint rings in `quorate`.
     disjoint: Option<String>,
     splits: Splits,
 }
@@ -78,11 +79,11 @@ impl Checker {
     pub fn on_quorum(&mut self, host: usize, event: &ControlEvent) -> Checked {
         let ControlEvent::Quorum(Event::Quorum { quorate, ring, members }) = event else { return Ok(()) };
         if members.is_empty() {
-            // Before the first ring.
+            // The member list is empty before the node's first ring.
             return Ok(());
         }
         let (node, life) = (self.views[host].node.0, self.views[host].life);
-        // A member may have restarted since the ring was installed.
+        // Use the members' incarnations from when the ring was installed, because a member may have restarted since.
         let installed = self.views[host].config.map_or(&[][..], |config| &self.configs[config].lives);
         let incarnations = self.views.iter().enumerate().filter(|(_, view)| members.contains(&view.node));
         let incarnations = incarnations.map(|(at, view)| {
@@ -129,6 +130,7 @@ impl Checker {
         }
         let listed: u32 = options.nodes.iter().map(|node| node.votes).sum();
         let expected = settings.expected.max(listed + settings.device.votes.unwrap_or(0));
+        // `cast` is whether the quorum device votes for the ring.
         let votes = |members: &[NodeId], cast: bool| {
             let nodes = options.nodes.iter().filter(|node| members.contains(&node.node)).map(|node| node.votes);
             nodes.chain(settings.device.votes.filter(|_| cast)).sum::<u32>()
@@ -179,7 +181,7 @@ mod tests {
         let mut checker = Checker::new(&[1, 2, 3], 1, true, false);
         assert!(notify(&mut checker, 0, 4, &[1, 2], true).is_ok());
         assert!(notify(&mut checker, 2, 4, &[3], false).is_ok());
-        assert!(notify(&mut checker, 1, 8, &[2, 3], true).is_ok(), "node 2 has left the first ring");
+        assert!(notify(&mut checker, 1, 8, &[2, 3], true).is_ok(), "quorate rings may share node 2");
         let is_fixed = |rule: &Rule| {
             let options = rule.options(&[1, 2, 3].map(NodeId), 0);
             !options.last_man_standing && !options.auto_tie_breaker

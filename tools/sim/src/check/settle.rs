@@ -94,7 +94,7 @@ impl Checker {
         })
     }
 
-    /// Checks each group member's list against the actual members, which are given by channel.
+    /// Checks the member list that each cpg client last received against `actual`, the real members of each channel.
     pub fn check_groups(&self, actual: &BTreeMap<usize, Vec<(NodeId, u32)>>) -> Checked {
         for view in self.views.iter().filter(|view| view.alive) {
             for client in &view.members {

@@ -20,6 +20,7 @@ struct Hop {
     number: u32,
     from: NodeId,
     to: NodeId,
+    /// A hash of the token's bytes.
     frame: u64,
 }
 
@@ -37,12 +38,15 @@ struct TokenPath {
 #[derive(Debug)]
 pub struct Tokens {
     rings: Vec<TokenPath>,
+    /// How many hops are kept for each ring.
     keep: usize,
+    /// Whether `forget` has been called, so that a ring may be first seen after its start.
     forgot: bool,
     /// The hop counter's first value on every ring.
     first: u32,
-    /// The message sequence number in the latest token, and how often it has changed.
+    /// The message sequence number in the latest token.
     seq: u32,
+    /// How often `seq` has changed.
     pub(super) moved: u64,
 }
 
@@ -132,11 +136,11 @@ mod tests {
         let mut send = |from: u32, to: u32, frame: &[u8]| tokens.on_frame(NodeId(from), NodeId(to), frame).is_ok();
         assert!(send(1, 2, &token(u32::MAX, 0)));
         assert!(send(2, 3, &token(0, 0)));
-        assert!(send(1, 2, &token(u32::MAX, 0)), "a retransmission");
+        assert!(send(1, 2, &token(u32::MAX, 0)), "a retransmission must pass");
         assert!(send(3, 1, &token(1, 0)));
-        assert!(!send(3, 1, &token(1, 9)), "other content");
-        assert!(!send(2, 3, &token(1, 0)), "another holder");
-        assert!(!send(1, 2, &token(u32::MAX - 7, 0)), "an old hop counter");
+        assert!(!send(3, 1, &token(1, 9)), "the same hop with other content must fail");
+        assert!(!send(2, 3, &token(1, 0)), "the same hop from another node must fail");
+        assert!(!send(1, 2, &token(u32::MAX - 7, 0)), "an old hop counter must fail");
     }
 
     #[test]
@@ -156,7 +160,7 @@ mod tests {
         let mut tokens = Tokens::new(3);
         tokens.forget();
         assert!(tokens.on_frame(NodeId(5), NodeId(1), &token(265, 0)).is_ok());
-        assert!(tokens.on_frame(NodeId(1), NodeId(5), &token(264, 0)).is_ok(), "a retransmission");
+        assert!(tokens.on_frame(NodeId(1), NodeId(5), &token(264, 0)).is_ok(), "a retransmission must pass");
         assert!(tokens.on_frame(NodeId(1), NodeId(5), &token(267, 0)).is_ok());
         assert!(tokens.on_frame(NodeId(1), NodeId(5), &token(266, 0)).is_ok());
         assert!(tokens.on_frame(NodeId(5), NodeId(1), &token(266, 0)).is_err());

@@ -2,10 +2,10 @@
 //! repair) from a list just before each frame that a node sends. The *depth* is the number of changes in a schedule.
 //!
 //! A run is determined by its scenario, so the explorer branches by playing the scenario again with one more step. A
-//! change can affect the protocol only through the frames that follow it, so the parent run's send times are the only
-//! times worth trying. At depth one they come from one interval between the clients' messages on the settled ring. At
-//! depth two they come from the period in which the ring handles the first change. A failing branch is an ordinary
-//! scenario, which can be printed and replayed.
+//! change can affect the protocol only through the frames that follow it, so the send times of the run without that
+//! step are the only times worth trying. At depth one they come from one interval between the clients' messages on the
+//! settled ring. At depth two they come from the period in which the ring handles the first change. A failing branch is
+//! an ordinary scenario, which can be printed and replayed.
 
 use std::time::Duration;
 
@@ -13,14 +13,14 @@ use evensong_contract::{Action, Cluster, Engine, Nodes, Paths, Quorum, Scenario,
 
 use super::Player;
 
-/// The token and failure timeouts. The shortest value that the daemon accepts keeps the runs short. The stall limit for
-/// a hung daemon is then 1.1 s with two nodes and 5.4 s with five.
+/// The token and failure timeouts. This is the shortest value that the daemon accepts, which keeps the runs short. The
+/// stall limit for a hung daemon is then 1.1 s with two nodes and 5.4 s with five.
 const TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a restart takes.
 const RESTART: Duration = Duration::from_millis(10);
 /// The time after the last repair: a little more than the contract allows a node for its return.
 const AFTERMATH: Duration = Duration::from_millis(3250);
-/// The most schedules for one cluster at depth one and two. Beyond that, the moments are spaced evenly.
+/// The most schedules for one cluster at depth one and two. If there are more, an evenly spaced sample is played.
 const BUDGETS: [usize; 2] = [400, 12_000];
 
 /// The clusters that are explored, by name.
@@ -60,7 +60,7 @@ pub struct Exploration {
     pub schedules: Vec<Scenario>,
     /// How many there would be without the budget.
     pub unbounded: usize,
-    /// The number of different changes at the last level.
+    /// How many different changes are tried as the last change of a schedule.
     pub changes: usize,
 }
 
@@ -148,9 +148,10 @@ fn host_changes(cluster: &Cluster) -> Vec<Change> {
     cluster.all().iter().flat_map(of_node).collect()
 }
 
-/// The changes at depth one: the faults of each node, and network cuts. With up to three nodes, every set of directed
-/// links is cut. With more, each single link and each split into two sides is cut, in one direction and in both. A node
-/// is also cut off from the quorum device's arbiter, both alone and together with its links to the other nodes.
+/// The candidates for the first change of a schedule: the faults of each node, and network cuts. With up to three
+/// nodes, every set of directed links is cut. With more, each single link and each split into two sides is cut, in one
+/// direction and in both. A node is also cut off from the quorum device's arbiter, both alone and together with its
+/// links to the other nodes.
 fn all_changes(cluster: &Cluster) -> Vec<Change> {
     let links = Vec::from_iter(links(cluster));
     let mut cuts: Vec<Vec<Action>> = Vec::new();
@@ -173,7 +174,7 @@ fn all_changes(cluster: &Cluster) -> Vec<Change> {
     cuts.into_iter().map(|actions| Change { actions, lasts: None }).chain(host_changes(cluster)).collect()
 }
 
-/// The changes at depth two: one directed link is cut, the network heals, or a node fails.
+/// The candidates for the second change of a schedule: one directed link is cut, the network heals, or a node fails.
 fn second_changes(cluster: &Cluster) -> Vec<Change> {
     let hosts = Nodes::up_to(cluster.hosts());
     let network = links(cluster).map(|(from, to)| cut(from, to)).chain([Action::Loss(0, Paths::between(hosts, hosts))]);

@@ -14,7 +14,7 @@ use crate::world::World;
 /// The heartbeat thread sends pings and checks timeouts only at this interval.
 const BEAT: u64 = 200_000_000;
 const BEATS_PER_SECOND: u64 = 5;
-/// corosync's default `knet_pong_count`. The link comes up with the pong after these.
+/// corosync's default `knet_pong_count`. A link comes up once it has received more pongs than this.
 const PONG_COUNT: u64 = 2;
 /// The factor on the timeout of a link that has just timed out or been created. It falls by one each second.
 const BACKOFF: u64 = 10;
@@ -41,7 +41,7 @@ struct Link {
 /// The links of one daemon.
 #[derive(Debug)]
 pub struct Libknet {
-    /// `knet_ping_timeout`. Pings are sent twice as often.
+    /// `knet_ping_timeout`. The ping interval is half of it.
     timeout: u64,
     beats: u64,
     links: Vec<Link>,

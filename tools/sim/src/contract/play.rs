@@ -33,9 +33,9 @@ pub struct Player {
     pub seed: u64,
     /// A protocol rule to disable, for the self-test.
     pub rule_off: Option<Mutation>,
-    /// The representative holds the token after three idle rotations instead of 30, which saves most events.
+    /// Whether the representative holds the token after three idle rotations instead of 30. That saves most events.
     pub rests_early: bool,
-    /// The number of final trace lines to print.
+    /// How many lines from the end of the trace to print.
     pub trace_lines: usize,
 }
 

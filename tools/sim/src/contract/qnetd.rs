@@ -74,8 +74,9 @@ impl Qnetd {
         self.clients[host].vote.filter(|(of, _)| *of == ring.0).map(|(_, vote)| vote)
     }
 
-    /// `None` while the reports contradict each other. Otherwise the ring that gets the vote, if any has half of the
-    /// nodes: the one with more members, then more connected clients, then the lowest node.
+    /// `None` while the reports contradict each other. `Some(None)` if no ring has at least half of the nodes.
+    /// Otherwise the ring that gets the vote: the one with more members, then with more connected clients, then with
+    /// the lowest node id.
     fn winner(&self) -> Option<Option<RingId>> {
         let reports = || self.clients.iter().filter_map(|client| client.report.as_ref());
         let of = |node: &NodeId| self.clients[node.0 as usize - 1].report.as_ref();

@@ -74,7 +74,7 @@ enum Suite {
 /// The checks of one suite.
 type Judge = fn(&Scenario, Player) -> Vec<Violation>;
 
-/// Applies all checks.
+/// Applies all checks of the contract to evensong, including the comparison with corosync.
 pub fn check(scenario: &Scenario, player: Player) -> Vec<Violation> {
     judge(scenario, Repeats::SIMULATOR, |engine, number| player.play(scenario, engine, number))
 }
@@ -87,6 +87,7 @@ fn check_reference(scenario: &Scenario, player: Player) -> Vec<Violation> {
     judge_reference(scenario, Repeats::SIMULATOR, |number| player.play(scenario, Engine::Corosync, number))
 }
 
+/// Checks evensong, and also checks the emulated corosync against itself.
 fn check_both(scenario: &Scenario, player: Player) -> Vec<Violation> {
     [check(scenario, player), check_reference(scenario, player)].concat()
 }

@@ -88,7 +88,7 @@ fn draw_plan(rng: &mut Rng, nodes: usize, timeouts: &Timeouts) -> Plan {
     Plan { bad, fault, after: rng.below(5 * tick), lasts, second, restarted, replay_every, message_every }
 }
 
-/// A time just below `limit`, just above it, or anywhere up to `most`.
+/// A time up to 2 % below `limit`, up to a third above it, or anywhere up to `most`.
 fn near(rng: &mut Rng, limit: u64, most: u64) -> u64 {
     match rng.below(4) {
         0 => limit - rng.below(limit / 50),

@@ -24,17 +24,17 @@ pub enum NodeFault {
     /// On each path, the first `lost` of every `period` packets are lost.
     #[allow(missing_docs)]
     PeriodicLoss { lost: u32, period: u32, direction: Direction },
-    /// Its links alternate between down and up.
+    /// Its links are alternately down for `off` and up for `on`.
     #[allow(missing_docs)]
     Flap { off: u64, on: u64, direction: Direction },
     /// All its packets in this direction are lost.
     Cut(Direction),
-    /// Like `Cut`, but only towards the hosts in the bit set `peers`.
+    /// Like `Cut`, but only on the paths between it and the hosts in the bit set `peers`.
     #[allow(missing_docs)]
     Partial { peers: u32, direction: Direction },
-    /// Its packets wait in a queue for up to this long.
+    /// Its packets are delayed by between half of this time and all of it.
     Latency(u64, Direction),
-    /// Its daemon alternately hangs and runs.
+    /// Its daemon alternately hangs for `stalls` and runs for `runs`.
     #[allow(missing_docs)]
     Overload { stalls: u64, runs: u64 },
     /// Its daemon is killed, and the [sentinel](crate::sentinel) reports that to the peers.

@@ -41,7 +41,7 @@ impl Plan {
         Plan { bad, fault, after: 0, lasts, second: None, restarted: None, replay_every: 0, message_every: 250_000_000 }
     }
 
-    /// Whether a host has no part in any fault, so that it must not be removed. Neither end of a single broken path
+    /// Whether a host has no part in any fault. Such a host must not be removed. Neither end of a single broken path
     /// counts as healthy, because the ring cannot tell which end is at fault.
     pub fn is_healthy(&self, host: usize) -> bool {
         let is_other_end =

@@ -35,7 +35,7 @@ pub struct Trial<'a> {
 }
 
 impl<'a> Trial<'a> {
-    /// Runs the plan in a new world, until the ring has all nodes again.
+    /// Runs the plan in a newly created `world`, until the ring has all nodes again.
     pub fn play(world: &'a mut World, plan: Plan) -> Result<(), Outcome> {
         let mut trial = Trial::prepare(world, plan)?;
         trial.inject();
@@ -58,11 +58,13 @@ impl<'a> Trial<'a> {
             trial.wait_for_ring()?;
         }
         let world = &mut *trial.world;
-        // With other quorum options, the healthy nodes may depend on the bad one's votes.
+        // Containment is checked only if the healthy nodes are a majority. It is not checked with randomly drawn quorum
+        // options, because the healthy nodes may then depend on the bad one's votes.
         let is_majority = 2 * (world.hosts.len() - 1 - usize::from(plan.second.is_some())) > world.hosts.len();
         let is_contained = is_majority && !matches!(world.options.quorum, Rule::Drawn(_));
         let is_contained = is_contained && plan.fault != NodeFault::Blackout;
-        // The removal of a second node can leave the bad one with a single broken path.
+        // The removal of a second node can leave the bad one with a single broken path, of which either end may be
+        // removed.
         let is_ambiguous = matches!(plan.fault, NodeFault::Partial { .. }) && plan.second.is_some();
         if is_contained && !is_ambiguous {
             let is_bounded = plan.second.is_none() && !is_long_path(plan.fault, &timeouts);
@@ -94,7 +96,7 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Ends all faults and waits for the ring of all nodes, long enough for a timeout that the fault has started.
+    /// Ends all faults and waits for the ring of all nodes. The wait allows for a timeout that the fault has started.
     pub fn recover(mut self) -> Result<(), Outcome> {
         if self.plan.second.is_some() {
             self.run_for(self.world.options.outage);
@@ -197,8 +199,8 @@ fn outvotes_the_rest(world: &World, host: usize) -> bool {
 
 /// Whether the plan is a single silence or stall that is too short to remove any node.
 ///
-/// If the hung daemon is quorate `alone`, it could remove the others when it resumes. They therefore leave the ring
-/// after the shorter timeout for a silent node.
+/// `alone` is whether the bad node has quorum by its own votes. If such a daemon hangs, it could remove the others when
+/// it resumes. They therefore leave the ring after the timeout for a silent node, and not after the longer stall limit.
 fn is_survived(plan: &Plan, timeouts: &Timeouts, alone: bool) -> bool {
     let limit = match plan.fault {
         NodeFault::None => NEVER,

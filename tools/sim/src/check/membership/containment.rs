@@ -15,7 +15,7 @@ const MILLI: u64 = 1_000_000;
 pub struct GapLimit {
     /// In nanoseconds.
     pub time: u64,
-    /// The name of a longer gap in `known-faults.txt`.
+    /// The name under which `known-faults.txt` can tolerate a violation of this limit.
     pub kind: &'static str,
 }
 
@@ -24,7 +24,7 @@ pub struct GapLimit {
 pub struct Containment {
     healthy: Vec<usize>,
     limit: Option<GapLimit>,
-    /// By host: whether it has had quorum since the watch began.
+    /// By host: whether it was quorate at the previous check.
     had_quorum: Vec<bool>,
     /// Configurations examined so far.
     seen: usize,
@@ -48,7 +48,7 @@ impl Containment {
         let fail = |text| wrong(Property::Containment, text);
         let new = &checker.configs[std::mem::replace(&mut self.seen, checker.configs.len())..];
         // A failure during the rotation that installs a ring leaves some members on the old one. As in every Totem
-        // ring, both groups then have a transitional configuration of their own.
+        // ring, both groups then have a transitional configuration of their own, so only regular ones are checked.
         for config in new.iter().filter(|config| !config.transitional) {
             let present = self.healthy.iter().filter(|host| config.members.contains(&checker.views[**host].node));
             if (1..self.healthy.len()).contains(&present.count()) {

@@ -1,9 +1,10 @@
 //! Minority first: when a ring with a majority of the votes is installed, no node outside it is still quorate in an
 //! earlier ring. Without a quorum provider, a node is quorate in a ring with a majority of the nodelist.
 //!
-//! A restarted daemon does not know what its predecessor promised to absent nodes. Instead of waiting for those
-//! promises to expire, its ring may form at once and withhold quorum. With a quorum provider, such a ring therefore
-//! counts as a majority only once it reports quorum.
+//! A *promise* is a node's timed commitment not to be quorate without another node. A restarted daemon does not know
+//! what its predecessor promised to absent nodes. Instead of waiting for those promises to expire, its ring may form at
+//! once and withhold quorum. With a quorum provider, such a ring therefore counts as a majority only once it reports
+//! quorum.
 //!
 //! The exceptions, for a node that is quorate in the ring *R*:
 //!
@@ -41,12 +42,13 @@ pub struct MinorityFirst {
 struct Majority {
     config: usize,
     installed_at: u64,
-    /// There is no quorum provider, and one of its daemons was restarted while its predecessor's promises were valid.
+    /// Whether a member's daemon was restarted so recently that its predecessor's promises may still be valid. It is
+    /// always false with a quorum provider.
     follows_restart: bool,
 }
 
 impl MinorityFirst {
-    /// `None` if the options let a minority be quorate at any time.
+    /// Returns `None` with `two_node` or `master_wins`, which allow a minority to be quorate.
     pub fn new(options: &Options, timeouts: Timeouts) -> Option<MinorityFirst> {
         let mut ids: Vec<NodeId> = options.ids.iter().copied().map(NodeId).collect();
         ids.sort_unstable();
@@ -86,7 +88,8 @@ impl MinorityFirst {
             let is_member = |host: &Host| config.members.contains(&host.id);
             let memory = self.timeouts.failure + self.timeouts.guard;
             let forgot = |host: &Host| is_member(host) && host.ended_at.is_some_and(|ended| now < ended + memory);
-            // Nodes without quorum may merge while their promises last, and then withhold quorum.
+            // Nodes without quorum may merge while their promises last, and then withhold quorum. So a ring without any
+            // quorate member is suspended too.
             let is_quorate = |(at, host): (usize, &Host)| is_member(host) && checker.is_quorate(at);
             match hosts.iter().any(forgot) || self.has_provider && !hosts.iter().enumerate().any(is_quorate) {
                 true if self.has_provider => self.suspended.push(index),

@@ -11,7 +11,7 @@ use crate::payload::Content;
 pub struct Service {
     /// The client.
     pub sender: u32,
-    /// When a message last reached the last healthy host.
+    /// The latest time at which a message finished reaching all healthy hosts.
     completed: u64,
     /// The healthy hosts, and how many messages each has delivered.
     delivered: Vec<(usize, usize)>,
@@ -19,7 +19,7 @@ pub struct Service {
     offered: Vec<u64>,
     /// For each message, the nanoseconds from that attempt until the last healthy host delivered it.
     pub latencies: Vec<u64>,
-    /// The disjoint periods in which a message was in transit that took longer than [`Service::STALL`].
+    /// The transit periods of the messages that took longer than [`Service::STALL`]. Overlapping periods are merged.
     pub stalls: Vec<Range<u64>>,
 }
 

@@ -22,7 +22,7 @@ impl Tolerated {
         Tolerated(if strict { &[] } else { &KINDS })
     }
 
-    /// Fails unless the kind is listed.
+    /// Returns a violation of `property`, unless this kind of fault is tolerated.
     pub fn or_wrong(&self, kind: &str, property: Property, text: impl FnOnce() -> String) -> Checked {
         match self.0.iter().any(|listed| listed == kind) {
             true => Ok(()),

@@ -1,9 +1,10 @@
 //! Finds disjoint rings that are quorate at once, and checks each pair against the conditions of "When two partitions
 //! can be quorate" in docs/QUORUM.md.
 //!
-//! Such a pair is a *split*, and a ring that was quorate on some member is a *primary*. A condition excuses splits only
-//! until a ring of all nodes is quorate on every node. A client cannot see when `last_man_standing_window` expires, so
-//! the checker assumes that any primary that lacks a node may have lowered the votes needed for quorum.
+//! Such a pair is a *split*, and a ring that was quorate on some member is a *primary*. A condition other than
+//! `two_node` excuses splits only until a ring of all nodes is quorate on every node. A client cannot see when
+//! `last_man_standing_window` expires, so the checker assumes that any primary that lacks a node may have lowered the
+//! votes needed for quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ struct Primary {
     members: Vec<Incarnation>,
     /// The members on which it was quorate.
     witnesses: BTreeSet<Incarnation>,
-    /// Whether a witness lost some of its members and gained other nodes in one membership change.
+    /// Whether a witness went from this ring directly to one that lacks some of these members and has new ones.
     regrouped: bool,
 }
 
@@ -68,8 +69,8 @@ impl Splits {
         }
     }
 
-    /// Whether a primary is still quorate on all its members. A member that is also in a later primary does not count,
-    /// because its notification is stale.
+    /// Whether a primary is still quorate on all its members. It is not if one of them is also in a later primary,
+    /// because that member's notification is then stale.
     fn is_intact(&self, at: usize) -> bool {
         let primary = &self.primaries[at];
         primary.nodes().all(|node| self.current.get(&node) == Some(&at))
@@ -126,7 +127,8 @@ mod tests {
 
     use super::*;
 
-    /// Whether the splits of a history of five nodes are documented. `123` is a quorate ring and `r1` a restart.
+    /// Whether the splits of a history of five nodes are documented. In `history`, `123` is a quorate ring of nodes 1,
+    /// 2 and 3, and `r1` is a restart of node 1.
     fn is_excused(options: &QuorumOptions, history: &str) -> bool {
         let (mut splits, mut lives) = (Splits::default(), [0; 6]);
         for (seq, step) in (0..).zip(history.split(' ')) {
@@ -150,9 +152,9 @@ mod tests {
         assert!(is_excused(&options, "12345 123 12 r3 345"));
         assert!(
             !is_excused(&options, "12345 12 r3 345"),
-            "nodes 4 and 5 remember the primary that node 3 has forgotten"
+            "the restart must be no excuse, because nodes 4 and 5 remember the primary that node 3 has forgotten"
         );
-        assert!(!is_excused(&options, "12345 123 12 r3 345 12345 12 345"), "the complete ring ends the excuse");
+        assert!(!is_excused(&options, "12345 123 12 r3 345 12345 12 345"), "a complete ring must end the excuse");
     }
 
     #[test]
@@ -160,7 +162,7 @@ mod tests {
         let options = |wait| QuorumOptions { last_man_standing: true, wait_for_all: Some(wait), ..Default::default() };
         assert!(is_excused(&options(false), "12345 1234 123 12 3"));
         assert!(!is_excused(&options(false), "12345 12 345"));
-        assert!(is_excused(&options(true), "12345 123 12 345"), "3 may have missed the end of the window");
+        assert!(is_excused(&options(true), "12345 123 12 345"), "node 3 may have missed the end of the window");
         assert!(!is_excused(&options(true), "12345 1234 123 12 3"));
     }
 }
