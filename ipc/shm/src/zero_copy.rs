@@ -41,7 +41,7 @@ pub const RESERVABLE_UNITS: u32 = 32;
 /// The offset of the first of those units.
 pub const RESERVABLE_AT: u32 = LARGE.end() - RESERVABLE_UNITS * LOAN_LARGE;
 const RESERVABLE: Class = Class { first: LARGE.first + LARGE.words - 1, words: 1, at: RESERVABLE_AT, ..LARGE };
-/// Largest message in small units.
+/// The length in bytes of the largest message that is allocated from the small units.
 const SMALL_MAX: u32 = LOAN_LARGE / 2;
 
 impl Class {
@@ -68,7 +68,7 @@ fn find_free_units(used: u32, count: u32) -> Option<u32> {
     (starts != 0).then(|| starts.trailing_zeros())
 }
 
-/// Allocates consecutive units for `len` bytes.
+/// Allocates consecutive units for `len` bytes, all within one word of the bitmap.
 pub fn allocate(memory: &Memory, len: u32) -> Option<Block> {
     allocate_from(memory, if len <= SMALL_MAX { SMALL } else { LARGE }, len)
 }
@@ -100,8 +100,8 @@ fn allocate_from(memory: &Memory, class: Class, len: u32) -> Option<Block> {
     None
 }
 
-/// Frees a block. Returns whether at least half of the units of its size class are free, not counting the `reserved`
-/// large units.
+/// Frees a block. Returns whether at least half of the units of its size class are now free. `reserved` is the number
+/// of large units that long-lived buffers hold; those units are left out of the comparison.
 pub fn free(memory: &Memory, block: Block, reserved: u32) -> bool {
     let class = if block.at < SMALL.end() { SMALL } else { LARGE };
     let first = (block.at - class.at) / class.unit;
@@ -129,7 +129,7 @@ mod tests {
         assert_eq!(find_free_units(0b1011, 2), Some(4));
         assert_eq!(find_free_units(u32::MAX, 1), None);
         assert_eq!(find_free_units(u32::MAX >> 1, 1), Some(31));
-        assert_eq!(find_free_units(u32::MAX >> 1, 2), None, "a block does not cross the end of a word");
+        assert_eq!(find_free_units(u32::MAX >> 1, 2), None, "a block must not cross the end of a word");
     }
 
     #[test]
@@ -148,7 +148,7 @@ mod tests {
             free(&memory, block, 0);
         }
         assert!((0..6).all(|word| Control(&memory).zero_copy_bitmap(word).load(Ordering::Relaxed) == 0));
-        assert_eq!(allocate(&memory, 1), Some(Block { at: 0, len: 1 }), "the lowest first");
+        assert_eq!(allocate(&memory, 1), Some(Block { at: 0, len: 1 }), "the lowest unit must be used first");
     }
 
     #[test]

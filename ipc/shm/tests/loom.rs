@@ -1,4 +1,5 @@
-//! Model checks with loom: every interleaving of a ring buffer's position updates and of the wake-up handshakes.
+//! Model checks with loom of a ring buffer's position updates and of the wake-up handshakes. They explore every
+//! interleaving, in the longer tests up to a bound on the number of preemptions.
 //!
 //! Run with `RUSTFLAGS="--cfg loom" cargo test -p evensong-shm --test loom --profile plain`.
 //! The model uses the real handshake (`signal`) and the real placement (`plan`); record
@@ -13,9 +14,10 @@ use loom::sync::atomic::{AtomicU32, Ordering};
 use loom::sync::Arc;
 use loom::thread;
 
-/// Four slots of one header each. One of them always stays free for the filler record.
+/// The size of the ring buffer: four slots, each for a 16-byte record header. One slot always stays free for the filler
+/// record, which sends the consumer back to offset 0.
 const SIZE: u32 = 16 * 4;
-/// The producer wraps only at the end of the buffer.
+/// Conditions for an early wrap that are never met, so the producer wraps only at the end of the buffer.
 const NEVER: Return = Return { free: SIZE, unread: 0 };
 
 struct Shared {
@@ -53,6 +55,7 @@ impl Shared {
     }
 }
 
+/// The value of the filler record.
 const JUMP: u32 = u32::MAX;
 
 /// Sends the values `1..=count`. Sleeps until woken when the buffer is full.
@@ -142,7 +145,8 @@ fn a_ring_buffer_that_fills_and_wraps_loses_nothing() {
 }
 
 /// One event races with a dispatch call that finds the ring buffer empty. Afterwards, either the socket holds the
-/// wake-up byte, or the client knows that it must request one.
+/// wake-up byte, or the client knows that it must request one. The client "arms" the socket by setting the flag that
+/// asks the daemon for a byte with the next event.
 #[test]
 fn descriptor_is_readable_while_an_event_is_pending() {
     loom::model(|| {
@@ -164,8 +168,8 @@ fn descriptor_is_readable_while_an_event_is_pending() {
         let notified = byte.load(Ordering::Acquire) == 1;
         let still_armed = armed.load(Ordering::Acquire) == 1;
         assert!(notified || client_requests_byte, "an event is pending, but no byte is sent or requested");
-        assert!(!(notified && client_requests_byte), "two bytes for one event");
-        assert!(!still_armed, "armed while an event is pending");
+        assert!(!(notified && client_requests_byte), "one event has caused two wake-up bytes");
+        assert!(!still_armed, "the flag is still set although an event is pending");
     });
 }
 
@@ -177,6 +181,7 @@ struct Descriptor {
     byte_missing: bool,
 }
 
+/// The words that the client and the daemon share. `bytes` stands for the number of wake-up bytes in the socket.
 struct Words {
     tail: AtomicU32,
     head: AtomicU32,
@@ -262,11 +267,11 @@ impl Descriptor {
     fn check(&self, words: &Words) {
         let pending = words.tail.load(Ordering::Acquire) != self.head;
         let readable = words.bytes.load(Ordering::Acquire);
-        assert!(readable <= 1, "two bytes at a time");
+        assert!(readable <= 1, "the socket holds more than one wake-up byte");
         assert!(!pending || readable == 1 || self.byte_missing, "an event is pending, but the byte is lost");
         assert!(pending || readable == 0, "the socket is readable without a pending event");
-        assert!(!(readable == 1 && self.byte_missing), "a second byte would be asked for");
-        assert!(readable == 0 || words.armed.load(Ordering::Acquire) == 0, "armed while the byte is there");
+        assert!(!(readable == 1 && self.byte_missing), "the client would request a second wake-up byte");
+        assert!(readable == 0 || words.armed.load(Ordering::Acquire) == 0, "armed although a byte is unread");
     }
 }
 

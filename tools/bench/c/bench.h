@@ -4,13 +4,13 @@
  * "Classic" refers to the benchmarks of openais and corosync, such as cpgbench and evsbench. The "classic line" is
  * their line of text for each message size.
  *
- * Every program is one C file that includes this header, so all functions are inline. The common options are:
+ * Each program is a single C file, so all functions here are inline. Programs that use this header have these options:
  *    -t SECONDS       duration per write size, fractions allowed
  *    -s SIZE[,SIZE]   write sizes in bytes
  *    -S SERIES        sizes by name: classic (100 to 1400), x5 (64, then five times as much each),
  *                     thousands (1000 to 50000), evs (1, 1001, ... 199001), openais (1, 1001, ... 49001)
- *    -d               stop the clock at the last delivery, not the last write (cpgbench, cpgbenchzc, evsbench)
- *    -u SECONDS       an unreported warm-up before each size (the same programs, ringbench and cpglat)
+ *    -d               stop the clock at the last delivery, not the last write (cpgbench[zc], evsbench, evtbench)
+ *    -u SECONDS       an unreported warm-up before each size (not in chatbench, cpgbeside and cpgmulti)
  *    -j               print one JSON line per size instead of the classic line
  *    -J               print both lines
  * An error prints one line on stderr and exits with status 1. A usage error exits with status 2.
@@ -32,7 +32,7 @@
 
 #define BENCH_SIZES_MAX 256
 #define BENCH_SIZE_MAX (64u * 1024 * 1024)
-/* How long to wait for the delivery of accepted messages after sending has ended. */
+/* How long to wait for the next delivery after sending has ended. It is also the timeout for connecting and joining. */
 #define BENCH_DRAIN_SECONDS 20.0
 
 struct bench_options {
@@ -49,11 +49,11 @@ struct bench_options {
 /* The result for one message size. */
 struct bench_result {
 	size_t size;
-	/* from the first write to the end of sending */
+	/* from the first write to the end of sending, or with -d to the last delivery */
 	double seconds;
 	/* messages that the library accepted */
 	uint64_t writes;
-	/* messages delivered before sending ended, which is what the classic programs count */
+	/* messages delivered within `seconds`, which is what the classic programs count */
 	uint64_t in_time;
 	/* messages delivered in total */
 	uint64_t delivered;
@@ -125,12 +125,15 @@ static inline void bench_nap(long microseconds)
 }
 
 /*
- * Set by the alarm that ends each size, as in the classic programs. Reading the clock for every message would cost more
- * than sending some messages does.
+ * Set by the alarm that ends the run of each size, as in the classic programs. Reading the clock for every message can
+ * cost more than sending the message.
  */
 static volatile sig_atomic_t bench_time_over;
 
-/* With a warm-up, each size is listed twice, and every other alarm ends a warm-up. */
+/*
+ * The seconds of -u, and whether the current run is a warm-up. With -u, each size is listed twice in the options, and
+ * bench_start_alarm() alternates between a warm-up and a measured run.
+ */
 static double bench_warm_up;
 static int bench_warming;
 
@@ -341,7 +344,7 @@ static inline size_t bench_largest(const struct bench_options *options)
 	return largest;
 }
 
-/* Applies -d. Without it, a short run understates a daemon that queues much before it delivers. */
+/* Applies -d. Without -d, a short run understates the rate of a daemon that queues many messages before delivery. */
 static inline void bench_include_drain(const struct bench_options *options, struct bench_result *result, double start)
 {
 	if (options->until_delivered) {

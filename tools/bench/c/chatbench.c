@@ -42,7 +42,7 @@ static _Thread_local struct user *receiver;
 static pid_t children[CHAT_USERS + 1];
 static int child_count;
 
-/* cpg also delivers a message to its sender; the relay does not. */
+/* The number of users that receive each message. cpg also delivers a message to its sender; the relay does not. */
 static unsigned int copies(void)
 {
 	return over_tcp ? CHAT_USERS - 1 : CHAT_USERS;
@@ -144,7 +144,7 @@ static void *send_thread(void *argument)
 	chat_park();
 }
 
-/* The parent process limits how long this retries. */
+/* The retries here have no time limit, because the parent process fails after SETUP_SECONDS. */
 static void join_group(struct user *user)
 {
 	static cpg_callbacks_t callbacks = {.cpg_deliver_fn = deliver, .cpg_confchg_fn = confchg};
@@ -189,7 +189,7 @@ static int fork_child(void)
 	return pid == 0;
 }
 
-/* Returns false if the deadline comes first. */
+/* Waits until `counter` reaches `count`. Returns false if the deadline comes first. */
 static int await(atomic_uint *counter, unsigned int count, double deadline)
 {
 	while (*counter < count && bench_now() < deadline) {
@@ -266,7 +266,7 @@ int main(int argc, char **argv)
 	start = bench_now();
 	pthread_barrier_wait(&shared->start);
 	report(start, await(&shared->finished_users, users, start + chat.options.seconds));
-	/* Stop all first, so that none reports the death of another as an error. */
+	/* Stop all children before killing any, so that none reports the death of another as an error. */
 	for (int i = 0; i < child_count; i++)
 		kill(children[i], SIGSTOP);
 	for (int i = 0; i < child_count; i++)

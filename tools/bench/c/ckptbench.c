@@ -1,7 +1,7 @@
 /*
  * ckptbench [-t SECONDS] [-s SIZE[,SIZE]...] [-j|-J] - synchronous writes to a checkpoint section.
  *
- * Three options measure a state transfer instead. The last two end by printing the monotonic time.
+ * Three options measure a state transfer instead. -w and -r print the monotonic time at which their wait ends.
  *   -f MEGABYTES  stores that many checkpoints of 1 MB
  *   -w NODES      prints "watching", and waits until the ring has that many members
  *   -r MEGABYTES  waits until the local node has the checkpoints of -f, and then verifies them
@@ -16,6 +16,7 @@
 static struct bench_options options;
 static SaVersionT version = { 'B', 1, 1 };
 static SaCkptHandleT service;
+/* The option letter (f, w, r, or 0 for none), that option's argument, and the current number of ring members. */
 static unsigned mode, amount, members;
 
 static int own_option(const struct bench_options *given, int option, const char *value)
@@ -25,7 +26,7 @@ static int own_option(const struct bench_options *given, int option, const char 
 	return 1;
 }
 
-/* Creates the checkpoint unless size is 0. */
+/* Opens a checkpoint. Unless `size` is 0, it is created if it does not exist. */
 static SaAisErrorT open_checkpoint(unsigned number, size_t size, SaCkptCheckpointHandleT *checkpoint)
 {
 	SaCkptCheckpointCreationAttributesT attributes = { SA_CKPT_WR_ALL_REPLICAS, size, mode ? SA_TIME_END : 0, 1, size, 1 };

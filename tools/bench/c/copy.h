@@ -28,7 +28,10 @@ static void copy_libc(char *to, const char *from, size_t len)
 typedef long long xmm __attribute__((vector_size(16), aligned(1), may_alias));
 typedef long long ymm __attribute__((vector_size(32), aligned(1), may_alias));
 
-/* Defines a routine that aligns the target and then moves vectors. */
+/*
+ * Defines a routine that aligns the destination to a cache line, and then copies vectors with the instruction `store`.
+ * `prefetches` is 1 or 0, and `finish` is a statement that runs after the loop.
+ */
 #define VECTOR_COPY(name, features, vector, store, prefetches, finish)                                  \
 	static __attribute__((target(features))) void name(char *to, const char *from, size_t len)      \
 	{                                                                                               \

@@ -9,6 +9,7 @@
 #include <sys/mman.h>
 #include <time.h>
 
+/* The size of a record header in a ring buffer. Records are aligned to it too. */
 #define HEADER 16
 
 static char *from, *to;
@@ -66,7 +67,7 @@ int main(int argc, char **argv)
 		perror("copybench: mmap");
 		return 1;
 	}
-	/* Two ring buffers are rarely at the same offset in a page or cache line. */
+	/* Shift the destination by `skew`, because two real ring buffers rarely have the same page or line offset. */
 	to = from + total / 2 + skew;
 	for (char *word = strtok(argv[3], ","); word != NULL; word = strtok(NULL, ",")) {
 		size_t size = strtoul(word, NULL, 10);

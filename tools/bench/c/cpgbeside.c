@@ -58,7 +58,7 @@ static pid_t start_other(const struct bench_options *options, size_t size, char 
 	if (child < 0)
 		bench_fail(options, "fork: %s", strerror(errno));
 	if (child == 0) {
-		/* Exit with the parent, however that ends. */
+		/* Die when the parent exits, even if it is killed. */
 		if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
 			_exit(1);
 		close(ends[0]);

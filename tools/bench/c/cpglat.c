@@ -1,6 +1,7 @@
 /*
- * cpglat -m poll|spin [-a] [-t SECONDS] [-u SECONDS] [-s SIZE[,SIZE]...] [-j] - measures the round-trip time of one cpg
- * member with one message outstanding, from the call that sends it to the callback that delivers it.
+ * cpglat [-m poll|spin] [-a] [-p MICROSECONDS] [-t SECONDS] [-u SECONDS] [-s SIZE[,SIZE]...] [-j] - measures the
+ * round-trip time of one cpg member with one message outstanding, from the call that sends the message to the callback
+ * that delivers it.
  *
  *    -m poll          waits in poll() and then dispatches, as event loops do
  *    -m spin          dispatches in a busy loop
@@ -14,7 +15,7 @@
 #include <corosync/cpg.h>
 #include <poll.h>
 
-/* Histogram: values below 2^STEP_BITS ns exactly, then 2^(STEP_BITS-1) steps per power of two. */
+/* Below 2^STEP_BITS ns, the histogram has a bucket per nanosecond. Above, it has HALF buckets per power of two. */
 #define STEP_BITS 11
 #define HALF (1u << (STEP_BITS - 1))
 #define BUCKETS ((64 - STEP_BITS + 2) * HALF)

@@ -3,8 +3,9 @@
  * processes flood many cpg groups at once.
  *
  * Process i runs cpgbench's loop (see flood.h) in group i modulo GROUPS. It receives all messages of its group, but
- * counts only its own. The parent forks them before any connects, waits until all have joined, and starts and stops
- * them at the same time, in one round per size. If one fails, dies or hangs, all are killed and the run fails.
+ * counts only its own. The parent forks the processes, each of which makes its own connection. It waits until all have
+ * joined, and starts and stops them at the same time, in one round per size. If one fails, dies or hangs, all are
+ * killed and the run fails.
  *
  * The result is the total rate, and the slowest process's rate compared with the median and the fastest. The default is
  * 10 processes in 10 groups, with 64 bytes for ten seconds.
@@ -97,6 +98,7 @@ static void check_children(void)
 	}
 }
 
+/* Waits until all children reach `progress`. `late` is the error message for a timeout, with %d for the process. */
 static void wait_for_progress(int progress, double deadline, const char *late)
 {
 	int i = 0;
@@ -142,7 +144,7 @@ static void __attribute__((noreturn)) child(int index, pid_t parent)
 	signal(SIGINT, SIG_DFL);
 	signal(SIGTERM, SIG_DFL);
 	signal(SIGHUP, SIG_DFL);
-	/* Exit with the parent, however that ends. */
+	/* Die when the parent exits, even if it is killed. */
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
 		_exit(1);
 	if (data == NULL)
@@ -206,7 +208,7 @@ static void report(int round, double seconds)
 	least = rates[0];
 	most = rates[processes - 1];
 	median = (rates[(processes - 1) / 2] + rates[processes / 2]) / 2;
-	/* Print only the text line here. This program's JSON line has more fields. */
+	/* Let bench_print() write only the text line. This program's JSON line, below, has more fields. */
 	line = options;
 	line.json = 0;
 	bench_print(&line, &sum, "messages received", sum.in_time);

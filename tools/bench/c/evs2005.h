@@ -1,7 +1,7 @@
 /*
- * Implements the evs calls as a client that was linked statically against openais in July 2005 makes them. It uses the
- * socket protocol of that version with the same system calls: a reply after each message, and two polls and two reads
- * for each event.
+ * Implements the evs functions so that evsbench behaves like a client linked statically against openais of July 2005.
+ * They use the socket protocol of that version with the same system calls: they read a reply after each message, and
+ * make two polls and two reads for each event.
  */
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -13,6 +13,7 @@ struct old_header {
 };
 
 enum { OLD_JOIN, OLD_LEAVE, OLD_MCAST_JOINED };
+/* The two sockets of a client. Each value is both an index into old_sockets and the id of that socket's handshake. */
 enum { OLD_CALLS, OLD_EVENTS };
 
 static int old_sockets[2];

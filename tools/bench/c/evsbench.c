@@ -127,7 +127,7 @@ static void run(const struct bench_options *options, evs_handle_t handle, size_t
 	bench_start_alarm(options->seconds);
 	begun = bench_now();
 	do {
-		/* openais's loop formats each message too, and that cost is measurable on one node. */
+		/* With a window, imitate openais's loop: it formats each message, at a measurable cost on one node. */
 		if (window != 0)
 			snprintf(data, TEXT_MAX, "message number %d\n", (int)result->writes);
 		if (window == 0 || result->writes - delivered < window) {

@@ -18,7 +18,7 @@ static SaEvtHandleT service;
 static SaEvtChannelHandleT channel;
 static char data[SA_EVT_DATA_MAX_LEN];
 static int mode;
-/* The subscriber's count, and the query that it answers. */
+/* The payload of a REPORT: the number of the query that it answers, and the subscriber's count of DATA events. */
 static struct {
 	uint64_t query, received;
 } report;
@@ -61,7 +61,7 @@ static void on_event(SaEvtSubscriptionIdT kind, SaEvtEventHandleT event, SaSizeT
 	size = kind == DATA ? sizeof(data) : sizeof(report);
 	CHECK(saEvtEventDataGet(event, kind == DATA ? (void *)data : &report, &size));
 	CHECK(saEvtEventFree(event));
-	/* The event that announces a loss has no data. */
+	/* Do not count the service's own event that reports lost events; it has no data. */
 	if (kind == DATA && size)
 		report.received++;
 	if (kind == QUERY)
@@ -101,7 +101,7 @@ static void measure(SaEvtEventHandleT event, size_t size)
 		CHECK(saEvtEventPublish(event, data, size, &id));
 		result.writes++;
 	} while (!bench_time_over);
-	/* This call returns once the ring has ordered the events before it. */
+	/* This call serves only as a barrier: it returns once the ring has ordered the events published before it. */
 	saEvtEventRetentionTimeClear(channel, id);
 	result.in_time = result.delivered = options.until_delivered ? count_received() - before : result.writes;
 	result.seconds = bench_now() - start;

@@ -18,7 +18,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-/* A message's offset in the pattern depends on its number. */
+/* The number of offsets in `pattern` at which a message's data can start. The message's number selects one. */
 #define OFFSETS 4093
 #define LARGEST 4000000
 
@@ -94,6 +94,7 @@ static void *dispatch(void *unused)
 	return NULL;
 }
 
+/* Waits until done(wanted) is true. Fails with the message `what` if nothing is delivered for `seconds`. */
 static void wait_until(double seconds, int (*done)(unsigned long), unsigned long wanted, const char *what)
 {
 	unsigned long seen = 0, now;

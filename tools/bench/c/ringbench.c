@@ -6,8 +6,9 @@
  * ringbench -i INDEX [-n NODES] [-k SENDERS] [-g GROUP] [-t SECONDS] [-s SIZE,...] [-H] [-m copy|zcb]
  *           [-p MICROSECONDS] [-w MESSAGES] [-j|-J]
  *
- * -H, given to all members, checks only the order and length of messages. -m zcb sends from a zero-copy buffer. A
- * sender pauses for -p microseconds after CS_ERR_TRY_AGAIN, and while -w of its messages are undelivered.
+ * -H checks only the order and length of messages, and must be given to all members. -m zcb sends from a zero-copy
+ * buffer. -w limits the number of undelivered messages of a sender. A sender pauses for the time of -p when it reaches
+ * that limit or gets CS_ERR_TRY_AGAIN.
  *
  * Index 0 is the leader. It starts each size, prints the results, and finally tells the others to exit. Consecutive
  * runs need different group names, because a run would mistake the exits of the previous run's processes for failures
@@ -19,7 +20,7 @@
 #include <stdatomic.h>
 
 #define NODES_MAX 64
-/* Each block of a message starts with a stamp derived from its number, so data of another message is detected. */
+/* Each block of a message starts with a stamp derived from the message's number, to detect another message's data. */
 #define BLOCK 512
 /*
  * The data between the stamps repeats after this many bytes. The expected data thus stays in the receiver's cache, so
@@ -28,6 +29,7 @@
 #define PATTERN (8 * BLOCK)
 #define GOLDEN 0x9e3779b97f4a7c15u
 
+/* In each round, the leader sends START, each sender sends DATA and then END, and each member answers with GOT. */
 enum kind { DATA, START, END, GOT, QUIT };
 
 struct head {
@@ -42,13 +44,14 @@ static uint32_t own_index, nodes = 3, senders = 1;
 static int headers_only, zero_copy;
 static long pause_us = 50;
 static uint64_t window = UINT64_MAX;
+/* The number of this member's DATA messages that were delivered back to it in this round. */
 static atomic_ullong returned;
 static void *zero_copy_buffer;
 static cpg_handle_t handle;
 static unsigned char pattern[PATTERN];
 static struct cpg_name group = {.length = 9, .value = "ringbench"};
 
-/* The dispatch thread writes `seen` under the lock. The counters after it are written without the lock. */
+/* The dispatch thread writes `seen` under the lock. It counts in `next`, `received` and `wrong` without the lock. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static struct {

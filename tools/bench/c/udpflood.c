@@ -18,6 +18,7 @@
 /* A datagram fills an MTU of 1500 bytes, and a batch is as many datagrams as fit into one send of 64 KiB. */
 #define DATAGRAM 1472
 #define BATCH 44
+/* The number of buffers that one recvmmsg() call can fill. */
 #define READS 32
 #define BUFFER_BYTES (4 << 20)
 #define WARM_UP_SECONDS 0.3
@@ -94,7 +95,7 @@ int main(int argc, char **argv)
 	check((int)recv(fd, buffers[0], sizeof(buffers[0]), 0), "udpflood: receive");
 	receive(fd, WARM_UP_SECONDS);
 	printf("{\"bytes_per_second\": %.0f}\n", receive(fd, atof(argv[1])));
-	/* A closed port would answer with ICMP errors while the other receiver still measures. */
+	/* Keep the port open. A closed one would answer with ICMP errors while another receiver still measures. */
 	pause();
 	return 0;
 }

@@ -31,7 +31,7 @@ const BOOST: usize = 2;
 const ROOMS: [usize; 3] = [10, 20, 30];
 /// Messages per user in the published cases.
 const MESSAGES: usize = 300;
-/// A run on evensong that takes longer has lost a message.
+/// A run on evensong that takes longer than this is taken to have lost a message, and fails.
 const COMPLETION_SECONDS: f64 = 30.0;
 /// A published run repeats the experiment until it has measured for this long.
 const PUBLISHED_SECONDS: f64 = 2.0;
@@ -70,6 +70,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
 struct Chat<'a> {
     session: &'a Session,
     extent: Extent,
+    /// The number of runs on corosync or the TCP relay that were stopped at their time limit.
     cut_short: Cell<usize>,
 }
 
@@ -137,7 +138,8 @@ impl Chat<'_> {
         }
     }
 
-    /// The throughput, and whether every message was delivered within the limit.
+    /// The throughput, and whether every message was delivered within `limit` seconds. With `--publish`, the first run
+    /// is a warm-up, and the result is the mean rate of further runs that total at least `PUBLISHED_SECONDS`.
     fn run(&self, target: &Target, label: &str, line: &str, limit: f64) -> Result<(f64, bool), String> {
         let (rate, _, complete) = run_once(target, label, line, limit)?;
         if self.extent.level != Level::Publish || !complete {
@@ -154,6 +156,7 @@ impl Chat<'_> {
         Ok((deliveries / total, true))
     }
 
+    /// The throughput of a run on corosync or the TCP relay, which may be stopped before it completes.
     fn bounded(&self, target: &Target, label: &str, line: &str) -> Result<Vec<f64>, String> {
         let (rate, complete) = self.run(target, label, line, self.extent.seconds)?;
         self.cut_short.set(self.cut_short.get() + usize::from(!complete));

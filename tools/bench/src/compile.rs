@@ -1,7 +1,7 @@
 //! Compiles the C benchmark programs, each with its headers and libraries.
 //!
-//! They are linked against evensong's libraries from `make stage`, except `plainloop`, which uses corosync's. The
-//! sonames are the same, so `LD_LIBRARY_PATH` selects the implementation at run time.
+//! The clients are linked against evensong's libraries from `make stage`, except `plainloop`, which uses corosync's.
+//! The sonames are the same, so `LD_LIBRARY_PATH` selects the implementation at run time.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ pub enum Headers<'a> {
     Staged(&'a Path),
     /// Those of the installed corosync.
     System,
-    /// None, but these compiler options.
+    /// Neither evensong's nor corosync's. The program is compiled with these additional options.
     None(&'a [&'a str]),
 }
 

@@ -31,6 +31,7 @@ const SELECTED: &str = "evensong";
 /// The sizes of the source and destination buffers when the routines run in isolation.
 const SPANS: [(&str, usize); 3] =
     [("alone, 128 KiB buffers", 128 << 10), ("alone, 2 MiB buffers", 2 << 20), ("alone, 64 MiB buffers", 64 << 20)];
+/// The name of each whole benchmark run, and the number of members in its group.
 const GROUPS: [(&str, usize); 2] = [("evsbench", 1), ("cpg, 8 more members", 9)];
 /// The table shows every routine at this size, and the plot at all sizes.
 const TABLE_SIZE: usize = 40_000;
@@ -71,7 +72,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
         if !session.begin_case(case, 1, report) {
             continue;
         }
-        // The messages of ringbench start with a header.
+        // Several members run ringbench, whose messages must be large enough for its header.
         let sizes = &Vec::from_iter(sizes.iter().map(|&size| if members > 1 { size.max(64) } else { size }));
         let mut rows = rows(case, "msg/s", sizes, &routines);
         for (index, routine) in (0..extent.runs).flat_map(|_| routines.iter().enumerate()) {
@@ -106,7 +107,7 @@ fn add(session: &Session, mut rows: Vec<Row>, sizes: usize, report: &mut Report)
     }
 }
 
-/// MB/s by routine and size.
+/// Runs the routines in isolation on buffers of `span` bytes. Returns MB/s, ordered by routine and then by size.
 fn alone(session: &Session, span: usize, sizes: &[usize], routines: &[&str], seconds: f64) -> Result<Vec<f64>, String> {
     let list = Vec::from_iter(sizes.iter().map(usize::to_string)).join(",");
     let program = evensong_lab::Program::new(session.program("copybench"));

@@ -25,7 +25,7 @@ pub const SPEC: Spec = Spec {
 };
 
 const NODES: usize = 4;
-/// The sizes in the table. With `--full`, the plot has all fifty.
+/// The sizes in the table. With `--full`, the plot has all fifty sizes of openais's evsbench: 1, 1001, ... 49001.
 const TABULATED: [usize; 4] = [1, 1001, 10_001, 49_001];
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
@@ -39,7 +39,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
         evs.sizes = vec![TABULATED[1], TABULATED[3]];
     }
     evs.knet("four nodes, encrypted knet", &ENCRYPTED)?;
-    // A host without network namespaces can run only this case.
+    // The default and published runs omit the one-node case, unless it is the only one that this host can run.
     if !extent.is_selective() || evs.session.namespaces.is_err() {
         evs.one_node()?;
     }
@@ -119,8 +119,8 @@ impl Evs<'_> {
         Ok(())
     }
 
-    /// Compares corosync 1's evsbench, which does not limit its outstanding messages, with cpgbench. Then compares the
-    /// older APIs with that of corosync 1.
+    /// Compares evsbench for the API of corosync 1, which does not limit its outstanding messages, with cpgbench. Then
+    /// compares the older APIs with that of corosync 1. All programs run on evensong.
     fn one_node(&mut self) -> Result<(), String> {
         if !self.session.begin_case("one node", 1, self.report) {
             return Ok(());

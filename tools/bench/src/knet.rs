@@ -51,7 +51,7 @@ pub const PLAIN: Suite = Suite {
 const SUITES: [Suite; 2] = [ENCRYPTED, PLAIN];
 
 impl Suite {
-    /// Forms rings over knet and waits for path MTU discovery, before which packets are a third of the size.
+    /// Forms rings over knet and waits for path MTU discovery. Until it ends, packets have a third of their full size.
     pub fn form(&self, plans: impl Iterator<Item = (Daemon, Config)>) -> Result<Vec<Cluster>, String> {
         let clusters = Cluster::form(plans.map(|(daemon, base)| (daemon, self.config(base))))?;
         clusters.iter().for_each(|cluster| self.wait_for_mtu(&cluster.lab));
@@ -80,7 +80,7 @@ impl Suite {
         };
         let rate =
             |(size, must, aim)| row(Test::Rate(size), &format!("{size} B"), "msg/s", Goal::RatioAtLeast { must, aim });
-        // A selective run omits the rates, because the section `setups` measures them too.
+        // The default and published runs omit the rates, because the section `setups` measures them too.
         let mut rows = Vec::from_iter(self.rates.map(rate).into_iter().filter(|_| !extent.is_selective()));
         rows.push(row(Test::RoundTrip, "round trip p50", "us", Goal::RatioAtMost { must: 0.5, aim: 0.3 }));
         rows.push(row(Test::PeakRss, "peak RSS of the sender", "KiB", Goal::RatioAtMost { must: 0.3, aim: 0.3 }));
@@ -126,7 +126,7 @@ impl Test {
     }
 }
 
-/// Measures both suites and adds their rows. A failed run is a note and a missing sample.
+/// Measures both suites and adds their rows. A failed run adds a note to the report instead of a sample.
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     for suite in SUITES.iter().take(if extent.is_selective() { 1 } else { SUITES.len() }) {
         let clusters =

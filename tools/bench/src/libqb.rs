@@ -29,7 +29,7 @@ fn row_name(ring: &str, size: usize) -> String {
     format!("{ring}, {size} B")
 }
 
-/// Measures and adds the rows. A failed run is a note and a missing sample.
+/// Measures and adds the rows. A failed run adds a note to the report instead of a sample.
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let engines = ring::engines(session.compare);
     for (nodes, ring) in RINGS.into_iter().skip(extent.is_selective().into()) {

@@ -49,7 +49,7 @@ enum Queue {
 enum Scenario {
     /// A flood on links of this many Mbit/s.
     Shaped(u32, Queue),
-    /// A light group beside a flood on unshaped links.
+    /// The round-trip time in a lightly loaded ("light") group, while another group floods unshaped links.
     LightGroup,
 }
 
@@ -95,7 +95,7 @@ impl Scenario {
     }
 }
 
-/// Measures all scenarios and adds their rows. A failed run is a note and a missing sample.
+/// Measures all scenarios and adds their rows. A failed run adds a note to the report instead of a sample.
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     for scenario in Scenario::all(extent) {
         let mut rows = scenario.rows();
@@ -187,6 +187,7 @@ impl Run<'_> {
         Ok(members)
     }
 
+    /// Waits for a program's next line. `cpgflood` prints "joined", then "warm", and then its result.
     fn line(&self, program: &mut Running) -> Result<String, String> {
         program.line_within(TIMEOUT + Duration::from_secs_f64(self.seconds)).ok_or_else(|| {
             format!("no result ({} token losses) {}", self.lab.token_losses(), program.stderr_text().trim())

@@ -82,7 +82,7 @@ mod tests {
         let before = own_ticks(&[]);
         let deadline = Instant::now() + Duration::from_secs(5);
         while own_ticks(&[]) < before + 10.0 {
-            assert!(Instant::now() < deadline, "the test gets 0.1 s of CPU time within 5 s");
+            assert!(Instant::now() < deadline, "the test got less than 0.1 s of CPU time within 5 s");
             std::hint::black_box((0..10_000u64).sum::<u64>());
         }
         assert!((0.0..=1.0).contains(&watch.share(&[])));

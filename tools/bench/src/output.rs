@@ -63,6 +63,7 @@ pub fn update_docs(root: &Path) -> Result<(), String> {
     write(docs(root)?)
 }
 
+/// Generates the pages, and the plots that `docs/PERFORMANCE.md` shows, without writing them.
 fn docs(root: &Path) -> Result<Files, String> {
     let report = load(&root.join(PUBLISHED).join(JSON))?.for_readers();
     let mut files = Files::new();

@@ -88,7 +88,7 @@ impl Ring {
         }
     }
 
-    /// The start of its rows' names.
+    /// The prefix of the names of this ring's rows in the report.
     pub fn name(self) -> String {
         let setting = match self.variant {
             Variant::Corosync => "corosync",
@@ -98,7 +98,7 @@ impl Ring {
         format!("{} nodes, {setting}", self.nodes)
     }
 
-    /// Encrypted knet with all timers at their defaults.
+    /// Encrypted knet with all timers at their defaults, except for the failure timeout of `Variant::Short`.
     pub fn config(self) -> Config {
         let config = Config::default().transport("knet").crypto("aes256", "sha256").token(TOKEN_MS);
         let config = config.section("quorum {\n  provider: corosync_votequorum\n}");
@@ -166,7 +166,7 @@ impl Case {
         (format!("{}: {}{figure}", ring.name(), self.name()), unit)
     }
 
-    /// The seconds for which service is measured, if the section has this `window`.
+    /// The seconds for which service is measured in this case. `window` is the section's usual time for that.
     pub fn window(self, window: f64) -> f64 {
         window * if self == Case::Flapping { FLAPPING_WINDOWS } else { 1.0 }
     }
@@ -188,8 +188,8 @@ impl Case {
         }
     }
 
-    /// How many seconds the next trial's fault, in another ring, must wait after this one, so that it does not disturb
-    /// this measurement.
+    /// The seconds between this fault and that of the next trial, which runs concurrently in another ring. The delay
+    /// keeps the next fault from disturbing this measurement.
     pub fn head_start(self, ring: Ring) -> f64 {
         match (self, ring.variant) {
             (Case::Idle, _) | (_, Variant::Corosync) => 0.0,
@@ -209,7 +209,7 @@ impl Case {
         }
     }
 
-    /// All other nodes.
+    /// The nodes that are not victims, in a ring of `nodes` nodes.
     pub fn healthy(self, nodes: usize) -> Vec<usize> {
         (1..=nodes).filter(|node| !self.victims().contains(node)).collect()
     }

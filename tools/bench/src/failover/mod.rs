@@ -47,6 +47,7 @@ const BATCHES: [&[Case]; 8] = [
 ];
 /// Seconds between the formation of the last ring and the first fault.
 const SETTLE: f64 = 1.0;
+/// The speed of each node's link with `--bulk`, in Mbit/s.
 const BULK_MBIT: u32 = 20;
 
 /// Returns the nodes for which a trial violated a rule.
@@ -63,7 +64,7 @@ struct Results {
     window: f64,
     results: BTreeMap<(Ring, Case), Vec<f64>>,
     extras: BTreeMap<(Ring, Case, Extra), Vec<f64>>,
-    /// By ring and index into [`CHECKS`]: the sum over all cases, for each run.
+    /// By ring and index into [`CHECKS`], and then by run: the number of nodes that fail the check, summed over cases.
     violations: BTreeMap<(Ring, usize), BTreeMap<usize, f64>>,
 }
 
@@ -225,7 +226,7 @@ impl Results {
             for &(_, case) in self.results.keys().filter(|(of, _)| *of == ring) {
                 let mut samples = both.map(|ring| self.results.get(&(ring, case)).cloned().unwrap_or_default());
                 if case == Case::ShortCut && ring.variant == Variant::Short {
-                    // corosync's network outage was longer in this case, so the results are not comparable.
+                    // The outage scales with the failure timeout, so corosync's was longer and is not comparable.
                     samples[1].clear();
                 }
                 let (name, unit) = case.row(ring);

@@ -12,11 +12,11 @@ use super::verdict::{Histories, TIMELY};
 use crate::interrupt::Interrupt;
 use crate::process::CpuMeter;
 
-/// Answers incoming datagrams with ICMP errors, and lets none out.
+/// nftables rules that answer incoming datagrams with ICMP errors, and drop outgoing ones.
 const FIREWALL: &str = "table inet firewall {\n\
     chain in { type filter hook input priority 0; iifname eth0 meta l4proto udp reject; }\n\
     chain out { type filter hook output priority 0; oifname eth0 meta l4proto udp drop; }\n}\n";
-/// Seconds that a flapping node is cut off, and then connected.
+/// The seconds for which a flapping node is cut off. It is then connected for the same time.
 const FLAP: f64 = 4.0;
 /// Seconds for which a ring is watched after the last change that is expected.
 const AFTERMATH: f64 = 2.0;
@@ -37,7 +37,7 @@ pub struct Trial<'a> {
     ring: Ring,
     observers: Vec<Observer>,
     lab: Lab,
-    /// The nodes whose logs are shown, and the length of each before the fault.
+    /// The nodes whose logs are shown, each with the length of its log before the fault.
     logged: [(usize, usize); 2],
     interrupt: &'a Interrupt,
 }
@@ -54,7 +54,8 @@ impl<'a> Trial<'a> {
         Trial { case, ring, lab, observers, logged: [(1, 0), (VICTIM, 0)], interrupt }
     }
 
-    /// Applies the fault after `delay` seconds. Service is measured for `window` seconds.
+    /// Applies the fault after `delay` seconds. `window` is the usual number of seconds for which service is measured;
+    /// the flapping case measures for longer, and the idle case for less.
     pub fn run(&mut self, delay: f64, window: f64) -> Result<Outcome, String> {
         self.interrupt.sleep(delay)?;
         self.observers.iter_mut().for_each(Observer::forget);

@@ -67,7 +67,8 @@ impl Histories {
         self.healthy().filter(|(_, history)| harmed(history)).map(|(node, _)| node).collect()
     }
 
-    /// The running victims that were still quorate when a quorate healthy node reported their removal.
+    /// The victims that were still quorate when a quorate healthy node reported their removal. A killed or paused
+    /// victim does not count, because it is not running.
     pub fn removed_while_quorate(&self) -> Vec<usize> {
         if matches!(self.case, Case::Killed | Case::Stopped) {
             return Vec::new();
@@ -96,6 +97,7 @@ mod tests {
 
     #[test]
     fn the_slowest_healthy_node_counts_and_the_victim_must_precede_the_fastest() {
+        // The healthy nodes 1 and 3 remove node 2 at 8.0 s and 8.2 s. `victim` is the time when node 2 loses quorum.
         let silent = |victim| after(Case::Silent, [(8.0, &[1, 3]), (victim, &[2]), (8.2, &[1, 3])]);
         assert_eq!((silent(9.0).recovered(), silent(9.0).removals(), silent(9.0).harmed()), (Some(8.2), 2, vec![]));
         assert_eq!([7.9, 8.1].map(|time| silent(time).removed_while_quorate()), [vec![], vec![2]]);
