@@ -119,7 +119,7 @@ pub struct Test {
 pub struct Extent {
     pub runs: usize,
     pub seconds: f64,
-    /// Run only a few cases.
+    /// Whether to run only a few cases, as `--quick` does.
     pub quick: bool,
     pub level: Level,
 }
@@ -166,7 +166,7 @@ fn many(extent: Extent) -> [Test; 4] {
 }
 
 fn throughput(section: Section, program: &'static str, size: usize, extent: Extent, goal: Goal) -> Test {
-    // `-J` also prints the text line for the user. The section `plain` has too many runs for that.
+    // `-j` prints only JSON, and `-J` also a text line for the user. The section `plain` has too many runs for those.
     let lines = if section == Section::Plain { "-j" } else { "-J" };
     // plainloop has no warm-up option.
     let time = if section == Section::Plain { format!("-t {}", extent.seconds) } else { duration(extent.seconds) };

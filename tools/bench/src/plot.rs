@@ -6,7 +6,7 @@ use crate::section::Section;
 
 const WIDTH: f64 = 460.0;
 const HEIGHT: f64 = 300.0;
-/// The frame within a panel.
+/// The edges of the plotting area within a panel.
 const LEFT: f64 = 66.0;
 const RIGHT: f64 = WIDTH - 24.0;
 const TOP: f64 = 30.0;

@@ -58,7 +58,7 @@ impl CpuMeter {
         CpuMeter { pids, daemons: lab.nodes().len(), start: Instant::now(), before }
     }
 
-    /// Milliseconds per second and daemon since the start.
+    /// The mean CPU usage of one daemon since the start, in milliseconds per second.
     pub fn per_daemon(&self) -> f64 {
         let used = self.pids.iter().copied().map(cpu_seconds).sum::<f64>() - self.before;
         used * 1e3 / self.start.elapsed().as_secs_f64() / self.daemons as f64

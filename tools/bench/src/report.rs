@@ -29,13 +29,13 @@ pub struct Report {
     #[serde(default)]
     pub sections: BTreeMap<String, Record>,
     pub rows: Vec<Row>,
-    /// In the partial report of one section: a run on evensong failed.
+    /// Whether a run on evensong failed. Like the next two fields, it is set only in the report of a single section.
     #[serde(skip)]
     pub failed: bool,
-    /// In the partial report of one section: this host could not run all cases.
+    /// Whether cases were skipped because this host cannot run them.
     #[serde(skip)]
     pub skipped: bool,
-    /// In the partial report of one section: its method, if that is not the median of equal runs.
+    /// A description of how the section was measured, if its results are not simply medians of equally long runs.
     #[serde(skip)]
     pub method: Option<String>,
 }
@@ -86,10 +86,10 @@ pub struct Row {
     pub baseline: Samples,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plot: Option<Position>,
-    /// The row appears only in the plot, and not in tables.
+    /// Whether the row appears only in the plot, and not in tables.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plot_only: bool,
-    /// The reference may fail this test, so a missing ratio is no error.
+    /// Whether the reference is allowed to fail this test, so that a missing ratio is not an error.
     #[serde(skip)]
     pub reference_optional: bool,
 }
@@ -146,7 +146,7 @@ impl Samples {
         self.values.iter().fold((f64::INFINITY, 0.0), |(low, high), value| (value.min(low), value.max(high)))
     }
 
-    /// Reports the mean of the values so far.
+    /// Makes the mean of the values so far the reported result, instead of their median.
     pub fn use_mean(&mut self) {
         self.mean = self.median.map(|_| self.values.iter().sum::<f64>() / self.values.len() as f64);
     }

@@ -34,6 +34,7 @@ struct Results {
     start_ms: f64,
     wakeups: f64,
     rss_start: f64,
+    /// The resident memory in KiB after the first cpgbench run. `rss_after` is that after the last one.
     rss_first: f64,
     rss_after: f64,
     messages: f64,
@@ -105,6 +106,7 @@ fn one_run(session: &Session, side: &Side, extent: Extent) -> Result<Results, St
     results.wakeups = (sleeps()? - before) / window;
     drop(clients);
 
+    // `call` is the duration of each cpgbench run. At least two are needed to compare the memory.
     let call = extent.seconds;
     let enough = if extent.is_full() { MANY_MESSAGES } else { 1.0 };
     let arguments = ["-t", &call.to_string(), "-s", "64", "-j"].map(str::to_owned);

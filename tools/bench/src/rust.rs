@@ -130,7 +130,7 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
     Ok(())
 }
 
-/// Starts a member on each node, with its data in the node's tmpfs. Returns them and the leader's node.
+/// Starts an etcd member on each node, with its data in the node's tmpfs. Returns the members and the leader's node.
 fn etcd(lab: &Lab, name: &str) -> Result<(Vec<Running>, usize), String> {
     let peer = |node: usize| format!("http://{}:2380", address(node));
     let cluster = [1, 2, 3].map(|node| format!("n{node}={}", peer(node))).join(",");

@@ -22,7 +22,7 @@ pub const SPEC: Spec = Spec {
     measure,
 };
 
-/// The message size that gives the ring's bulk rate.
+/// The message size at which the ring's bulk throughput is measured, as the reference for a state transfer.
 const BULK: usize = 200_000;
 
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
@@ -111,13 +111,13 @@ impl Cluster<'_> {
         Ok(())
     }
 
-    /// Restarts the last node. Returns the rate from the membership change until that node serves the checkpoints,
-    /// and the token losses.
+    /// Restarts the last node. Returns the transfer rate in MB/s, timed from the membership change until that node
+    /// serves the checkpoints, and the number of token losses.
     fn rejoin(&self, lab: &Lab, megabytes: u32) -> Result<Vec<f64>, String> {
         let joiner = lab.node(self.nodes);
         joiner.stop();
         lab.wait_for_ring(&Vec::from_iter(1..self.nodes));
-        // Token losses are counted from the logs, and the restart clears that of the joining node.
+        // Token losses are counted from the logs. Leave out the joining node's, because the restart clears its log.
         let losses = lab.token_losses() - joiner.log().matches("A processor failed").count();
         let mut watcher = self.target.client(1, &format!("ckptbench -w {}", self.nodes)).spawn();
         watcher.expect_line("watching");

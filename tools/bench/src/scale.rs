@@ -30,14 +30,14 @@ pub const SPEC: Spec = Spec {
 const TOKEN_MS: u32 = 1000;
 /// The `token_coefficient` for the cold start and the recovery. With the default, corosync would wait 90 s at 64 nodes.
 const SHORT_COEFFICIENT_MS: u32 = 65;
-/// The largest ring that uses the short coefficient. Larger ones need the default, because knet pings every peer four
-/// times per token timeout.
+/// The largest ring that uses the short coefficient. knet pings every peer four times per token timeout, so larger
+/// rings need the longer default to limit the rate of pings.
 const SHORT_UP_TO: usize = 64;
 /// The default coefficient, which is used for throughput. The token timeout limits how much a node may send per token
 /// visit, so a short one would lower the throughput of large rings.
 const COEFFICIENT_MS: u32 = 650;
-/// The messages before throughput is measured. They pass once through each client's ring buffer, so that its page
-/// faults are not counted.
+/// The number of messages before throughput is measured. They are enough to go once around each client's ring buffer,
+/// so that its page faults are not measured.
 const WARM_UP_MESSAGES: usize = 6000;
 /// The pause between path MTU discovery and the idle measurements.
 const SETTLING_SECONDS: f64 = 1.0;
@@ -77,9 +77,11 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
             session.sample(&mut rows, build, report, || Ok(run.results))?;
             if let Err(why) = outcome {
                 session.sample(&mut rows[reached..], build, report, || Err(why))?;
+                // After a failure of corosync, do not try it on the larger rings.
                 builds.retain(|other| *other != build || build == Build::Evensong);
             }
         }
+        // Despite its name, `floor` makes the goal from an upper limit.
         let floor = |floor: Option<f64>| floor.filter(|_| nodes == 128).map_or(Goal::None, Goal::ValueAtMost);
         rows.into_iter().zip(LIMITS).for_each(|(row, most)| session.add(row, floor(most), report));
     }
@@ -135,7 +137,8 @@ impl Run<'_> {
         self.flood(target, nodes)
     }
 
-    /// Waits for a new ring of the first `nodes`. It reads logs, because a polling client per node would slow the ring.
+    /// Waits until the nodes 1 to `nodes` are in the same new ring. It reads their logs, because a polling client per
+    /// node would slow the ring.
     fn wait_for_ring(&mut self, lab: &Lab, nodes: usize) -> Result<(), String> {
         let deadline = Instant::now() + self.limit;
         while Instant::now() < deadline {
@@ -178,7 +181,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// The slowest member's rate. It comes last because a large ring takes long to drain the sender's queue.
+    /// Measures the slowest member's rate. This step comes last because a large ring drains the sender's queue slowly.
     fn flood(&mut self, target: &Target, nodes: usize) -> Result<(), String> {
         let deadline = Instant::now() + self.limit + Duration::from_secs_f64(self.seconds);
         let options = format!("-s 1400 -w {WARM_UP_MESSAGES} -t {}", self.seconds);

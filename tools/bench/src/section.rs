@@ -82,8 +82,8 @@ impl Section {
         }
     }
 
-    /// Whether the section runs at this level without `--only`. Those that only `--quick` and `--full` run repeat cases
-    /// of other sections, or are of interest only to developers.
+    /// Whether the section runs at this level without `--only`. Some sections run only with `--quick` and `--full`,
+    /// because they repeat cases of other sections or are of interest only to developers.
     pub fn runs_at(self, level: Level) -> bool {
         use Section::{Chat, Copy, Cpg, Evs, Failover, Knet, Lat, Libqb, Network, Resources, Scale, Setups, Zc};
         match self {
@@ -114,7 +114,8 @@ pub struct Spec {
     pub needs: &'static [Need],
     /// The number and length of the runs at each [`Level`].
     pub paces: [Pace; 4],
-    /// Whether the default level runs all cases, or only those of `--quick`.
+    /// Whether the default level leaves `Extent::quick` unset. If false, that level has the few cases of `--quick`. In
+    /// both cases, a section can omit further cases through `Extent::is_selective`.
     pub all_cases_by_default: bool,
     /// The x axis of its plot, if it has one.
     pub axis: Option<Axis>,
@@ -150,7 +151,8 @@ impl Spec {
         Extent { runs, seconds, level, quick }
     }
 
-    /// A rough duration in seconds. It assumes that half of a run is setup.
+    /// A rough duration of the section in seconds. It scales the typical duration to the runs and seconds of `extent`,
+    /// and assumes that half of the typical duration is setup, which does not depend on the seconds per run.
     pub fn estimate(&self, extent: Extent) -> f64 {
         let Pace(runs, seconds, total) = self.paces[extent.level as usize];
         total * extent.runs as f64 / runs as f64 * (1.0 + extent.seconds / seconds) / 2.0

@@ -52,7 +52,8 @@ impl Session {
         self.programs.join(name)
     }
 
-    /// The programs for a build. A baseline may lack newer symbol versions, so it has its own.
+    /// The directory of the programs for a build. A baseline's libraries may lack newer symbol versions, so the
+    /// programs are compiled separately for it.
     pub fn programs_of(&self, build: Build) -> PathBuf {
         self.programs.join(if build == Build::Baseline { build.name() } else { "" })
     }
@@ -74,9 +75,9 @@ impl Session {
             .collect()
     }
 
-    /// Whether goals that are relative to release 0.1.0 apply.
+    /// Whether the baseline is release 0.1.0, which some goals are relative to.
     pub fn baseline_is_first_release(&self) -> bool {
-        // Development builds after it have the same version number, but more libraries.
+        // Later development builds have the same version number, so the release is recognized by its libraries.
         let lacks_later_libraries =
             |usr: &Path| usr.join("lib/libevs.so.2").exists() && !usr.join("lib/libevs.so.3").exists();
         self.baseline.as_ref().and_then(Side::usr).is_some_and(lacks_later_libraries)
@@ -161,8 +162,8 @@ impl Session {
         Ok(value)
     }
 
-    /// Runs all tests; the report gets their rows. Only an interruption or a daemon that does not
-    /// start ends it early: a failing call is a note and a missing sample.
+    /// Runs all tests and adds their rows to the report. It ends early only if it is interrupted or a daemon does not
+    /// start. A failed run adds a note instead of a sample.
     pub fn run(&mut self, tests: &[Test], report: &mut Report) -> Result<(), String> {
         if tests.is_empty() {
             return Ok(());

@@ -30,7 +30,7 @@ const SIZES: [usize; 3] = [64, 1400, 40_000];
 /// measured with the best for each size.
 const PACINGS: [&str; 4] = ["-p 50", "-p 1000", "-p 50 -w 50", "-p 200 -w 1000"];
 const PACING_SECONDS: f64 = 0.25;
-/// The index of the size at which CPU time is measured.
+/// The index in `SIZES` of the bulk messages, with which CPU time is measured.
 const BULK: usize = 2;
 const GIGABIT_MBIT: u32 = 1000;
 
@@ -64,9 +64,9 @@ struct Setup {
     name: &'static str,
     members: usize,
     network: Network,
-    /// Over knet, or else udpu.
+    /// Whether the nodes use encrypted knet instead of unencrypted udpu.
     encrypted: bool,
-    /// Part of the documentation and of a plain `make bench`.
+    /// Whether the setup is part of the documentation and of a plain `make bench`.
     published: bool,
     extras: &'static [Extra],
     /// For each size, the ratio to corosync's rate that release 0.1.0 reached on the machine where the goals were set.
@@ -166,7 +166,8 @@ impl Setup {
         }
     }
 
-    /// The goal for one size, scaled by the ratio that 0.1.0 reaches on this machine if that is known.
+    /// The goal for `SIZES[index]`. `release_here` is the ratio to corosync that release 0.1.0 reaches on this machine.
+    /// If it is known, the goal is scaled by how it compares with the ratio in the field `release`.
     fn goal(&self, index: usize, release_here: Option<f64>) -> Goal {
         let scale = self.release.zip(release_here).map_or(1.0, |(there, here)| here / there[index]);
         let scaled = |ratios: [f64; 3]| (ratios[index] * scale * 10.0).round() / 10.0;
@@ -202,7 +203,7 @@ impl Setup {
         Ok(target.rates(target.build.name(), &sender, &[size], seconds)?[0])
     }
 
-    /// Milliseconds of CPU time per MB of bulk messages: in the sender's daemon, and the mean of the others.
+    /// Milliseconds of CPU time per MB of bulk messages: that of the sender's daemon, and the other daemons' mean.
     fn cpu_per_mb(&self, target: &Target, pacing: &str, seconds: f64) -> Result<Vec<f64>, String> {
         let nodes = target.lab().ok_or("no lab")?.nodes();
         let cpu_seconds = || Vec::from_iter(nodes.iter().map(|node| process::cpu_seconds(node.pid())));

@@ -17,7 +17,7 @@ pub struct Side {
     program: PathBuf,
     /// The directory of its libraries; `None`: the system's.
     libraries: Option<PathBuf>,
-    /// The configuration of a daemon without namespaces.
+    /// The configuration for a daemon that runs directly on this host, without namespaces.
     config: String,
     /// Additional environment variables for a daemon without namespaces and its clients.
     pub environment: Vec<(&'static str, OsString)>,
@@ -31,7 +31,7 @@ impl Side {
         if !program.exists() {
             return Err(format!("{} does not exist: run `make stage` first", program.display()));
         }
-        // Without a file of its own, the daemon would read that of an installed corosync.
+        // Without a configuration file of its own, the daemon would read that of an installed corosync.
         let config = format!(
             "totem {{\n  version: 2\n}}\nsystem {{\n  sched_rr: {}\n}}\nevensong {{\n  single_node: yes\n}}\n",
             if realtime { "yes" } else { "no" }
@@ -92,7 +92,7 @@ impl Side {
         Daemon { side: self.clone(), process }
     }
 
-    /// Starts such a daemon, and waits until clients can connect.
+    /// Starts a daemon without namespaces, and waits until clients can connect.
     pub fn start(&self) -> Daemon {
         let mut daemon = self.prepare();
         daemon.start();
@@ -109,7 +109,7 @@ impl Side {
 
     /// Which libcpg a program gets on this side, as the dynamic loader resolves it.
     pub fn library(&self, program: &Path) -> Result<String, String> {
-        // Set by `env`, so that the loader traces only this program and not the one that starts it.
+        // The command `env` sets the variable, so that the loader traces only this program and not its launcher.
         let text = self.client(program).under(&["env", "LD_TRACE_LOADED_OBJECTS=1"]).run().stdout;
         let path = text.lines().find_map(|line| {
             let (name, rest) = line.trim().split_once(" => ")?;

@@ -104,7 +104,7 @@ const CHAT: &[Line] = &[
     ("30 rooms", "chat", "30 rooms, 300 messages, boost 2 beside 0"),
 ];
 
-/// The names of the tables in the documentation.
+/// The name of each table in the documentation, and its groups of lines.
 const TABLES: [(&str, &[&[Line]]); 8] = [
     ("headline", &[FAILOVER, FAILOVER_16, USUAL, EXTREMES]),
     ("cpu", &[CPU]),
@@ -159,7 +159,7 @@ mod tests {
     fn every_chosen_row_is_published_and_the_summary_fits_a_screen() {
         let report = load(&evensong_lab::stage::root().join(PUBLISHED).join(JSON)).expect("a published report");
         for (title, row) in TABLES.iter().flat_map(|(_, groups)| rows(&report, groups)) {
-            assert!(row.is_some_and(|row| row.ours.values.len() >= 5), "{title} needs five runs");
+            assert!(row.is_some_and(|row| row.ours.values.len() >= 5), "{title}: fewer than five runs published");
         }
         let text = screen(&report);
         assert!(text.lines().count() <= 22 && text.lines().all(|line| line.chars().count() <= 100), "{text}");

@@ -6,7 +6,7 @@ use crate::plot::distinct;
 use crate::report::{Report, Row, Samples};
 use crate::section::Section;
 
-/// The number of runs from which a summary line says whether the goal is met.
+/// A summary line says whether the goal is met only if its row has at least this many runs.
 const VERDICT_RUNS: usize = 5;
 
 /// The display form of a row or reference name. The names identify rows in saved reports, so they cannot change.

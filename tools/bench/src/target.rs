@@ -56,7 +56,7 @@ pub struct Target<'a> {
 }
 
 impl<'a> Target<'a> {
-    /// Forms a ring for each build. More than one node needs namespaces; without them, `config` is not used.
+    /// Forms a ring for each build. A host without namespaces can run only a single node, and then ignores `config`.
     /// A baseline of release 0.1.0 is left out if `config` selects knet, which that release lacks.
     pub fn form(session: &'a Session, builds: &[Build], nodes: usize, config: &Config) -> Result<Vec<Self>, String> {
         let mut targets = Vec::new();
@@ -117,7 +117,8 @@ impl<'a> Target<'a> {
         }
     }
 
-    /// A benchmark program and its arguments, separated by spaces, with this build's libraries.
+    /// Prepares a benchmark program to run on `node` with this build's libraries. `line` is the program's name and its
+    /// arguments, separated by spaces.
     pub fn client(&self, node: usize, line: &str) -> Program {
         let mut words = line.split_whitespace();
         let path = self.session.programs_of(self.build).join(words.next().unwrap_or_default());

@@ -82,12 +82,12 @@ impl Test {
     }
 }
 
-/// A quick run does not wait for the lone sender's build.
+/// The tests to run. A quick run omits the lone sender, to avoid waiting for its build.
 fn tests(extent: Extent) -> impl Iterator<Item = Test> {
     TESTS.into_iter().filter(move |test| !(extent.quick && matches!(test, Test::Lone(_))))
 }
 
-/// Runs all tests and adds their rows. A failed run is a note and a missing sample.
+/// Runs all tests and adds their rows. A failed run adds a note to the report instead of a sample.
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let plan = |threads| (("evensong", Engine::Evensong), Config::default().totem(&format!("threads: {threads}")));
     let clusters = knet::ENCRYPTED.form((0..=THREADS_MAX).map(plan))?;

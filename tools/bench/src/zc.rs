@@ -21,7 +21,7 @@ pub const SPEC: Spec = Spec {
     measure,
 };
 
-/// Name, nodes and members of the comparisons with `cpg_mcast_joined`.
+/// The name, the number of nodes and the number of group members of each comparison with `cpg_mcast_joined`.
 const GROUPS: [(&str, usize, usize); 3] =
     [("one node, sender alone", 1, 1), ("one node, one more member", 1, 2), ("three nodes", 3, 3)];
 
@@ -55,7 +55,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
             })?;
         }
         for (row, size) in rows.into_iter().zip(sizes) {
-            // Zero-copy must not be slower. The 5 % allow for measurement noise.
+            // Zero-copy must not be slower. The bound is 0.95 instead of 1 to allow for measurement noise.
             session.add(row, Goal::RatioAtLeast { must: 0.95, aim: if *size >= 65_536 { 1.3 } else { 1.0 } }, report);
         }
     }

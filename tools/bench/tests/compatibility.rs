@@ -1,4 +1,4 @@
-//! Benchmark reports of release 0.1.0 still open, and today's reports have all of their fields.
+//! Tests that the tool can still read benchmark reports of release 0.1.0, and that new reports have all the old fields.
 
 use std::fs;
 use std::path::{Path, PathBuf};

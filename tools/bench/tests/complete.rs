@@ -25,7 +25,7 @@ fn an_absent_comparison_is_a_failure_only_where_it_is_required() {
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     let table = String::from_utf8_lossy(&done.stdout);
     let classic = table.lines().filter(|line| line.contains(" messages received ") && line.ends_with(" MB/s."));
-    assert_eq!(classic.count(), 9, "the classic line of each size:\n{table}");
+    assert_eq!(classic.count(), 9, "expected one line in cpgbench's format for each of the nine sizes:\n{table}");
     for file in ["bench.json", "bench.md", "bench.svg"] {
         assert!(directory.join(file).exists(), "{file}");
     }

@@ -19,7 +19,7 @@ impl Client {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
         let stream = runtime.block_on(tokio::net::TcpStream::connect(address))?;
         stream.set_nodelay(true)?;
-        // All pipelined responses may be unread at once.
+        // The budget for DATA frames is large, because all pipelined responses may be unread at once.
         let (requests, connection) =
             runtime.block_on(h2::client::Builder::new().data_frame_budget(1 << 24).handshake(stream))?;
         runtime.spawn(connection);

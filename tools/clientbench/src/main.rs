@@ -3,11 +3,11 @@
 //!
 //! | arguments | measures |
 //! |---|---|
-//! | `flood SECONDS SIZE` | one thread sends and one receives, as in `cpgbench` |
+//! | `flood SECONDS SIZE` | messages per second while one thread sends and one receives, as in `cpgbench` |
 //! | `hold NAME BYTES` | nothing; it runs a replica with this much state until its standard input ends |
-//! | `join NAME` | the time until a new replica is ready |
+//! | `join NAME` | the bytes of state per second that a new replica receives, timed until it is ready |
 //! | `update NAME SECONDS` | the latency of one update, then the rate of pipelined ones |
-//! | `etcd ADDRESS SECONDS` | the same with puts |
+//! | `etcd ADDRESS SECONDS` | the same as `update`, with puts to etcd |
 
 mod etcd;
 
@@ -93,6 +93,7 @@ fn flood(group: &mut Group, time: Duration, size: usize) -> Result<f64> {
         while start.elapsed() < time {
             (0..256).try_for_each(|_| sender.send(&message))?;
         }
+        // An empty message marks the end.
         sender.send(&[])
     });
     let mut count = 0u64;

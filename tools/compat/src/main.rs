@@ -1,5 +1,5 @@
-//! Generates `docs/COMPAT.md`, which lists every function of every upstream library, whether evensong implements it,
-//! and the headers.
+//! Generates `docs/COMPAT.md`. The page lists the functions of upstream's client libraries, says for each whether
+//! evensong implements it, and lists the headers.
 //!
 //! `ffi/abi/upstream.tsv` lists upstream's exports. `ffi/abi/libraries.tsv` and each library's `.versions` file list
 //! evensong's. In a `.versions` file, a stub has a comment after its name:
@@ -54,6 +54,7 @@ mod tests {
 
     #[test]
     fn case_a19_stubs_do_not_count_as_implemented() {
+        // A19 in the test's name is an entry of `docs/CASES.md`.
         let page = page::text(&table::read(&root()).expect("the symbol lists"));
         for (library, counts) in [("libcoroipcc.so.4", "| 0 of 12 | 0 | 12 |"), ("libcfg.so.6", "| 11 of 12 | 1 | 0 |")]
         {

@@ -18,7 +18,7 @@ const CAP: Duration = Duration::from_secs(30);
 pub struct Quorum {
     /// `two_node`.
     pub two_node: bool,
-    /// `auto_tie_breaker`, for the lowest node.
+    /// `auto_tie_breaker`: of two equal halves, the one with the lowest node id is quorate.
     pub auto_tie_breaker: bool,
     /// `wait_for_all`.
     pub wait_for_all: bool,
@@ -75,7 +75,7 @@ pub struct Cluster {
     pub token: Duration,
     /// `evensong.failure_timeout_ms`, which corosync ignores.
     pub failure_timeout: Option<Duration>,
-    /// A node, and the time that its packets take in each direction.
+    /// A node that is far from the others, and the one-way delay of the packets to and from it.
     pub distant: Option<(usize, Duration)>,
 }
 
@@ -107,8 +107,8 @@ impl Cluster {
         self.arbiter().unwrap_or(self.nodes)
     }
 
-    /// Whether these nodes have quorum, with or without the vote of the device. `last_man_standing` can lower the real
-    /// threshold.
+    /// Whether these nodes have the votes for quorum. `has_device` says whether the quorum device votes for them. This
+    /// ignores `last_man_standing`, which can lower the real threshold.
     pub(crate) fn has_quorum(&self, nodes: Nodes, has_device: bool) -> bool {
         let sum = |nodes: Nodes| nodes.iter().map(|node| self.quorum.votes(node)).sum::<u32>();
         let votes = sum(nodes) + u32::from(has_device);
@@ -143,7 +143,7 @@ impl Cluster {
     }
 }
 
-/// The default `consensus` is 1.2 times the token timeout.
+/// The token timeout plus the default `consensus`, which is 1.2 times the token timeout.
 fn with_consensus(token: Duration) -> Duration {
     token + token * 6 / 5
 }

@@ -20,7 +20,7 @@ use crate::run::{length, Period, Run};
 use crate::scenario::{Action, Scenario, Step};
 use crate::verdict::{Property, Violation};
 
-/// Two gaps that differ by less are the same: the messages that measure them are a quarter of a second apart.
+/// Two gaps that differ by less than this count as equal, because the messages that measure them are 0.25 s apart.
 const SAME_GAP: Duration = Duration::from_millis(500);
 
 /// How many runs must agree before a measure counts as worse.
@@ -140,12 +140,13 @@ fn gap(run: &Run<'_>) -> Measure {
     let (value, gap) = (length(&run.longest_stall()), length(&run.longest_gap()));
     let faults = run.conditions.faults(run.whole()).explanations()[0].len() as u32;
     let margin = if is_bounded_by_corosync(run) { SAME_GAP } else { GAP_MARGIN };
-    // The contract sets no limit for the stall of a node that is being removed.
+    // `value` includes the stalls of a node that is being removed, and `gap` does not. The contract sets no limit for
+    // those stalls, so the difference is allowed.
     let allowance = value - gap + margin + extra_timeout(run) * faults;
     Measure { value: value.as_secs_f64(), allowance: allowance.as_secs_f64() }
 }
 
-/// An operator who sets a longer failure timeout than corosync's asks for longer waits.
+/// By how much the failure timeout exceeds corosync's. An operator who sets it so high asks for longer waits.
 fn extra_timeout(run: &Run<'_>) -> Duration {
     run.cluster.failure().saturating_sub(run.cluster.corosync_timeout())
 }
@@ -156,7 +157,7 @@ fn extra_timeout(run: &Run<'_>) -> Duration {
 /// A node that is without quorum for long also counts as 1, with an allowance, because the engine has not kept it
 /// either. Otherwise an engine that readmits a node sooner would be blamed when the next fault hits that node.
 fn once(run: &Run<'_>, node: usize, times: &[Duration], is_excused: impl Fn(Duration) -> bool) -> Measure {
-    // With `two_node`, a node that waits for the other one cannot remove it.
+    // With `two_node`, a long loss of quorum on either node counts: a node that waits for the other cannot remove it.
     let concerned = if run.cluster.quorum.two_node { run.cluster.all() } else { Nodes::one(node) };
     let is_out = concerned.iter().flat_map(|node| run.losses_of_quorum(node)).any(|loss| length(&loss) > BACK_WITHIN);
     let happened = is_out || !times.is_empty();
@@ -181,8 +182,9 @@ fn follows_an_exit(run: &Run<'_>, node: usize, time: Duration) -> bool {
     })
 }
 
-/// A removed node has lost quorum even if it never learns of that, which corosync allows and the contract does not. A
-/// node also loses quorum with the removal of another one whose votes it needs.
+/// Measures whether a node loses quorum. A removal counts as a loss even if the node never learns of it, which corosync
+/// allows and the contract does not. A short failure timeout that ran out for any node excuses the loss, because this
+/// node may need the votes of the removed one.
 fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
     let losses = run.losses_of_quorum(node).into_iter().map(|period| period.start);
     let times = Vec::from_iter(losses.chain(run.removals(node)));
@@ -212,7 +214,7 @@ fn time_out(run: &Run<'_>, node: usize) -> Measure {
 /// A measure that has been worse than corosync's so far.
 struct Suspect {
     subject: Subject,
-    /// evensong's best result and corosync's worst.
+    /// evensong's best result. `reference` is corosync's worst.
     evensong: Measure,
     reference: f64,
 }

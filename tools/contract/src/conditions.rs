@@ -26,7 +26,7 @@ pub enum Health {
 #[derive(Clone, Debug)]
 pub struct State {
     since: Duration,
-    /// By host.
+    /// The condition of each host. Host 1 has the index 0, here and in the next two fields.
     health: Vec<Health>,
     /// When each host's daemon was started.
     started: Vec<Duration>,
@@ -35,7 +35,7 @@ pub struct State {
 }
 
 impl State {
-    /// Everything works.
+    /// The initial state, in which all daemons run and no packets are lost.
     pub fn new(cluster: &Cluster) -> State {
         let hosts = cluster.hosts();
         State {
@@ -128,7 +128,7 @@ impl State {
         groups.filter(|group| Some(group.len()) == most).reduce(|one, other| one & other).unwrap_or(Nodes::NONE)
     }
 
-    /// Whether a host reaches both ends of a bad link, so that it can continue with either.
+    /// Whether a third host reaches both ends of a link that loses packets, so that its ring could keep either end.
     pub(crate) fn has_choice(&self) -> bool {
         let reaches = |one: usize, other: usize| self.in_contact(Nodes::from_iter([one, other]));
         let mut bad = self.hosts().pairs().filter(|(from, to)| self.loss(*from, *to) > 0);
@@ -144,6 +144,7 @@ pub(crate) struct Faults {
     nodes: Nodes,
     /// The ends of each link that lost packets between two daemons.
     links: Vec<Nodes>,
+    /// Whether any daemon hung.
     pub has_hang: bool,
 }
 

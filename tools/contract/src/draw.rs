@@ -13,11 +13,13 @@ const AFTERMATH: u64 = 18_000;
 
 /// The scenario of a seed.
 pub fn draw(seed: u64) -> Scenario {
+    // 40 is the generator's `purpose`, which separates its numbers from those of other generators with this seed.
     let mut rng = Rng::new(seed, 40);
     let cluster = draw_cluster(&mut rng);
     let timeout = cluster.failure().min(cluster.corosync_timeout()).as_millis() as u64;
     let mut script = Script { rng, cluster, timeout, steps: Vec::new() };
     let start = if cluster.nodes > 2 && script.rng.one_in(3) { script.degrade() } else { 0 };
+    // If the ring was degraded, `repair` is the action that undoes that.
     let repair = script.steps.first().and_then(|step| step.action.repair());
     let end = script.fault(start);
     if repair.is_some() || script.rng.one_in(4) {
@@ -61,7 +63,7 @@ fn draw_quorum(rng: &mut Rng, nodes: usize) -> Quorum {
     }
 }
 
-/// The steps so far. Times are in milliseconds.
+/// A scenario under construction. Times are in milliseconds.
 struct Script {
     rng: Rng,
     cluster: Cluster,
@@ -151,7 +153,7 @@ impl Script {
             11 => (cut, self.timeout + 2000, self.rng.between(2, 4)),
             12 => (impairment, short, self.rng.between(1, 6)),
             13 | 14 => (pause, short, self.rng.between(2, 6)),
-            // Long enough to show whether a node that stalls the ring half of the time is removed.
+            // The fault is on half of the time for about 100 s: long enough to show whether such a node is removed.
             _ => {
                 let action = self.rng.pick(&[pause, cut]);
                 return self.repeated(start, action, (short, short), 50_000 / short + 1);
@@ -161,6 +163,7 @@ impl Script {
         self.repeated(start, action, (lasts, calm), times)
     }
 
+    /// Adds a fault `times` times, each for `lasts` and with `calm` in between. Returns when the last one ends.
     fn repeated(&mut self, start: u64, action: Action, (lasts, calm): (u64, u64), times: u64) -> u64 {
         for time in 0..times {
             self.lasting(start + time * (lasts + calm), lasts, action);

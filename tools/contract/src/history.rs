@@ -28,7 +28,7 @@ pub struct Record {
     pub views: Vec<View>,
     /// The time and the sender of each message.
     pub deliveries: Vec<(Duration, usize)>,
-    /// When a node was reported to have left, even if it joined again in the same change.
+    /// The time and the node of each reported departure, even if that node joined again in the same change.
     pub departures: Vec<(Duration, usize)>,
 }
 
@@ -39,7 +39,8 @@ pub struct History {
     pub records: Vec<Record>,
     /// How far the recorded times may be off.
     pub resolution: Duration,
-    /// An invariant of another checker that was broken, or a daemon that crashed. The records are incomplete then.
+    /// A description of the failure, if a daemon crashed or another checker found a broken invariant. The records are
+    /// incomplete then.
     pub broken: Option<String>,
 }
 

@@ -33,7 +33,7 @@ pub struct Findings {
 }
 
 impl Findings {
-    /// Nothing has failed yet.
+    /// Creates findings without any violation.
     pub fn new(suite: &str) -> Findings {
         Findings { suite: suite.to_owned(), runs: BTreeMap::new() }
     }
@@ -60,12 +60,12 @@ impl Findings {
         }
     }
 
-    /// Whether this violation of this run is among them.
+    /// Whether the findings list this run under the property of `violation`.
     pub fn has(&self, run: u64, violation: &Violation) -> bool {
         self.runs.get(&violation.property.to_string()).is_some_and(|runs| runs.contains(&run))
     }
 
-    /// The properties and runs that `other` lacks.
+    /// The pairs of property and run that these findings have and `other` lacks.
     pub fn beyond(&self, other: &Findings) -> Vec<(&str, u64)> {
         let all = self.runs.iter().flat_map(|(property, runs)| runs.iter().map(move |run| (property.as_str(), *run)));
         all.filter(|(property, run)| other.runs.get(*property).is_none_or(|runs| !runs.contains(run))).collect()
@@ -109,7 +109,7 @@ impl Findings {
     }
 }
 
-/// The second word of a line that begins with `suite`, and the text after its colon.
+/// Splits a line `SUITE NAME: REST` into the name and the rest. Returns `None` for any other line or suite.
 pub fn entry<'a>(suite: &str, line: &'a str) -> Option<(&'a str, &'a str)> {
     line.strip_prefix(suite)?.strip_prefix(' ')?.split_once(':')
 }

@@ -15,8 +15,8 @@
 //! - *F* is the failure timeout, and *S* the timeout for a hung daemon.
 //! - A *stall* is a period in which a ring delays a message by 0.6 s or more.
 //! - A node has used up its *stall budget* once it has caused three or more stalls that total 20 s.
-//! - A *promise* is a node's timed commitment not to be quorate in a ring without another node. A restarted daemon
-//!   honours the promises of its predecessor, which can delay its quorum by up to *F*.
+//! - A *promise* is a node's timed commitment to a peer not to be quorate in a ring that lacks that peer. A restarted
+//!   daemon honours the promises of its predecessor, which can delay its quorum by up to *F*.
 
 mod cluster;
 mod comparison;

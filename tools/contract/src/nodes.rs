@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::{BitAnd, BitOr, Sub};
 
-/// Nodes are numbered from 1. The arbiter of a quorum device has the number after the last node.
+/// A set of nodes, which are numbered from 1. The arbiter of a quorum device has the number after the last node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Nodes(u32);
 
@@ -24,7 +24,7 @@ impl Nodes {
         (1..=last).collect()
     }
 
-    /// All sets of the nodes from 1 to `last`.
+    /// All subsets of the nodes from 1 to `last`, including the empty one.
     pub fn subsets(last: usize) -> impl Iterator<Item = Nodes> + Clone {
         (0..=Nodes::up_to(last).0).map(Nodes)
     }

@@ -11,7 +11,7 @@ use crate::nodes::Nodes;
 use crate::scenario::{Action, Paths, Scenario, Step};
 use crate::verdict::Engine;
 
-/// The longest time in a scenario.
+/// The largest time that a scenario file may contain, in seconds.
 const DAY: f64 = 86_400.0;
 
 /// An error in a scenario file.
@@ -51,7 +51,7 @@ pub fn parse(text: &str) -> Result<Scenario, ParseError> {
     parser.finish(text.lines().count())
 }
 
-/// The lines so far. Steps and expectations keep their line numbers.
+/// The contents of the lines read so far. Steps and expectations keep their line numbers for error messages.
 struct Parser {
     cluster: Cluster,
     steps: Vec<(usize, Step)>,
@@ -188,7 +188,7 @@ impl Parser {
         number(word, self.cluster.nodes)
     }
 
-    /// A list with commas, or `*` for all.
+    /// Parses a comma-separated list of hosts, or `*` for all hosts.
     fn hosts(&self, word: &str) -> Result<Nodes, String> {
         match word {
             "*" => Ok(Nodes::up_to(self.cluster.hosts())),

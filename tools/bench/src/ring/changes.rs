@@ -14,11 +14,12 @@ use crate::section::Level;
 
 /// The longest time for which the CPU time of an idle ring is measured, in seconds.
 const IDLE_SECONDS: f64 = 10.0;
-/// How often a full run restarts a node to check that memory does not grow. Each restart is two membership changes.
+/// The number of node restarts with which `--full` checks that memory does not grow. Each is two membership changes.
 const CHANGES: usize = 300;
 /// Longest wait for a ring.
 const RING_TIMEOUT: Duration = Duration::from_secs(30);
-/// The goal for removing a killed daemon. Its helper process (the sentinel) reports the crash, so no timeout applies.
+/// The goal for the time until a killed daemon is removed from the ring. Its helper process (the sentinel) reports the
+/// crash, so no timeout applies.
 const NOTICED_MS: f64 = 500.0;
 
 impl Bench<'_> {

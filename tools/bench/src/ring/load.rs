@@ -46,6 +46,7 @@ impl Bench<'_> {
         Ok(())
     }
 
+    /// Compares three senders with one, and then measures the round-trip time and the effect of packet loss.
     pub(super) fn load(&mut self) -> Result<(), String> {
         for size in [64, 1400] {
             let (mut one, mut all): ([Vec<Flood>; 2], [Vec<Flood>; 2]) = Default::default();
@@ -97,8 +98,8 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Compares the rates without loss and with 1 % loss. Offload is disabled first, because the filter would otherwise
-    /// drop whole GSO batches.
+    /// Compares the rates without loss and with 1 % loss. Offload is disabled first, because the packet-loss filter
+    /// would otherwise drop whole GSO batches.
     fn loss(&mut self) -> Result<(), String> {
         self.sides.iter().for_each(|side| side.lab.disable_gso());
         let none = self.floods(1, 1400, self.extent.runs)?;

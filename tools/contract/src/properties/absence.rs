@@ -25,7 +25,7 @@ pub fn check(run: &Run<'_>) -> Option<String> {
 
 /// Finds a loss of quorum that a node's ring would have avoided by admitting nodes that were already waiting.
 fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
-    // A quorum device takes its own time to move the vote.
+    // Clusters with a quorum device are exempt, because the device takes its own time to move its vote.
     let losses = run.losses_of_quorum(node).into_iter().filter(|_| run.cluster.quorum.device.is_none());
     losses.filter(|loss| loss.start > BACK_WITHIN).find_map(|loss| {
         let since = loss.start - BACK_WITHIN;
@@ -55,7 +55,7 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
     // How long `node` has been able to join: `undisturbed` restarts at any interruption, and `total` only at a fault
     // that involves `node`.
     let (mut undisturbed, mut total) = (Duration::ZERO, Duration::ZERO);
-    // How much of the undisturbed time the ring has spent without quorum.
+    // For how much of the undisturbed time the ring has been without quorum, since it last had quorum.
     let mut is_needed_for = Duration::ZERO;
     for period in periods {
         let ring = run.view_at(member, period.start).filter(|ring| !ring.members.contains(node));
