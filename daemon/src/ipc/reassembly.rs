@@ -2,8 +2,8 @@
 //! is woken for a fragment. All recipients share the stored bytes.
 //!
 //! A sender may never complete its message. The fragments are dropped when the sender starts another message or leaves.
-//! A stalled message also expires if the group has changed since it began (no more fragments can come), or if memory is
-//! short.
+//! A message that has stalled for `STALE` also expires if the group's membership has changed since it began (its sender
+//! then starts over), or if memory is short.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -45,18 +45,20 @@ struct Message {
     fragments: Option<Vec<Stored>>,
     /// When it last grew or the group changed.
     updated: Instant,
-    /// The group has changed, so the sender starts over unless all fragments were already in flight.
+    /// Whether the group's membership has changed since the message began. The sender then starts over unless all
+    /// fragments were already in flight.
     interrupted: bool,
 }
 
 /// The result of adding a fragment.
 #[derive(Debug)]
 pub enum Outcome {
-    /// More must come, or the client missed the start of this message.
+    /// There is nothing to deliver: more fragments must come, the client missed the start of this message, or the
+    /// message was dropped because its lengths do not add up.
     Incomplete,
     /// The message is complete.
     Complete(Vec<Stored>),
-    /// The message has ended, but there was no memory for it.
+    /// The last fragment has arrived, but fragments were dropped for lack of memory or had expired.
     Lost,
 }
 
@@ -93,8 +95,8 @@ impl Reassembly {
         self.messages.remove(&from).and_then(|message| message.fragments).map_or(Outcome::Lost, Outcome::Complete)
     }
 
-    /// Follows a change of the client's group. A client that leaves drops everything: after a rejoin, the end of
-    /// a later message could otherwise complete an earlier one.
+    /// Follows a change of the client's group. If the client leaves (`stays` is false), all its incomplete messages are
+    /// dropped: after a rejoin, the end of a later message could otherwise complete an earlier one.
     pub fn on_confchg(&mut self, change: &CpgConfchg, stays: bool, now: Instant) {
         if self.group.replace(change.group) != Some(change.group) || !stays {
             self.messages.clear();
@@ -103,7 +105,8 @@ impl Reassembly {
         self.messages.values_mut().for_each(|message| (message.interrupted, message.updated) = (true, now));
     }
 
-    /// Drops the fragments of stalled messages: of the interrupted ones, or of `all`.
+    /// Drops the fragments of messages that have stalled for `STALE`. Unless `all` is set, it spares those that no
+    /// membership change has interrupted.
     pub fn expire(&mut self, now: Instant, all: bool) {
         for message in self.messages.values_mut() {
             if (all || message.interrupted) && now.saturating_duration_since(message.updated) >= STALE {
@@ -163,7 +166,7 @@ mod tests {
         Fragment { from, part, total, payload: Payload::Caller { key: 0, len } }
     }
 
-    /// Number of fragments of the message that is complete now.
+    /// Adds a fragment. If it ends a message, returns the number of fragments, or 0 if the message was lost.
     fn take(all: &mut Reassembly, fragment: Fragment, now: Instant) -> Option<usize> {
         let event = Pool::default().allocate(1).map(Rc::new);
         match all.add(fragment, event, now) {
@@ -216,16 +219,16 @@ mod tests {
         all.on_confchg(&change("one", &[]), true, now);
         take(&mut all, fragment(A, Part::First, 5, 2), now);
         all.expire(now + STALE, false);
-        assert!(!all.has_lost(A), "its sender may go on");
+        assert!(!all.has_lost(A), "an uninterrupted message must be kept, because its sender may continue");
         all.on_confchg(&change("one", &[]), true, now + STALE);
         all.expire(now + STALE, false);
-        assert!(!all.has_lost(A), "the rest may be on its way");
+        assert!(!all.has_lost(A), "a message must outlast a membership change, because the rest may be in flight");
         all.expire(now + STALE * 2, false);
         assert!(all.has_lost(A));
         assert_eq!(take(&mut all, fragment(A, Part::Last, 5, 3), now), Some(0));
         take(&mut all, fragment(B, Part::First, 5, 2), now);
         all.expire(now + STALE, true);
-        assert!(all.has_lost(B), "the memory is needed");
+        assert!(all.has_lost(B), "a stalled message must expire when memory is short");
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! The inbound path: submits a bounded batch of one client's requests to the node.
 //!
-//! A message stays in the sender's buffer and is copied once, into Totem frames or into the recipient's event queue.
-//! With several local recipients besides the sender, it is first copied to private memory; otherwise the sender could
-//! modify it during delivery, and the recipients would get different bytes.
+//! A message stays in the sender's buffer and is copied once, into Totem frames or into the recipient's event queue. On
+//! a ring of one node with several recipients besides the sender, it is first copied to private memory; otherwise the
+//! sender could modify it during delivery, and the recipients would get different bytes.
 
 use std::time::Instant;
 
@@ -159,7 +159,7 @@ impl Requests {
         Served { requests: executed as u32, bytes, wait }
     }
 
-    /// Submits one request, and returns what it waits for.
+    /// Submits one request. Returns what it must wait for, or `None` if it was executed or refused.
     #[inline]
     fn execute(
         &mut self,

@@ -87,6 +87,8 @@ impl Server {
     pub fn add(&mut self, accepted: Accepted) -> ClientId {
         let (load, mut client) = (self.idle_load(), Client::new(accepted, self.pool.clone()));
         client.connection.set_load(load);
+        // A native connection's quota depends on the number of senders rounded up to a power of two, so the other
+        // clients need an update only at those steps.
         if load.senders.is_power_of_two() {
             self.clients.iter_mut().for_each(|client| client.connection.set_load(load));
         }
@@ -98,7 +100,8 @@ impl Server {
         Load { senders: self.clients.stats.active as usize, ..self.load }
     }
 
-    /// Stops polling a client; false if it has a pending request.
+    /// Stops polling a client. Returns false, and leaves it active, if it has a pending request or waits for flow
+    /// control.
     pub fn deactivate(&mut self, id: ClientId) -> bool {
         let load = self.idle_load();
         let Some(client) = self.clients.get(id) else { return true };
@@ -109,7 +112,8 @@ impl Server {
         !client.active
     }
 
-    /// Starts a loop iteration. The caller must route the node's outputs afterwards, which polls the readers.
+    /// Starts a loop iteration. The caller must route the node's outputs afterwards, because `end_outputs` checks the
+    /// readers that this schedules.
     pub fn tick(&mut self, now: Now) {
         self.now = now;
         let now = now.system;
@@ -136,10 +140,12 @@ impl Server {
         self.pool.has_cache().then(|| self.trimmed + TRIM_EVERY)
     }
 
-    /// Answers a client's oldest call. Earlier events can be dispatched when the call returns.
+    /// Answers a client's oldest call. Its earlier events are published first, so that it can dispatch them when the
+    /// call returns.
     pub fn reply(&mut self, id: ClientId, reply: &Reply) {
         if self.clients.get(id).is_some_and(|client| !matches!(client.service, Service::Cpg | Service::Evs)) {
-            // The same holds for the events of other connections, which may track a key that this call has set.
+            // The events of all other connections are published first too, because those connections may track a key
+            // that this call has set.
             self.clients.flush();
         }
         let Some(client) = self.clients.get(id) else { return };
@@ -211,10 +217,11 @@ impl Server {
         self.budget.charge(len.into());
         self.clients.stats.events += 1;
         self.clients.mark_dirty(to);
+        // If this event has pushed the backlogs over their common limit, free memory until they fit again.
         while queued == Some(true) && self.pool.used() > self.pool_max() && self.free_memory(0).is_some() {}
     }
 
-    /// Delivers a burst that has just been ordered; `own`: to its sender.
+    /// Delivers a burst that has just been ordered. `own` is true if `to` is its sender.
     pub fn deliver_burst(&mut self, to: ClientId, burst: &Burst<'_>, own: bool) {
         let (count, size) = (burst.lens.len() as u64, burst.records.len());
         let pushed = self.clients.with(to, |client| {
@@ -245,7 +252,7 @@ impl Server {
         }
     }
 
-    /// Delivers a change of the client's group; `stays`: it is still a member.
+    /// Delivers a change of the client's group. `stays` is true if the client is still a member.
     pub fn deliver_confchg(&mut self, to: ClientId, change: &CpgConfchg, stays: bool) {
         if let Some(client) = self.clients.get(to) {
             client.reassembly.on_confchg(change, stays, self.now.system);
@@ -366,7 +373,8 @@ impl Server {
     }
 
     /// Drains all backlogs, whatever the budget: a long iteration is better than a lost client. If that frees nothing,
-    /// disconnects the client with the largest backlog from other senders, provided that it exceeds `least` bytes.
+    /// disconnects the client with the largest backlog, not counting its own messages, provided that this exceeds
+    /// `least` bytes. Returns `None` if neither was possible.
     #[cold]
     fn free_memory(&mut self, least: u64) -> Option<()> {
         let before = self.pool.used();

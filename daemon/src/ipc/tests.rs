@@ -253,7 +253,8 @@ fn a_late_iteration_leaves_copies_to_the_next_ones() {
         rig.run(Duration::from_millis(1), &[]);
         complete(&rig)
     });
-    // The copy budget checks the clock every 4 MiB, so each late iteration makes 42 copies.
+    // Each iteration seems to have begun 10 s ago, so its copy budget is spent at the first look at the clock. That
+    // comes after 4 MiB, or 42 copies.
     assert_eq!(progress, [42, 84, 126, 168, 200]);
     assert_eq!(rig.closed(), []);
 }
@@ -321,7 +322,7 @@ fn a_sender_of_large_messages_sees_flow_control_between_its_retries() {
     assert_eq!(rig.sides[1].borrow().replies.last(), Some(&Status::TryAgain.code()));
     assert!(rig.sides[1].borrow().blocked);
     rig.run(SECOND, &[0, 1]);
-    assert!(!rig.sides[1].borrow().blocked, "a client may wait for this before it retries");
+    assert!(!rig.sides[1].borrow().blocked, "flow control must end, because a client may wait for that to retry");
 }
 
 #[test]
@@ -346,7 +347,7 @@ fn large_messages_count_against_a_stalled_reader() {
     let mut rig = Rig::new(Limits::default(), &["a", "a"]);
     rig.receive_large(50);
     rig.run(10 * SECOND, &[1]);
-    assert_eq!(rig.closed(), [], "no sender waits");
+    assert_eq!(rig.closed(), [], "a stalled reader must stay connected while no sender waits for it");
     rig.send(1, 1, 1_000_000);
     rig.run(5 * SECOND, &[1]);
     assert_eq!(rig.closed(), [(0, FaultKind::Slow)]);
@@ -361,8 +362,8 @@ fn a_new_large_message_leaves_memory_for_those_in_progress() {
     assert_eq!(admit(&mut rig, 1, Part::First, total), Err(Status::TryAgain));
     assert_eq!(admit(&mut rig, 1, Part::First, total / 2), Ok(()));
     assert_eq!(admit(&mut rig, 0, Part::Last, total), Ok(()));
-    assert_eq!(admit(&mut rig, 1, Part::First, total), Ok(()), "it replaces the earlier one");
+    assert_eq!(admit(&mut rig, 1, Part::First, total), Ok(()), "a restart must free the old reservation");
     assert_eq!(admit(&mut rig, 0, Part::First, total), Err(Status::TryAgain));
     rig.run(RESERVED, &[]);
-    assert_eq!(admit(&mut rig, 0, Part::First, total), Ok(()), "the other one has stalled");
+    assert_eq!(admit(&mut rig, 0, Part::First, total), Ok(()), "a stalled reservation must expire");
 }

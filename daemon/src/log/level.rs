@@ -211,6 +211,7 @@ impl Default for Target {
 }
 
 impl Target {
+    /// The level that `debug` puts in place of the configured priorities, if it is on.
     fn floor(&self) -> Option<Level> {
         match self.debug {
             Debug::Off => None,

@@ -250,7 +250,7 @@ pub fn enabled(level: Level, subsystem: Subsystem) -> bool {
     (level as u8) < LEVELS[subsystem as usize].load(Ordering::Relaxed)
 }
 
-/// Logs a message; never blocks. The macros add module, file and line.
+/// Logs a message without the module, file and line that the macros add. It never blocks while the logger runs.
 pub fn log(level: Level, subsystem: Subsystem, text: impl Into<String>) {
     log_from(level, subsystem, text.into(), ("", "", 0));
 }
@@ -294,7 +294,7 @@ pub fn reopen() {
     }
 }
 
-/// Reopens the log files, and returns whether all were open within `timeout`.
+/// Reopens the log files, and returns whether all were opened within `timeout`.
 pub fn reopen_and_wait(timeout: Duration) -> bool {
     let deadline = Instant::now() + timeout;
     let (sender, receiver) = mpsc::sync_channel(1);
@@ -310,7 +310,7 @@ pub fn flush(timeout: Duration) -> bool {
 }
 
 thread_local! {
-    /// The thread is inside [`contain_panic`].
+    /// Whether the thread is inside [`contain_panic`].
     static CONTAINED: Cell<bool> = const { Cell::new(false) };
 }
 

@@ -46,7 +46,7 @@ impl Syslog {
     }
 
     /// Sends a line. If earlier lines were dropped, it first sends the message that `loss_message` builds from their
-    /// number. Does nothing if syslog is not running.
+    /// number, at most once per `REPORT_INTERVAL`. Does nothing if syslog is not running.
     pub fn send(&mut self, line: &str, loss_message: impl FnOnce(u64) -> String) {
         let is_due = self.lost > 0 && self.reported.is_none_or(|reported| reported.elapsed() >= REPORT_INTERVAL);
         if is_due && self.put(&loss_message(self.lost), Duration::ZERO) {
@@ -59,7 +59,8 @@ impl Syslog {
         self.budget = self.budget.saturating_sub(self.since.duration_since(began));
     }
 
-    /// Sends one line. Returns `false` if the socket's queue stayed full for `timeout`.
+    /// Sends one line. Returns `false` if the socket's queue stayed full for `timeout`. A line for which there is no
+    /// connection counts as sent.
     fn put(&mut self, line: &str, timeout: Duration) -> bool {
         let deadline = Instant::now() + timeout;
         let terminated = [line.as_bytes(), b"\0"].concat();
@@ -77,7 +78,7 @@ impl Syslog {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     let left = deadline.saturating_duration_since(Instant::now());
                     if left.is_zero() {
-                        // The next line must not continue a partial one.
+                        // If part of the line was sent, close the stream, so that the next line does not continue it.
                         self.socket.take_if(|_| sent > 0);
                         return false;
                     }

@@ -37,6 +37,7 @@ fn open(path: &Path) -> io::Result<File> {
         Err(error) if error.raw_os_error() == Some(libc::ENXIO) => options.read(true).open(path),
         file => {
             let file = file?;
+            // This clears `O_NONBLOCK`, which was needed only for opening.
             fcntl(file.as_raw_fd(), FcntlArg::F_SETFL(OFlag::O_APPEND))?;
             Ok(file)
         }

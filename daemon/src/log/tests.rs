@@ -119,7 +119,7 @@ fn new_settings_apply_although_a_blocked_target_filled_the_queue() {
     logger.queue.configure(quiet(&path));
     // This makes room for a few records, far fewer than are queued.
     std::io::Read::read_exact(&mut reader, &mut vec![0; capacity / 4]).expect("reads");
-    assert!(logger.queue.flush(Duration::from_secs(10)), "the logger still writes to the FIFO");
+    assert!(logger.queue.flush(Duration::from_secs(10)), "the logger must stop writing to the FIFO");
     put(&logger, Level::Info, "after");
     drop(logger);
     assert!(std::fs::read_to_string(&path).expect("file is there").contains("after"));

@@ -12,7 +12,7 @@ use quinn_udp::BATCH_SIZE;
 
 /// The size of a buffer. A UDP socket returns nothing larger, even with GRO.
 const BUFFER: usize = 65_536;
-/// The number of received bytes from which the frames stay in their buffer.
+/// If a buffer has received at least this many bytes, its frames stay in it.
 const IN_PLACE_FROM: usize = 20_000;
 /// The size of an allocation that the copied frames share.
 const ARENA: usize = 65_536;

@@ -11,7 +11,7 @@ const ENDIAN: [[u8; 2]; 2] = [[0x22, 0xff], [0xff, 0x22]];
 const ENDIAN_AT: [usize; 2] = [2, 6];
 const UNKNOWN: &str = "something unknown, or encrypted";
 
-/// The protocol of a datagram, unless it is a corosync 3 Totem frame.
+/// Names the protocol of a datagram; `None` for a corosync 3 Totem frame, and for a datagram too short to tell.
 pub fn foreign(frame: &[u8]) -> Option<&'static str> {
     let first = frame.get(..3)?;
     if TOTEM_PREFIXES.iter().any(|prefix| first == prefix) {

@@ -70,7 +70,8 @@ impl Table {
 pub struct Interfaces {
     /// An error until the first listing has succeeded.
     table: nix::Result<Table>,
-    /// `None` while the thread lists the interfaces.
+    /// `None` while the thread is asked for a new listing. If subscriptions are refused, that repeats, and the thread
+    /// polls.
     subscription: Option<Subscription>,
     /// The addresses that [`Interfaces::find`] was asked for.
     watched: BTreeSet<IpAddr>,
@@ -100,7 +101,8 @@ impl Interfaces {
         Ok(interfaces)
     }
 
-    /// The index of an interface that is up and has `ip`. An error says nothing about the address.
+    /// The index of an interface that is up and has `ip`. An error means that the interfaces could not be listed, not
+    /// that the address is missing.
     pub fn find(&mut self, ip: IpAddr) -> nix::Result<Option<u32>> {
         self.watched.insert(ip);
         Ok(self.table.as_ref().map_err(|error| *error)?.find(ip).map(|(index, _)| index))
@@ -142,7 +144,7 @@ impl Interfaces {
         updates
     }
 
-    /// Replaces the subscription, or asks the thread for a new one.
+    /// Replaces the subscription. Without a usable one, asks the thread to list the interfaces and subscribe again.
     fn follow(&mut self, subscription: Option<Subscription>) {
         let event = EpollEvent::new(EpollFlags::EPOLLIN, 0);
         self.subscription = subscription.filter(|subscription| self.epoll.add(subscription, event).is_ok());
@@ -170,7 +172,8 @@ fn list_on_request(requests: &Receiver<()>, results: &Sender<Listing>, wakeup: &
             }
         };
         if listing.1.is_none() {
-            // The next request follows at once, so this is the interval of polling.
+            // Without a subscription, the event loop requests the next listing at once, so this sets the polling
+            // interval.
             std::thread::sleep(RETRY);
         }
         if results.send(listing).is_err() || wakeup.arm().is_err() {

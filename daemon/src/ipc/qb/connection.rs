@@ -48,7 +48,8 @@ impl QbConnection {
         RINGS.len() as u64 * u64::from(ring::DATA_SIZE + ring::HEADER_SIZE.next_multiple_of(page_size()))
     }
 
-    /// Publishes a pending response last, so that the client finds its events and free space when the call returns.
+    /// If a response is pending, publishes the events, frees the consumed requests and then publishes the response.
+    /// This order ensures that the client finds its events and free space when the call returns.
     #[inline]
     fn complete_call(&mut self) {
         if self.requests.has_response() {
@@ -59,9 +60,9 @@ impl QbConnection {
     }
 }
 
-/// Fails if the client's libqb has another layout than the daemon. The file sizes show that, because libqb resizes the
-/// files to its own layout. With another word size, its calls would never return. With another data size, every message
-/// that wraps around would be corrupted.
+/// Fails if the client's libqb expects a different layout of the ring buffers than the daemon has created. The file
+/// sizes show that, because libqb resizes the files to its own layout. With another word size, the client's calls would
+/// never return. With another data size, every message that wraps around would be corrupted.
 #[cold]
 fn check_layout(directory: &Directory) -> Result<(), Fault> {
     let size = |name: &str| std::fs::symlink_metadata(directory.path(name)).ok().map(|file| file.len());

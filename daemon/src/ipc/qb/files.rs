@@ -1,8 +1,8 @@
 //! The directory in `/dev/shm` through which a client opens its ring buffers.
 //!
 //! Its name is random and only the daemon can write to it, so no file in it can be planted or replaced. It is removed
-//! at the client's first request. Until then, a lock distinguishes it from a directory that a killed daemon left
-//! behind.
+//! at the client's first request. Until then, the daemon holds a `flock` on it, which distinguishes it from a directory
+//! that a killed daemon left behind.
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
@@ -20,9 +20,10 @@ const PREFIX: &str = "qb-evensong-";
 #[derive(Debug)]
 pub struct Directory {
     path: String,
-    /// The client's user, unless it has access anyway.
+    /// The client's user, who gets the files; `None` for root and the daemon's own user, who have access anyway.
     owner: Option<u32>,
-    /// The names in it. Listing them would need a free descriptor.
+    /// The paths of its files. They are kept for the removal, because listing the directory would need a free
+    /// descriptor.
     files: Vec<String>,
     lock: Option<Flock<File>>,
 }
@@ -66,7 +67,8 @@ impl Directory {
 
 impl Drop for Directory {
     fn drop(&mut self) {
-        // libqb removes files that it fails to allocate. Whatever remains is retried at the next start.
+        // Errors are ignored. A file may be gone already, because libqb removes those that it fails to allocate, and
+        // the daemon's next start removes whatever remains.
         self.files.iter().for_each(|file| drop(fs::remove_file(file)));
         let _removed = fs::remove_dir(&self.path);
     }
@@ -77,7 +79,8 @@ fn lock(path: &Path) -> io::Result<Flock<File>> {
     Flock::lock(directory, FlockArg::LockExclusiveNonblock).map_err(|(_, error)| error.into())
 }
 
-/// Removes the directories of dead daemons. Live ones in other network namespaces may share `/dev/shm`.
+/// Removes the directories of dead daemons. A locked directory stays, because a running daemon in another network
+/// namespace may share `/dev/shm`.
 pub fn remove_stale() {
     for entry in fs::read_dir(PARENT).into_iter().flatten().flatten() {
         let is_evensong = entry.file_name().to_string_lossy().starts_with(PREFIX)

@@ -1,14 +1,16 @@
 //! Distinguishes a libqb client that floods the daemon with messages from one that waits for each delivery. The daemon
 //! serves a flooding client by polling at intervals, instead of waking up for each message.
 //!
-//! Both look alike while a real-time daemon preempts them at every message. So the daemon probes: it polls for a few
-//! intervals and continues if one of them yields a batch. Failed probes back off exponentially.
+//! While a real-time daemon preempts the client at every message, both kinds show one request per wake-up. So the
+//! daemon probes: it polls for a few intervals and continues if one of them yields a batch. Failed probes back off
+//! exponentially.
 
 /// Requests per interval that make a batch.
 const BATCH: usize = 16;
-/// Intervals of a probe.
+/// The number of polling intervals that a probe lasts.
 const PROBE: u32 = 2;
-/// Intervals without a batch that end a flood. The sender may only have lost its CPU.
+/// A flood ends after this many intervals without a batch. A shorter gap may only mean that the sender has lost its
+/// CPU.
 const GRACE: u32 = 16;
 /// Most requests between two probes.
 const BACKOFF_MAX: usize = 4096;
@@ -24,7 +26,8 @@ pub struct FloodDetector {
 }
 
 impl FloodDetector {
-    /// Takes the number of requests since the last call. True: poll again after one interval.
+    /// Takes the number of requests since the last call. Returns true if the daemon should poll again after one
+    /// interval.
     pub fn floods(&mut self, requests: usize) -> bool {
         if requests >= BATCH {
             *self = FloodDetector { intervals: GRACE, ..FloodDetector::default() };

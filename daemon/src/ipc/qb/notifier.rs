@@ -15,8 +15,8 @@ use super::flood::FloodDetector;
 use crate::ipc::connection::Liveness;
 use crate::ipc::shared::{ready_events, EventSocket, HANG_UP};
 
-/// The polling interval. The socket holds about 280 one-byte writes, after which the client spins, so it must not fill
-/// up within one interval.
+/// The polling interval. The socket holds about 280 one-byte writes, after which the client spins, so the interval must
+/// be too short for the socket to fill up.
 const INTERVAL: Duration = Duration::from_micros(200);
 
 /// Wake-ups in both directions.
@@ -24,12 +24,12 @@ const INTERVAL: Duration = Duration::from_micros(200);
 pub struct Notifier {
     pub socket: EventSocket,
     detector: Option<FloodDetector>,
-    /// The end of the current interval.
+    /// The end of the current polling interval; `None` while every request wakes the daemon.
     due: Option<Instant>,
 }
 
 impl Notifier {
-    /// `may_flood`: the service has requests without a response.
+    /// `may_flood` is true if the service has requests without a response, which a client can send without waiting.
     pub fn new(socket: UnixStream, may_flood: bool) -> io::Result<Notifier> {
         Ok(Notifier { socket: EventSocket::new(socket)?, detector: may_flood.then(FloodDetector::default), due: None })
     }
@@ -63,10 +63,10 @@ impl Notifier {
 
     /// Discards the client's bytes, even those of blocked requests, and decides whether to coalesce the next ones.
     fn drain(&mut self) {
-        // Polling reports a closed socket.
+        // An error counts as no bytes, because epoll reports a closed socket.
         let count = recv(self.socket.stream.as_raw_fd(), &mut [0; 2048], MsgFlags::MSG_DONTWAIT).unwrap_or(0);
         let floods = self.detector.as_mut().is_some_and(|detector| detector.floods(count));
-        // Without a timer, every request wakes the daemon.
+        // If the timer cannot be started, every request wakes the daemon, as it does without a flood.
         self.due = (floods && self.socket.start_timer(INTERVAL).is_ok()).then(|| Instant::now() + INTERVAL);
         self.socket.watch(EpollFlags::EPOLLIN, self.due.is_none());
     }

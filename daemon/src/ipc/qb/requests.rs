@@ -17,7 +17,8 @@ use crate::ipc::shared::{intact, ZeroCopyBuffers};
 
 /// Most unanswered calls of one client.
 const CALLS_MAX: usize = 64;
-/// A zero-copy send is a call, during which the client may be unable to read. It is refused after this long.
+/// A zero-copy send is a call, during which the client may be unable to read. If flow control blocks it for this long,
+/// it returns `CS_ERR_TRY_AGAIN`.
 const ZERO_COPY_WAIT: Duration = Duration::from_millis(100);
 
 /// The request that was peeked and is not consumed yet.
@@ -25,7 +26,7 @@ const ZERO_COPY_WAIT: Duration = Duration::from_millis(100);
 struct Current {
     chunk: Chunk,
     response: Option<Response>,
-    /// Since when a zero-copy send waits.
+    /// For a zero-copy send, when it was first peeked; `None` for other requests.
     zero_copy: Option<Instant>,
     executing: bool,
 }
@@ -41,7 +42,7 @@ pub struct RequestQueue {
     current: Option<Current>,
     /// Unanswered calls, oldest first.
     calls: VecDeque<Response>,
-    /// A response is written and not published.
+    /// Whether a response has been written but not yet published.
     answered: bool,
     arguments: Vec<u8>,
 }
@@ -98,7 +99,8 @@ impl RequestQueue {
         }))
     }
 
-    /// Registers the peeked request for the node's reply, if it gets one.
+    /// Marks the peeked request as executing. A call then waits for the node's reply, except a zero-copy send, which
+    /// `consume` answers.
     pub fn begin(&mut self) -> Result<(), Fault> {
         let Some(current) = &mut self.current else { return Ok(()) };
         current.executing = true;
@@ -131,14 +133,15 @@ impl RequestQueue {
         let Some(response) = response else { return Ok(()) };
         let mut message = Message::default();
         self.codec.encode(&mut message, response, reply);
-        // Detects a truncated header now; the client would wait forever for a response published there.
+        // This fails if the header file of the ring buffer was truncated. The client would never see a response
+        // published there, and would wait forever.
         self.responses.unread()?;
         self.answered = self.responses.push(&message, &[])?;
         self.answered.then_some(()).ok_or_else(|| Fault::invalid("it does not read its responses"))
     }
 
-    /// Whether a response can be published. Its request must be consumed, because the client's next request may need
-    /// the whole request ring buffer.
+    /// Whether a response can be published. Its request must have been consumed first, because the client's next
+    /// request may need the whole request ring buffer.
     #[inline]
     pub fn has_response(&self) -> bool {
         self.answered && !self.current.is_some_and(|current| current.executing)
@@ -153,6 +156,7 @@ impl RequestQueue {
     /// Whether the client waits in a call that backpressure could delay indefinitely.
     pub fn in_call(&mut self) -> Result<bool, Fault> {
         match self.current {
+            // The oldest request is blocked, so look for a call among the unread requests.
             Some(Current { executing: false, zero_copy: None, .. }) => self.ring.any(|id| self.codec.is_call(id)),
             _ => Ok(!self.calls.is_empty()),
         }

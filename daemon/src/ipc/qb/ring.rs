@@ -15,7 +15,7 @@ use crate::ipc::fault::Fault;
 use crate::ipc::shared::{intact, Semaphore};
 use crate::sys::mapping::Mapping;
 
-// Offsets in the header. Its positions and size count 32-bit words.
+// Offsets in the header. The values at `WRITE`, `READ` and `WORDS` (the size of the data file) count 32-bit words.
 const WRITE: u32 = 0;
 const READ: u32 = 4;
 const WORDS: u32 = 8;
@@ -24,10 +24,11 @@ const DATA_PATH: u32 = 4108;
 const REFERENCES: u32 = 8204;
 const CHUNKS: Semaphore = Semaphore { at: 8208, wide: cfg!(target_pointer_width = "64") };
 const FLOW_CONTROL: u32 = CHUNKS.at + size_of::<libc::sem_t>() as u32;
-/// Size of the header file of the request ring buffer.
+/// Size of the header file of the request ring buffer. The daemon creates the other two headers with the same size.
 pub const HEADER_SIZE: u32 = FLOW_CONTROL + 12;
 
 const CHUNK_HEADER: u32 = 8;
+/// The magic word of a completely written chunk.
 const COMMITTED: u32 = 0xA1A1_A1A1;
 /// The flow-control level at which libcpg refuses messages but still makes calls.
 const NO_MESSAGES: u32 = 2;
@@ -69,7 +70,8 @@ impl RingBuffer {
         Ok(RingBuffer { header, data })
     }
 
-    /// Truncation is reported first, because it also makes the contents invalid.
+    /// Fails if a file was truncated or `valid` is false. Truncation is reported first, because it also makes the
+    /// contents invalid.
     #[inline]
     fn check(&self, valid: bool) -> Result<(), Fault> {
         intact(&self.header)?;
@@ -99,9 +101,9 @@ pub struct Consumer {
     position: u32,
     /// Unread chunks as of the last [`Consumer::refresh`].
     known: u32,
-    /// Chunks that are read but not released.
+    /// The number of chunks that have been read but not yet released.
     consumed: u32,
-    /// Unread chunks that [`Consumer::any`] has rejected, and the position after them.
+    /// The number of unread chunks that did not match in [`Consumer::any`], and the position after them.
     scanned: (u32, u32),
 }
 
@@ -150,7 +152,8 @@ impl Consumer {
         self.scanned = if self.scanned.0 > 1 { (self.scanned.0 - 1, self.scanned.1) } else { (0, self.position) };
     }
 
-    /// Whether the first word of any unread chunk matches. A rejected chunk is not tested again.
+    /// Whether the first word (the request id) of any unread chunk matches. A chunk that did not match is not tested
+    /// again in later calls.
     pub fn any(&mut self, matches: impl Fn(u32) -> bool) -> Result<bool, Fault> {
         self.refresh();
         while self.scanned.0 < self.known {
@@ -166,7 +169,7 @@ impl Consumer {
     /// Frees the consumed chunks.
     pub fn release(&mut self) {
         if self.consumed > 0 {
-            // In this order: equal positions with a positive count mean "full" to the client.
+            // The count is lowered first, because equal positions with a positive count mean "full" to the client.
             CHUNKS.take(&self.ring.header, self.consumed);
             self.ring.header.word(READ).store(self.position / 4, Release);
             self.consumed = 0;

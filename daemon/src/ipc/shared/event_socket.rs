@@ -21,7 +21,7 @@ pub struct EventSocket {
     pub stream: UnixStream,
     pub epoll: Epoll,
     interest: EpollFlags,
-    /// Bytes for events that the socket has not accepted yet.
+    /// The number of events whose byte the socket has not accepted yet.
     owed: usize,
     /// Whether the next progress of the reader must be reported.
     wants_space: bool,
@@ -58,7 +58,7 @@ impl EventSocket {
         }
     }
 
-    /// Makes the epoll set ready when the client has read signals.
+    /// Makes the epoll set ready when the client has read bytes from the socket, and so has freed space for events.
     pub fn notify_on_space(&mut self) {
         self.wants_space = true;
         self.watch(EpollFlags::EPOLLOUT, true);

@@ -17,13 +17,15 @@ pub struct ClientFile(pub File);
 
 impl ClientFile {
     /// Opens and unlinks a file of at least `len` bytes whose name starts with `prefix`. It must belong to `uid`,
-    /// unless that is root, which may have changed its user since it connected. A refused file is left untouched.
+    /// unless that is 0: a client that connected as root may have changed its user since. A refused file is left
+    /// untouched.
     pub fn claim(path: &[u8], prefix: &str, uid: u32, len: u64) -> io::Result<ClientFile> {
         let named = |error: io::Error| io::Error::new(error.kind(), format!("\"{}\": {error}", path.escape_ascii()));
         open(path, prefix, uid, len).map(ClientFile).map_err(named)
     }
 
-    /// Maps its first `len` bytes. A third of all mappings stays reserved for new connections.
+    /// Maps its first `len` bytes. Fails once two thirds of `MAPPINGS_MAX` are in use, because the rest is reserved for
+    /// new connections.
     pub fn map(&self, len: u32) -> io::Result<Mapping> {
         if Mapping::count() >= MAPPINGS_MAX / 3 * 2 {
             return Err(nix::Error::ENOMEM.into());
@@ -38,7 +40,8 @@ fn open(path: &[u8], prefix: &str, uid: u32, len: u64) -> io::Result<File> {
         return Err(io::Error::other(format!("expected {prefix}* in /dev/shm or /run")));
     }
     let path = OsStr::from_bytes(path);
-    // Opening a device can have side effects, and the name can be replaced in between, so both are checked.
+    // Opening a device can have side effects, so the file is checked before it is opened. It is checked again
+    // afterwards, because the client can replace it in between.
     check(&fs::symlink_metadata(path)?, uid, len)?;
     // Without O_NONBLOCK, a file lease (F_SETLEASE in fcntl(2)) would block the event loop.
     let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK | libc::O_NOCTTY;

@@ -28,7 +28,7 @@ pub const HANG_UP: EpollFlags = EpollFlags::EPOLLRDHUP.union(EpollFlags::EPOLLHU
 /// The events of a connection's own epoll set, which has at most three members.
 pub fn ready_events(epoll: &Epoll) -> impl Iterator<Item = EpollEvent> + use<> {
     let mut events = [EpollEvent::empty(); 3];
-    // After an interrupted wait the descriptor is still ready.
+    // An interrupted wait loses nothing, because the descriptor stays ready.
     let count = epoll.wait(&mut events, EpollTimeout::ZERO).unwrap_or(0);
     events.into_iter().take(count)
 }

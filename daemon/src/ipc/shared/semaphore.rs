@@ -17,8 +17,8 @@ const LOW: u32 = if cfg!(target_endian = "big") { 4 } else { 0 };
 pub struct Semaphore {
     /// Its offset.
     pub at: u32,
-    /// The 64-bit layout: the count and the number of waiters are halves of one word. Otherwise bit 0 of a 32-bit word
-    /// flags waiters, and the rest is the count.
+    /// Whether it has the 64-bit layout, in which the count and the number of waiters are halves of one word. Otherwise
+    /// bit 0 of a 32-bit word flags waiters, and the rest is the count.
     pub wide: bool,
 }
 
@@ -33,6 +33,7 @@ impl Semaphore {
         self.scope(memory).load(SeqCst) == SHARED
     }
 
+    /// The word that says whether the semaphore is shared between processes.
     fn scope(self, memory: &Mapping) -> &AtomicU32 {
         memory.word(self.at + if self.wide { 8 } else { 4 })
     }
@@ -59,7 +60,8 @@ impl Semaphore {
         }
     }
 
-    /// Blocks its only waiter while the value is 0, and leaves the value unchanged. May return early.
+    /// Blocks while the value is 0, and leaves the value unchanged. The caller must be the only waiter. May return
+    /// early.
     pub fn wait(self, memory: &Mapping, timeout: &Timeout) {
         let waiters = if self.wide { memory.word(self.at + 4 - LOW) } else { self.futex(memory) };
         waiters.fetch_or(1, SeqCst);
@@ -72,7 +74,8 @@ impl Semaphore {
         self.futex(memory).fetch_and(u32::from(!self.wide), SeqCst);
     }
 
-    /// Subtracts `count`, which the only consumer has seen in [`Semaphore::count`].
+    /// Subtracts `count` without a check. The caller must be the only consumer, and must have seen at least that value
+    /// in [`Semaphore::count`].
     pub fn take(self, memory: &Mapping, count: u32) {
         self.futex(memory).fetch_sub(count << self.shift(), SeqCst);
     }

@@ -13,7 +13,7 @@ use crate::sys::mapping::Mapping;
 
 /// Most buffers of one connection.
 const BUFFERS_MAX: usize = 1024;
-/// No request reaches further into a buffer.
+/// At most this many bytes of a buffer are mapped, because no request reaches further.
 const MAPPED_MAX: u64 = 1 << 20;
 
 /// The zero-copy buffers of one connection.
@@ -46,7 +46,7 @@ impl ZeroCopyBuffers {
 
     /// The buffer with this key.
     pub fn get(&self, key: u64) -> Result<&Rc<Mapping>, Status> {
-        // The libraries ignore a failed allocation, which leaves the key 0.
+        // The libraries ignore a failed allocation and later send the key 0, so the failure is reported here.
         self.buffers.get(&key).ok_or(if key == 0 { Status::NoResources } else { Status::InvalidParam })
     }
 

@@ -47,7 +47,7 @@ pub fn dump(dir: &Path) -> io::Result<PathBuf> {
     }
     written?;
     let link = dir.join(format!(".{LINK}"));
-    // The temporary symlink exists only if an earlier daemon died at this point.
+    // A temporary symlink may be left over from a dump that ended before the rename below.
     let _ignored = fs::remove_file(&link);
     symlink(&path, &link)?;
     fs::rename(&link, dir.join(LINK))?;

@@ -13,9 +13,11 @@ use super::{Direction, Traffic};
 pub struct Token {
     from: NodeId,
     ring: RingId,
+    /// The `token_seq`, which grows with each hop.
     hop: u32,
     seq: u32,
     aru: u32,
+    /// The number of retransmit requests.
     missing: u32,
 }
 

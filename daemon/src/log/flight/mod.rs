@@ -55,6 +55,7 @@ pub struct Traffic {
 struct Flight {
     on: bool,
     records: VecDeque<(SystemTime, Level, Subsystem, String)>,
+    /// The total size of the texts in `records`, in bytes.
     texts: usize,
     /// The descriptions of all frames that are neither regular tokens nor data messages ("membership frames").
     changes: VecDeque<(SystemTime, String)>,
@@ -91,7 +92,7 @@ pub fn set_crash_dump_dir(dir: &Path) {
     let _already_set = DIR.set(dir.to_owned());
 }
 
-/// Dumps into the state directory; `None` if the blackbox is off.
+/// Dumps into the state directory; `None` if the recorder is off or the directory is not set yet.
 pub fn dump_after_crash() -> Option<std::io::Result<PathBuf>> {
     DIR.get().filter(|_| is_on()).map(|dir| dump(dir))
 }
@@ -112,7 +113,7 @@ pub fn note(level: Level, subsystem: Subsystem, text: &str) {
     if !flight.on {
         return;
     }
-    // qb-blackbox prints records verbatim.
+    // Control characters are escaped here, because qb-blackbox prints records verbatim.
     let text = printable(text.trim_end());
     flight.texts += text.len();
     flight.records.push_back((SystemTime::now(), level, subsystem, text));

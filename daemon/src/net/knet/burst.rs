@@ -129,12 +129,13 @@ pub struct Sealed {
     datagrams: Bytes,
     packets: u64,
     plain_bytes: usize,
-    /// `None` for clear text.
+    /// The time that sealing took; `None` for clear text.
     nanos: Option<u64>,
 }
 
 impl Sealed {
-    /// Runs `seal` on the spare capacity of `buffer`. It returns the number of packets and their bytes before sealing.
+    /// Runs `seal` on the spare capacity of `buffer`. `seal` must return the number of packets and their total size
+    /// before sealing.
     pub fn new(key: &EnvelopeKey, buffer: &mut BytesMut, seal: impl FnOnce(&mut BytesMut) -> (u64, usize)) -> Sealed {
         let start = (!key.is_clear()).then(Instant::now);
         let (count, plain_bytes) = seal(buffer);

@@ -28,13 +28,13 @@ pub struct Posix {
     control: Arc<Mapping>,
     /// Indexed by [`Role`].
     roles: [Semaphore; 3],
-    /// From corosync 1.2.7, the client also posts this semaphore after each request and on most dispatch calls, which
-    /// fail if it overflows.
+    /// From corosync 1.2.7, the client also posts this semaphore after each request and on most dispatch calls. Those
+    /// calls fail if the semaphore overflows.
     wake: Option<Semaphore>,
 }
 
 impl Posix {
-    /// Recognizes release and word size by the places of the initialized semaphores.
+    /// Recognizes the client's release and word size by the offsets at which it has initialized semaphores.
     pub fn detect(control: &Arc<Mapping>) -> Option<Posix> {
         // Each layout: whether the client has 64 bits, the offsets of the three semaphores in the order of `Role`, and
         // the offset of the wake semaphore.
@@ -65,7 +65,7 @@ pub enum Semaphores {
 }
 
 impl Semaphores {
-    /// Takes one request, if there is one.
+    /// Decrements the request semaphore. Returns false if no request is pending.
     pub fn take_request(&self) -> Result<bool, Fault> {
         match self {
             Semaphores::SystemV(set) => match set.add(Role::Request as u16, -1) {
@@ -85,11 +85,12 @@ impl Semaphores {
 
     /// Blocks until there is a request, and does not take it. May return early.
     ///
-    /// A client that only dispatches must neither overflow the wake semaphore nor wake the daemon each time. So
-    /// after its first post, that semaphore is ignored for the time `limited`.
+    /// A client that only dispatches must neither overflow the wake semaphore nor wake the daemon each time. So the
+    /// thread waits on that semaphore only until the first post, and then on the request semaphore for at most
+    /// `limited`.
     pub fn wait_for_request(&self, unlimited: &Timeout, limited: &Timeout) {
         match self {
-            // The event loop gets the same error.
+            // An error is ignored here, because the event loop gets it too when it tries to take the request.
             Semaphores::SystemV(set) => _ = set.wait(Role::Request as u16),
             Semaphores::Posix(Posix { control, roles: [request, ..], wake: None }) => request.wait(control, unlimited),
             Semaphores::Posix(Posix { control, roles: [request, ..], wake: Some(wake) }) => {
@@ -116,7 +117,7 @@ impl Semaphores {
         }
     }
 
-    /// Keeps them usable for a client that has changed its effective user.
+    /// Keeps the semaphores usable for a client that has changed its effective user.
     pub fn set_owner(&self, uid: u32, gid: u32) -> Result<(), Fault> {
         match self {
             Semaphores::SystemV(set) => set.set_owner(uid, gid).map_err(failed),
@@ -131,7 +132,7 @@ impl Semaphores {
         }
     }
 
-    /// Ends the client's waits. A System V set does so when it is removed.
+    /// Wakes a client that waits on a POSIX semaphore. With a System V set, removing the set has that effect.
     pub fn close(&self) {
         let Semaphores::Posix(Posix { control, roles: [_, response, event], wake }) = self else { return };
         if let Some(wake) = wake {

@@ -17,8 +17,8 @@ use crate::sys::futex::Timeout;
 use crate::sys::scheduling::share_class;
 
 const STACK_SIZE: usize = 128 * 1024;
-/// How long the client's wake semaphore is ignored; see [`Semaphores::wait_for_request`]. It cannot overflow in this
-/// time, which would take 2³¹ dispatch calls with a system call each.
+/// How long the client's wake semaphore is ignored; see [`Semaphores::wait_for_request`]. The semaphore cannot overflow
+/// in this time, because that would take 2³¹ dispatch calls with a system call each.
 const LIMITED_SECS: i32 = 60;
 
 #[derive(Debug)]

@@ -13,6 +13,7 @@ const AF_INET: u32 = 2;
 const AF_INET6: u32 = 10;
 
 pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malformed> {
+    // The argument is the id of the response.
     let unsupported = |id| Ok(Action::Refuse(Status::NotSupported).answered(id, STATUS));
     // Each request id maps to the request, and to the id and size of its response.
     let (request, id, size) = match id {
@@ -40,7 +41,7 @@ pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malform
     Ok(Action::control(request).answered(id, size))
 }
 
-/// `asked`: the node whose status was requested.
+/// Encodes the fields of a response. `asked` is the id of the node whose status was requested.
 pub(super) fn answer(out: &mut Message, answer: &Answer, asked: u32) {
     match answer {
         Answer::Node { node } => _ = out.u32(24, node.0),
@@ -60,7 +61,7 @@ pub(super) fn answer(out: &mut Message, answer: &Answer, asked: u32) {
             }
         }
         Answer::Addresses { addresses } => {
-            // The response has one address family.
+            // The response can state only one address family, so addresses of the other family are left out.
             let is_v6 = addresses.first().is_some_and(IpAddr::is_ipv6);
             out.u32(24, if is_v6 { AF_INET6 } else { AF_INET });
             for (index, address) in addresses.iter().filter(|address| address.is_ipv6() == is_v6).enumerate() {

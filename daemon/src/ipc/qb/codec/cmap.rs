@@ -44,14 +44,15 @@ pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malform
     })
 }
 
-/// The value to set, if it is valid. A string may include its final NUL.
+/// The value to set, if it is valid. A string may contain a NUL only as its last byte.
 fn value(fields: Fields<'_>) -> Result<Option<Value>, Malformed> {
     let Ok(len @ 0..=VALUE_MAX) = usize::try_from(fields.u64(280)?) else { return Ok(None) };
     let value = Value::from_bytes(fields.bytes(288, 1)?[0], fields.bytes(296, len)?);
     Ok(value.filter(|value| !matches!(value, Value::Text(text) if text.len() + 1 < len)))
 }
 
-/// `capacity`: the size of the caller's buffer for a value; 0 asks only for length and type.
+/// Encodes the fields of a response. `capacity` is the size of the client's buffer for a value; 0 asks only for length
+/// and type.
 pub(super) fn answer(out: &mut Message, answer: &Answer, capacity: u64) {
     match answer {
         Answer::Value { value } => {
@@ -67,7 +68,7 @@ pub(super) fn answer(out: &mut Message, answer: &Answer, capacity: u64) {
         Answer::Item { key, value } => {
             name(out, 24, key).u64(288, value.c_bytes().len() as u64).bytes(296, &[value.kind()])
         }
-        // This dialect has no request for it.
+        // No request of corosync's libcmap produces this answer.
         Answer::Items { .. } => out.status(Status::NotSupported.code()),
     };
 }

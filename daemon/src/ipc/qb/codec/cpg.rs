@@ -21,11 +21,13 @@ const NAME_SIZE: usize = 8 + GROUP_NAME_MAX;
 const MCAST_PAYLOAD: u32 = 40;
 const FRAGMENT_PAYLOAD: u32 = 56;
 
-/// A zero-copy buffer holds an `int`, the daemon's 64-bit key, and a multicast request.
+/// Offsets in a zero-copy buffer, which holds an `int`, the daemon's 64-bit key for the buffer, and a multicast
+/// request.
 pub const BUFFER_KEY: u32 = align_of::<u64>() as u32;
 const BUFFER_REQUEST: u32 = BUFFER_KEY + 8;
 pub const BUFFER_PAYLOAD: u32 = BUFFER_REQUEST + MCAST_PAYLOAD;
 
+/// Decodes a request of `len` bytes. `joined` is true if the client is a member of a group.
 #[inline]
 pub(super) fn decode(id: u32, fields: Fields<'_>, len: u32, joined: bool) -> Result<Decoded<'_>, Malformed> {
     let node = Action::node;
@@ -72,7 +74,7 @@ fn with_group(
 }
 
 fn iteration(fields: Fields<'_>) -> Result<Action<'static>, Malformed> {
-    // The name is uninitialized unless it is needed.
+    // The library leaves the group name uninitialized unless the iteration is over one group.
     let unnamed = Fields(&[0; ARGUMENTS_MAX]);
     let (kind, fields) = match fields.u32(152)? {
         1 => (IterationKind::NameOnly, unnamed),
@@ -113,7 +115,7 @@ pub(super) fn answer(out: &mut Message, body: &ReplyBody) {
     };
 }
 
-/// The library copies lists to its stack without checking their length.
+/// Cuts a list to the size of the library's array. The library copies lists to its stack without checking their length.
 fn capped<T>(list: &[T]) -> &[T] {
     &list[..list.len().min(CPG_MEMBERS_MAX)]
 }
@@ -126,7 +128,8 @@ fn name<'a>(out: &'a mut Message, group: &GroupName) -> &'a mut Message {
     out.count(24, group.bytes().len()).bytes(32, group.bytes())
 }
 
-/// Encodes a change of the group. The counts are ordered members, joined, left, but the lists members, left, joined.
+/// Encodes a change of the group. The counts are in the order members, joined, left, but the lists are in the order
+/// members, left, joined.
 pub fn confchg(out: &mut Message, change: &CpgConfchg) {
     let lists @ [all, left, joined] = [&change.members, &change.left, &change.joined].map(|list| capped(list));
     name(out.start(CONFCHG, 184), &change.group).count(160, all.len()).count(168, joined.len()).count(176, left.len());

@@ -66,7 +66,7 @@ impl Message {
         self.u32(16, code)
     }
 
-    /// Includes a payload, which is sent after these bytes, in the size.
+    /// Adds `len` to the size in the header, for a payload that is sent after these bytes.
     #[inline]
     pub fn followed_by(&mut self, len: u32) -> &mut Message {
         self.u32(8, self.0.len() as u32 + len)
@@ -97,6 +97,7 @@ impl Message {
         self.bytes(at, &value.to_ne_bytes())
     }
 
+    /// Writes a count or size as a 32-bit field.
     #[inline]
     pub fn count(&mut self, at: usize, count: usize) -> &mut Message {
         self.u32(at, count as u32)

@@ -50,7 +50,7 @@ pub enum Malformed {
 pub enum Action<'a> {
     /// A request for the node. Its payload, if any, starts at this offset.
     Node { request: Request, payload_at: u32 },
-    /// It fails with this status.
+    /// The request fails with this status, without reaching the node.
     Refuse(Status),
     /// `cpg_zcb_alloc`.
     MapBuffer { path: &'a [u8], size: u64 },
@@ -66,7 +66,7 @@ pub struct Response {
     id: u32,
     /// Its size without a variable part.
     size: usize,
-    /// An argument of the request on which it depends.
+    /// An argument of the request that is needed to encode the response, such as the size of the client's buffer.
     argument: u64,
 }
 
@@ -91,7 +91,8 @@ impl<'a> Action<'a> {
         (self, Some(Response { id, size, argument }))
     }
 
-    /// A later library may know more requests, so an unknown one only fails.
+    /// A later library may know more requests, so an unknown one gets `CS_ERR_INVALID_PARAM` and the connection stays
+    /// open.
     fn unknown() -> Decoded<'a> {
         Action::Refuse(Status::InvalidParam).answered(0, STATUS)
     }
@@ -101,6 +102,7 @@ impl<'a> Action<'a> {
 #[derive(Debug)]
 pub struct Codec {
     service: Service,
+    /// Whether the client is a member of a cpg group.
     joined: bool,
     quorum_model: u32,
 }
@@ -141,7 +143,7 @@ impl Codec {
         }
     }
 
-    /// Encodes a response.
+    /// Encodes a response. It also records a successful join, leave or choice of the quorum model.
     pub fn encode(&mut self, out: &mut Message, response: Response, reply: &Reply) {
         out.start(response.id, response.size).status(reply.error);
         if reply.error != Status::Ok.code() {
@@ -153,7 +155,7 @@ impl Codec {
             (Service::Cmap, cmap::TRACK_ADD | cmap::TRACK_DELETE) => _ = out.u64(24, response.argument),
             _ => {}
         }
-        // A bare status omits the node's answer, such as the value after `cmap_inc`.
+        // A response that has only a status omits the node's answer, such as the new value after `cmap_inc`.
         match &reply.body {
             _ if response.size == STATUS => {}
             ReplyBody::Control(answer) => match &**answer {

@@ -1,4 +1,5 @@
-//! The messages of libquorum. Its node lists start in the last four bytes of their structure.
+//! The messages of libquorum. The node list of an event starts in the last four bytes of the C structure, so four
+//! unused bytes follow the list.
 
 use evensong_proto::quorum::{Answer, Event, Request};
 
@@ -25,7 +26,7 @@ pub(super) fn answer(out: &mut Message, answer: &Answer) {
     out.u32(24, flag.into());
 }
 
-/// Encodes an event for a client of this model.
+/// Encodes an event for a client that has initialized with `model` (0 is `QUORUM_MODEL_V0`).
 pub fn event(out: &mut Message, event: &Event, model: u32) {
     match event {
         Event::Quorum { quorate, ring, members } if model == 0 => {

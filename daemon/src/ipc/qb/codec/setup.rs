@@ -8,15 +8,16 @@ const PATH_SIZE: usize = 4096;
 const AUTHENTICATE: u32 = u32::MAX;
 const SHARED_MEMORY: u32 = 1;
 
-/// The largest message that both sides support; `None` if this is no handshake.
+/// Decodes the request, and returns the size of the largest message that both sides support; `None` if the bytes are
+/// not a handshake.
 pub fn decode(request: &[u8]) -> Option<u32> {
     let fields = Fields(request);
     let valid = fields.u32(0) == Ok(AUTHENTICATE) && fields.u32(8) == Ok(REQUEST_SIZE as u32);
     fields.u32(16).ok().filter(|_| valid).map(|size| size.min(MESSAGE_MAX))
 }
 
-/// The response that accepts a client. It names the request, response and event ring buffers. The client adopts their
-/// size, whatever it asked for.
+/// The response that accepts a client. It names the request, response and event ring buffers. The client derives their
+/// size from the `MESSAGE_MAX` in this response, whatever size it has requested.
 pub fn accept(rings: &[String; 3]) -> Message {
     let mut out = Message::default();
     out.start(AUTHENTICATE, RESPONSE_SIZE).status(0).words(24, [SHARED_MEMORY, MESSAGE_MAX]);

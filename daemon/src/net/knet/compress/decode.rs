@@ -7,8 +7,8 @@ use ruzstd::decoding::FrameDecoder;
 use super::{Model, FRAME_MAX};
 use crate::log::contain_panic;
 
-/// The decoder buffers a whole window before it yields output. libknet's windows are no larger than the frame, and
-/// evensong's are 128 KiB.
+/// The largest zstd window that is accepted, because the decoder buffers a whole window before it yields output.
+/// libknet's windows are no larger than the frame, and evensong's are 128 KiB.
 const ZSTD_WINDOW_MAX: u64 = 1 << 20;
 
 /// Why a compressed frame was dropped.
@@ -34,7 +34,7 @@ impl Decompressor {
         let model = Model::from_id(model_id).ok_or(DecompressError::UnknownModel(model_id))?;
         // The extra byte distinguishes a full frame from a longer stream.
         self.buffer.resize(FRAME_MAX + 1, 0);
-        // The decoders are third-party code that parses a peer's bytes.
+        // The decoders are third-party code that parses a peer's bytes, so a panic in one must not end the daemon.
         match contain_panic(|| decode(model, data, &mut self.buffer)).flatten() {
             Some(len @ 1..=FRAME_MAX) => Ok(&self.buffer[..len]),
             _ => Err(DecompressError::Invalid(model)),

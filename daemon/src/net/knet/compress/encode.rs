@@ -35,7 +35,7 @@ impl Compressor {
         self.model
     }
 
-    /// Returns `None` if the frame is within the threshold or does not shrink; it is then sent uncompressed.
+    /// Returns `None` if the frame is no longer than the threshold or does not shrink; it is then sent uncompressed.
     pub fn compress(&mut self, frame: &[u8]) -> Option<&[u8]> {
         if frame.len() <= self.threshold {
             return None;
@@ -61,7 +61,7 @@ fn encode(model: Model, level: u8, frame: &[u8]) -> Option<Vec<u8>> {
             writer.finish().ok()
         }
         Model::Bzip2 => {
-            // The level is only the block size, and the smallest block holds any frame.
+            // The level is ignored: for bzip2 it only sets the block size, and the smallest block holds any frame.
             let mut writer = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::fast());
             writer.write_all(frame).ok()?;
             writer.finish().ok()

@@ -82,6 +82,6 @@ pub struct Compression {
     pub model: Model,
     /// Only longer frames are compressed; 0 means 100 bytes.
     pub threshold: u32,
-    /// 0 to 9 for zlib and lzma, where any other value means 6. The other encoders have one level.
+    /// 0 to 9 for zlib and lzma, where any other value means 6. The other encoders ignore it.
     pub level: i32,
 }
