@@ -1,9 +1,9 @@
 //! The transports, which carry Totem frames to and from other nodes.
 //!
 //! The event loop sees only [`Transport`]; `udp` implements it for udp and udpu, and `knet` for knet. The rest is
-//! shared between transports: sockets with GSO and GRO (`port`), send queues (`sender`), receive buffers
-//! (`buffers`), the resolver (`names`), the interface watch (`interface`) and protocol detection (`foreign`).
-//! `offload` sits above a transport and decides which frames it may batch.
+//! shared between transports: sockets with GSO and GRO (`port`), send queues (`sender`), receive buffers (`buffers`),
+//! the resolver (`names`), the interface watch (`interface`) and protocol detection (`foreign`). `offload` sits above a
+//! transport and decides which frames the transport may batch.
 //!
 //! Frames are passed around in runs: a `Run` is a buffer of consecutive frames of one size, as GSO and GRO use it.
 

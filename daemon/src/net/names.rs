@@ -95,7 +95,7 @@ mod tests {
         let mut answers = BTreeMap::new();
         while answers.len() < 2 {
             let mut fds = [PollFd::new(names.as_fd(), PollFlags::POLLIN)];
-            assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "an answer comes");
+            assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "an answer must wake the event loop");
             answers.extend(names.take());
         }
         assert!(answers["localhost"].as_ref().is_ok_and(|found| found.iter().all(IpAddr::is_loopback)));

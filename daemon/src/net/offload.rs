@@ -2,8 +2,8 @@
 //!
 //! Only new data, and a token right behind it, may leave in a batch. Retransmissions and membership frames are single
 //! datagrams, so the ring makes progress wherever corosync does. Totem's retransmit requests and the token's aru show
-//! what became of each batch, which needs no support from the peers. They do not show which peer lost it, so offload is
-//! switched off for all of them.
+//! what became of each batch, which needs no support from the peers. They do not show which peer lost a batch, so
+//! offload is switched off for all peers.
 
 #[cfg(test)]
 mod tests;
@@ -28,9 +28,11 @@ const PAUSE_MIN: Duration = Duration::from_secs(30);
 const PAUSE_MAX: Duration = Duration::from_secs(16 * 60);
 /// Most batches that are tracked at a time.
 const SAMPLES_MAX: usize = 64;
-/// Leading frames of a batch that are tracked. An overflowing queue drops the tail, and random loss spares some.
+/// How many leading frames of a batch are tracked. The batch counts as lost only if all of them are requested. Other
+/// kinds of loss rarely hit them all: an overflowing queue drops the tail, and random loss spares some frames.
 const SAMPLE_FRAMES: usize = 4;
-/// Retransmissions of one frame which show that single datagrams are lost too.
+/// If the first frame of a batch needs this many retransmissions, single datagrams are being lost too, so the loss is
+/// not blamed on GSO.
 const RESENDS_MAX: u32 = 3;
 
 /// The leading frames of a batch that not all members have confirmed yet.
@@ -38,7 +40,7 @@ const RESENDS_MAX: u32 = 3;
 struct Sample {
     first: Seq,
     frames: u32,
-    /// The size of the whole batch.
+    /// The size of the whole batch in bytes.
     bytes: usize,
     /// One bit for each frame that a member has requested.
     requested: u8,
@@ -47,8 +49,8 @@ struct Sample {
 }
 
 impl Sample {
-    /// Samples the batch that starts with the largest frame: a frame shares a batch only with successors of its own
-    /// size and one shorter one.
+    /// Samples the batch that starts with the first of the largest frames. A frame shares a batch only with successors
+    /// of its own size and one shorter one.
     fn of(outbox: &Outbox) -> Option<Sample> {
         let runs = outbox.runs();
         let size = runs.iter().map(|(_, run)| run.stride()).max()?;
@@ -134,7 +136,8 @@ impl Tracker {
         self.samples.pop_front()
     }
 
-    /// Returns the sequence number up to which all members have all frames.
+    /// Records a received token. Returns the sequence number up to which all members have all frames: the lower aru of
+    /// the last two tokens. Returns `None` for the first token of a ring, a duplicate, or another ring's token.
     fn on_token(&mut self, token: &Token) -> Option<Seq> {
         if token.ring != self.ring || self.token.is_some_and(|(hops, _)| token.token_seq.is_up_to(hops)) {
             return None;
@@ -150,13 +153,14 @@ impl Tracker {
 #[derive(Debug, Default)]
 pub struct OffloadGuard {
     tracker: Tracker,
-    /// Batches lost since one last arrived. `smallest_lost` is the size of the smallest of them. The arrival of a
-    /// smaller batch proves nothing, because a path may pass whatever fits into one packet.
+    /// The number of lost batches, and the size of the smallest of them. The arrival of a batch of at least that size
+    /// resets both. A smaller batch proves nothing, because a path may pass whatever fits into one packet.
     losses: u32,
     smallest_lost: Option<usize>,
-    /// For how long offload was last switched off; reset when a batch arrives again.
+    /// For how long offload was last switched off; reset when a batch of at least `smallest_lost` bytes arrives.
     pause: Option<Duration>,
     paused_until: Option<Instant>,
+    /// Consecutive outgoing frames that either all may leave in batches, or all may not.
     part: Outbox,
     event: Option<Event>,
 }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use crate::sys::socket::option;
 
-/// Any port will do.
+/// The destination port of the lookup. Any port will do, because nothing is sent.
 const PORT: u16 = 5405;
 
 /// The path MTU to `address`, including IP and UDP headers, as far as the kernel knows it.

@@ -35,6 +35,7 @@ pub struct Listed {
 }
 
 impl Listed {
+    /// Whether an address is known for it, or a lookup of its name has failed.
     fn is_answered(&self) -> bool {
         self.address.is_some() || !self.offered.is_empty() || !self.lookup_error.is_empty()
     }
@@ -55,7 +56,8 @@ impl Listed {
         }
     }
 
-    /// Keeps the address in use. If it is no longer a candidate, logs a warning and makes it the only one.
+    /// Keeps the address in use. If it is no longer among the candidates, logs a warning and makes it the only
+    /// candidate.
     fn pin(&mut self, version: IpVersion, reports: &mut Reports) {
         let (Some(used), Some(other)) = (self.address, version.choose(&self.offered)) else { return };
         if self.offered.contains(&used) {
@@ -103,7 +105,8 @@ impl Listed {
 #[derive(Debug)]
 pub struct AddressBook {
     own: Listed,
-    /// The loopback address of a local name that has no other. It is used only if the peers are on this host too.
+    /// The loopback address to which the local node's name resolves, if it has no other address. It is used only if the
+    /// peers are on this host too.
     own_loopback: Option<IpAddr>,
     list: Vec<Listed>,
     ip_version: IpVersion,
@@ -256,7 +259,8 @@ impl AddressBook {
         changed
     }
 
-    /// The preferred local address, unless it is certain that no peer has an address of its family.
+    /// Chooses the local address. That is the one that `ip_version` prefers, unless all peers' lookups have finished
+    /// and none has an address of its family. Then a non-loopback address in a peer's family wins, if there is one.
     fn choose_own(&self) -> Option<IpAddr> {
         let preferred = self.own.choose(None, self.ip_version)?;
         let is_shared = |own: IpAddr| self.list.iter().any(|peer| peer.offered_like(own).next().is_some());
@@ -304,7 +308,7 @@ mod tests {
         std::iter::from_fn(|| reports.pop()).map(text).collect()
     }
 
-    /// Answers one lookup, which fails without addresses, and returns the log.
+    /// Answers one lookup, and returns the log. An empty `addresses` stands for a failed lookup.
     fn answer(peers: &mut AddressBook, name: &str, addresses: &str, working: &[NodeId]) -> String {
         let found = addresses.split(' ').map(str::parse).collect::<Result<_, _>>().map_err(|_| "unknown".to_owned());
         let mut reports = Reports::default();
@@ -365,7 +369,7 @@ mod tests {
             let mut peers = resolved("10.0.0.1", "10.0.0.2");
             let log = answer(&mut peers, name, "10.0.1.9", PEER);
             assert!(log.contains(old) && log.contains(&format!("{name} now resolves to 10.0.1.9")), "{log}");
-            // A later outage must not apply the refused address.
+            // When the link later fails, the refused address must not be applied until the name is resolved again.
             answer(&mut peers, "other", "", &[]);
             assert_eq!(used(&peers), "10.0.0.1 10.0.0.2");
             answer(&mut peers, name, "10.0.1.9", &[]);

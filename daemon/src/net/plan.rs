@@ -67,7 +67,8 @@ pub struct NetConfig {
     pub own: String,
     /// The other nodes.
     pub peers: Vec<Peer>,
-    /// Whether node ids are learned from the network. `peers` then have id 0 with udpu, and udp has none.
+    /// Whether node ids are learned from the network. With udpu, all `peers` then have id 0; with udp, the list is
+    /// empty.
     pub discovery: bool,
     /// The UDP port. The `udp` transport sends from the port below it.
     pub port: u16,
@@ -159,8 +160,8 @@ pub struct LinkConfig {
 }
 
 impl NetConfig {
-    /// The multicast or broadcast address for the family of `own`. `None` for broadcast with IPv6, which does not
-    /// exist.
+    /// The multicast or broadcast address for the family of `own`. `None` if broadcast is configured and `own` is IPv6,
+    /// which has no broadcast.
     pub fn group(&self, own: IpAddr) -> Option<IpAddr> {
         if self.broadcast {
             return own.is_ipv4().then_some(IpAddr::V4(Ipv4Addr::BROADCAST));

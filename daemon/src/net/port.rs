@@ -2,7 +2,7 @@
 //!
 //! With GSO (`UDP_SEGMENT`), several frames of one size leave in one system call, and the kernel splits them into
 //! datagrams. With GRO (`UDP_GRO`), several datagrams arrive in one buffer, together with their size. If the kernel or
-//! the device rejects GSO for a frame size, such frames are sent one by one from then on.
+//! the device rejects GSO for a frame size, frames of that size or larger are sent one by one until `retry_offload`.
 
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
@@ -29,7 +29,8 @@ const RUN_FRAMES: usize = 64;
 /// Most bytes in one GSO send. This fits into both an IPv4 and an IPv6 datagram.
 pub const RUN_BYTES: usize = 65_487;
 
-/// A warning if the kernel granted less than was requested. It reports twice the size that it accepted.
+/// A warning if the kernel granted less than was requested. The sizes in `granted` are halved first, because the kernel
+/// reports twice the size that it accepted.
 pub fn capped_buffers(granted: SocketBuffers, requested: usize) -> Option<String> {
     let (receive, send) = (granted.receive / 2, granted.send / 2);
     (receive.min(send) < requested).then(|| {
@@ -46,7 +47,7 @@ pub fn mark(socket: &Socket, dscp: u8) -> io::Result<()> {
         Domain::IPV4 => socket.set_tos_v4(u32::from(dscp) << 2)?,
         _ => socket.set_tclass_v6(u32::from(dscp) << 2)?,
     }
-    // IP_TOS overwrites the priority.
+    // The priority is set last, because IP_TOS overwrites it.
     socket.set_priority(PRIORITY)
 }
 
@@ -59,6 +60,7 @@ struct Position {
 
 /// The frames of one `sendmsg` call. They have the same size, except that the last may be shorter.
 struct Segments<'a> {
+    /// The first `count` entries are in use. Each holds one or more of the `frames`.
     parts: [IoSlice<'a>; RUN_FRAMES],
     count: usize,
     frames: usize,
@@ -108,7 +110,7 @@ impl Port {
         Ok(port)
     }
 
-    /// Requests send and receive buffers of `bytes` each. The system's limit binds only unprivileged processes.
+    /// Requests send and receive buffers of `bytes` each. The system's limits apply only without `CAP_NET_ADMIN`.
     pub fn set_buffers(&self, bytes: usize) -> io::Result<()> {
         setsockopt(&self.socket, RcvBufForce, &bytes).or_else(|_| self.socket.set_recv_buffer_size(bytes))?;
         setsockopt(&self.socket, SndBufForce, &bytes).or_else(|_| self.socket.set_send_buffer_size(bytes))
@@ -119,7 +121,7 @@ impl Port {
         mark(&self.socket, dscp)
     }
 
-    /// Forgets which segment sizes the kernel refused.
+    /// Forgets which segment sizes the kernel refused. If GSO is off altogether, as after `EIO`, it stays off.
     pub fn retry_offload(&mut self) {
         if self.segment_max > 0 {
             self.segment_max = u16::MAX.into();

@@ -9,7 +9,7 @@ use evensong_proto::ids::{LinkId, NodeId};
 
 use crate::net::{Event, Symptom, Symptoms};
 
-/// Rejected senders that are remembered.
+/// How many rejected senders are remembered, so that each is logged only once.
 const REJECTED_MAX: usize = 32;
 /// Shortest interval between log messages about rejected senders beyond [`REJECTED_MAX`].
 const UNLISTED_INTERVAL: Duration = Duration::from_secs(60);
@@ -79,7 +79,7 @@ impl Reports {
         if self.protocols.insert(node, protocol) != Some(protocol) {
             self.events.push_back(Event::Foreign { node, protocol });
         }
-        // Once per pair: a sender that alternates between protocols must not fill the disk.
+        // Logged once for each node and protocol: a sender that alternates between protocols must not fill the disk.
         if self.protocols_logged.insert((node, protocol)) {
             let text = format!(
                 "Node {} ({from}) speaks {protocol} and cannot join this ring. All nodes must use the same \
@@ -128,7 +128,8 @@ impl Reports {
         }
     }
 
-    /// The first senders are logged once each, and any further ones at a limited rate.
+    /// Whether to log this rejection. The first `REJECTED_MAX` senders are logged once each, and any further ones at a
+    /// limited rate.
     fn is_new_rejection(&mut self, from: IpAddr, node: Option<NodeId>, now: Instant) -> bool {
         if self.rejected.len() < REJECTED_MAX || self.rejected.contains(&(from, node)) {
             return self.rejected.insert((from, node));

@@ -27,7 +27,8 @@ pub struct Stats {
     pub lost_other: u64,
     /// Reads that failed.
     pub read_errors: u64,
-    /// The error of the last failed send, until the transport has recorded it.
+    /// The error of the last failed send, from which the transport derives a symptom. The udp and udpu transports reset
+    /// it.
     pub last_error: Option<Errno>,
 }
 

@@ -7,14 +7,15 @@ use std::net::IpAddr;
 use evensong_proto::ids::{LinkId, NodeId};
 use nix::errno::Errno;
 
-/// A packet that could not be sent or accepted. An earlier variant is the better explanation of a dead link.
+/// A packet that could not be sent or accepted. The variants are ordered by how well they explain a dead link, the best
+/// first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Symptom {
     /// The peer uses this incompatible protocol.
     Protocol(&'static str),
     /// Its packets fail authentication, or are encrypted although this node has no key.
     Authentication,
-    /// Its packets contradict the nodelist, in this way.
+    /// Its packets contradict the nodelist or are otherwise invalid. The text says how.
     Rejected(String),
     /// The local kernel refuses to send to it.
     Refused(Errno),

@@ -48,7 +48,8 @@ pub trait Transport: AsFd + Debug + Send {
     /// Sets whether a reload is in progress, which may bring a new key.
     fn set_reloading(&mut self, _reloading: bool) {}
 
-    /// All members have reached a phase of a key rotation.
+    /// Reports the members' progress in a key rotation. `Loaded` and `Activated` mean that all members have reached
+    /// that phase, and `Loading` that one more member has loaded the key.
     fn confirm_crypto(&mut self, _phase: CryptoPhase, _now: Instant) {}
 
     /// Whether the next ring may use session keys: per-ring AES-GCM keys that replace knet's standard encryption.
@@ -77,8 +78,8 @@ pub trait Transport: AsFd + Debug + Send {
     /// How such a datagram reaches `peers` on each link. Valid until the next [`Event`] or reload.
     fn routes(&self, peers: &[NodeId]) -> Vec<Route>;
 
-    /// The smallest buffers granted to the sockets that carry frames; `None` while no socket is bound.
-    /// They change only together with an [`Event`].
+    /// The buffer sizes granted to the sockets that carry frames (with knet, the send buffer's share for each peer);
+    /// `None` while no socket is bound. They change only together with an [`Event`].
     fn socket_buffers(&self) -> Option<SocketBuffers>;
 
     /// Takes the send and receive failures observed since the last call.

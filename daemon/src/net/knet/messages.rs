@@ -67,7 +67,8 @@ pub fn describe(event: knet::Event) -> Event {
 /// `node` is the peer that has the packet's source address.
 fn symptom(node: Option<NodeId>, from: IpAddr, cause: &Cause) -> (NodeId, Symptom) {
     match (node, cause) {
-        // The engine has found the claimed node in the nodelist.
+        // The engine reports this cause only for a claimed node that is in the nodelist, so that node can be the
+        // suspect.
         (_, Cause::Protocol(Rejected::Address(claimed))) => {
             (node.unwrap_or(*claimed), Symptom::Rejected(format!("{from} calls itself node {}", claimed.0)))
         }
@@ -92,7 +93,8 @@ impl RejectionLog {
         let Rejection { origin, size, cause, protocol } = rejection;
         let from = origin.from;
         if let Some(node) = node {
-            // One match proves nothing, since a random IV can look like any header.
+            // A foreign protocol is reported only if two dropped packets in a row look like it, since a random IV can
+            // look like any header.
             match (self.protocols.insert(node, protocol) == Some(protocol), protocol) {
                 (true, Some(protocol)) => {
                     reports.note(node, origin.link, Symptom::Protocol(protocol));

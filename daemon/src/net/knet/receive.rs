@@ -19,7 +19,7 @@ use super::crypto::{EnvelopeKey, OpenError};
 use super::transmit::Counters;
 use crate::net::foreign;
 
-/// Most datagrams, and most bytes, kept during a reload: more than one token rotation of corosync.
+/// Most datagrams, and most bytes, kept during a reload. That is more than corosync sends in one token rotation.
 const DEFERRED_MAX: (usize, usize) = (4096, 4 << 20);
 /// Time for decompression in one *read*, which takes a batch of datagrams from each link. A datagram of 100 bytes can
 /// cost a millisecond, and a read has thousands.
@@ -101,13 +101,14 @@ pub struct Receiver {
     deferred_bytes: usize,
     /// Time spent on decompression in this read.
     decompressing: Duration,
-    /// Datagrams left for the next read. No socket is read while there are any, which bounds them.
+    /// Datagrams left for the next read, because the decompression budget was spent. No socket is read while there are
+    /// any, which bounds their number.
     backlog: VecDeque<(Origin, Vec<u8>)>,
     /// Drops that the engine does not see.
     pub dropped: DropCounters,
-    /// The dropped datagrams, of which consecutive ones from one origin are listed once. The caller drains them.
+    /// The dropped datagrams. Of consecutive ones from one origin, only the first is listed. The caller drains them.
     pub rejections: Vec<Rejection>,
-    /// A peer has used the key that is loaded but not yet active; the caller resets this.
+    /// Whether a peer has used the key that is loaded but not yet active; the caller resets this.
     pub saw_next_key: bool,
 }
 
@@ -116,7 +117,8 @@ impl Receiver {
         Receiver { node, ..Receiver::default() }
     }
 
-    /// Starts a read with the datagrams that waited for it or for the end of a reload. Returns whether there were any.
+    /// Starts a read: resets the decompression budget, and processes the datagrams left from the last read or kept
+    /// during a reload that has now ended. Returns whether there were any.
     pub fn process_deferred(&mut self, reception: &mut Reception<'_>) -> bool {
         self.decompressing = Duration::ZERO;
         if !self.reloading && std::mem::take(&mut self.deferred_bytes) > 0 {

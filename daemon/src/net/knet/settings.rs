@@ -60,8 +60,8 @@ pub fn apply_map(config: &mut NetConfig, map: &Map) {
     }
 }
 
-/// The addresses whose packets are dropped, with which `evensong sandbox` simulates a partition. Only loopback
-/// addresses count, so the key cannot split a real cluster.
+/// The addresses whose packets are dropped. `evensong sandbox` lists them in a cmap key to simulate a partition. Only
+/// loopback addresses count, so that key cannot split a real cluster.
 pub fn cut_off(map: &Map) -> Vec<IpAddr> {
     let words = map.get(DROP_FROM_KEY).and_then(Value::as_text).unwrap_or_default().split_whitespace();
     words.filter_map(|word| word.parse().ok()).filter(IpAddr::is_loopback).collect()

@@ -24,7 +24,7 @@ use crate::sys::socket::set_option;
 
 /// The epoll key that all sockets share.
 pub const SOCKET: u64 = 0;
-/// libknet's buffer size, which holds corosync's default window of 64 KiB frames.
+/// libknet's buffer size, which holds corosync's default window even if each frame has 64 KiB.
 const SOCKET_BUFFER: usize = 8 << 20;
 /// libknet's type of service (`IPTOS_LOWDELAY`) as a DSCP.
 const DEFAULT_DSCP: u8 = 4;
@@ -43,7 +43,7 @@ struct Endpoint {
     number: LinkId,
     port: u16,
     peers: AddressBook,
-    /// The interface that last had the local address.
+    /// The index of the interface that last had the local address.
     index: u32,
     bound: Option<(SocketAddr, Port)>,
     /// Why the link cannot work.
@@ -104,7 +104,7 @@ pub struct Binding<'a> {
     pub reports: &'a mut Reports,
 }
 
-/// For each link, the peers whose addresses must not change.
+/// For each link, the peers to which it works. Their addresses on that link must not change.
 #[derive(Debug, Default)]
 pub struct Working([Vec<NodeId>; LINKS_MAX]);
 
@@ -156,7 +156,7 @@ impl Sockets {
         old.iter().for_each(|link| transmitter.set_port(link.number, None));
     }
 
-    /// Binds the missing sockets and reports faults. Returns whether all links are in order.
+    /// Binds the missing sockets and reports faults. Returns true if no link has a fault.
     pub fn check(&mut self, mut binding: Binding<'_>) -> bool {
         let (mut destinations, redundant) = (BTreeMap::new(), self.0.len() > 1);
         for link in &mut self.0 {
@@ -242,7 +242,8 @@ impl Sockets {
         let link = self.link(path.link)?;
         let (own, peer) = (link.peers.own()?, link.address_of(path.node)?);
         let mtu = path_mtu::route_mtu(socket_address(own, 0, link.index), socket_address(peer, link.port, link.index));
-        // Without an answer, a larger probe might arrive as IP fragments and pass for a success.
+        // If the kernel reports no MTU, 1500 is assumed. Without any limit, a probe above the real MTU might arrive as
+        // IP fragments and pass for a success.
         Some((mtu.unwrap_or(1500), if peer.is_ipv6() { 48 } else { 28 }))
     }
 

@@ -123,7 +123,8 @@ fn send_workers_keep_the_order_of_data_and_token_across_a_key_change() {
     let knet = Knet::new(NodeId(1), config.clone(), Instant::now()).expect("a transport");
     let mut sides = [Side { knet, config, frames, events }, Side::new(2, port, "aes128/md5", 0)];
     run_until(&mut sides, |sides| sides.iter().all(|side| side.logged("link: 3 is up") == 1));
-    // Four bursts: enough for a worker, and within an unprivileged socket buffer.
+    // The frames fill four bursts. That is enough to wake a worker, and fits into the socket buffer of an unprivileged
+    // process.
     let sizes = [1400; 60].into_iter().chain([60_000, 30, 55_000]);
     let data: Vec<_> = sizes.enumerate().map(|(number, len)| [frame(len), vec![number as u8]].concat()).collect();
     let mut token = frame(57);

@@ -25,7 +25,8 @@ use crate::net::Stats;
 /// The default of `totem.threads`. Workers help only while the sender has a free CPU and encryption limits the rate.
 const DEFAULT_THREADS: u32 = 0;
 
-/// Packets that the kernel did not take at once.
+/// A send that the kernel did not take at once. `errors` counts the lost packets, and `retries` is 1 if packets were
+/// queued for later.
 #[derive(Clone, Copy, Debug)]
 pub struct Failure {
     pub path: Path,
@@ -112,7 +113,7 @@ impl Transmitter {
             burst.distribute(datagrams, |path, runs| self.egress.send(path, runs, Kind::Data, counters));
         };
         if self.key.is_clear() {
-            // A copy is too cheap to hand to another thread.
+            // Sealing clear text is only a copy, which is too cheap to hand to another thread.
             self.workers.run_inline(&mut self.bursts, send);
         } else {
             self.workers.run(&mut self.bursts, send);
@@ -124,7 +125,7 @@ impl Transmitter {
         for sender in self.egress.senders.values_mut().filter(|sender| sender.has_queued()) {
             sender.send_queued(&mut counters.stats);
             if !sender.has_queued() {
-                // Fails only if it was never watched.
+                // Fails only if the socket was never added to the epoll set.
                 let _unwatched = self.egress.epoll.delete(&*sender);
             }
         }
@@ -153,7 +154,8 @@ impl Egress {
             sender.send(to, runs, stats);
             if sender.has_queued() {
                 retries = 1;
-                // Fails if it is watched already; any other failure is retried with the next ping.
+                // Fails if the socket is in the epoll set already. After any other failure, the next send tries again,
+                // at the latest with the next ping.
                 let _watched = self.epoll.add(&*sender, EpollEvent::new(EpollFlags::EPOLLOUT, 0));
             }
         } else {

@@ -47,7 +47,7 @@ const LARGE_FRAME: u32 = 9000;
 /// Time for compressing the frames of one token visit. The token and the pings wait meanwhile, so any further frames
 /// are sent uncompressed.
 const COMPRESSION_BUDGET: Duration = Duration::from_millis(50);
-/// Most further reads from each link before a token is delivered in `rr` mode.
+/// In round-robin (`rr`) mode, each link is read up to this many more times before a received token is delivered.
 const ROUND_ROBIN_READS: usize = 16;
 
 /// The knet transport.
@@ -57,7 +57,7 @@ pub struct Knet {
     config: NetConfig,
     engine: Engine,
     members: Vec<NodeId>,
-    /// The origin of the core's clock.
+    /// The instant that is time 0 for the engine and the keys.
     epoch: Instant,
     keys: Keyring<EnvelopeKey>,
     session: Session<EnvelopeKey>,
@@ -77,7 +77,7 @@ pub struct Knet {
     resolve_at: Option<Instant>,
     reports: Reports,
     rejections: RejectionLog,
-    /// The last values reported.
+    /// The values last reported in `Event::Links`, `Event::DatagramPayload` and `Event::SessionCipher`.
     links: Vec<Link>,
     payload: Option<u32>,
     uses_session: bool,
@@ -356,7 +356,8 @@ impl Transport for Knet {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        // Received packets cause events too, and the loop must not sleep on those.
+        // The loop must not sleep while events or datagrams are pending, as they can be after a read. `epoch` is in the
+        // past, so that deadline is due at once.
         let events = (!self.reports.is_empty() || self.receiver.has_backlog()).then_some(self.epoch);
         let core = self.engine.deadline().into_iter().chain(self.keys.deadline()).min();
         let core = core.map(|due| self.epoch + Duration::from_nanos(due.0));

@@ -15,7 +15,7 @@ const FULL: usize = 1400;
 #[derive(Clone, Copy)]
 enum Fate {
     Arrives,
-    /// The frames from this one on are requested once.
+    /// The frames from this index on are lost, and their first retransmission arrives.
     LostFrom(u32),
     /// All are lost, and another member retransmits them.
     RepairedByPeer,
@@ -69,7 +69,7 @@ impl Harness {
         Bytes::from(bytes).into()
     }
 
-    /// The frame count of each part, and whether it allows batches.
+    /// Passes `runs` through the guard. Returns the frame count of each resulting part, and whether it allows batches.
     fn send(&mut self, runs: impl IntoIterator<Item = Run>) -> Vec<(usize, bool)> {
         let (mut outbox, mut parts) = (Outbox::default(), Vec::new());
         runs.into_iter().for_each(|run| outbox.push(NodeId(0), run));
@@ -113,7 +113,7 @@ impl Harness {
         batching
     }
 
-    /// How many of 100 such visits could use batches.
+    /// Runs 100 visits whose frames meet `fate`, and returns how many of them could use batches.
     fn batches(&mut self, fate: Fate) -> u32 {
         (0..100).map(|_| u32::from(self.visit(20, FULL, fate))).sum()
     }

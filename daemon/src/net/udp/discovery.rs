@@ -1,7 +1,7 @@
 //! Learns the address of each node id from its frames, for nodes that are in no nodelist.
 //!
 //! Tokens are unicast, and frames name only ids. Every member of a ring has sent a join message from its own address
-//! before the first token. A member keeps its id and address against any other claim.
+//! before the first token. While a node is a member, no other address can claim its id.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -10,8 +10,8 @@ use evensong_core::wire::frame::{FrameHeader, FrameType};
 use evensong_core::wire::status::is_status;
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
-/// The node that a frame shows to be at its source address. Retransmissions carry the id of their first sender, and
-/// leave messages carry 0.
+/// The node that a frame shows to be at its source address. Only join, merge-detect and status frames count, because a
+/// retransmitted frame carries the id of its first sender. Leave messages, which are joins from node 0, do not count.
 pub fn announced(frame: &[u8]) -> Option<NodeId> {
     let FrameHeader { kind, node, .. } = FrameHeader::decode(frame).ok()?;
     (node != NodeId(0) && (matches!(kind, FrameType::Join | FrameType::MergeDetect) || is_status(frame)))
@@ -48,7 +48,7 @@ impl Discovery {
         &self.addresses
     }
 
-    /// Whether they have changed since the last call.
+    /// Whether the known peers have changed since the last call.
     pub fn take_changed(&mut self) -> bool {
         std::mem::take(&mut self.changed)
     }
@@ -74,7 +74,8 @@ impl Discovery {
         if node == self.local || (self.members.contains(&node) && self.addresses.contains_key(&node)) {
             return false;
         }
-        // The host may have restarted with another id. The local node is a member, so eviction always makes room.
+        // An earlier id at this address is removed, because the host may have restarted with another id. A full table
+        // also drops all non-members. That always makes room, because one member, the local node, has no entry.
         let is_full = self.addresses.len() >= NODES_MAX;
         self.addresses.retain(|known, address| *address != from && (!is_full || self.members.contains(known)));
         self.addresses.insert(node, from);

@@ -19,7 +19,8 @@ use crate::net::peers::AddressBook;
 pub struct Identities {
     /// Peers at whose address a node with another id runs.
     displaced: BTreeSet<NodeId>,
-    /// The source of each peer's announcements. Its listed address takes precedence over any other.
+    /// The source of each peer's announcements. Once that is the peer's listed address, announcements of its id from
+    /// other addresses are rejected.
     sources: BTreeMap<NodeId, IpAddr>,
     /// Nodes of which neither the id nor the address is listed.
     pub guests: Discovery,
@@ -50,11 +51,16 @@ impl Identities {
             self.displaced.remove(&node);
             true
         } else if let Some(owner) = peers.list().iter().find(|peer| peer.address == Some(from)) {
+            // A peer's address sends another id. That is normal for a retransmission, but in an announcement it shows
+            // that the wrong node runs there.
             self.displaced.extend(announces.then_some(owner.node));
             !self.displaced.contains(&owner.node)
         } else if announces && claimed.is_none() {
             takes_guests && self.guests.admit(from, frame)
         } else {
+            // The address is unlisted. It may use a peer's id until that peer has announced itself from its listed
+            // address, which allows address translation. Frames other than announcements may also come from any address
+            // that an announcement was accepted from.
             let unheard =
                 claimed.is_some_and(|peer| self.sources.get(&node).is_none_or(|at| Some(*at) != peer.address));
             unheard

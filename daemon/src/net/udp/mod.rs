@@ -39,7 +39,7 @@ use crate::net::{foreign, links, Event, Route, SocketBuffers, Symptom, Symptoms,
 
 /// How often unresolved names are looked up again.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
-/// Most batches of multicasts that are read for one token.
+/// Most batches of multicasts that one `receive` call reads before it delivers the held tokens.
 const BATCHES: usize = 16;
 
 /// Bytes that are sent to one peer before the same frames are sent to the next.
@@ -64,7 +64,7 @@ pub struct Udp {
     /// Replaces `identities` where there is no nodelist.
     discovery: Option<Discovery>,
     ports: Option<Ports>,
-    /// The interface that `ports` are bound on.
+    /// The index of the interface that `ports` are bound on.
     index: u32,
     epoll: Epoll,
     interfaces: Interfaces,
@@ -164,6 +164,7 @@ impl Udp {
     /// next, and they are still in the CPU cache. The recipient of the token comes last, so that no node can learn of
     /// frames from the token before they have been sent to it.
     fn send_to_each(&mut self, runs: &[(NodeId, Run)]) {
+        // Whether a frame, such as the token, is addressed to this node alone.
         let single = |node: NodeId| runs.iter().any(|(to, _)| *to == node);
         let (mut first, mut last) = (Vec::new(), Vec::new());
         for peer in self.peers.list() {
@@ -212,8 +213,8 @@ impl Udp {
     }
 
     /// Sends status frames (evensong's messages for failure detection) whose addressee has no known address to the
-    /// multicast group, or to all peers with unknown ids. Other frames stay in `outbox`. This is needed because a
-    /// foreign ring reveals only its representative's address. The frame names its addressee, so only that node
+    /// multicast group, or to all peers with unknown ids. Other frames stay in `outbox`. This is needed because only
+    /// the representative of another ring reveals its address. The frame names its addressee, so only that node
     /// answers.
     fn send_to_unknown(&mut self, outbox: &mut Outbox) {
         let is_unknown =

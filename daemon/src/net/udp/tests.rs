@@ -252,7 +252,7 @@ fn packets_from_unlisted_addresses_are_dropped_and_counted() {
     {
         socket.send_to(bytes, ("127.0.0.2", port)).expect("a send on loopback");
     }
-    assert_eq!(take(&mut two, 1), [Bytes::from_static(b"garbage")], "the transport does not validate frames");
+    assert_eq!(take(&mut two, 1), [Bytes::from_static(b"garbage")], "the transport must pass on invalid frames");
     two.handle_ready(Instant::now());
     assert_eq!((two.stats().unlisted, two.stats().own, two.stats().received), (1, 1, 1));
     assert!(take_log(&mut two).iter().any(|text| text.contains("127.0.0.77")));
@@ -272,9 +272,9 @@ fn a_reader_that_does_not_read_costs_frames_and_nothing_else() {
     let numbers: Vec<u32> =
         got.iter().map(|frame| u32::from_le_bytes(frame[..4].try_into().expect("four bytes"))).collect();
     assert!(!numbers.is_empty() && numbers.len() < sent.len(), "{}", numbers.len());
-    assert!(numbers.is_sorted(), "the received frames are in order");
+    assert!(numbers.is_sorted(), "the received frames must be in order");
     send(&mut one, [(ALL, frame(1, 100))]);
-    assert_eq!(take(&mut two, 1), [frame(1, 100)], "later frames arrive");
+    assert_eq!(take(&mut two, 1), [frame(1, 100)], "later frames must arrive");
 }
 
 #[test]
@@ -309,10 +309,10 @@ fn frames_above_the_mtu_are_sent_as_ip_fragments() {
         let sent: Vec<Bytes> = (0..100).map(|number| frame(number, 1455)).collect();
         send(&mut one, sent.iter().map(|frame| (ALL, frame.clone())));
         assert_eq!(take(&mut two, 100), sent);
-        assert_eq!((one.stats().refused, one.stats().runs), (1, 0), "refused once, then not tried again");
+        assert_eq!((one.stats().refused, one.stats().runs), (1, 0), "GSO must not be tried again after a refusal");
         send(&mut one, (0..10).map(|number| (ALL, frame(number, 1000))));
         assert_eq!(take(&mut two, 10).len(), 10);
-        assert_eq!(one.stats().runs, 1, "smaller frames still go in runs");
+        assert_eq!(one.stats().runs, 1, "smaller frames must still leave in a GSO batch");
     });
 }
 
@@ -372,7 +372,7 @@ fn a_full_socket_queues_frames_and_resumes() {
         assert!(full.sent + full.lost_full < 10_000, "some frames must be queued: {full:?}");
         ip("neighbour replace 10.7.0.9 lladdr 02:00:00:00:00:09 dev d0 nud permanent");
         until(&mut one, |net| net.stats().sent + net.stats().lost_full == 10_000);
-        assert_eq!(one.stats().lost_full, full.lost_full, "the queued frames were sent");
+        assert_eq!(one.stats().lost_full, full.lost_full, "no queued frame may be lost");
         let before = one.stats().sent;
         send(&mut one, [(ALL, frame(1, 100))]);
         assert_eq!(one.stats().sent, before + 1);
@@ -383,14 +383,14 @@ fn multicast(own: &str, peer: &str) -> NetConfig {
     NetConfig { transport: TransportKind::Udp, block_unlisted: false, ..config(own, &[peer], 5405) }
 }
 
-/// Sends multicasts and then a token. The loopback returns the sender's own multicasts, which it must drop.
+/// Sends multicasts and then a token. The sender also receives its own multicasts, and must drop them.
 fn exchange(mut one: Udp, mut two: Udp, size: usize) {
     assert!(one.is_up() && two.is_up(), "{one:?}");
     let sent: Vec<Bytes> = (0..100).map(|number| frame(number, size)).collect();
     send(&mut one, sent.iter().map(|frame| (ALL, frame.clone())).chain([(NodeId(2), frame(900, 57))]));
     let got = take(&mut two, 101);
     assert_eq!(got[..100], sent);
-    assert_eq!(got[100], frame(900, 57), "the token comes behind the multicasts");
+    assert_eq!(got[100], frame(900, 57), "the token must come after the multicasts");
     assert!(drain(&mut one).is_empty());
     send(&mut two, [(ALL, frame(1, 1500))]);
     assert_eq!(take(&mut one, 1), [frame(1, 1500)]);
@@ -488,7 +488,7 @@ fn names_are_resolved_in_the_background() {
     one.refresh(Instant::now());
 }
 
-/// Local clients may have used up all descriptors, for example.
+/// The check must work even if local clients have used up all descriptors.
 #[test]
 fn checking_the_local_address_needs_no_descriptor() {
     let thread = std::thread::spawn(|| {
@@ -497,7 +497,7 @@ fn checking_the_local_address_needs_no_descriptor() {
         refuse(libc::SYS_socket, Errno::EMFILE);
         one.refresh(Instant::now());
         assert!(one.is_up(), "{:?}", take_log(&mut one));
-        assert_eq!(one.deadline(), None, "the check succeeded, so no retry is due");
+        assert_eq!(one.deadline(), None, "the check must succeed, so that no retry is due");
     });
     thread.join().expect("the test passes");
 }

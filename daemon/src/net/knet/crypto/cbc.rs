@@ -39,12 +39,14 @@ impl BlockSizeUser for Interleaved<'_, '_> {
 }
 
 impl BlockCipherEncClosure for Interleaved<'_, '_> {
-    // The AES instructions are inlined only if this becomes part of the caller, which enables the CPU feature.
+    // The AES instructions are inlined only if this function is inlined into its caller, because only the caller is
+    // compiled with that CPU feature.
     #[inline(always)]
     fn call<B: BlockCipherEncBackend<BlockSize = U16>>(self, backend: &B) {
         let lengths = || self.0.iter().map(|message| message.len() / BLOCK);
         let (shortest, longest) = (lengths().min().unwrap_or(0), lengths().max().unwrap_or(0));
-        // Without AES instructions, the backend encrypts several blocks for the cost of one.
+        // The backend can encrypt `width` blocks in one call. Without AES instructions, they cost as much as one block.
+        // So full groups of `width` messages go first, up to the length of the shortest message. Block 0 is the IV.
         let width = ParBlocks::<B>::default().len();
         for group in self.0.chunks_exact_mut(width) {
             for index in 1..shortest {
@@ -58,6 +60,7 @@ impl BlockCipherEncClosure for Interleaved<'_, '_> {
                 }
             }
         }
+        // All remaining blocks are encrypted singly, taking the messages in turn.
         let grouped = self.0.len() / width * width;
         for index in 1..longest {
             for message in &mut self.0[if index < shortest { grouped } else { 0 }..] {

@@ -68,6 +68,7 @@ impl PacketKey for EnvelopeKey {
     fn seal(&self, packets: impl IntoIterator<Item = (impl AsRef<[u8]>, impl AsRef<[u8]>)>, out: &mut BytesMut) {
         match self.envelope() {
             Some(envelope) => {
+                // Only CBC pads to a block size.
                 let is_cbc = envelope.overhead.block > 0;
                 envelope.seal(packets, if is_cbc { mode::pooled_iv } else { mode::fresh_iv }, out);
                 zeroize::zeroize_stack::<BATCH_STACK>();
@@ -167,6 +168,7 @@ impl Envelope {
                 }
                 out.extend_from_slice(header);
                 out.extend_from_slice(payload);
+                // This writes the PKCS#7 padding, and filler that the tag later overwrites.
                 out.put_bytes(padding as u8, padding + self.overhead.tag);
                 sizes[count] = out.len() - before;
                 count += 1;
@@ -175,7 +177,8 @@ impl Envelope {
         }
     }
 
-    /// Completes up to [`LANES`] consecutive datagrams that have their IV, padding and room for the tag.
+    /// Encrypts and signs, in place, up to [`LANES`] consecutive datagrams that already have their IV, padding and room
+    /// for the tag.
     fn encrypt_and_sign(&self, mut datagrams: &mut [u8], sizes: &[usize]) {
         let mut messages: [&mut [u8]; LANES] = Default::default();
         let mut tags: [&mut [u8]; LANES] = Default::default();
@@ -212,7 +215,7 @@ impl Envelope {
     }
 }
 
-/// A datagram whose tag was correct. Nothing else can be decrypted.
+/// A datagram whose tag was correct. Decryption is a method of this type, so that it cannot precede authentication.
 struct Authentic<'a> {
     envelope: &'a Envelope,
     message: &'a [u8],

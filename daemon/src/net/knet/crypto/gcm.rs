@@ -22,7 +22,8 @@ const LABEL: &[u8] = b"evensong ring key 1";
 pub struct GcmKey(Arc<Secret<LessSafeKey>>);
 
 impl GcmKey {
-    /// The context is the label, the node id (u32) and the phase (u64), big-endian.
+    /// Derives a key. HKDF's context (`info`) is `LABEL`, the node id (u32) and the phase (u64). The numbers are
+    /// big-endian.
     // Needs a stack frame of its own, which the caller wipes.
     #[inline(never)]
     pub(super) fn derive(cluster_key: &[u8], salt: &Salt, node: NodeId, phase: u64) -> GcmKey {
@@ -76,7 +77,8 @@ mod tests {
         assert_eq!((packet, tag.to_vec()), (encrypted, hex("76fc6ece0f4e1768cddf8853bb2d551b")));
     }
 
-    /// Test case 1 of RFC 5869. Keys are opaque, so their tags are compared.
+    /// Test case 1 of RFC 5869. The bytes of a key cannot be read, so the test compares the tags that the two keys
+    /// produce.
     #[test]
     fn hkdf_matches_the_published_vector() {
         let derived = GcmKey::expand(&[0x0b; 22], &hex("000102030405060708090a0b0c"), &[&hex("f0f1f2f3f4f5f6f7f8f9")]);

@@ -24,7 +24,7 @@ pub trait Mode: Send + Sync {
     fn decrypt(&self, message: &[u8], plain: &mut [u8]);
 }
 
-/// Expands the first bytes of `key`. Returns `None` for [`Cipher::None`].
+/// Builds the key schedule from the first 16, 24 or 32 bytes of `key`. Returns `None` for [`Cipher::None`].
 pub fn new(cipher: Cipher, key: &[u8]) -> Option<Box<dyn Mode>> {
     fn keyed<C: KeyInit + ZeroizeOnDrop>(key: &[u8]) -> Secret<C> {
         Secret::new(C::new_from_slice(&key[..C::key_size()]).expect("the slice has the cipher's key size"))
@@ -75,6 +75,7 @@ mod tests {
 
     #[test]
     fn case_key_2_a_snapshot_of_the_process_determines_no_iv_of_ctr() {
+        // Whether sealing yields the same datagram twice if the pool of IVs is restored in between, as by a snapshot.
         let repeats = |cipher| {
             let config = CryptoConfig::new(cipher, Hash::Sha256, Key::new(&[7; Key::MIN]).expect("long enough"));
             let (key, snapshot) = (EnvelopeKey::new(config.as_ref()), vec![[9; BLOCK]; IV_POOL]);

@@ -23,7 +23,7 @@ pub fn hex(text: &str) -> Vec<u8> {
     (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hex")).collect()
 }
 
-/// Parses `cipher/hash`. Key 0 is the key of the captures.
+/// Parses `cipher/hash`. `key` selects one of 256 test keys; 0 is the key of the captured packets.
 pub fn config(suite: &str, key: u8) -> Option<CryptoConfig> {
     let (cipher, hash) = suite.split_once('/').expect("cipher/hash");
     let key = Key::new(&(0..=255).map(|byte| byte ^ key).collect::<Vec<u8>>()).expect("a key");
@@ -34,7 +34,7 @@ fn envelope_key(suite: &str, key: u8) -> EnvelopeKey {
     EnvelopeKey::new(config(suite, key).as_ref())
 }
 
-/// Accepts both keys.
+/// A keyring in the middle of a rotation, which accepts both keys.
 fn rotating(active: &EnvelopeKey, next: &EnvelopeKey) -> Keyring<EnvelopeKey> {
     let mut keys = Keyring::new(active.clone());
     assert!(keys.load(next.clone(), Instant(0)));
@@ -48,6 +48,7 @@ fn seal(key: &EnvelopeKey, packet: &[u8]) -> Vec<u8> {
 }
 
 fn open(key: &EnvelopeKey, datagram: &[u8]) -> Result<Vec<u8>, OpenError> {
+    // Opening must leave the four earlier bytes alone, and append nothing if it fails.
     let (mut out, mut results) = (BytesMut::from("kept"), Vec::new());
     key.open(datagram, datagram.len(), &mut out, |result| results.push(result));
     let [result] = results.try_into().expect("one result");
@@ -93,7 +94,7 @@ fn every_suite_round_trips_a_batch_of_mixed_sizes() {
     }
 }
 
-/// NIST SP 800-38A, F.5.5. The counter carries into its second byte.
+/// NIST SP 800-38A, F.5.5. The counter ends in 0xff, so the second block also tests a carry.
 #[test]
 fn ctr_matches_the_published_vector() {
     let key = hex("603deb1015ca71be2b73aef0857d77811f352c073b6108d72d9810a30914dff4");
@@ -205,6 +206,7 @@ fn a_rotation_tells_the_two_keys_apart() {
 fn rotating_only_the_cipher_loses_no_packet() {
     let (packet, sender, mut opener) = (golden("ping.plain"), envelope_key("aes256/sha256", 0), Opener::default());
     let keys = rotating(&envelope_key("aes128/sha256", 0), &sender);
+    // With the wrong cipher, about one IV in 256 yields valid padding.
     for iv in 0..2000u128 {
         let mut out = BytesMut::new();
         sender.envelope().expect("a key").seal([(&packet, [])], || iv.to_le_bytes(), &mut out);

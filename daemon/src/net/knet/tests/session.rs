@@ -42,7 +42,8 @@ fn intercept(sides: &mut [Side; 2], frame: Vec<u8>, count: usize) -> Vec<Vec<u8>
     datagrams
 }
 
-/// Node 2 receives these from the address of node 1, and then a frame of 30 bytes. Returns the frames before that.
+/// Sends `datagrams` to node 2 from the address of node 1, and then a frame of 30 bytes as an end marker. Returns the
+/// frames that node 2 received before the marker.
 fn inject(sides: &mut [Side; 2], datagrams: &[&Vec<u8>]) -> Vec<Vec<u8>> {
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a socket");
     for datagram in datagrams {
@@ -115,7 +116,8 @@ fn workers_compression_and_key_changes_lose_no_frame() {
 fn a_replayed_envelope_neither_joins_nor_suppresses_a_frame_of_the_session() {
     let mut sides = in_session("aes256/sha256");
     let fragments = intercept(&mut sides, frame(2500), 2);
-    // The first fragment with other contents, in the envelope: as if recorded before the sequence number wrapped.
+    // `old` holds both fragments with one bit changed, sealed in the envelope. They stand for another frame with the
+    // same knet sequence number, recorded before that number wrapped.
     let (keys, mut session) =
         (Keyring::new(EnvelopeKey::new(crypto("aes256/sha256", 0).as_ref())), Session::new(NodeId(2)));
     session.apply(accept(1));

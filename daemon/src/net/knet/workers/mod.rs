@@ -45,14 +45,15 @@ type Mailbox<J> = Mutex<Weak<Round<J>>>;
 pub struct Workers<J: Job> {
     threads: Vec<(Arc<Mailbox<J>>, JoinHandle<()>)>,
     buffers: Buffers,
-    /// Doubles with each round in which the workers had no free CPU, and shrinks with each good round.
+    /// The value of `skip` after the next round in which the workers save no time, as when they have no free CPU. It
+    /// doubles with each such round, and shrinks with each round in which they do save time.
     backoff: u32,
     /// Rounds left to run without workers.
     skip: u32,
 }
 
 impl<J: Job> Workers<J> {
-    /// Starts `count` threads, or as many as can be kept busy.
+    /// Starts `count` threads, but at most `LOOKAHEAD`, because more could not be kept busy.
     pub fn new(count: usize) -> io::Result<Workers<J>> {
         let mut workers = Workers { threads: Vec::new(), buffers: Buffers::default(), backoff: 0, skip: 0 };
         for number in 1..=count.min(LOOKAHEAD) {

@@ -10,7 +10,8 @@ use super::Job;
 
 /// The most jobs that are claimed but not yet consumed. It bounds each thread's memory.
 pub const LOOKAHEAD: usize = 8;
-/// How long the event loop spins for a worker's output before it repeats the job: about two bursts of aes256/sha256.
+/// How long the event loop spins for a worker's output before it repeats the job. This is about the time for sealing
+/// two bursts with aes256/sha256.
 const STALL: Duration = Duration::from_micros(150);
 
 /// Jobs are claimed in order. The counters only divide the work; the mutexes publish the outputs.
