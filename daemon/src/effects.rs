@@ -18,7 +18,7 @@ pub struct Effects {
     pub reload: bool,
     /// Phases of a key rotation that all members have reached.
     pub crypto: Vec<CryptoPhase>,
-    /// Changes of the session keys, which precede the frames in the outbox.
+    /// Changes of the session keys, to be applied before the frames in `outbox` are sent.
     pub session: Vec<SessionStep>,
     /// The node needs random bytes, from which the session keys of a new ring are derived.
     pub wants_salt: bool,

@@ -22,7 +22,7 @@ pub mod exit {
     pub const FATAL: u8 = 15;
     /// A required directory is missing or unusable.
     pub const DIRECTORY: u8 = 16;
-    /// The lock on the pid file failed for another reason than a second instance.
+    /// The pid file could not be locked, for a reason other than a second instance.
     pub const LOCK: u8 = 17;
     /// Another instance runs.
     pub const ALREADY_RUNNING: u8 = 18;

@@ -66,14 +66,14 @@ use crate::tasks::{Task, Tasks};
 use crate::watchdog::Watchdog;
 use network::Network;
 
-/// Most iterations between two polls of the descriptors while the loop is busy.
+/// Most iterations ("turns") between two polls of the descriptors while the loop is busy.
 const TURNS_PER_POLL: u32 = 64;
-/// Longest time between two such polls. On a host that is starved of CPU, those iterations can take seconds, during
-/// which the transport's timers would not run.
+/// Longest time between two such polls. On a host that is starved of CPU, `TURNS_PER_POLL` iterations can take seconds,
+/// during which the transport's timers would not run.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Iterations without a request after which a client is deactivated.
 const IDLE_TURNS: u32 = 512;
-/// Longest sleep while a request waits for a reader, for synchronization or for the token.
+/// Longest sleep while a request waits for a slow reader, for service synchronization or for the token.
 const RETRY: Duration = Duration::from_millis(25);
 /// Longest sleep while clients are sending and another node has the token. The clients stay active, so they send no
 /// wake-ups: the token usually arrives within this time, and their messages cannot leave before it does. A wake-up for
@@ -92,10 +92,11 @@ const SPIN_POLL: Duration = Duration::from_micros(2);
 /// Least time between two polls of the request queue of a client that sends without a pause. Each poll takes the
 /// queue's cache lines away from the client's CPU.
 const STREAM_POLL: Duration = Duration::from_micros(2);
-/// Least time that the loop spins for the next request.
+/// Lower limit of the adaptive time for which the loop spins for the next request.
 const SPIN_MIN: Duration = Duration::from_micros(1);
 
-/// How long a shutdown waits for the services' leave messages to be delivered. The ring may be broken.
+/// How long a shutdown waits for the services' leave messages to be delivered. The wait needs a limit because the ring
+/// may be broken.
 const LEAVE_MAX: Duration = Duration::from_secs(2);
 /// This and the following constants are epoll keys, unrelated to the Totem token.
 const TOKEN_LISTENER: u64 = 0;
@@ -150,7 +151,7 @@ pub struct EventLoop<S: Environment> {
     /// Where in `active` the next iteration continues a pass (one round of serving the active clients) that exceeded
     /// [`SERVE_BUDGET`].
     resume_at: Option<usize>,
-    /// Clients have sent something since the loop last slept.
+    /// Whether clients have sent requests since the loop last slept.
     had_requests: bool,
     leaving: Vec<Leaving>,
     network: Option<Network>,
@@ -164,6 +165,7 @@ pub struct EventLoop<S: Environment> {
     clock: Clock,
     neighbour: Neighbour,
     calls: Calls,
+    /// How long the next spin for work may last. `adapt_spin_time` adjusts it.
     spin: Duration,
     duty_cycle: DutyCycle,
     /// Requests served in this iteration and in the previous one.
@@ -237,7 +239,8 @@ impl<S: Environment> EventLoop<S> {
         self.start_sentinel();
         self.tick_transport();
         self.input(Input::Start);
-        // Clients see the first ring id even though no frame is sent, so its sequence number must be stored first.
+        // Clients can see the first ring id before any frame is sent, so they are accepted only once its sequence
+        // number is stored.
         while self.env.ring_seq_is_pending() {
             std::thread::sleep(STORE_POLL);
         }
@@ -262,7 +265,7 @@ impl<S: Environment> EventLoop<S> {
         self.input(Input::Stop);
         self.env.leave_promises(self.node.promises(self.now().core));
         self.ipc.clients.flush();
-        // Only a clean exit disarms the watchdog. After a kill by another node, it stays armed.
+        // Only a clean exit disarms the watchdog. It stays armed if another node has killed this one.
         if let Some(watchdog) = self.watchdog.take().filter(|_| status == 0) {
             watchdog.disarm();
         }
@@ -301,6 +304,7 @@ impl<S: Environment> EventLoop<S> {
             self.ipc.clients.wake_deferred();
             std::thread::sleep(pause);
         }
+        // Clients count as streaming if both of the last two iterations served requests, and one served several.
         let streaming = !self.served.contains(&0) && self.served != [1, 1];
         if streaming && !self.node.builds_frames() && !self.neighbour.shares_cpu_with_client() {
             while start.elapsed() < STREAM_POLL.min(self.ipc.limits().spin_max) {
@@ -388,7 +392,8 @@ impl<S: Environment> EventLoop<S> {
         self.resume_at.is_none() && self.serve_from(0, now)
     }
 
-    /// Continues a pass over the active clients at index `at`. Returns whether any had a request.
+    /// Continues a pass over the active clients at index `at`, and then serves the disconnected ones. Returns whether
+    /// any had a request, or the node wants another pass.
     fn serve_from(&mut self, mut at: usize, now: Now) -> bool {
         let (mut worked, mut paced) = (false, false);
         self.ipc.load = Load { senders: self.active.len(), multi_node: self.node.builds_frames() };
@@ -404,6 +409,8 @@ impl<S: Environment> EventLoop<S> {
                 self.calls.on_request(client.connection.is_call_and_reply());
             }
             paced |= served.wait == Some(Wait::Paced);
+            // A client whose request is blocked is not idle, so its count stays at 1. A count of 0 marks a client that
+            // was served in this pass, for the sort below.
             self.active[at].1 = if took {
                 0
             } else if served.wait.is_some() {
@@ -443,8 +450,9 @@ impl<S: Environment> EventLoop<S> {
         }
     }
 
-    /// Spins for up to `self.spin`, and returns true if there is work. It does not spin while another node has the
-    /// token: the token takes longer than a spin to return, and other processes may need the CPU.
+    /// Spins for up to `self.spin`, and returns true if there is work. It does not spin if no active client can send,
+    /// or if a client needs this CPU. Nor does it spin while another node has the token: the token takes longer than a
+    /// spin to return, and other processes may need the CPU.
     fn spin_for_work(&mut self) -> io::Result<bool> {
         let start = Instant::now();
         let limit = self.spin;
@@ -487,7 +495,8 @@ impl<S: Environment> EventLoop<S> {
         })
     }
 
-    /// Deactivates the clients, so that their next request wakes the loop, and sleeps.
+    /// Deactivates the clients, so that their next request wakes the loop, and sleeps. If they are sending and the
+    /// token is due soon, they stay active and the sleep is short (see `TOKEN_SOON`).
     fn sleep(&mut self) -> io::Result<()> {
         // Nothing checks the deferred wake-ups during the sleep, so they are sent first.
         self.ipc.clients.wake_deferred();
@@ -531,8 +540,8 @@ impl<S: Environment> EventLoop<S> {
     }
 
     /// Adapts the spin time. A sleep shorter than the longest allowed spin shows that spinning would have found the
-    /// request, so the spin grows; after a long sleep it shrinks. The outcome of the spins alone would not do: once
-    /// they are short they all fail, even if each request arrives only slightly later.
+    /// request, so the spin grows; after a long sleep it shrinks. Adapting only to whether spins find work would not
+    /// suffice: once spins are short they all fail, even if each request arrives only slightly later.
     fn adapt_spin_time(&mut self, slept: Duration) {
         let most = self.ipc.limits().spin_max;
         self.spin = if slept < most { self.spin * 4 } else { self.spin / 2 }.clamp(SPIN_MIN.min(most), most);

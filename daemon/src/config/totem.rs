@@ -25,7 +25,7 @@ pub fn transport(root: &Section) -> TransportKind {
     }
 }
 
-/// Whether ids that are derived from addresses stay below 2^31.
+/// Whether node ids that are derived from addresses get their high bit cleared, so that they stay below 2^31.
 pub fn clears_high_bit(root: &Section) -> bool {
     root.last("totem", "clear_node_high_bit").is_some_and(|entry| entry.value == "yes")
 }

@@ -109,10 +109,10 @@ fn file(path: &Path, place: &Place, problems: &mut Problems) -> Access {
     access
 }
 
-/// Adds a user or group. Other keys and empty values have been reported.
+/// Adds a user or group. Other keys and empty values are skipped, because earlier checks have reported them.
 fn grant(access: &mut Access, entry: &Entry, problems: &mut Problems) {
     let value = entry.value.as_str();
-    // Each lookup can be a query to a directory server.
+    // Lookups stop once the list of errors is full, because each can be a query to a directory server.
     if value.is_empty() || problems.is_full(Severity::Error) {
         return;
     }

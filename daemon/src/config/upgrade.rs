@@ -55,7 +55,8 @@ pub fn default_file() -> PathBuf {
     }
 }
 
-/// Converts the file at `path`. `nodes` are needed for a multicast file, and replace a member list.
+/// Converts the file at `path`. `nodes` become the nodelist of a file that has none. They are required if the file has
+/// no `member` sections either, as with multicast, and otherwise replace those.
 pub fn upgrade(path: &Path, nodes: &[NewNode]) -> Result<Upgraded, Rejected> {
     let (file, mut problems) = (Place { file: Arc::from(path), line: 0 }, Problems::default());
     let text = match super::read(path) {
@@ -144,6 +145,7 @@ impl Edits {
 
 struct Converter<'a> {
     edits: Edits,
+    /// Whether the old file already uses knet.
     was_knet: bool,
     problems: &'a mut Problems,
 }
@@ -204,7 +206,8 @@ impl Converter<'_> {
             listed[index].addresses.push(member.value.clone());
         }
         let nodes = if given.is_empty() { &listed } else { given };
-        // A nodelist of only the local node would make each host a quorate cluster of its own.
+        // Without any nodes the conversion fails. Listing only the local node instead would make each host a quorate
+        // cluster of its own.
         if nodes.is_empty() || nodes.iter().any(|node| node.addresses.len() != rings.len()) {
             self.problems
                 .error(&root.at, "nodelist", "knet needs the address of every node on every ring")

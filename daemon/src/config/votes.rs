@@ -49,7 +49,7 @@ impl<'a> Checker<'a> {
         self.text(key)?.parse().ok()
     }
 
-    /// Reports a key below `quorum`, if it is set.
+    /// Reports a problem with `key` of the `quorum` section. Does nothing if that key is not set.
     fn report(&mut self, severity: Severity, key: &str, text: impl Into<String>) {
         let path = format!("quorum.{key}");
         if let Some(entry) = self.root.find(&path) {
@@ -138,7 +138,7 @@ impl<'a> Checker<'a> {
     fn tie_breaker(&mut self) {
         let key = "auto_tie_breaker_node";
         let Some(list) = self.text(key).filter(|_| self.options.auto_tie_breaker) else { return };
-        // votequorum reports a value that is no list at all.
+        // A value that is not a list of ids is left to the votequorum service's own checks.
         if !list.starts_with(|c: char| c.is_ascii_digit()) {
             return;
         }

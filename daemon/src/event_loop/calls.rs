@@ -1,9 +1,10 @@
 //! Decides whether the event loop should spin for a client that waits for a reply to each message (a "call"), as the
 //! openais and corosync 1 libraries do.
 //!
-//! Such a client does not report which CPU it runs on. It sends its next message right after the reply, so a spin finds
-//! nothing only if the client has paused or if the spin itself keeps the client off the CPU. After such failures, the
-//! loop skips the spin for an exponentially growing number of calls.
+//! A spin on a client's CPU only delays that client. Native clients report their CPU, so the loop can avoid this (see
+//! `neighbour`), but a client that makes calls does not. It sends its next message right after the reply, so a spin
+//! finds nothing only if the client has paused or if the spin itself keeps the client off the CPU. After such failures,
+//! the loop skips the spin for an exponentially growing number of calls.
 
 /// The fewest and the most calls for which the loop skips the spin after spins have failed repeatedly.
 const BACKOFF_MIN: u32 = 4;
@@ -12,7 +13,7 @@ const BACKOFF_MAX: u32 = 256;
 /// The backoff state for spinning after calls.
 #[derive(Debug, Default)]
 pub struct Calls {
-    /// The last request was a call, so its client is due to send the next one.
+    /// Whether the last request was a call, so that its client is due to send the next one.
     due: bool,
     /// Remaining calls without a spin. The next failure sets this to `backoff`.
     skip: u32,
@@ -20,7 +21,7 @@ pub struct Calls {
 }
 
 impl Calls {
-    /// Requests of a client were served.
+    /// Records that requests of a client were served.
     pub fn on_request(&mut self, is_call: bool) {
         (self.due, self.skip) = (is_call, self.skip.saturating_sub(1));
     }
@@ -33,8 +34,8 @@ impl Calls {
         self.backoff = 0;
     }
 
-    /// Records that a spin of maximum length found no work. Returns whether that has happened repeatedly, in which case
-    /// the loop should try another CPU.
+    /// Records that a spin of maximum length found no work. Returns whether that has happened repeatedly after calls,
+    /// in which case the loop should try another CPU.
     pub fn on_spin_failed(&mut self) -> bool {
         if self.due {
             self.skip = self.backoff;

@@ -37,13 +37,13 @@ impl Clock {
         Now { system: Instant::now(), core: CoreInstant((boot_time() - self.epoch).as_nanos() as u64) }
     }
 
-    /// The boot time at `now`.
+    /// The value of `CLOCK_BOOTTIME` at `now`.
     #[inline]
     pub fn boot_time(&self, now: Now) -> Duration {
         self.epoch + Duration::from_nanos(now.core.0)
     }
 
-    /// Resets the descriptor.
+    /// Clears the readiness of the descriptor after a resume.
     pub fn acknowledge(&self) {
         // The read fails with ECANCELED, and the timer stays armed.
         let _cancelled = self.resume.wait();

@@ -15,9 +15,10 @@ use super::{Environment, EventLoop};
 use crate::ipc::Now;
 use crate::stats::{self, Pause};
 
-/// Pauses that are kept, as in corosync.
+/// The number of pauses that `stats.schedmiss` keeps, as in corosync.
 const KEPT: usize = 10;
-/// Shorter gaps are no pause under any token timeout. Ignoring them saves a cmap lookup in each iteration.
+/// A gap that exceeds the planned sleep by at most this is too short to be a pause under any token timeout. Ignoring
+/// such gaps saves a cmap lookup in each iteration.
 const NO_PAUSE: Duration = Duration::from_millis(10);
 
 /// The latest pauses, newest first.
@@ -40,7 +41,7 @@ impl Delays {
         self.pauses.push_front(pause);
     }
 
-    /// Forgets the pauses; the node has removed their keys.
+    /// Forgets the pauses. Called after the node has removed their `stats.schedmiss` keys.
     pub fn clear(&mut self) {
         self.pauses.clear();
     }

@@ -25,7 +25,7 @@ pub struct DutyCycle {
 }
 
 impl DutyCycle {
-    /// For a thread that has `used` this much CPU time so far.
+    /// Creates an empty bucket. `used` is the CPU time that the thread has used so far.
     pub fn new(now: Instant, used: Duration) -> DutyCycle {
         DutyCycle { checked: now, used, excess: Duration::ZERO }
     }

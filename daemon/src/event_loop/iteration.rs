@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-/// The longest time that the loop has run without polling the network, by the wall clock. Sleeps do not count.
+/// Tracks the longest iteration, in elapsed time rather than CPU time. Sleeps in epoll do not count.
 #[derive(Debug, Default)]
 pub struct IterationTimer {
     /// The start of the current iteration; `None` while the loop sleeps.

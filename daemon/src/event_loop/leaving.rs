@@ -21,7 +21,7 @@ pub(super) struct Leaving {
     /// Bytes of requests that may still be executed. A client that only shut down its socket could otherwise keep
     /// writing to its shared memory forever.
     bytes: u32,
-    /// When the remaining requests are dropped.
+    /// When the remaining requests are dropped if they are still blocked. Each served request postpones this.
     until: Instant,
 }
 
@@ -68,7 +68,7 @@ impl<S: Environment> EventLoop<S> {
                     );
                     self.disconnects.offer(&text, now.system, |line| self.env.log(LogLevel::Warning, "IPC", line));
                 }
-                // A fault in its last requests is still logged.
+                // Logs any fault in the client's last requests, which `forget` would discard.
                 self.close_marked();
                 self.forget(id);
             }

@@ -23,7 +23,7 @@ pub struct Neighbour {
 }
 
 impl Neighbour {
-    /// Records a wake-up by a client on this CPU (`None`: unknown).
+    /// Records a wake-up by a client. `client` is the CPU that the client ran on, if known.
     pub fn on_wakeup_from(&mut self, client: Option<usize>) {
         if client.is_none() || client != current_cpu() {
             self.wakeups = 0;

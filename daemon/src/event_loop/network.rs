@@ -24,8 +24,8 @@ const RECEIVE_BUDGET: Duration = Duration::from_millis(50);
 /// Most passes over the clients before a received token is processed. The other nodes are waiting for it.
 const PASSES_PER_TOKEN: usize = 64;
 
-/// After epoll has reported no input for the transport, its sockets are not read for this long. Frames that arrive
-/// meanwhile end the next sleep at once.
+/// After epoll has reported only clients as ready, the transport's sockets are not read for this long. Frames that
+/// arrive meanwhile end the next sleep at once.
 const QUIET_FOR: Duration = Duration::from_micros(20);
 
 /// The transport, and the received frames that the node has not processed yet.
@@ -35,9 +35,9 @@ pub struct Network {
     pub net: Box<dyn Transport>,
     offload: OffloadGuard,
     runs: Vec<Run>,
-    /// The last read left more datagrams in the sockets.
+    /// Whether the last read left more datagrams in the sockets.
     more: bool,
-    /// When a poll last found only clients ready.
+    /// The time of the last poll, if it found only clients ready. See `QUIET_FOR`.
     pub quiet_at: Option<Instant>,
     /// The flight recorder's counters for received and sent frames.
     arrived: Traffic,
@@ -144,7 +144,7 @@ impl<S: Environment> EventLoop<S> {
         }
     }
 
-    /// Whether received frames are waiting. Reads the sockets if none are buffered.
+    /// Whether received frames are waiting. Reads the sockets if none are buffered, except during `QUIET_FOR`.
     pub(super) fn has_frames(&mut self) -> bool {
         let Some(network) = &mut self.network else { return false };
         if network.runs.is_empty() && network.quiet_at.is_none_or(|at| at.elapsed() >= QUIET_FOR) {
@@ -181,7 +181,7 @@ impl<S: Environment> EventLoop<S> {
                 Event::Crypto(phase) => self.input(Input::Crypto(phase)),
                 Event::SessionCipher(name) => self.input(Input::Map(vec![stats::session_cipher(name)])),
                 Event::Links(links) => {
-                    // Sockets are bound when a link comes up.
+                    // Sockets are bound when a link comes up, so their buffer sizes are reported now.
                     if let Some(buffers) = self.network.as_ref().and_then(|network| network.net.socket_buffers()) {
                         let [receive, send] =
                             [buffers.receive, buffers.send].map(|bytes| u32::try_from(bytes).unwrap_or(u32::MAX));

@@ -181,7 +181,8 @@ impl Router for RequestRouter<'_> {
     }
 }
 
-/// Calls `deliver` with the bytes of a payload. Allocates only for a message that spans many frames.
+/// Calls `deliver` with the bytes of a payload. `caller` holds them if the message is still in its sender's memory.
+/// Allocates only for a message that spans many frames.
 #[inline]
 fn with_data(node: &Node, payload: Payload, caller: Body<'_>, deliver: impl FnOnce(&[Body<'_>])) {
     if matches!(payload, Payload::Caller { .. }) {

@@ -22,9 +22,11 @@ const RING_WIDE: [Kind; 3] = [Kind::Delivery, Kind::Unstable, Kind::Overloaded];
 
 #[derive(Debug)]
 struct Alarm {
+    /// When `update` first saw the problem. The grace period counts from here.
     noticed: Instant,
+    /// The start of its reported duration: the last delivery for a stall, and otherwise `noticed`.
     began: Instant,
-    /// The problem as it was reported.
+    /// The problem as it was reported; `None` during the grace period.
     reported: Option<Problem>,
 }
 
@@ -33,7 +35,7 @@ struct Alarm {
 pub struct Circumstances<'a> {
     /// The nodes that are expected but are not members.
     pub absent: &'a [u32],
-    /// When the ring last delivered.
+    /// When the ring last made progress in delivery.
     pub progress: Instant,
     pub now: Instant,
 }

@@ -95,7 +95,7 @@ impl Inspector {
         self.own.findings.clone()
     }
 
-    /// Wakes the thread for an immediate check.
+    /// Wakes the thread, so that it checks for changed files at once.
     pub fn hurry(&self) {
         let _asked_already = self.wake.try_send(());
     }
@@ -132,7 +132,7 @@ fn run(shared: &Mutex<Shared>, woken: &Receiver<()>) {
     }
 }
 
-/// Changes whenever a file is replaced, written or given other permissions.
+/// A file's inode, size and ctime, which change whenever it is replaced, written or given other permissions.
 type Stamp = Option<(u64, u64, i64, i64)>;
 
 fn stamp(path: &Path) -> Stamp {
@@ -142,6 +142,7 @@ fn stamp(path: &Path) -> Stamp {
 /// The cached result of an expensive check, and the inputs that it depends on.
 #[derive(Default)]
 struct Check {
+    /// The baseline that the check used, and when it ran.
     made: Option<(Arc<Baseline>, Instant)>,
     stamps: Vec<Stamp>,
     findings: Vec<Finding>,
@@ -194,7 +195,8 @@ fn concern(note: &Problem) -> Option<Finding> {
     Some(Finding::new(kind, &note.text))
 }
 
-/// Returns the warning of `-t` if the host has the address of another node instead of the local node's.
+/// Reports a host that has the address of another node instead of the local node's. The finding has the text of the
+/// warning that `corosync -t` prints.
 fn wrong_name(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
     let host = Host::this();
     if !setup.has_peers || addresses.iter().any(|((node, _), address)| *node == setup.node && host.has(*address)) {
@@ -221,7 +223,8 @@ fn moved_name(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
     moved.take(1).collect()
 }
 
-/// Whether the ring id can be stored in this directory, which is created if necessary.
+/// Checks that the ring id can be stored in this directory. The daemon creates a missing directory when it needs it, so
+/// in that case the nearest existing ancestor is checked.
 fn state_dir(dir: &Path) -> Result<(), nix::Error> {
     let existing = dir.ancestors().find(|path| path.exists()).unwrap_or(dir);
     if !existing.is_dir() {

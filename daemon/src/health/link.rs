@@ -16,16 +16,17 @@ const FLAPPING_WINDOW: Duration = Duration::from_secs(60);
 /// Packet counters are read about once a second. A packet is certain to have arrived after an event only if it is
 /// counted at least this much later.
 pub const SETTLING: Duration = Duration::from_millis(1500);
-/// If pings are answered but knet reports the link as down, the cause is packet loss from this percentage up, and
-/// otherwise a small MTU.
+/// If pings are answered but knet reports the link as down, packet loss of at least this percentage is taken as the
+/// cause. With less loss, the cause is taken to be a small MTU.
 const LOSSY_PERCENT: u32 = 10;
 
 /// The evidence about one link.
 #[derive(Debug, Default)]
 pub struct LinkRecord {
     pub address: Option<IpAddr>,
-    /// When knet reported the link as down. The other transports do not monitor links.
+    /// Since when knet reports the link as down. The other transports do not monitor links.
     down_since: Option<Instant>,
+    /// Whether the link has ever been up.
     was_up: bool,
     /// When a packet from the peer last arrived.
     pub received: Option<Instant>,
@@ -77,7 +78,7 @@ impl LinkRecord {
     pub fn on_counters(&mut self, counters: &LinkCounters, now: Instant) {
         let (pings, pongs) = (counters.ping.rx_packets, counters.pong.rx_packets);
         let before = std::mem::replace(&mut self.counted, (pings, pongs));
-        // An operator may have cleared the counters.
+        // An operator may have cleared the counters, so any change to a value above 0 counts as growth.
         let grew = |count: u64, before: u64| (count != before && count > 0).then_some(now);
         self.answered = grew(pongs, before.1).or(self.answered);
         self.received = grew(pings, before.0).max(self.answered).max(self.received);

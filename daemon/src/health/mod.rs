@@ -57,7 +57,7 @@ use crate::net::{Transport, TransportKind};
 /// The interval of periodic reviews. These run only when the event loop wakes up anyway, so an idle node without peers
 /// has none.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The delay of a review after an event, and the minimum time between two reviews.
+/// The delay of a review after an event. A client's query also causes a review if the last one is at least this old.
 const SOON: Duration = Duration::from_millis(100);
 /// The number of node pairs (the square of the node count) that delays a review by one `SOON`. Large clusters wait
 /// longer, because the cost of a review and of an exchange of summaries grows with the number of pairs.
@@ -98,6 +98,7 @@ pub struct Health {
     /// Set if the daemon should have a sentinel, the helper process that reports its crash to the other nodes, but has
     /// none.
     pub lacks_sentinel: bool,
+    /// Whether service synchronization has finished on the current ring. Summaries are sent only then.
     synchronized: bool,
     summary: Summary,
     sent: Option<(Summary, Instant)>,
@@ -111,7 +112,8 @@ pub struct Health {
 }
 
 impl Health {
-    /// Starts the threads, and records the start of the daemon with this `version`.
+    /// Starts the threads of the history writer and the inspector, and records the start of the daemon with this
+    /// `version`.
     pub fn start(setup: Setup, version: &str) -> Health {
         let (mut history, setup) = (History::open(&setup.state_dir, setup.node), Arc::new(setup));
         let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok().map(|id| id.trim().to_owned());
@@ -276,7 +278,7 @@ impl Health {
                 Record { cause: Some(Kind::ReloadFailed.name()), charged: vec![self.setup.node], ..record }
             }
         });
-        // A client may be waiting for the result.
+        // A client may be waiting for the result, so the next query must run a review.
         (self.reviewed, self.due) = (None, self.due.min(now + SOON));
         self.hurry(now);
     }
@@ -403,8 +405,8 @@ impl Health {
         }
     }
 
-    /// Queues the local summary for multicast if it has changed. A new ring or reload result is sent at once, and other
-    /// changes are rate-limited.
+    /// Queues the local summary for multicast if it has changed. A new ring or reload result is sent at once. Other
+    /// changes are rate-limited in large clusters, and in all clusters if only measurements have changed.
     fn publish(&mut self, now: Instant) {
         let must_send = |(sent, at): &(Summary, Instant)| {
             let is_awaited = (sent.ring, &sent.reload) != (self.summary.ring, &self.summary.reload);

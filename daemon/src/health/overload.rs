@@ -8,10 +8,11 @@ use std::time::{Duration, Instant};
 
 use super::summary::{Finding, Kind};
 
-/// A wake-up counts as late from this delay. A ping's round trip includes several wake-ups, which together reach the
-/// 100 ms at which a link counts as slow.
+/// A wake-up counts as late if it is delayed by at least this much. A ping's round trip includes several wake-ups,
+/// which together reach the 100 ms at which a link counts as slow.
 const LATE: Duration = Duration::from_millis(25);
-/// Such a delay in most wake-ups is a problem by itself, since it adds to every token rotation.
+/// If most of the last `WAKEUPS` late wake-ups reach this delay, that is a problem even without a slow link, since the
+/// delay adds to every token rotation.
 const VERY_LATE: Duration = Duration::from_millis(100);
 /// This many late wake-ups within [`WINDOW`] indicate overload rather than a single pause.
 const WAKEUPS: usize = 16;

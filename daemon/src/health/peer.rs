@@ -103,7 +103,8 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Records evidence of a departure; true if it is more specific than before.
+    /// Records why the peer left, unless a reason that is at least as specific is known. Later variants of `Departure`
+    /// are more specific. Returns whether the reason was recorded.
     pub fn on_departure(&mut self, reason: Departure, detail: String, now: Instant) -> bool {
         let is_new = self.left.as_ref().is_none_or(|left| left.reason < reason);
         if is_new {
@@ -168,8 +169,8 @@ impl Peer {
             add(Finding::new(Kind::Frozen, ""));
         }
         if let Some(left) = &self.left {
-            // The details of the other reasons contain times. They are dropped, so that nodes that left together share
-            // one finding.
+            // Only `Killed` and `Outdated` keep their detail. The other details contain times and are dropped, so that
+            // nodes that left together share one finding.
             add(Finding::new(left.kind(), if left.reason >= Departure::Killed { &left.detail } else { "" }));
         }
     }

@@ -37,7 +37,7 @@ impl Peers {
     }
 
     /// The record of a peer, which is created if necessary. Without a nodelist any id can appear, so a full table
-    /// evicts an absent node.
+    /// evicts an absent node. Returns `None` for the local node and for id 0.
     fn entry(&mut self, node: u32) -> Option<&mut Peer> {
         if self.records.len() >= 2 * NODES_MAX && !self.records.contains_key(&node) {
             let absent = self.records.keys().copied().find(|other| !self.is_member(*other))?;
@@ -96,6 +96,7 @@ impl Peers {
         now: Instant,
     ) -> Record {
         let before = std::mem::replace(&mut self.members, members);
+        // A previous member that is listed as joined has left and come back.
         let left: Vec<u32> =
             before.iter().copied().filter(|node| !self.is_member(*node) || joined.contains(node)).collect();
         let mut by_cause: BTreeMap<Kind, Vec<u32>> = BTreeMap::new();

@@ -42,12 +42,13 @@ impl<'a> Evidence<'a> {
         cluster: &Cluster<'_>,
         broken: &[(u32, Option<u8>)],
     ) -> (Kind, Vec<(u32, Option<&'a Finding>)>) {
+        // Builds the result for the cause `kind`, with the findings of the kind `shown` as its evidence.
         let by =
             |kind: Kind, shown: Kind| (kind, self.of(shown).map(|(node, finding)| (node, Some(finding))).collect());
         let (heard, unreachable) = (self.reporters(Kind::Heard), self.reporters(Kind::Unreachable));
         let is_decisive = |kind: &Kind| match kind {
-            // If any link worked, the reporter would receive the node's packets. These faults explain the absence only
-            // if it does not.
+            // These faults explain the absence only if one of their reporters receives no valid packets from the node.
+            // Such packets would show that another link works.
             Kind::Incompatible | Kind::WrongKey | Kind::Misaddressed => {
                 self.reporters(*kind).iter().any(|node| heard.binary_search(node).is_err())
             }
@@ -63,7 +64,7 @@ impl<'a> Evidence<'a> {
         let one_way = self.reporters(Kind::OneWay);
         let departures = [Kind::Outdated, Kind::Killed, Kind::Stopped, Kind::Crashed, Kind::Stalls, Kind::Silent];
         // The core reports a node as running for some seconds after its last frame, so evidence that the daemon exited
-        // takes precedence.
+        // (the first four `departures`) takes precedence.
         let has_ended = heard.is_empty() && one_way.is_empty() && departures[..4].iter().any(|kind| self.has(*kind));
         match specific {
             Some(kind) => by(kind, kind),
@@ -91,7 +92,7 @@ struct Group<'a> {
     reports: Reports<'a>,
 }
 
-/// One problem for each cause.
+/// Returns one problem for each cause of absence.
 pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     // Without a nodelist, a node counts as absent if any member has a finding about it.
     let former = cluster.findings().filter(|_| cluster.layout.discovery).flat_map(|(_, finding)| &finding.peers);
@@ -126,8 +127,8 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     groups.iter().map(problem).collect()
 }
 
-/// Whether a network fault can explain this cause of an absence. One such fault can show as several causes, because
-/// packets may arrive from some nodes behind it and not from others.
+/// Whether this cause of an absence can be the result of a network fault. One such fault can show as several causes,
+/// because packets may arrive from some nodes behind it and not from others.
 fn may_be_cut_off(cause: Kind) -> bool {
     [Kind::Lossy, Kind::DataPath, Kind::Apart, Kind::Probation, Kind::Silent].contains(&cause)
 }

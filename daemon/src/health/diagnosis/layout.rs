@@ -29,7 +29,7 @@ pub struct Layout {
     pub ports: BTreeMap<u8, u16>,
     /// The nodelist, by id.
     pub nodes: BTreeMap<u32, Listed>,
-    /// There is no nodelist, so any node may join.
+    /// Whether any node may join, because there is no nodelist.
     pub discovery: bool,
 }
 

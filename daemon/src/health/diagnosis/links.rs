@@ -56,7 +56,8 @@ fn unordered((one, other): (u32, u32)) -> (u32, u32) {
     (one.min(other), one.max(other))
 }
 
-/// One problem for each link and kind of fault. A pair of nodes appears only under the most specific kind.
+/// Returns one problem for each link and kind of fault. On each link, a pair of nodes appears only under its most
+/// specific kind, which is the first in the order of `Kind`.
 pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     let broken: BTreeSet<_> = cluster.broken_links().into_iter().collect();
     let overloaded: BTreeSet<u32> = cluster.reporters_of(Kind::Overloaded).collect();
@@ -78,6 +79,7 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
         *known = distinct(known.iter().copied().chain(reports.pairs.iter().copied().map(unordered)));
     }
     let problem = |((link, kind), reports): (&(u8, Kind), &Reports<'_>)| {
+        // Whether the pair has another link without a fault.
         let is_spare = |pair: &(u32, u32)| {
             let is_good = |other: &u8| {
                 explained.get(other).is_none_or(|pairs| pairs.binary_search(&unordered(*pair)).is_err())

@@ -77,6 +77,7 @@ fn describe(
             format!("The key, cipher or hash on disk on {names} is not the one in use, so a restart would isolate the node"),
             "Restore it from another member, or put the new one on all nodes and run corosync-cfgtool -R",
         ),
+        // For this kind, `figure` is 1 if the change needs a restart.
         Kind::FileChanged if *figure != 0 => (
             format!("The file on {names} differs from the active configuration in {detail}, which a reload cannot apply"),
             "Restore it, or put the same file on all nodes and restart the daemons; evensong report there shows the changes",
@@ -154,7 +155,7 @@ fn config_version(cluster: &Cluster<'_>) -> Option<Problem> {
     Some(Problem::new(Kind::SettingsDiffer, &older, what, advice))
 }
 
-/// How the settings of some members differ from those of another.
+/// How the settings of some members differ from those of a reference member (`model` below).
 #[derive(Debug, Default)]
 struct Differences {
     texts: Vec<String>,
@@ -236,8 +237,8 @@ fn device(cluster: &Cluster<'_>) -> Vec<Problem> {
     states.into_iter().filter_map(problem).collect()
 }
 
-/// Reports an unstable membership. A node that keeps leaving sees the other nodes leave instead, so the most common
-/// view is used.
+/// Reports an unstable membership. A node that keeps leaving sees the other nodes leave instead, so the problem names
+/// the nodes that most members saw leave.
 fn unstable(cluster: &Cluster<'_>) -> Option<Problem> {
     let mut views: BTreeMap<&[u32], Vec<&Finding>> = BTreeMap::new();
     for (_, finding) in cluster.findings().filter(|(_, finding)| finding.kind == Kind::Unstable) {

@@ -2,7 +2,8 @@
 //!
 //! Each member shares a [`Summary`] of its findings, which are its own observations. A [`Problem`] combines the
 //! findings of all members into a cause, the nodes to check and a remedy. The function does not know which member runs
-//! it, so all members reach the same result. The exception is a stalled ring, which does not deliver summaries either.
+//! it, so all members reach the same result. Results can differ while the ring is stalled, because it then does not
+//! deliver summaries either.
 
 mod absent;
 mod layout;
@@ -28,9 +29,9 @@ pub struct Member<'a> {
     pub node: u32,
     /// Its `totem.config_version`, or 0.
     pub config_version: u64,
-    /// Its `VOTEQUORUM_INFO_*` flags, with votequorum.
+    /// Its `VOTEQUORUM_INFO_*` flags; `None` without votequorum.
     pub flags: Option<u32>,
-    /// Its latest summary; `None` for corosync and earlier releases.
+    /// Its latest summary; `None` until one arrives. corosync and early evensong releases send none.
     pub summary: Option<&'a Summary>,
 }
 
@@ -41,9 +42,9 @@ pub struct Cluster<'a> {
     pub layout: &'a Layout,
     /// The ring's sequence number.
     pub ring: u64,
-    /// Its members, by id.
+    /// The ring's members, sorted by id.
     pub members: Vec<Member<'a>>,
-    /// The ring's votes, with votequorum.
+    /// The ring's votes; `None` without votequorum.
     pub votes: Option<Info>,
     /// Whether a quorum device is configured.
     pub has_device: bool,
@@ -82,7 +83,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// A warning.
+    /// Creates a problem with the severity `Warning`.
     pub fn new(kind: Kind, nodes: &[u32], what: impl Into<String>, advice: impl Into<String>) -> Problem {
         Problem {
             severity: Severity::Warning,
