@@ -22,8 +22,8 @@ impl Reloads {
         (self.requested, self.requester) = ((ring_seq, if ring == ring_seq { count + 1 } else { 1 }), Some(by));
     }
 
-    /// Called when the daemon begins to read the file. That answers all requests so far. If a signal caused the reload,
-    /// there may be no new request.
+    /// Called when the daemon begins to read the file. The result of this read will answer all requests so far. If a
+    /// signal caused the reload, there may be no new request.
     pub fn begin(&mut self) {
         self.reading = (self.requested, self.requester.take().or(self.reading.1));
     }

@@ -12,7 +12,7 @@ use crate::config::{self, Concern, DaemonConfig, Keys, Source};
 use crate::net::knet::crypto::CryptoConfig;
 use crate::net::TransportKind;
 
-/// Keys that must agree, with their defaults.
+/// Keys whose values must be the same on all members, with their defaults.
 const KEYS: [(&str, &str); 6] = [
     ("totem.token", "3000"),
     ("totem.token_coefficient", "650"),
@@ -37,8 +37,8 @@ pub struct Setup {
     pub(super) ping_interval: Duration,
     /// The effective `netmtu`.
     pub(super) frame_size: u32,
-    /// The settings that must not differ between the file and the active configuration, or a restarted node would no
-    /// longer match the cluster.
+    /// The settings that must be the same in the file and in the active configuration. Otherwise a restarted node would
+    /// no longer match the cluster.
     pub(super) essentials: BTreeMap<String, String>,
     /// The configuration as cmap keys.
     pub(super) keys: Keys,

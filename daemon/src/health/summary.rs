@@ -16,7 +16,8 @@ const SETTINGS_MAX: usize = 32;
 const NAMED_MAX: usize = 4 * NODES_MAX;
 const TEXT_MAX: usize = 300;
 
-/// The kinds of evidence and of problems. The names are a stable interface; docs/TROUBLESHOOTING.md explains them.
+/// The kinds of evidence and of problems. The names are a stable interface; docs/TROUBLESHOOTING.md explains them. The
+/// order matters: of several faults on one link between two members, the diagnosis reports the first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(missing_docs, reason = "the manual describes each")]
@@ -89,7 +90,7 @@ pub enum Kind {
     Unreachable,
     /// Packets arrive from an address that is not in the nodelist.
     Stranger,
-    /// A kind of a later release.
+    /// A kind that only a later release knows.
     #[default]
     #[serde(other)]
     Other,
@@ -122,7 +123,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// A finding about the reporter.
+    /// Creates a finding without peers, which is therefore about its reporter.
     pub fn new(kind: Kind, detail: impl Into<String>) -> Finding {
         Finding { kind, detail: detail.into(), ..Finding::default() }
     }

@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use serde::{Deserialize, Serialize};
 
 const MARKER: &[u8] = b"evh1 ";
+/// The bytes before the JSON object: the marker, eight digits of CRC and a space.
 const HEADER: usize = MARKER.len() + 9;
 
 /// The values of [`Record::event`].

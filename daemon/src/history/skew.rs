@@ -28,7 +28,8 @@ impl RingTimes {
         }
         let median = |(id, mut times): (&str, Vec<(u64, u32)>)| {
             times.sort_unstable_by_key(|(_, node)| *node);
-            // After the loss of a state file, one id can stand for several rings.
+            // After the loss of a state file, one id can stand for several rings. An id that a node has recorded twice
+            // therefore gets no reference time.
             let is_unique = times.is_sorted_by(|one, next| one.1 < next.1);
             times.sort_unstable();
             (is_unique && times.len() > 1).then(|| (id.to_owned(), times[times.len() / 2].0))
@@ -44,8 +45,8 @@ impl RingTimes {
 
     /// The clock correction for each record of one node.
     ///
-    /// A record gets the correction of the next shared ring in the same run of the daemon, because the events after a
-    /// pause matter most. Records after the last shared ring get the correction of that ring.
+    /// A record gets the correction of the next shared ring in the same run of the daemon, because the events between a
+    /// pause and that ring matter most. Records after the last shared ring get the correction of that ring.
     pub fn corrections(&self, records: &[Record]) -> Vec<i64> {
         let mut corrections = Vec::with_capacity(records.len());
         for run in records.chunk_by(|_, next| next.event != event::START) {

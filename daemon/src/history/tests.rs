@@ -20,7 +20,7 @@ fn read(dir: &Path) -> Timeline {
 fn wait_for(what: &str, mut done: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(60);
     while !done() {
-        assert!(Instant::now() < deadline, "{what}");
+        assert!(Instant::now() < deadline, "timed out waiting for: {what}");
         std::thread::sleep(Duration::from_millis(10));
     }
 }
@@ -39,6 +39,7 @@ fn version_1_stays_readable_and_ignores_later_fields() {
 
 #[test]
 fn damage_at_any_byte_costs_at_most_its_record() {
+    // Each record's text is itself an encoded record, which the reader must not accept while it skips damage.
     let forged = String::from_utf8(record(9, 9, "stop", "forged").encode()).expect("text");
     let records = [1, 2, 3].map(|time| record(1, time, event::STALL, &forged));
     let bytes = lines(&records);
@@ -47,6 +48,7 @@ fn damage_at_any_byte_costs_at_most_its_record() {
         let mut flipped = bytes.clone();
         flipped[at] ^= 0x41;
         let (found, damaged) = Record::decode_all(&flipped);
+        // The last byte of a line is its newline. Damage there costs no record.
         let others = records.iter().enumerate().filter(|(index, _)| *index != at / length || at % length == length - 1);
         assert!(found.iter().eq(others.map(|(_, record)| record)) && damaged == 1, "byte {at}: {found:?}");
         assert_eq!(Record::decode_all(&bytes[..at]).0, records[..(at + 1) / length], "{at} bytes");

@@ -22,7 +22,7 @@ pub struct Timeline {
 }
 
 impl Timeline {
-    /// Reads files, and the history files in directories. The error names the path.
+    /// Reads and merges `paths`. Each is a file, or a directory whose history files are read. An error names the path.
     pub fn read(paths: &[PathBuf]) -> Result<Timeline, String> {
         let (mut timeline, mut files) = (Timeline::default(), Vec::new());
         for path in paths {
@@ -33,7 +33,7 @@ impl Timeline {
             }
         }
         files.sort_by_key(|records| records.first().map(|first| first.time_ms));
-        // Copies of a file that were taken at different times overlap.
+        // Copies of a file that were taken at different times overlap, so records seen in an earlier file are skipped.
         let (mut seen, mut nodes) = (HashSet::new(), BTreeMap::<u32, Vec<Record>>::new());
         for records in files {
             let lines: Vec<Vec<u8>> = records.iter().map(Record::encode).collect();

@@ -28,9 +28,9 @@ type Queued = (u64, Box<Record>);
 pub struct History {
     node: u32,
     queue: Option<SyncSender<Queued>>,
-    /// Disconnects when the thread ends.
+    /// A channel without messages, which disconnects when the writer thread ends.
     ended: Receiver<()>,
-    /// The number of records dropped because the queue was full.
+    /// The number of records dropped since the last one was queued, because the queue was full.
     lost: u64,
 }
 
@@ -83,7 +83,8 @@ fn gap(lost: u64) -> Record {
 struct Appender {
     node: u32,
     path: PathBuf,
-    /// Encoded records that are not written yet. The oldest are kept, since they show how an incident began.
+    /// Encoded records that are not written yet. When it is full, new records are dropped and the oldest are kept,
+    /// since they show how an incident began.
     pending: VecDeque<Vec<u8>>,
     lost: u64,
     failing: bool,
@@ -132,7 +133,7 @@ impl Appender {
             while let Some(line) = self.pending.front().filter(|line| size == 0 || size + line.len() as u64 <= FILE_MAX)
             {
                 if let Err(error) = file.write_all(line) {
-                    // Otherwise each attempt on a full disk would leave a fragment.
+                    // Removes the partial line. Otherwise each attempt on a full disk would leave one behind.
                     let _damaged = file.set_len(size);
                     return Err(error);
                 }

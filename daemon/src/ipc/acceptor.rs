@@ -63,12 +63,14 @@ impl Pending {
 /// The listeners and their pending connections, behind one pollable descriptor.
 #[derive(Debug)]
 pub struct Acceptor {
-    /// The key of a listener is its index; those of pending connections follow, in order of arrival.
+    /// A listener's epoll key is its index. Pending connections get the following keys, in the order in which they
+    /// connect.
     epoll: Epoll,
     listeners: Vec<Listener>,
     pending: BTreeMap<u64, Pending>,
     next_key: u64,
-    /// Closed for a moment to refuse a peer when the process is out of descriptors.
+    /// A reserved descriptor. When the process is out of descriptors, it is closed for a moment, so that a peer can be
+    /// accepted and refused.
     spare: Option<File>,
 }
 
@@ -159,7 +161,8 @@ impl Acceptor {
 
     fn remove(&mut self, key: u64) {
         if let Some(pending) = self.pending.remove(&key) {
-            // Closing is not enough while a duplicate exists. Cannot fail: the descriptor is open and registered.
+            // Closing the socket would not remove it from epoll while an accepted connection holds a duplicate. The
+            // call cannot fail, because the descriptor is open and registered.
             let _registered = self.epoll.delete(&pending.peer.stream);
         }
     }

@@ -18,7 +18,8 @@ use super::reassembly::{Fragment, Stored};
 
 /// The client's own messages are counted per stretch of this many backlog bytes, instead of one by one.
 const STRETCH: u64 = 64 * 1024;
-/// Records are stored in chunks of memory. The first chunk has this size, and later ones grow up to `CHUNK`.
+/// Records are stored in chunks of memory. Unless the pool has a cached chunk, the first one has this size, and later
+/// ones grow up to `CHUNK`.
 const FIRST_CHUNK: usize = 4096;
 /// Size of the length field that precedes each record.
 const LENGTH: usize = size_of::<u32>();
@@ -46,8 +47,9 @@ enum Entry {
 pub struct Backlog {
     pool: Pool,
     entries: VecDeque<Entry>,
-    /// The shared bodies of the records, in order, and that of the record that is being pushed.
+    /// The shared bodies of the stored records, in order.
     bodies: VecDeque<Rc<Chunk>>,
+    /// The shared body for the next record. See `share`.
     next_body: Option<Rc<Chunk>>,
     events: usize,
     record_bytes: u64,
@@ -76,7 +78,8 @@ impl Backlog {
         self.events == 0 && self.next_body.is_none()
     }
 
-    /// While a `body` is set, the next event goes to the backlog, and refers to it instead of holding a copy.
+    /// Sets a shared copy of the next message. While one is set, `is_empty` is false, so the next event goes to the
+    /// backlog. Its record refers to `body` instead of holding a copy.
     pub fn share(&mut self, body: Option<Rc<Chunk>>) {
         self.next_body = body;
     }

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 
 use evensong_proto::Payload;
 
-/// Counted from the start of the iteration. It is longer than the event loop's budget for serving requests, so only
-/// deliveries to many clients reach it.
+/// The time for copying, counted from the start of the iteration. It is longer than the event loop's budget for serving
+/// requests, so only deliveries to many clients reach it.
 const BUDGET: Duration = Duration::from_millis(20);
-/// Bytes between two readings of the clock.
+/// Bytes copied between two readings of the clock.
 const CHECK_EVERY: u64 = 4 << 20;
 /// Counted for each copy in addition to its bytes.
 const OVERHEAD: u64 = 256;

@@ -23,7 +23,7 @@ pub struct Burst<'a> {
     pub pid: Option<u32>,
     /// The validated length of each message.
     pub lens: &'a [u32],
-    /// Their records, whose headers are untrusted.
+    /// The messages' records, whose headers are untrusted.
     pub records: Body<'a>,
 }
 

@@ -26,16 +26,16 @@ pub struct Client {
     pub active: bool,
     /// What its next request waits for.
     pub wait: Option<Wait>,
-    /// It has hung up: its remaining requests are served, and it gets no more events.
+    /// Whether it has hung up. If so, its remaining requests are served, and it gets no more events.
     pub gone: bool,
-    /// It is about to be disconnected.
+    /// Whether it is about to be disconnected.
     pub(super) closing: bool,
-    /// It has events that are not flushed yet.
+    /// Whether it has events that are not flushed yet.
     pub(super) dirty: bool,
     pub(super) backlog: Backlog,
-    /// Its backlog is so large that it must read before it sends.
+    /// Whether its backlog is so large that it must read before it sends.
     pub(super) must_read: bool,
-    /// Until when it counts as blocked because a call was refused.
+    /// Until when it counts as blocked, after flow control has refused one of its calls.
     pub(super) refused_until: Option<Instant>,
     pub(super) lag: Lag,
     pub(super) reassembly: Box<Reassembly>,
@@ -64,8 +64,8 @@ impl Client {
         }
     }
 
-    /// Whether its messages are under backpressure. While `must_read` is set, its library refuses to send, so the
-    /// client is blocked even if none of its requests is waiting here.
+    /// Whether its messages are under backpressure. While `must_read` is set, a native client's library refuses to
+    /// send, so the client counts as blocked even if none of its requests is waiting here.
     pub(super) fn is_blocked(&self) -> bool {
         self.must_read || self.wait == Some(Wait::Blocked)
     }

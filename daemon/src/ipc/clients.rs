@@ -75,7 +75,8 @@ impl Clients {
         self.slots.iter_mut().flatten().map(Box::as_mut)
     }
 
-    /// Runs `action` on a client that still receives events, and marks it for disconnection on a fault.
+    /// Runs `action` on a client, unless the client has hung up or is about to be disconnected. If `action` returns a
+    /// fault, the client is marked for disconnection.
     #[inline(always)]
     pub fn with<T>(&mut self, id: ClientId, action: impl FnOnce(&mut Client) -> Result<T, Fault>) -> Option<T> {
         let client = self.get(id).filter(|client| !client.closing && !client.gone)?;
@@ -96,7 +97,7 @@ impl Clients {
         }
     }
 
-    /// Bytes that all connections may occupy.
+    /// The sum of `Connection::memory_size` over all current connections.
     pub(super) fn memory(&self) -> u64 {
         self.memory
     }

@@ -2,7 +2,7 @@
 //!
 //! A connection decodes requests and encodes replies and events. It has a bounded event queue (a ring buffer, or
 //! socket buffers); events that do not fit go to the client's [`Backlog`] as opaque records. No method may block.
-//! Methods with a default are optimizations that a dialect may leave out.
+//! Methods with a default serve optimizations or features that only some dialects have.
 
 use std::fmt::Debug;
 use std::net::IpAddr;
@@ -82,7 +82,7 @@ pub struct QueueLevel {
     pub quota: u32,
     /// Bytes that the client has read since it connected.
     pub read: u64,
-    /// The client waits for a reply, so it may be unable to read.
+    /// Whether the client waits for a reply, and so may be unable to read events.
     pub in_call: bool,
 }
 
@@ -125,7 +125,7 @@ pub trait Connection: Debug {
     /// blocked. The server then drains the backlog and polls for requests.
     fn on_ready(&mut self) -> Result<Liveness, Fault>;
 
-    /// Bytes that the connection may occupy, charged against `ipc_memory_max`. Constant.
+    /// Bytes that the connection may occupy, charged against `ipc_memory_max`. The value must not change.
     fn memory_size(&self) -> u64;
 
     /// Whether [`Connection::peek`] would return a request or a fault. Called in the spin loop.
@@ -143,8 +143,8 @@ pub trait Connection: Debug {
     /// Consumes the first `size` bytes of the peeked burst.
     fn consume_burst(&mut self, _size: u32) {}
 
-    /// Writes a whole burst into the event queue; false if its messages must be pushed one by one. The backlog is
-    /// empty.
+    /// Writes a whole burst into the event queue; false if its messages must be pushed one by one. Called only while
+    /// the backlog is empty.
     fn push_burst(&mut self, _burst: &Burst<'_>) -> Result<bool, Fault> {
         Ok(false)
     }
@@ -161,8 +161,8 @@ pub trait Connection: Debug {
         Ok(())
     }
 
-    /// The peeked request has been executed and its payload is no longer needed. The node does not reply to
-    /// unfragmented multicasts: a dialect that acknowledges them does so here.
+    /// Removes the peeked request, after it has been executed and its payload is no longer needed. The node does not
+    /// reply to unfragmented multicasts: a dialect that acknowledges them does so here.
     fn consume(&mut self, backlog: &mut Backlog) -> Result<(), Fault>;
 
     /// Ends a batch of one or more consumed requests.
@@ -189,8 +189,8 @@ pub trait Connection: Debug {
     /// Makes [`Connection::fd`] ready once the client has freed space in the event queue.
     fn notify_on_space(&mut self);
 
-    /// Publishes pushed events and wakes the client. True: the wake-up is deferred, and the server must call
-    /// [`Connection::poll_wakeup`] or [`Connection::wake`] before it sleeps.
+    /// Publishes pushed events and wakes the client. Returns true if the wake-up is deferred instead. The server must
+    /// then call [`Connection::poll_wakeup`] or [`Connection::wake`] before it sleeps.
     fn flush(&mut self, backlog: BacklogState) -> bool;
 
     /// Sends a deferred wake-up unless the client is reading; true if it stays deferred.

@@ -5,8 +5,8 @@ use evensong_proto::ids::NodeId;
 
 use super::connection::QueueLevel;
 
-/// With several nodes, a reader counts as behind from this many unread bytes. A longer queue no longer fits the CPU
-/// cache.
+/// With several nodes, a reader with at least this many unread bytes counts as behind. A longer queue no longer fits
+/// the CPU cache.
 const BEHIND: u32 = 3_000_000;
 /// Delivered bytes between two checks for space in the event queue.
 const PROBE: u32 = 4096;
@@ -53,8 +53,9 @@ impl Lag {
     /// Takes a measurement. `full`: the event queue has no space for further events.
     pub fn measure(&mut self, level: QueueLevel, full: bool, multi_node: bool) {
         self.unmeasured = 0;
-        // A reader stays behind until its queue has drained to half, because refilling a full queue message by message
-        // would cost a wake-up for each message.
+        // On one node, a reader stays behind until its queue has drained to half the quota, because refilling a full
+        // queue message by message would cost a wake-up for each message. With several nodes, it stays behind until it
+        // has drained below `BEHIND` or half the quota, whichever is less.
         self.behind = full
             || match (multi_node, self.behind) {
                 (false, behind) => behind && level.occupied > level.quota / 2,
@@ -63,7 +64,7 @@ impl Lag {
             };
     }
 
-    /// The client has sent a message of `len` bytes that it will receive from `origin`.
+    /// Records that the client has sent a message of `len` bytes that it will receive from `origin`.
     #[inline]
     pub fn sent(&mut self, origin: NodeId, len: u32) {
         self.origin = origin;
@@ -71,8 +72,9 @@ impl Lag {
         self.in_flight += u64::from(len) + 1;
     }
 
-    /// Whether a delivered message counts as the client's own. evs messages do not name their process, so this goes
-    /// by node and size: it may mistake single messages, but never counts more bytes than the client has sent.
+    /// Whether a delivered message counts as the client's own. evs messages do not name their process, so the decision
+    /// uses only the node and the size. It may be wrong for single messages, but never counts more bytes than the
+    /// client has sent.
     #[inline]
     pub fn claim(&mut self, origin: NodeId, len: u32) -> bool {
         let own = self.in_flight > u64::from(len) && origin == self.origin;

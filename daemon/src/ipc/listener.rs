@@ -35,8 +35,8 @@ impl Drop for Listener {
     }
 }
 
-/// Binds an abstract socket name, padded with NULs. The libraries of openais and corosync connect with the full size of
-/// `sockaddr_un`, which makes the padding part of the name.
+/// Binds an abstract socket name, padded with NULs to the 107 bytes that `sun_path` has for it. The libraries of
+/// openais and corosync connect with the full size of `sockaddr_un`, which makes the padding part of the name.
 pub fn bind_abstract(name: &str) -> io::Result<UnixListener> {
     UnixListener::bind_addr(&SocketAddr::from_abstract_name(format!("{name:\0<107}"))?)
 }
@@ -72,7 +72,8 @@ pub trait Continuation: Debug {
     /// Continues when the peer's socket is readable, and at [`Continuation::deadline`].
     fn proceed(&self, peer: &Peer) -> Result<Progress, Refusal>;
 
-    /// When to continue even without input. Checked after every step of any handshake.
+    /// When to continue even without input. The acceptor calls this again after every step of any handshake, so one
+    /// handshake can change the deadline of another.
     fn deadline(&self) -> Option<Instant>;
 }
 
@@ -81,7 +82,7 @@ pub trait Continuation: Debug {
 pub struct Peer {
     /// Its socket, non-blocking.
     pub stream: UnixStream,
-    /// Its process and effective ids according to the kernel.
+    /// Its process id and its effective user and group ids, according to the kernel.
     pub credentials: UnixCredentials,
 }
 

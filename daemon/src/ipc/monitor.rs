@@ -32,7 +32,7 @@ pub struct Monitor {
     polled: Option<Instant>,
     /// The first reader whose backlog was not drained for lack of time. The next iteration starts there.
     resume_at: Option<ClientId>,
-    /// The id at which this iteration starts.
+    /// The client id at which `report` starts in this iteration. Lower ids come last.
     first: u32,
 }
 
@@ -44,7 +44,8 @@ impl Monitor {
         }
     }
 
-    /// Schedules the readers that are behind.
+    /// Schedules the readers that are behind. Those for which no sender is being paced are included only once per
+    /// `RELAXED`, or if the last iteration ran out of time.
     pub fn schedule_watched(&mut self, now: Instant) {
         let resume_at = self.resume_at.take();
         if self.watched.is_empty() {
@@ -114,7 +115,8 @@ fn measure(client: &mut Client, full: bool, multi_node: bool, budget: &mut CopyB
     backlog.drain(|entry| Ok(may_copy && connection.push_queued(entry)?))?;
     lag.measure(connection.level()?, full || !backlog.is_empty(), multi_node);
     if !backlog.is_empty() || (lag.is_behind() && !multi_node) {
-        // Space that was freed before this request causes no notification, so everything is checked again.
+        // Space that the client freed before `notify_on_space` causes no notification, so the backlog is drained and
+        // the level measured once more.
         connection.notify_on_space();
         backlog.drain(|entry| Ok(may_copy && connection.push_queued(entry)?))?;
     }

@@ -5,7 +5,8 @@
 
 use std::time::{Duration, Instant};
 
-/// A stream has this many messages between two wake-ups, or several messages with this many bytes.
+/// The deliveries since the last wake-up count as a stream once they reach this many messages, or this many bytes in at
+/// least two messages.
 const STREAM: Volume = Volume { messages: 16, bytes: 32 * 1024 };
 /// A wake-up is held for at most this many further bytes, and this long.
 const HOLD_BYTES: u64 = 400 * 1024;
@@ -27,9 +28,9 @@ impl Volume {
 #[derive(Clone, Copy, Debug)]
 struct Hold {
     since: Instant,
-    /// The delivered bytes at which it ends.
+    /// The count of delivered bytes at which the hold ends.
     limit: u64,
-    /// The delivered messages at the previous poll.
+    /// The count of delivered messages at the previous poll.
     polled: Option<u64>,
 }
 
@@ -70,7 +71,7 @@ impl Coalescing {
         })
     }
 
-    /// The client is being woken.
+    /// Ends any hold and resets the counts, because the client is being woken.
     pub fn release(&mut self) {
         *self = Coalescing::default();
     }

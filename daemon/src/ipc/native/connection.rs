@@ -43,7 +43,7 @@ const OFFER_MIN: u32 = 512 * 1024;
 struct ZeroCopy {
     at: u32,
     len: u32,
-    /// The message may be delivered in place.
+    /// Whether the message may be delivered back to its sender from this buffer, without a copy.
     loopback: bool,
 }
 
@@ -56,11 +56,11 @@ pub struct NativeConnection {
     events: EventQueue,
     wakeup: Wakeup,
     coalescing: Coalescing,
-    /// Only cpg and evs clients poll often enough to gain from deferred wake-ups.
+    /// Whether wake-ups may be deferred. Only cpg and evs clients poll often enough to gain from that.
     may_defer: bool,
     zero_copy: Option<ZeroCopy>,
     zero_copy_enabled: bool,
-    /// The request that is being executed is an offer that was claimed.
+    /// Whether the request that is being executed is an offer that the daemon has claimed.
     claimed: bool,
     load: Load,
     /// Bytes of the request ring buffer that the client should use.
@@ -169,7 +169,8 @@ impl Connection for NativeConnection {
         if std::mem::take(&mut self.claimed) && Offer(control.offer_state()).complete(control.offer_waiting()) {
             futex_wake(control.offer_state());
         }
-        // A zero-copy message that was copied or dropped frees its buffer.
+        // If the message was copied or dropped rather than delivered in place, an event returns its zero-copy buffer to
+        // the client.
         let Some(ZeroCopy { at, len, .. }) = self.zero_copy.take() else { return Ok(()) };
         self.events.push_record(&self.memory, event::loan_back(at, len), &[], backlog)
     }
@@ -265,7 +266,7 @@ impl Connection for NativeConnection {
     }
 
     /// Limits each sender to a part of its ring buffers. With the full size, the client that happens to be running
-    /// could queue several seconds' worth of its fair share.
+    /// could queue as much as it may send in several seconds at its fair share of the throughput.
     fn set_load(&mut self, load: Load) {
         if std::mem::replace(&mut self.load, load) == load {
             return;

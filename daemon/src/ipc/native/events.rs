@@ -17,8 +17,9 @@ use crate::ipc::reassembly::Fragment;
 const WARM: u32 = 256 * 1024;
 /// The reused part while wake-ups are coalesced, which lets more events accumulate.
 const WARM_STREAM: u32 = 1 << 20;
-/// With several nodes, writing returns to the start of the ring buffer only if this much is free there. After flow
-/// control begins to slow down the senders, the messages of further token visits still arrive, and must fit.
+/// With several nodes, writing returns early to the start of the ring buffer only if `free` bytes are free there and at
+/// most `unread` bytes are unread. After flow control begins to slow down the senders, the messages of further token
+/// visits still arrive, and must fit.
 const WARM_MULTI_NODE: Return = Return { free: 6_000_000, unread: 2_000_000 };
 
 /// Events of one client.
@@ -33,7 +34,7 @@ pub struct EventQueue {
     backlog: BacklogState,
     /// Bytes of the ring buffer that senders should fill.
     quota: u32,
-    /// The Totem ring has several nodes.
+    /// Whether the Totem ring has several nodes.
     multi_node: bool,
 }
 
@@ -52,7 +53,8 @@ impl EventQueue {
         self.producer.set_return(if multi_node { WARM_MULTI_NODE } else { Return::within(WARM) });
     }
 
-    /// Widens the reused part for the events that accumulate while a wake-up is held, unless there are many clients.
+    /// On a single node, widens the reused part (see `WARM`) for the events that accumulate while a wake-up is held.
+    /// With many senders the quota is small, and the part stays at `WARM`.
     pub fn expect_stream(&mut self) {
         if !self.multi_node {
             self.producer.set_return(Return::within((self.quota / 8).clamp(WARM, WARM_STREAM)));
@@ -125,7 +127,7 @@ impl EventQueue {
             return Ok(false);
         }
         self.written += u64::from(record_size(header.len));
-        // A returned zero-copy buffer causes no callback, so it is published with the next event.
+        // The record that returns a zero-copy buffer causes no callback, so it is published only with the next event.
         if header.kind != kind::LOAN_BACK {
             self.tail = self.producer.tail();
         }

@@ -42,7 +42,7 @@ pub struct RequestQueue {
     service: Service,
     /// The record that was peeked last.
     current: Record,
-    /// Numbers of unanswered synchronous requests, oldest first.
+    /// The call numbers (header field `b`) of the unanswered synchronous requests, oldest first.
     calls: VecDeque<u32>,
     /// Holds copied arguments, and encoded replies.
     scratch: Vec<u8>,

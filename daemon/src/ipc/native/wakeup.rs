@@ -59,8 +59,8 @@ mod tests {
         let mut wakeup = Wakeup::default();
         assert!(wakeup.defer(0) && wakeup.missed(0, 64));
         assert_eq!((0..).find(|_| wakeup.defer(0)), Some(PENALTY));
-        assert!(!wakeup.missed(32, 64) && wakeup.is_deferred(), "it is reading");
-        assert!(!wakeup.missed(64, 64) && !wakeup.is_deferred(), "it has read everything");
+        assert!(!wakeup.missed(32, 64) && wakeup.is_deferred(), "a reading client must stay deferred");
+        assert!(!wakeup.missed(64, 64) && !wakeup.is_deferred(), "an emptied queue must end the deferral");
         assert!(wakeup.defer(0));
     }
 }

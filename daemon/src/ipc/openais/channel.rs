@@ -26,7 +26,7 @@ pub struct Channel {
     headers: Headers,
     /// Its key in the connection's epoll set.
     key: u64,
-    /// The socket may have input.
+    /// Whether the socket may have input.
     pub readable: bool,
     awaits_space: bool,
     closed: bool,
@@ -38,7 +38,7 @@ pub struct Channel {
     replies: usize,
     /// Bytes that the client left unread in the socket, and will read as the start of its next reply.
     surplus: usize,
-    /// The rest of a reply whose size is being probed.
+    /// The rest of a reply, held back until a probe shows which form the client expects. See `reply`.
     withheld: Option<Vec<u8>>,
 }
 
@@ -98,7 +98,8 @@ impl Channel {
     /// Drops the received request.
     pub fn consume(&mut self, size: usize) {
         if size < self.filled {
-            // The server may still hold the buffer. At most `READ_AHEAD` bytes are copied.
+            // The remaining bytes move to a new buffer, because the server may still hold the old one. At most
+            // `READ_AHEAD` bytes are copied.
             self.input = Rc::new(self.input[size..self.filled].to_vec());
         }
         self.filled -= size;
@@ -127,7 +128,8 @@ impl Channel {
         if self.withheld.is_none() {
             return Ok(None);
         }
-        // In this order: a client of the short form reads the probe only after it has sent a request.
+        // This check must precede the read below. A client that expects the short form reads the probe byte only after
+        // it has sent a request, so that request is then found.
         let probe_read = self.outbox.is_empty() && peer_has_read_all(self.stream.as_fd());
         self.readable = true;
         self.receive()?;
@@ -158,7 +160,7 @@ impl Channel {
 
     /// Ends the stream. Both the client and epoll see a hang-up, which is also how I/O errors surface.
     pub fn hang_up(&mut self) {
-        // Every shutdown would make the descriptor ready again.
+        // The socket is shut down only once, because every further shutdown would make the descriptor ready again.
         if !std::mem::replace(&mut self.closed, true) {
             let _peer_may_be_gone = self.stream.shutdown(Shutdown::Both);
         }

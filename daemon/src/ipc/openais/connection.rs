@@ -33,7 +33,7 @@ pub struct Pair {
     session: Session,
     /// The call that is being served, and the channel that carried it.
     current: Option<(Current, usize)>,
-    /// The event queue is full from this many bytes; the last event may exceed them.
+    /// The event queue counts as full once it holds this many bytes. The last event may exceed that limit.
     capacity: u32,
     backlogged: bool,
     liveness: Liveness,
@@ -78,7 +78,7 @@ impl Pair {
         self.events().len() < self.capacity as usize
     }
 
-    /// Events go first, so that a client can dispatch them when its call returns.
+    /// Flushes both sockets. Events go first, so that a client can dispatch them when its call returns.
     fn write(&mut self) {
         self.channels[self.event_channel()].flush(&self.epoll, self.backlogged);
         self.channels[self.call_channel()].flush(&self.epoll, false);
@@ -220,7 +220,7 @@ impl Connection for Pair {
         false
     }
 
-    /// The client learns of backpressure from its calls.
+    /// Does nothing: the client notices backpressure when its calls block or fail.
     fn set_flow_control(&mut self, _blocked: bool) {}
 
     fn prepare_to_sleep(&mut self) -> bool {

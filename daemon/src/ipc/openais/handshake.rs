@@ -54,9 +54,10 @@ impl Continuation for Rc<Half> {
 /// The handshakes that a socket accepts.
 #[derive(Clone, Copy, Debug)]
 pub enum Protocol {
-    /// Those of openais and corosync 0.92. `cpg_flow_control`: stream clients of cpg are of 0.80.2 or later.
+    /// The handshakes of openais and corosync 0.92. `cpg_flow_control` is true if socket-based cpg clients are taken to
+    /// be of openais 0.80.2 or later.
     Openais { cpg_flow_control: bool },
-    /// That of corosync 1.
+    /// The handshake of corosync 1.
     Corosync1,
 }
 
@@ -85,7 +86,7 @@ impl Openais {
         }
     }
 
-    /// A failed attempt leaves the cookie valid for its owner.
+    /// Exchanges a cookie for the first socket of its pair. A failed attempt leaves the cookie valid for its owner.
     fn redeem(&self, cookie: u32, service: u32, peer: &Peer) -> Option<(UnixStream, Rc<Half>)> {
         let half = self.cookies.borrow().get(&cookie)?.upgrade().filter(|half| {
             half.credentials == peer.credentials && setup::service(half.headers, service) == Some(half.service)

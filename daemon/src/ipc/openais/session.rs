@@ -58,7 +58,7 @@ enum Format {
 pub struct Session {
     headers: Headers,
     format: Format,
-    /// Joined groups; an upper bound after an evs leave that failed halfway.
+    /// The number of joined groups. It can be too high after an evs leave that failed halfway.
     joined: usize,
     /// The cpg group of the last successful join.
     last_joined: GroupName,
@@ -151,7 +151,7 @@ impl Session {
         })
     }
 
-    /// Encodes an event up to its message, or nothing if the protocol has no such event.
+    /// Encodes an event without the message that follows it, or nothing if the protocol has no such event.
     pub fn event(&mut self, out: &mut Vec<u8>, event: &Event<'_>) -> Result<(), Overflow> {
         match (&self.format, *event) {
             (Format::Evs(evs), Event::EvsDeliver { node, data }) => evs.deliver(out, node, data.len() as usize),
@@ -168,7 +168,7 @@ impl Session {
         }
     }
 
-    /// An encoded event enters the event queue.
+    /// Called when an encoded event enters the event queue. Updates `queued_group`.
     pub fn on_queued(&mut self, event: &[u8]) {
         if let Format::Cpg(cpg) = &self.format {
             if let Some(group) = cpg.confchg_group(event) {

@@ -47,15 +47,16 @@ enum Fields {
 pub struct Cpg {
     headers: Headers,
     fields: Fields,
-    /// `None` for the stream protocol.
+    /// The library of a shared-memory client; `None` for a socket-based client.
     library: Option<Library>,
-    /// The client's join request had flags, as it does from corosync 1.3.0. Older libraries fail on a totem
+    /// Whether the client's join request had flags, as it does from corosync 1.3.0. Older libraries fail on a totem
     /// configuration change event.
     has_model: bool,
 }
 
 impl Cpg {
-    /// `flow_control` selects between 0.80.2 and its predecessors, which send identical requests.
+    /// The format of a socket-based client. `flow_control` is true for openais 0.80.2 and later. It must be configured,
+    /// because earlier releases send identical requests.
     pub fn new(headers: Headers, flow_control: bool) -> Cpg {
         let fields = match (headers, flow_control) {
             (Headers::Wide, true) => Fields::FlowControl,
@@ -100,7 +101,8 @@ impl Cpg {
     /// Decodes a complete request.
     pub fn decode(&mut self, frame: &[u8]) -> Result<Call, Malformed> {
         let ((kind, id), base) = (self.kind(word(frame, self.headers.stride())?)?, self.headers.response());
-        // 0.77 differs from 0.78 in the size of this request, which precedes every join.
+        // openais 0.77 has the headers of 0.78, but packed fields. The size of the `Track` request, which precedes
+        // every join, tells them apart.
         let packed = Cpg { fields: Fields::Packed, ..*self };
         if kind == Kind::Track && frame.len() == packed.group_request_size() {
             *self = packed;
@@ -120,7 +122,8 @@ impl Cpg {
                 let payload = payload(len, self.message_max().min(MAX_ATOMIC as usize));
                 (payload.map(|payload| Request::CpgMcast { guarantee, payload }), self.flow_control_size())
             }
-            // From corosync 1.2.3 the size includes a name, but the library does not copy it. The session supplies one.
+            // From corosync 1.2.3 the request has space for a group name, but the library does not fill it in. The
+            // session supplies the name.
             Kind::Membership if self.is_corosync() && frame.len() == header + self.name_size() => {
                 (Ok(Request::CpgMembership { group: unnamed() }), (1 + 3 * NODES_MAX) * self.stride())
             }
@@ -146,7 +149,7 @@ impl Cpg {
         Ok(match (kind, word(frame, base + self.name_size())?) {
             (Kind::Join, pid) => group.map(|group| Request::CpgJoin { pid, group, flags }),
             (Kind::Leave, pid) => group.map(|group| Request::CpgLeave { pid, group }),
-            // The name is uninitialized unless it is needed.
+            // The library initializes the group name only for an iteration over one group.
             (Kind::IterationStart, 1) => Ok(iterate(IterationKind::NameOnly, unnamed())),
             (Kind::IterationStart, 2) => group.map(|group| iterate(IterationKind::OneGroup, group)),
             (Kind::IterationStart, 3) => Ok(iterate(IterationKind::All, unnamed())),
@@ -190,7 +193,7 @@ impl Cpg {
         Ok(())
     }
 
-    /// Appends a delivery up to its message of `len` bytes.
+    /// Appends the part of a delivery that precedes its message of `len` bytes.
     pub fn deliver(
         &self,
         out: &mut Vec<u8>,
@@ -252,7 +255,7 @@ impl Cpg {
         self.headers.request() + self.name_size() + self.stride()
     }
 
-    /// Both events start with a header, the group name and three fields.
+    /// Deliveries and configuration changes both start with a header, the group name and three fields.
     fn event_size(&self) -> usize {
         self.headers.response() + self.name_size() + 3 * self.stride()
     }

@@ -57,7 +57,8 @@ impl Evs {
 
     /// Sets the nodes' addresses, by which the openais of 2005 identifies nodes.
     pub fn set_addresses(&mut self, addresses: &[(NodeId, IpAddr)]) {
-        // A node that was removed from the configuration may still have to be reported as left.
+        // Old addresses are kept until the table grows too large, because a node that was removed from the
+        // configuration may still have to be reported as left.
         if self.addresses.len() > 2 * NODES_MAX {
             self.addresses.clear();
         }
@@ -114,7 +115,7 @@ impl Evs {
         Ok(())
     }
 
-    /// Appends a delivery up to its message of `len` bytes.
+    /// Appends the part of a delivery that precedes its message of `len` bytes.
     pub fn deliver(&self, out: &mut Vec<u8>, sender: NodeId, len: usize) -> Result<(), Overflow> {
         let mut frame = self.headers.delivery(out, self.delivery_shape(), len, self.message_max())?;
         frame.words(self.headers.response(), self.stride, [self.name(sender), len as u32]);
@@ -161,7 +162,8 @@ impl Evs {
         Shape { id: DELIVER, size: self.headers.response() + 2 * self.stride }
     }
 
-    /// A node as the client knows it. Without an IPv4 address its id stands in, as in `libevs.so.1`.
+    /// The value by which the client identifies a node: its id, or its IPv4 address for the openais of 2005. If the
+    /// node has no IPv4 address, its id takes the address's place, as in `libevs.so.1`.
     fn name(&self, node: NodeId) -> u32 {
         if self.headers != Headers::Packed {
             return node.0;

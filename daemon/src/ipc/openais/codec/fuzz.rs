@@ -27,7 +27,7 @@ pub fn run(data: &[u8]) -> usize {
 }
 
 fn transport(data: &[u8]) {
-    // Repeated, because the long handshake exceeds the fuzzer's inputs.
+    // `data` is repeated, because the long handshake of corosync 1 is larger than the fuzzer's inputs.
     let size = shm::Files::size(data);
     let frame = data.repeat(size.div_ceil(data.len().max(1)));
     if let Some(Ok(setup)) = frame.get(..size).map(shm::Files::decode) {

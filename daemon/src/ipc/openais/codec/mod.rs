@@ -1,13 +1,13 @@
 //! The wire formats of openais and of corosync up to 1.4, without I/O.
 //!
-//! A *frame* is one IPC request, reply or event, not a Totem frame. Fields have 4 bytes in host byte order. Every frame
-//! starts with its size, header included, and an id. Replies, events and some requests add an error code. Padding in
-//! requests is uninitialized.
+//! A *frame* is one IPC request, reply or event, not a Totem frame. Fields are in host byte order, and most have 4
+//! bytes. Every frame starts with its size, header included, and an id. Replies, events and some requests add an error
+//! code. Padding in requests is uninitialized.
 //!
 //! | releases | headers | evs nodes, list capacity | cpg fields |
 //! |---|---|---|---|
 //! | July 2005, 0.70.1 | `Packed` | IPv4 address, 16 | |
-//! | 0.73 to 0.75 | `Packed` | not supported: same handshake as 2005, other events | `Packed` |
+//! | 0.73 to 0.75 | `Packed` | not supported: the handshake is that of 2005, but the events differ | `Packed` |
 //! | 0.76 | `Padded` | node id, 32 | `Packed` |
 //! | 0.77 | `Wide` | node id, 32 | `Packed` |
 //! | 0.78 to 0.80 | `Wide` | node id, 32 | `Aligned` |
@@ -163,7 +163,8 @@ pub struct Shape {
 /// A decoded request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// The request for the node, or the status to reply with when the node is not involved.
+    /// The request for the node, or the status to reply with when the node is not involved. That status may be
+    /// `Status::Ok`.
     pub request: Result<Request, Status>,
     /// Length of the message, which ends the frame.
     pub message: usize,

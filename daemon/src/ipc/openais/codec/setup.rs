@@ -5,8 +5,8 @@ use evensong_proto::{Service, Status};
 
 use super::{word, Headers, Malformed, Shape};
 
-/// Smallest cookie. Two different handshakes have 24 bytes, and one has a cookie where the other has a service id, so
-/// cookies must be larger than any service id.
+/// Smallest cookie. An `Open` and an `Attach` handshake can both have 24 bytes, and the `Attach` has its cookie where
+/// the `Open` has its service id, so cookies must be larger than any service id.
 pub const COOKIE_MIN: u32 = 256;
 /// Largest handshake.
 pub const SETUP_MAX: usize = 32;
@@ -26,6 +26,7 @@ pub enum Setup {
 pub fn size(bytes: &[u8]) -> Result<usize, Malformed> {
     match word(bytes, 0) {
         Err(_) => Ok(4),
+        // A value too small to be a size is the service id that starts the handshake of openais 0.80.6.
         Ok(0..12) => Ok(24),
         Ok(size @ (12 | 16 | 24 | 32)) => Ok(size as usize),
         Ok(_) => Err(Malformed::Handshake),

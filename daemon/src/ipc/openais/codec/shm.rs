@@ -9,7 +9,7 @@ pub const CONTROL_SIZE: u32 = 8192;
 const BUFFER_MIN: u32 = 64 * 1024;
 /// How the names of the four files start.
 pub const PREFIXES: [&str; 4] = ["control_buffer-", "request_buffer-", "response_buffer-", "dispatch_buffer-"];
-/// Size of the handshake up to 1.2.5, and later.
+/// Size of the handshake up to corosync 1.2.5 (`SHORT`), and in later releases (`LONG`).
 const SHORT: usize = 304;
 const LONG: usize = 16432;
 /// The reply to a zero-copy request.
@@ -28,6 +28,7 @@ pub struct Files<'a> {
 impl Files<'_> {
     /// The number of bytes that the handshake needs, as far as its first `bytes` show.
     pub fn size(bytes: &[u8]) -> usize {
+        // The short handshake has the path of the request buffer at offset 80, and the size of the control file at 272.
         let name = text(bytes, 80, 64).ok().and_then(|path| path.rsplit(|byte| *byte == b'/').next());
         let named = name.is_some_and(|name| name.starts_with(PREFIXES[1].as_bytes()));
         match bytes.len() < SHORT || (named && word(bytes, 272) == Ok(CONTROL_SIZE)) {
@@ -88,7 +89,8 @@ impl ZeroCopy<'_> {
 /// Size of the notice with which a client reports its new effective user and group.
 pub const NOTICE_SIZE: usize = 17;
 
-/// Decodes that notice once it is complete. Clients send nothing else unless the socket has signalled flow control.
+/// Decodes that notice once it is complete. Clients send other notices only after a daemon has signalled flow control
+/// on the socket, which this one never does.
 pub fn new_owner(bytes: &[u8]) -> Result<Option<(u32, u32)>, Malformed> {
     match bytes.first() {
         Some(1) if bytes.len() == NOTICE_SIZE => Ok(Some((word(bytes, 1)?, word(bytes, 9)?))),

@@ -123,7 +123,7 @@ proptest! {
         prop_assert_eq!(evs.decode(&frame), Ok(Call { request, message: len as usize, reply }));
         prop_assert!(fuzz::run(&frame) > 0);
         prop_assert!((0..frame.len()).all(|cut| evs.decode(&frame[..cut]).is_err()));
-        // The size of this many groups wraps to the same 32 bits.
+        // A further 2^27 groups of 32 bytes add 2^32 bytes, which a size check in 32 bits would miss.
         Frame(&mut frame).word(base + 8, count + (1 << 27));
         prop_assert!(evs.decode(&frame).is_err());
     }

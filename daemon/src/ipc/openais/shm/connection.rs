@@ -28,7 +28,7 @@ use crate::sys::mapping::Mapping;
 /// announce, but not in the size of the file.
 const ZERO_COPY_HEADERS: u64 = 16 + 40;
 
-/// What the client has created.
+/// The shared memory and semaphores that the client has created.
 #[derive(Debug)]
 pub struct Resources {
     pub request: Region,
@@ -56,12 +56,12 @@ pub struct SharedMemory {
     library: Library,
     uid: u32,
     buffers: ZeroCopyBuffers,
-    /// A request has been taken from the semaphore, and not read yet.
+    /// Whether the request semaphore has been decremented for a request that is not read yet.
     posted: bool,
     /// The call that is being served. `frame` holds its bytes.
     current: Option<Current>,
     frame: Rc<Vec<u8>>,
-    /// Found by a method that cannot fail; the next peek returns it.
+    /// A fault found by a method that cannot return one. The next `peek` returns it.
     fault: Option<Fault>,
     multi_node: bool,
     blocked: bool,
@@ -96,7 +96,8 @@ impl SharedMemory {
         copy_request(memory, *at, *len, frame)?;
         let answer = |status| Ok(Call { request: Err(status), message: 0, reply: STATUS });
         if let Library::Corosync { wide, .. } = self.library {
-            // A zero-copy buffer starts with an int and the key; its request follows.
+            // A zero-copy buffer starts with a C `int` and the buffer's 8-byte key, which a 64-bit client aligns. The
+            // request follows.
             let key_at = if wide { 8 } else { 4 };
             match ZeroCopy::decode(frame)? {
                 Some(ZeroCopy::Map { path, size }) => {
@@ -114,7 +115,8 @@ impl SharedMemory {
     }
 
     fn publish(&mut self) -> Result<(), Fault> {
-        // Fails if the mapping was truncated, because an event would then be incomplete.
+        // The empty append only checks that the client has not truncated the mapped file, which would leave an event
+        // incomplete.
         self.shared.ring.append(&[])?;
         if let count @ 1.. = self.shared.ring.publish() {
             self.shared.semaphores.post(Role::Event, count)?;
@@ -284,7 +286,8 @@ impl Connection for SharedMemory {
 }
 
 impl Drop for SharedMemory {
-    /// Fails the client's current or next call. Before 1.3.0 it would otherwise read the previous reply again.
+    /// Fails the client's current or next call. A library before corosync 1.3.0 would otherwise read the previous reply
+    /// again.
     fn drop(&mut self) {
         if self.liveness == Liveness::Open {
             self.scratch.clear();

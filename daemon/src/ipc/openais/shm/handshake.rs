@@ -1,7 +1,7 @@
 //! Takes over the shared memory and semaphores that an openais 0.80.6 or corosync 1 client names in its handshake.
 //!
-//! Most libraries leave them behind when they are refused. So for an authorized peer, every valid object is claimed,
-//! and thereby removed, before any error is reported.
+//! Most libraries do not remove these objects when their connection is refused. So for an authorized peer, every valid
+//! object is claimed, and thereby removed, before any error is reported.
 
 use std::io;
 use std::os::fd::AsRawFd;
@@ -34,7 +34,8 @@ pub fn accept_segment(
     service: u32,
     (segment, semaphores): (u32, u32),
 ) -> Result<Answer, Refusal> {
-    // Only a segment names its creator, which shows that both keys refer to the daemon's IPC namespace.
+    // The segment is claimed first, because only a segment records its creator's process id. A match with the peer
+    // shows that both keys refer to the daemon's IPC namespace.
     let memory = Arc::new(claim_segment(segment, 3 * BUFFER + 8, &peer.credentials).map_err(unusable(peer))?);
     let set = registry.claim(semaphores, &peer.credentials).map_err(unusable(peer))?;
     let region = |index, len| Region { memory: memory.clone(), at: index * BUFFER, len };
@@ -104,8 +105,9 @@ fn map((path, len): (&[u8], u32), prefix: &str, uid: u32) -> io::Result<Region> 
     }
 }
 
-/// Whether a process has 64 bits. Its auxiliary vector consists of pairs of words, the first a small type number.
-/// Reading the executable instead could block on its file system.
+/// Whether a process is a 64-bit one. Its auxiliary vector consists of pairs of words, each a small type number and a
+/// value. Read as 64-bit words, the type numbers are all small only in a 64-bit process. Reading the executable instead
+/// could block on its file system.
 fn is_wide(pid: i32) -> io::Result<bool> {
     let vector = std::fs::read(format!("/proc/{pid}/auxv"))?;
     Ok(vector.as_chunks().0.iter().step_by(2).all(|kind| u64::from_ne_bytes(*kind) < 1 << 16))

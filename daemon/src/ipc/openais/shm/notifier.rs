@@ -68,7 +68,7 @@ impl Notifier {
     pub fn notify_on_space(&mut self) {
         self.socket.notify_on_space();
         if !self.timer_runs && peer_has_read_all(&self.socket.stream) {
-            // Without a timer, the next iteration of the event loop finds the space.
+            // If the timer cannot be started, the next iteration of the event loop finds the space.
             self.timer_runs = self.socket.start_timer(self.delay).is_ok();
         }
     }

@@ -2,7 +2,7 @@
 //! accepts only what the client libraries create, and leaves anything else untouched.
 //!
 //! A segment is marked for removal at once. A semaphore set cannot be, so an empty file in the run directory records
-//! it, and the next daemon removes what a killed one has left.
+//! it, and the next daemon removes the sets that a killed daemon has left behind.
 
 use std::fs::{self, File};
 use std::io;
@@ -14,7 +14,7 @@ use nix::sys::socket::UnixCredentials;
 use crate::sys::mapping::Mapping;
 use crate::sys::sysv::{Segment, SemaphoreSet};
 
-/// Starts the name of a record; key and id follow.
+/// The prefix of the file name that records a semaphore set. The set's key and id follow.
 const RECORD: &str = "sem-";
 
 /// Maps a segment of `size` bytes that the peer has created.
@@ -46,7 +46,7 @@ impl Registry {
     pub fn recover(run_dir: &Path) -> Registry {
         for entry in fs::read_dir(run_dir).into_iter().flatten().flatten() {
             let Some((key, id)) = entry.file_name().to_str().and_then(parse) else { continue };
-            // Keys are reused at once; ids contain a sequence number.
+            // The id must match too: a key can be reused at once, whereas an id contains a sequence number.
             if let Some(set) = SemaphoreSet::find(key).ok().filter(|set| set.0 == id) {
                 let _may_be_gone = set.remove();
             }
@@ -63,7 +63,8 @@ impl Registry {
             if (status.sem_perm.cuid, status.sem_nsems, status.sem_otime) != (peer.uid(), 3, 0) {
                 return Err(io::Error::other(format!("expected 3 unused semaphores of uid {}", peer.uid())));
             }
-            // Needs the same permission as the removal, without which the waiter thread would never end.
+            // Setting the owner to its current value tests for the permission that removing the set needs. If the set
+            // could not be removed, the waiter thread would never end.
             set.set_owner(status.sem_perm.uid, status.sem_perm.gid)?;
             let record = self.0.join(format!("{RECORD}{key}-{}", set.0));
             File::options().write(true).create_new(true).mode(0o600).open(&record)?;

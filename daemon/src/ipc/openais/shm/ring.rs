@@ -26,7 +26,7 @@ pub struct Region {
 #[derive(Debug)]
 pub struct RingBuffer {
     data: Region,
-    /// The read index, then the write index.
+    /// The two shared words: the read index at offset 0, and the write index at offset 4.
     indexes: Region,
     read: u64,
     published: u64,
