@@ -29,8 +29,8 @@ pub struct Burst<'a> {
 }
 
 impl<'a> Burst<'a> {
-    /// A burst of messages with the lengths `lens` that otherwise equal `first`; `None` if such requests cannot form
-    /// one.
+    /// A burst of requests like `first`, with the payload lengths `lens`; `None` if requests of that kind cannot form a
+    /// burst.
     #[inline]
     pub fn like(first: &Request, lens: &'a [u32]) -> Option<Burst<'a>> {
         match *first {
@@ -62,8 +62,8 @@ pub trait Source {
     /// submission.
     fn commit(&mut self, recipients: Recipients) -> bool;
 
-    /// Returns a function that reads the next payload, which has `len` bytes. Each call fills a buffer with the next
-    /// part.
+    /// Returns a function that reads the next payload, which has `len` bytes. Each call of that function fills a buffer
+    /// with the next part of the payload.
     fn next_payload(&mut self, len: u32) -> impl FnMut(&mut [u8]);
 
     /// False bypasses flow control. This is for tests, and for the simulator's model of daemons without flow control.
@@ -72,14 +72,16 @@ pub trait Source {
     }
 }
 
-/// The local clients that would receive a submission's messages now. The default if it carries no message.
+/// The local clients that would receive a submission's messages now. A submission without a message has the default
+/// value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Recipients {
-    /// The sender is one of them.
+    /// Whether the sender is one of the recipients.
     pub sender: bool,
-    /// The number of others.
+    /// The number of other recipients.
     pub others: usize,
-    /// The node builds no frames, so the recipients can get the payloads straight from the caller's memory.
+    /// True if the node builds no frames, so that the recipients can get the payloads straight from the caller's
+    /// memory.
     pub in_place: bool,
     /// The sender's process id, if the sender is a member of a cpg group.
     pub pid: Option<u32>,
@@ -92,7 +94,7 @@ pub enum Wait {
     Turn,
     /// The end of service synchronization.
     Sync,
-    /// A fast receiving client that is catching up with its events.
+    /// A receiving client that reads quickly but has to catch up with its events, or a congested service.
     Paced,
     /// A receiving client whose backlog exceeds its limit. That may be the sender itself.
     Blocked,

@@ -84,7 +84,7 @@ impl Sync {
         vec![Step::Send(build)]
     }
 
-    /// Handles a member's message, including those of this node.
+    /// Handles a member's message. This node's own messages also arrive here.
     pub fn take(&mut self, from: NodeId, message: &SyncMessage) -> Vec<Step> {
         let Some(round) = &mut self.round else { return Vec::new() };
         let (SyncMessage::Build { ring, .. } | SyncMessage::Barrier { ring }) = message;
@@ -147,13 +147,13 @@ mod tests {
         let members = [NodeId(1), NodeId(2)];
         assert_eq!(sync.start(RING, &members, &[0, 2]), [Step::Send(build(&[0, 2]))]);
         assert_eq!(sync.take(NodeId(1), &build(&[0, 2])), []);
-        assert_eq!(sync.take(NodeId(2), &BARRIER), [], "too early");
+        assert_eq!(sync.take(NodeId(2), &BARRIER), [], "a barrier before the service lists must be ignored");
         let old = RingId { rep: NodeId(1), seq: 4 };
         assert_eq!(sync.take(NodeId(2), &SyncMessage::Build { ring: old, services: vec![9] }), []);
         assert_eq!(sync.take(NodeId(2), &build(&[1, 2])), [Step::Process(0), Step::Send(BARRIER)]);
         for (done, next) in [(0, 1), (1, 2)] {
             assert_eq!(sync.take(NodeId(2), &BARRIER), []);
-            assert_eq!(sync.take(NodeId(2), &BARRIER), [], "a duplicate barrier");
+            assert_eq!(sync.take(NodeId(2), &BARRIER), [], "a duplicate barrier must be ignored");
             let steps = [Step::Activate(done), Step::Process(next), Step::Send(BARRIER)];
             assert_eq!(sync.take(NodeId(1), &BARRIER), steps);
         }

@@ -21,14 +21,15 @@ pub struct QuorumRule {
     pub with_help: u32,
     /// The fewest votes that are quorate without such help, and so exclude a second quorate ring.
     pub unaided: u32,
-    /// With a tie-breaker, the nodes of which one decides a tie; empty if that could be any node.
+    /// The nodes that may be the tie-breaker node, whose side wins a tie. The list is empty if that could be any node,
+    /// and `None` if no tie-breaker is configured.
     pub tie_holders: Option<Vec<NodeId>>,
     /// `None` without a quorum provider. Otherwise the members of this node's ring if it is quorate, and empty if not.
     pub quorate_ring: Option<Vec<NodeId>>,
 }
 
 impl QuorumRule {
-    /// The rule without a quorum provider: a majority of the nodelist, if there is one.
+    /// The rule without a quorum provider: a majority of `nodes`, the nodelist, which may be empty.
     pub fn majority_of(nodes: &[NodeId]) -> QuorumRule {
         let total = nodes.len() as u32;
         let votes = nodes.iter().map(|node| (*node, 1)).collect();
@@ -62,6 +63,7 @@ impl QuorumRule {
             || votes >= self.with_help.into() && self.tie_holders.as_ref().is_none_or(may_have_holder)
     }
 
+    /// Whether these nodes are certain to be quorate without the help of a device, a tie-breaker or `two_node`.
     pub(crate) fn is_majority(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
         self.total > 0 && self.sum(nodes) >= self.unaided.into()
     }
@@ -76,9 +78,9 @@ impl QuorumRule {
         !has_claim && self.could_suffice(u64::from(self.total).saturating_sub(votes), |node| !has(node))
     }
 
-    /// Whether a node outside these sorted `members` could rely on their promises. No node does if the outside nodes
-    /// have the same claim to quorum as the members. Members with too few votes may still be relied on, since one of
-    /// them may know of a lower threshold.
+    /// Whether a node outside these sorted `members` could rely on their promises not to be quorate without it. That is
+    /// not so if the outside nodes have a claim to quorum of their own, and the members could be quorate too. Promises
+    /// of members with too few votes for quorum still matter, since one of those members may know of a lower threshold.
     pub(crate) fn may_be_relied_on(&self, members: &[NodeId]) -> bool {
         let is_outside = |node: NodeId| members.binary_search(&node).is_err();
         let rest = u64::from(self.total).saturating_sub(self.sum(members.iter().copied()));
@@ -86,7 +88,8 @@ impl QuorumRule {
         has_rest && (self.is_outvoted(rest, is_outside) || !self.could_be_quorate(members))
     }
 
-    /// Whether `total` includes the votes of nodes outside the ring. It does not once the threshold has been lowered.
+    /// Whether `total` includes the votes of nodes outside the ring. This is false after the threshold has been
+    /// lowered.
     pub(crate) fn counts_absent_nodes(&self) -> bool {
         self.sum(self.votes.keys().copied()) <= self.total.into()
     }
@@ -113,7 +116,7 @@ mod tests {
     use super::*;
 
     /// Splits four nodes into the halves 1, 2 and 3, 4. Returns for each half whether it could be quorate, and whether
-    /// it must give up quorum.
+    /// it must give up quorum. Without `tie_holders`, two votes suffice as they would with a quorum device.
     fn halves(tie_holders: Option<&[u32]>) -> [(bool, bool); 2] {
         let tie_holders = tie_holders.map(|ids| ids.iter().copied().map(NodeId).collect());
         let rule = QuorumRule { with_help: 2, tie_holders, ..QuorumRule::majority_of(&[1, 2, 3, 4].map(NodeId)) };

@@ -17,6 +17,7 @@ fn frame_like() -> impl Strategy<Value = Vec<u8>> {
     let start = prop_oneof![Just([0x70, 0xc0]), Just([0xc0, 0x70])];
     (start, 0_u8..7, vec(prop_oneof![Just(0_u8), Just(1), any::<u8>()], 0..400)).prop_map(|(start, kind, rest)| {
         let mut bytes = start.to_vec();
+        // The protocol version and the frame type follow the magic.
         bytes.extend([3, kind]);
         bytes.extend(rest);
         bytes

@@ -87,6 +87,7 @@ fn replies_match_those_of_libknet() {
 fn data_and_probes_match_those_of_libknet() {
     for (name, from, to, seq) in [("token", 1, 2, 4), ("join", 2, 0, 3)] {
         let mut node = Node::new(from);
+        // Use up the sequence numbers below that of the captured packet.
         (1..seq).for_each(|_| drop(node.send(0, b"earlier")));
         assert_eq!(node.send(to, &golden(name)[DATA_HEADER..]), [golden(name)]);
     }
@@ -152,6 +153,7 @@ fn b75_spoofed_links_and_addresses_are_dropped() {
     let before = engine.stats().links;
     for mut packet in ["ping", "pong", "probe", "probe-reply"].map(golden) {
         for link in 1..=u8::MAX {
+            // Byte 3 is the low byte of the sender's node id, and byte 6 is the link that the packet claims.
             (packet[3], packet[6]) = (1, link);
             for from in [address(1, 0), address(1, link)] {
                 assert_eq!(engine.receive(LinkId(0), from, &packet, now), Err(Rejected::Link(LinkId(link))));
@@ -164,6 +166,7 @@ fn b75_spoofed_links_and_addresses_are_dropped() {
         }
     }
     assert_eq!((engine.poll_control(), engine.poll_event()), (None, None));
+    // The first loop sent 4 packets for 255 links from 2 addresses, and the second 3 packets from 3 addresses.
     assert_eq!((engine.stats().links, engine.stats().dropped.unlisted), (before, 4 * 255 * 2 + 9));
 }
 
@@ -197,9 +200,10 @@ fn a_fragment_does_not_join_the_next_frame_with_its_number() {
     (2..=u16::MAX)
         .step_by(100)
         .for_each(|seq| assert_eq!(node.receive(&fragment(seq, 1, 0, b"x")), Ok(Some(vec![b'x']))));
-    assert_eq!(node.receive(&fragment(1, 2, 1, b"new")), Ok(None), "after a wrap");
+    assert_eq!(node.receive(&fragment(1, 2, 1, b"new")), Ok(None), "joined a fragment from before the wraparound");
+    // The captured ping has the sequence number 0, which shows that the peer has restarted.
     assert_eq!(node.receive(&golden("ping")), Ok(None));
-    assert_eq!(node.receive(&fragment(1, 2, 2, b"end")), Ok(None), "after a restart");
+    assert_eq!(node.receive(&fragment(1, 2, 2, b"end")), Ok(None), "joined a fragment from before the restart");
 }
 
 #[test]

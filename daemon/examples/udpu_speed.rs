@@ -38,7 +38,7 @@ fn net(own: u8, peer: u8, offload: bool) -> Box<dyn Transport> {
     open(NodeId(u32::from(own)), config, Instant::now()).expect("the transport opens on loopback")
 }
 
-/// Receives frames until a token arrives, and returns the number of frames before it.
+/// Receives frames until a token arrives or nothing arrives for 100 ms. Returns their number, without the token.
 fn until_token(net: &mut dyn Transport) -> usize {
     let mut frames = Vec::new();
     loop {

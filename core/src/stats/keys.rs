@@ -1,4 +1,5 @@
-//! The keys under `stats.srp`, `stats.pg` and `stats.clear`, as corosync's `cmap_keys(7)` names them.
+//! The keys under `stats.srp`, `stats.pg` and `stats.clear`, as corosync's `cmap_keys(7)` names them, and evensong's
+//! additions under `stats.token` and `stats.window`.
 
 use evensong_proto::Value;
 
@@ -12,7 +13,8 @@ pub const PREFIX: &str = "stats.";
 pub const CLEAR: &str = "stats.clear.";
 /// Prefix of the recorded scheduling pauses.
 pub const SCHEDMISS: &str = "stats.schedmiss.";
-/// The mean token rotation time. `stats.srp.mtt_rx_token` has whole milliseconds, so it is 0 on a busy LAN.
+/// The mean token rotation time in nanoseconds. corosync's key, `stats.srp.mtt_rx_token`, has whole milliseconds, and
+/// so is 0 on a busy LAN.
 pub const TOKEN_ROTATION: &str = "stats.token.rotation_ns";
 /// More consecutive gathers without consensus than this suggest a firewall, as in corosync.
 const FAILED_GATHERS_MAX: u32 = 3;
@@ -52,6 +54,7 @@ impl RingKeys {
         let base = &self.base;
         let (now, before) = (&stats.ring, &base.ring);
         let ms = |span: Span| Value::U32((span.0 / 1_000_000) as u32);
+        // Both build a key under `stats.srp`: `long` for a 64-bit number, and `own` for a value of another type.
         let long = |name: &str, value: u64| (format!("stats.srp.{name}"), Value::U64(value));
         let own = |name: &str, value: Value| (format!("stats.srp.{name}"), value);
         vec![

@@ -22,10 +22,11 @@ const QUALITY: &str = "stats.network.quality.";
 
 type Values = Vec<(String, Value)>;
 
-/// Creates and removes keys to match `links`, and sets each link's state.
+/// Creates and removes keys to match `links`, and sets each link's state. `own` is this node. A link gets no keys if
+/// its transport sends no pings (`connected` is `None`).
 pub fn show(own: NodeId, links: &[Link], map: &mut Map) {
     let has_peers = links.iter().any(|link| link.node != own);
-    // As in corosync, a cluster member has one loopback link, numbered 0.
+    // As in corosync, a node with peers shows a single link to itself, numbered 0.
     let number = |link: &Link| if has_peers && link.node == own { LinkId(0) } else { link.number };
     let monitored = links.iter().filter(|link| link.connected.is_some());
     let shown: BTreeMap<String, &Link> = monitored.rev().map(|link| (prefix(link.node, number(link)), link)).collect();
@@ -66,7 +67,8 @@ fn of_state(link: &Link) -> Values {
     ]
 }
 
-/// Edits that update the counters whose keys start with `wanted`. Calls `fetch` only if there can be any.
+/// Edits that update the counters whose keys start with `wanted`. Calls `fetch` only if that prefix can select a key of
+/// the transport.
 pub fn refresh(wanted: &str, fetch: impl FnOnce() -> Option<KnetStats>) -> Vec<MapEdit> {
     let covers = |prefix: &str| prefix.starts_with(wanted) || wanted.starts_with(prefix);
     let Some(stats) = [KNET, DROPPED, QUALITY].into_iter().any(covers).then(fetch).flatten() else { return Vec::new() };

@@ -50,6 +50,7 @@ mod tests {
         let (mut map, ms) = (Map::default(), Span::from_millis);
         let listed = |map: &Map| map.iter("").filter_map(|(_, value)| value.as_u64()).collect::<Vec<_>>();
         show(&mut map, Some(ms(1000)), &[Standing { node: NodeId(3), stalls: 2, stalled: ms(1500), probation: ms(7) }]);
+        // The keys sort as `failure_timeout_ms`, `probation_ms`, `stalled_ms`, `stalls`.
         assert_eq!(listed(&map), [1000, 7, 1500, 2]);
         assert_eq!(map.get("stats.membership.node3.stalls"), Some(&Value::U64(2)));
         show(&mut map, None, &[]);

@@ -11,8 +11,8 @@ pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, PREFIX, SCHEDMISS
 pub use self::links::{refresh as refresh_knet, show as show_links, show_state as show_link_state};
 use crate::time::Span;
 
-/// A snapshot of the ring's statistics. Clearing statistics through cmap restarts the averages but never
-/// resets these counters.
+/// A snapshot of the ring's statistics. Clearing statistics through cmap restarts the averages but never resets these
+/// counters; `RingKeys` subtracts their values at the last clear instead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
     /// Protocol events.

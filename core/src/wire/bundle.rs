@@ -29,7 +29,7 @@ pub fn counted_type(frame: &[u8]) -> Option<u8> {
     frame.get(TYPE_AT).map(|kind| if is_bundle(frame) { FrameType::Mcast as u8 } else { *kind })
 }
 
-/// A bundle of frames that are shorter than 64 kB.
+/// Builds a bundle. Each frame must be shorter than 64 KiB.
 pub fn encode(from: NodeId, frames: &[Bytes]) -> Bytes {
     let mut out = hold_cancel(from, RingId::default());
     let mut writer = Writer::new(&mut out, Order::NATIVE);

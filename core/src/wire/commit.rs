@@ -12,8 +12,8 @@
 //! | 41+4n | 24n | their entries: previous ring id 12, aru 4, high delivered 4, received flag 4 |
 //! | 41+28n | 17+4n | optional [`LeaseOffer`]: `evl2`, three durations in ms, a flag byte, the incarnations |
 //!
-//! The offer is an evensong extension that negotiates fast membership (see `ring::membership`). A member that missed it
-//! would wrongly fall back to corosync's rules, so a truncated offer is an error.
+//! The offer is an evensong extension that negotiates fast membership (see `ring::membership`). A member that
+//! overlooked the offer would wrongly fall back to corosync's rules, so a truncated offer is an error.
 //!
 //! The compact token is another extension. It has 1 in the header's `encapsulated` field, or 2 if it has an offer. In
 //! place of the members and their entries, it has:
@@ -22,7 +22,7 @@
 //! |---|---|
 //! | 2 | number s of distinct entries that are not empty |
 //! | 24s | these entries |
-//! | 8 each | ranges of consecutive ids that share an entry: first id 4, count 2, number of the entry 2 (0: empty) |
+//! | 8 each | ranges of consecutive ids that share an entry: first id u32, count u16, entry number u16 (0: empty) |
 //!
 //! An entry whose previous ring has the representative 0 is not filled in yet. Like corosync, the decoder does not
 //! convert the byte order of such an entry. Other bytes after the entries are ignored.
@@ -63,7 +63,8 @@ pub struct CommitToken {
     pub addrs: Vec<NodeId>,
     /// One for each member.
     pub entries: Vec<CommitEntry>,
-    /// Present while every member that has forwarded the token uses fast membership.
+    /// The offer of fast membership. It is present while every member that has forwarded the token uses fast
+    /// membership.
     pub lease: Option<LeaseOffer>,
     /// Whether the token uses the compact encoding, which only members with fast membership can read.
     pub compact: bool,
@@ -79,7 +80,7 @@ pub struct LeaseOffer {
     /// How long the ring must withhold quorum, because a member, or the daemon before its restart, has promised an
     /// absent node not to be quorate without it.
     pub owed_ms: u32,
-    /// The ring includes all members of a quorate ring, so no absent node can be quorate.
+    /// Whether the new ring includes all members of a quorate ring, so that no absent node can be quorate.
     pub extends_quorum: bool,
     /// For each member, the random number that identifies this run of its daemon.
     pub incarnations: Vec<Incarnation>,
@@ -164,7 +165,8 @@ impl CommitToken {
         }
     }
 
-    /// Reads a frame whose common header was read already.
+    /// Reads a whole frame, in the byte order that its common header shows. An offer with impossible timeouts is
+    /// ignored.
     pub fn decode(bytes: &[u8], order: Order) -> Result<CommitToken, DecodeError> {
         let mut reader = Reader::new(bytes, order);
         reader.skip(HEADER, "header")?;

@@ -202,7 +202,8 @@ impl Mcast {
         }
     }
 
-    /// Reads a frame whose common header was read already; the payload starts at [`MCAST_HEADER`].
+    /// Reads the header of a multicast frame, in the byte order that its common header shows. The payload starts at
+    /// [`MCAST_HEADER`].
     pub fn decode(bytes: &[u8], order: Order) -> Result<Mcast, DecodeError> {
         let mut reader = Reader::new(bytes, order);
         reader.skip(ENCAPSULATED_AT, "header")?;
@@ -220,6 +221,7 @@ impl Mcast {
 /// Whether `frame` is the `nth` multicast after `first`, with the same sender, ring and guarantee.
 #[inline]
 pub fn follows(first: &[u8], frame: &[u8], order: Order, nth: u32) -> bool {
+    // The offset after the two fields that change from frame to frame: `seq` and `sent`.
     const BEHIND: usize = SEQ_AT + 2 * 4;
     let header = |frame: &[u8]| frame.first_chunk::<MCAST_HEADER>().copied();
     let (Some(first), Some(frame)) = (header(first), header(frame)) else { return false };

@@ -5,13 +5,13 @@
 //!
 //! | offset | width | field |
 //! |---|---|---|
-//! | 0 | 4 | service << 16, function |
+//! | 0 | 4 | the service in the high 16 bits, the function in the low 16 |
 //! | 4 | 4 | padding |
 //! | 8 | 4 | size of the message, this header included |
 //! | 12 | 4 | padding |
 //!
 //! Padding may hold anything. corosync reads only the first field. Evensong also validates the size, but only for the
-//! services that it implements, because some of corosync's other services never set it.
+//! services in `KNOWN`, because some of corosync's other services never set it.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{GroupName, GROUP_NAME_MAX};
@@ -26,7 +26,7 @@ pub const GROUP_HEADER: [u8; 5] = match Order::NATIVE {
 pub const SERVICE_HEADER: usize = 16;
 /// Size of a cpg group name: length u32, padding up to 8, 128 bytes.
 pub const NAME: usize = 8 + GROUP_NAME_MAX;
-/// Services that this build reads messages of.
+/// The services whose messages are rejected if their size field is invalid.
 const KNOWN: [Service; 5] = [Service::Cmap, Service::Cfg, Service::Cpg, Service::Votequorum, Service::Evs];
 /// Most names a group header may have.
 const NAMES_MAX: usize = 64;
@@ -38,7 +38,8 @@ pub struct Incoming<'a> {
     pub service: u32,
     /// Number of the function.
     pub function: u32,
-    /// The message from its service header on, with the length that the header states.
+    /// The message from its service header on, with the length that the header states. If that length is invalid but
+    /// tolerated, this is the rest of the input.
     pub bytes: &'a [u8],
     /// The offset of `bytes` in the decoded input.
     pub offset: usize,
@@ -99,7 +100,7 @@ pub(crate) fn message_for<'a>(name: &[u8], bytes: &'a [u8], order: Order) -> Res
     Ok(named.then_some(reader))
 }
 
-/// Appends a group name.
+/// Appends the name of a cpg group.
 pub fn write_name(writer: &mut Writer<'_>, name: &GroupName) {
     writer.count(name.bytes().len());
     writer.u32(0);
@@ -107,7 +108,7 @@ pub fn write_name(writer: &mut Writer<'_>, name: &GroupName) {
     writer.zeros(GROUP_NAME_MAX - name.bytes().len());
 }
 
-/// Reads a group name.
+/// Reads the name of a cpg group.
 pub fn read_name(reader: &mut Reader<'_>) -> Result<GroupName, DecodeError> {
     let bad = reader.error("group name", Fault::Value);
     let len = reader.u32("length of the group name")? as usize;

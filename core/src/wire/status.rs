@@ -65,7 +65,8 @@ pub struct Status {
     pub stamp: u64,
     /// The latest stamp received from the addressee; 0 if none.
     pub echo: u64,
-    /// The sender's promise lasts this many milliseconds from the arrival of that stamp; 0 if it makes none.
+    /// The sender's promise lasts this many milliseconds from the time at which it received the stamp in `echo`; 0 if
+    /// it makes none.
     pub promise_ms: u32,
     /// `totem.config_version`.
     pub config_version: u64,
@@ -73,9 +74,10 @@ pub struct Status {
     pub rejected: Vec<NodeId>,
     /// The rejected members that are known to have exited or to be on another ring.
     pub released: Vec<NodeId>,
-    /// The sender's ring, if the addressee is not on it.
+    /// The members of the sender's ring; empty if the addressee is one of them.
     pub members: Vec<NodeId>,
-    /// The nodes outside that ring with which the sender has two-way contact.
+    /// The nodes outside that ring with which the sender has two-way contact. They are listed only for members, and for
+    /// nodes of a higher-ranked ring.
     pub hears: Vec<NodeId>,
 }
 
@@ -211,12 +213,12 @@ impl Mark {
     /// The encoded size in bytes.
     pub const SIZE: usize = 2 + 4 + 8 + MARK_MAGIC.len();
 
-    /// Whether it has a [`flag`].
+    /// Whether this [`flag`] is set.
     pub fn has(self, flag: u16) -> bool {
         self.flags & flag != 0
     }
 
-    /// Appends it to a frame.
+    /// Appends the mark to a frame.
     pub fn encode(self, out: &mut Vec<u8>) {
         let mut writer = Writer::new(out, Order::Little);
         writer.u16(self.flags);
@@ -225,7 +227,7 @@ impl Mark {
         out.extend_from_slice(&MARK_MAGIC);
     }
 
-    /// Reads it from the bytes that follow the fields of corosync's frame.
+    /// Reads the mark from the end of the bytes that follow the fields of corosync's frame.
     pub fn decode(trailers: &[u8]) -> Option<Mark> {
         let fields = trailers.last_chunk::<{ Mark::SIZE }>()?.strip_suffix(&MARK_MAGIC)?;
         let mut reader = Reader::new(fields, Order::Little);

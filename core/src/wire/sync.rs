@@ -1,5 +1,6 @@
 //! The messages of service synchronization. They start with the header of the totempg group "sync", which has 8 bytes:
-//! 01 00 04 00 on a little-endian machine, and the name. The offsets count from the end of that header:
+//! the number of names (u16, 1), the name's length (u16, 4) and the name. The offsets count from the end of that
+//! header:
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -8,7 +9,7 @@
 //! | 8 | 4 | size of the message: 32 or 552 |
 //! | 12 | 4 | padding |
 //! | 16 | 12 | ring id, packed; padding up to 32 |
-//! | 32 | 4 | build: number of services, padding |
+//! | 32 | 4 | build: number of services; padding up to 40 |
 //! | 40 | 512 | build: their ids u32 × 128, ascending, the rest 0 |
 //!
 //! A barrier ends at offset 32. corosync does not convert these messages between byte orders, but this decoder does.

@@ -151,7 +151,7 @@ proptest! {
             prop_assert_eq!(FrameHeader::decode(&bytes).map(|header| header.order), Ok(order));
             prop_assert_eq!(Frame::decode(&bytes), Ok(frame.clone()));
             for len in 0..bytes.len() {
-                prop_assert!(Frame::decode(&bytes[..len]).is_err(), "{} of {}", len, bytes.len());
+                prop_assert!(Frame::decode(&bytes[..len]).is_err(), "accepted {} of {} bytes", len, bytes.len());
             }
             bytes.extend([0xa5; 7]);
             prop_assert_eq!(Frame::decode(&bytes), Ok(frame.clone()), "trailing bytes are ignored");
@@ -178,6 +178,7 @@ proptest! {
         value in any::<u8>(),
     ) {
         let mut token = CommitToken { compact: true, ..token };
+        // Form ranges of `alike` members with consecutive ids and equal entries, which the compact encoding merges.
         for member in (0..token.addrs.len()).filter(|member| member % alike != 0) {
             token.addrs[member] = NodeId(token.addrs[member - 1].0.wrapping_add(1));
             token.entries[member] = token.entries[member - 1];
@@ -271,6 +272,7 @@ fn lists_of_a_join_at_their_limit() {
         full.encode(order, &mut bytes);
         assert_eq!(Join::decode(&bytes, order), Ok(full.clone()));
         bytes.resize(JOIN + 4 * 2000, 0);
+        // The lengths of the two lists are at offsets 17 and 21.
         let half = 0x8000_0000;
         for counts in [(half, half), (u32::MAX, 1), (1, u32::MAX), (385, 0), (0, 385)] {
             put(&mut bytes, order, 17, counts.0);
@@ -292,6 +294,7 @@ fn members_of_a_commit_token_at_their_limits() {
         let mut bytes = Vec::new();
         full.encode(NodeId(1), NodeId(2), order, &mut bytes);
         assert_eq!(CommitToken::decode(&bytes, order), Ok(full));
+        // `memb_index` is at offset 33, and the number of members at offset 37.
         put(&mut bytes, order, 33, 385);
         assert_eq!(fault(&bytes), Some(("memb_index", Fault::TooMany)));
         put(&mut bytes, order, 33, 0);
@@ -305,7 +308,7 @@ fn members_of_a_commit_token_at_their_limits() {
     }
 }
 
-/// The mark is the `withholder` of a regular token, and not the `Mark` trailer of a join.
+/// In the name of this test, "mark" means the `withholder` of a regular token, and not the `Mark` trailer of a join.
 #[test]
 fn a_truncated_frame_loses_neither_its_lease_offer_nor_its_mark() {
     let incarnations = vec![Default::default(); 2];
@@ -342,6 +345,7 @@ fn entries_without_a_ring_stay_as_they_are() {
     };
     let mut bytes = Vec::new();
     commit.encode(NodeId(1), NodeId(2), order, &mut bytes);
+    // The entry's `aru` follows the id of the only member (4 bytes) and the entry's ring id (12).
     put(&mut bytes, Order::NATIVE, COMMIT + 4 + 12, 77);
     let decoded = CommitToken::decode(&bytes, order).expect("a valid token");
     assert_eq!(decoded.entries[0].aru, Seq(77));

@@ -89,7 +89,7 @@ pub struct Token {
     pub limit: Option<Limit>,
     /// Extension: a member with a light sender, which asks for short rotations; 0 for none.
     pub light: NodeId,
-    /// Extension: large batches of frames are relayed from member to member.
+    /// Extension: whether large batches of frames are relayed from member to member.
     pub relay: bool,
     /// Extension: the last member that made no promise when it last had the token; 0 if all members made one.
     pub withholder: NodeId,
@@ -150,7 +150,7 @@ impl Token {
         }
     }
 
-    /// Reads a frame whose common header was read already.
+    /// Reads a whole frame, in the byte order that its common header shows.
     pub fn decode(bytes: &[u8], order: Order) -> Result<Token, DecodeError> {
         if bytes.len() > TOKEN_FRAME_MAX {
             return Err(DecodeError { field: "token", offset: 0, fault: Fault::TooMany });

@@ -67,6 +67,7 @@ impl Golden {
         let bytes: Vec<u8> = digits.map(|byte| u8::from_str_radix(byte, 16).expect("hex")).collect();
         let mut golden = Golden { name, covered: vec![false; bytes.len()], bytes, ..Golden::default() };
         let mut place = Position::default();
+        // The first two lines are the title and the column headings.
         for line in text.lines().skip(2) {
             golden.line(line, &mut place);
         }
@@ -90,12 +91,14 @@ impl Golden {
             return;
         }
         let (field, value) = rest.split_once(" =").expect("a field and its value");
+        // The annotations put `asm` before the fields of a reassembled message.
         let field = field.trim_start_matches("asm ").trim();
         let covered = if place.joined { &mut self.joined_covered } else { &mut self.covered };
         if covered.len() < offset + size {
             covered.resize(offset + size, false);
         }
-        // corosync leaves uninitialized memory after the end of a string.
+        // corosync leaves uninitialized memory after the end of a string, so only the first `counts` bytes of the field
+        // are compared.
         let text = |end: &str| value.trim_start().strip_prefix('\'').and_then(|text| text.find(end));
         let counts = match field {
             "reason.value" => text("\\x00").map_or(size, |end| end + 1),
@@ -120,11 +123,11 @@ impl Golden {
 /// The parser's position in an annotation.
 #[derive(Default)]
 struct Position {
-    /// In a message that is reassembled from several frames.
+    /// Whether the parser is in a message that is reassembled from several frames.
     joined: bool,
-    /// In a fragment of a message.
+    /// Whether it is in a fragment of a message, whose fields are not listed.
     skip: bool,
-    /// In a message of a service that this build does not decode.
+    /// Whether it is in a message of a service that this build does not decode.
     unknown: bool,
 }
 

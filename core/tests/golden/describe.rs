@@ -23,8 +23,9 @@ use crate::annotation::{Line, Value};
 pub struct Described {
     pub fields: Vec<Line>,
     pub encoded: Vec<u8>,
-    /// The offset that is added to the next fields. `prefix` is put before their names.
+    /// This is added to the offsets of the next fields.
     base: usize,
+    /// This is put before the names of the next fields.
     prefix: &'static str,
 }
 
@@ -262,6 +263,7 @@ impl Described {
         self.number(24, 1, "no_items", 1u32);
         self.number(48, 2, "item[0].key_name.length", 20u32);
         self.text(56, 256, "item[0].key_name.value", b"totem.config_version");
+        // Type 8 is cmap's unsigned 64-bit integer.
         self.number(312, 1, "item[0].value_type", 8u32);
         self.number(320, 8, "item[0].value_len", 8u32);
         self.number(328, 8, "item[0].value", message.version.expect("all captured nodes have one"));

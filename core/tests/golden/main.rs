@@ -106,7 +106,7 @@ fn messages_in_several_frames() {
         seen.push(golden.name.as_str());
     }
     for name in ["seq_cpg5000-4_of_4", "seq_downlist-2_of_2"] {
-        assert!(seen.contains(&name), "{name}");
+        assert!(seen.contains(&name), "{name} was not reassembled");
     }
     assert!(seen.len() >= 8, "only {seen:?}");
 }
@@ -161,7 +161,7 @@ fn complete_messages_are_packed_as_by_corosync() {
         assert_eq!(pack(&messages), [payload], "{}", golden.name);
         seen += 1;
     }
-    assert!(seen > 80, "{seen}");
+    assert!(seen > 80, "only {seen} frames were compared");
 }
 
 /// The payload of the captured long messages is the alphabet, repeated.

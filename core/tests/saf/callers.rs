@@ -65,6 +65,8 @@ fn a_shared_orphan_blocks_only_exclusive_requests() {
     assert_eq!(call(&mut rig, 1, request(1, false)), locked(LockStatus::Granted));
 }
 
+/// Node 1's request conflicts with the orphan, so node 1 withdraws it with another multicast. The purge is delivered
+/// first, so the request is granted after all.
 #[test]
 fn a_purge_that_overtakes_the_withdrawal_grants_the_lock() {
     let mut rig = with_holder(true);
@@ -89,6 +91,8 @@ fn a_reply_that_does_not_fit_ends_the_senders_wait() {
     assert_eq!(ask(&mut rig, 0, &reply("fits")), Err(Status::NotExist));
 }
 
+/// If the caller's local replica shows that an asynchronous call will fail, the call itself returns the error, and no
+/// completion event follows.
 #[test]
 fn an_asynchronous_call_returns_the_error_that_the_replica_shows() {
     for nodes in [1, 3] {

@@ -9,7 +9,8 @@ use crate::fuzz::ops::*;
 use crate::fuzz::rig::{Reply, Rig, CLIENT};
 use crate::{call, partition, succeed, take_events};
 
-/// A subscription whose size counts as `cost` bytes, and which matches no event that [`event`] creates.
+/// A subscription whose size counts as `cost` bytes, and which matches no event that [`event`] creates. A subscription
+/// and each of its filters count 64 bytes in addition to the pattern.
 fn costly(subscription: u32, cost: usize) -> Op {
     let filters = vec![evt::Filter { kind: evt::EXACT, pattern: Blob(vec![b'x'; cost - 128]) }];
     evt::Op::Subscribe { handle: CHANNEL, subscription, filters }.into()
@@ -62,6 +63,7 @@ fn stalled_subscribers_share_256_mib_and_one_that_reads_loses_nothing() {
         assert_eq!(ids, Vec::from_iter([evt::LOST_ID].into_iter().chain(2000..).take(ids.len())));
         kept += (ids.len() - 1) * evt::DATA_MAX;
     }
+    // Together, the stalled subscribers have kept just under 256 MiB.
     assert_eq!(kept >> 20, 255);
 
     publish(&mut rig, 3000..3010, &[0; evt::DATA_MAX]);

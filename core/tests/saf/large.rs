@@ -87,7 +87,8 @@ fn each_read_sees_the_writes_before_it_and_no_others() {
     let mut model = b"0123456789a".repeat(30_000);
     succeed(&mut rig, 0, &[open_checkpoint("c", Some(0)), create("s", Blob(model.clone()), FOREVER)]);
     let mut readers = Vec::new();
-    // Within the section, across a page boundary, across its end, after a gap, and into that gap.
+    // The writes go within the section, across a page boundary, across the section's end, after a gap, and into that
+    // gap.
     for (client, offset) in (2..).zip([5, 65_530, 6, 329_995, 900_000, 600_000, 655_350, 131_072]) {
         let text = format!("written by {client}");
         succeed(&mut rig, 0, &[write(&[("s", offset as u64, &text)])]);
@@ -158,6 +159,7 @@ fn large_calls_start_one_per_iteration() {
     assert_eq!(rig.nodes[0].replies, vec![Ok(None); 3]);
 }
 
+/// The first parts of eight calls fill the buffer space for large calls. Only the oldest call may continue beyond it.
 #[test]
 fn the_oldest_large_call_is_never_displaced() {
     let mut rig = Rig::with_memory(&[Some(16 << 20)]);
@@ -184,7 +186,7 @@ fn matching_continues_in_later_iterations_and_loses_nothing() {
     (2000..2300)
         .for_each(|id| rig.request(0, CLIENT, Request::Publish { handle: CHANNEL, event: event(id, 0, 0, b"") }));
     tick(&mut rig);
-    assert_eq!(rig.nodes[0].events, [Event::EventsPending], "one iteration serves one such subscriber");
+    assert_eq!(rig.nodes[0].events, [Event::EventsPending], "one iteration must serve just one costly subscriber");
 
     // A later subscription gets none of the earlier events.
     succeed(&mut rig, 0, &[subscribe()]);

@@ -48,6 +48,7 @@ fn data(text: &str) -> Reply {
     Ok(Some(Answer::Data { elements: vec![blob(text)] }))
 }
 
+/// The reply to a checkpoint read or write whose element `index` fails with `status`.
 fn bad(index: u32, status: Status) -> Reply {
     Ok(Some(Answer::BadElement { index, status: status.code() }))
 }
@@ -222,6 +223,7 @@ fn messages_and_retained_events_cross_a_merge_once() {
     assert_eq!([0, 1].map(|at| take_events(&mut rig, at)), [[10, 11, 12], [10, 12, 11]]);
 }
 
+/// The lower side is the partition that loses the merge: here node 0, which lacks quorum.
 #[test]
 fn the_lower_side_cannot_empty_a_queue() {
     let mut rig = Rig::new(3);
@@ -263,7 +265,7 @@ fn a_receiver_that_disconnects_consumes_nothing() {
 fn a_write_beyond_a_limit_changes_nothing() {
     let mut rig = Rig::new(2);
     (0..2).for_each(|at| succeed(&mut rig, at, &[open_checkpoint("c", Some(0))]));
-    // The first write grows each section to 64 MiB, so its last element exceeds the limit of 256 MiB.
+    // The first write would grow each section to 64 MiB, so its last element exceeds the limit of 256 MiB.
     let ids = ["a", "b", "c", "d"];
     succeed(&mut rig, 0, &ids.map(|id| create(id, blob("old"), FOREVER)));
     for at in 0..2 {
@@ -286,6 +288,7 @@ fn timers_survive_the_node_that_started_them() {
     rig.run(600);
     heal(&mut rig, None);
     succeed(&mut rig, 0, &[open_checkpoint("c", None)]);
+    // The 1500 sections expire one second after their creation, and 600 ms of that have passed.
     for (ms, count) in [(399, 1501), (1, 1)] {
         rig.run(ms);
         let reply = call(&mut rig, 1, ckpt::Op::Status { handle: CHECKPOINT }.into());
@@ -293,6 +296,7 @@ fn timers_survive_the_node_that_started_them() {
     }
     rig.reconnect(0);
     partition(&mut rig, None);
+    // The checkpoint is retained for one second after its last close, and each open restarts that time.
     for (ms, reply) in [(999, Ok(None)), (999, Ok(None)), (1000, Err(Status::NotExist))] {
         rig.run(ms);
         assert_eq!(call(&mut rig, 0, open_checkpoint("c", None)), reply);
@@ -309,6 +313,7 @@ fn a_stalled_subscriber_pauses_publishers_briefly_and_loses_low_priorities() {
         let event = event(id, if id == 2300 { 0 } else { 3 }, 0, &[0; evt::DATA_MAX]);
         rig.request(0, CLIENT, Request::Publish { handle: CHANNEL, event });
     }
+    // The stalled subscriber pauses the publisher for 200 ms.
     for (ms, congested) in [(0, true), (199, true), (1, false)] {
         rig.run(ms);
         assert_eq!(rig.nodes[0].saf.demand().congested, congested);

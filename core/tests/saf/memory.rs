@@ -35,7 +35,7 @@ fn the_member_with_the_least_memory_sets_the_limit_on_all() {
 
     rig.traffic = 0;
     assert_eq!(call(&mut rig, 0, create("u", Blob(vec![0; 3 << 20]), FOREVER)), Err(Status::NoResources));
-    assert_eq!(rig.traffic, 0, "the small node need not receive it");
+    assert_eq!(rig.traffic, 0, "an oversized call must be rejected before it is multicast");
 
     rig.form(&[0, 1], None);
     rig.form(&[2], None);

@@ -16,11 +16,13 @@ pub fn blob(text: &str) -> Blob {
 /// Opens a checkpoint. If `retention` is given, the checkpoint is created if necessary.
 pub fn open_checkpoint(name: &str, retention: Option<u64>) -> Op {
     let (max_sections, max_section_size, max_id_size) = (10_000, DATA_MAX as u64, 8);
+    // Flag 1 is `SA_CKPT_WR_ALL_REPLICAS`.
     let new =
         |retention| ckpt::Attributes { flags: 1, size: 0, retention, max_sections, max_section_size, max_id_size };
     ckpt::Op::Open { handle: CHECKPOINT, name: blob(name), read: true, write: true, create: retention.map(new) }.into()
 }
 
+/// Creates a checkpoint section that expires `after` this many nanoseconds.
 pub fn create(id: &str, data: Blob, after: u64) -> Op {
     ckpt::Op::Create { handle: CHECKPOINT, id: Some(blob(id)), expiry: ckpt::Expiry { time: 0, after }, time: 0, data }
         .into()

@@ -32,8 +32,9 @@ pub struct Rig {
     pub nodes: Vec<Member>,
     now: Instant,
     seq: u64,
-    /// The maximum size of a ring message. `traffic` counts the bytes of all messages so far.
+    /// The maximum size of a ring message.
     pub message_size: usize,
+    /// The bytes of all ring messages so far.
     pub traffic: usize,
 }
 
@@ -68,7 +69,7 @@ impl Rig {
     pub fn with(&mut self, at: usize, work: impl FnOnce(&mut Saf, &mut Context<'_>)) {
         let (node, mut outputs) = (&mut self.nodes[at], VecDeque::new());
         let mut context = Context {
-            // Each node's clock has another offset.
+            // The nodes' clocks differ from each other by multiples of 1000 s.
             now: self.now.after(Span(at as u64 * 1_000_000_000_000)),
             config: &node.config,
             members: &[],

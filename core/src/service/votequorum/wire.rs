@@ -1,5 +1,5 @@
-//! The ring messages of votequorum (service 5). Each field is preceded by its offset from the start of the service
-//! header.
+//! The ring messages of votequorum (service 5). In this table, the number before each field is its offset from the
+//! start of the service header.
 //!
 //! | function | size | fields |
 //! |---|---|---|
@@ -22,6 +22,7 @@ use crate::wire::service::{begin, SERVICE_HEADER};
 /// The service id.
 pub const SERVICE: u32 = evensong_proto::Service::Votequorum as u32;
 const NAME: usize = DEVICE_NAME_MAX + 1;
+/// The size of a reconfigure message, and of a nodeinfo message without a report.
 const SHORT: usize = SERVICE_HEADER + 16;
 const DEVICE: usize = (SERVICE_HEADER + 4 + NAME).next_multiple_of(8);
 const RENAMED: usize = (SERVICE_HEADER + 2 * NAME).next_multiple_of(8);

@@ -76,6 +76,7 @@ proptest! {
         token.encode(NodeId(1), NodeId(2), Order::Big, &mut bytes);
         let offer = |len: usize| CommitToken::decode(&bytes[..len], Order::Big).map(|token| token.lease);
         prop_assert_eq!(offer(bytes.len()), Ok(token.lease.filter(|_| (500..=stall_limit_ms).contains(&timeout_ms))));
+        // The offer has 25 bytes, so each of these prefixes ends inside it.
         prop_assert!((bytes.len() - 20..bytes.len()).all(|len| offer(len).is_err()));
     }
 }

@@ -4,7 +4,9 @@ use super::super::*;
 use super::model::{Action, Exception};
 use super::{indexes, Set, Step};
 
-/// Each setup is a list of words that select options; `Setup::new` defines them.
+/// Each setup is a list of words that select options; `Setup::new` maps most words to settings in the file. `majority`
+/// selects the defaults, `resize` allows reloads that remove or add the last node, `operator` allows an administrator's
+/// commands, and `master_wins` is requested by the quorum device.
 const SETUPS: &[&str] = &[
     "majority",
     "weighted",
@@ -48,7 +50,8 @@ pub struct Setup {
     pub files: Vec<QuorumOptions>,
 }
 
-/// The setups for a cluster size, without those in which the tie-breaker would be disabled.
+/// The setups for a cluster size, without those whose tie-breaker is disabled at that size. Setups with `resize` are
+/// always included.
 pub fn all(nodes: usize) -> Vec<Setup> {
     let is_effective = |setup: &Setup| {
         let (_, remarks) = Settings::at_start(NodeId(1), &setup.files[0]).expect("valid options");
@@ -92,6 +95,7 @@ impl Setup {
         self.name.split(' ').any(|part| part == word)
     }
 
+    /// The set of all nodes.
     pub fn all(&self) -> Set {
         (1 << self.nodes) - 1
     }
@@ -123,7 +127,8 @@ impl Setup {
         }
     }
 
-    /// The steps that are possible in a state whose intact rings are `rings`.
+    /// The steps that are possible in a state. `rings` are its intact rings: those that no member has left. With
+    /// `interruptions`, there are also steps in which synchronization does not complete on all members.
     pub fn steps(&self, rings: &[Set], interruptions: bool) -> Vec<Step> {
         let file = &self.files[0];
         let mut steps = Vec::new();
@@ -141,7 +146,7 @@ impl Setup {
             let intact = rings.iter().copied().find(|ring| ring >> at & 1 == 1);
             let ring = intact.unwrap_or(1 << at);
             steps.push((Action::Restart, 1 << at));
-            // A node rejects a file that does not list it.
+            // The last node never reloads the second file, because a node rejects a file that does not list it.
             let files = if at + 1 == self.nodes { 1 } else { self.files.len() };
             steps.extend((0..files).map(|file| (Action::Reload(at as u8, file as u8), ring)));
             let at = at as u8;
