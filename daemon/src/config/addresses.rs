@@ -1,7 +1,7 @@
 //! Checks that the addresses of the nodelist are unique, resolvable and reachable by the other nodes.
 //!
-//! Only the configuration test (`-t`) resolves all names. A running daemon leaves that to the transport, so that a slow
-//! resolver delays neither the start nor a reload.
+//! These checks resolve names only in the configuration test (`-t`). A running daemon leaves that to the transport, so
+//! that with a slow resolver they delay neither the start nor a reload.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -25,7 +25,7 @@ struct Endpoint<'a> {
 
 impl Endpoint<'_> {
     fn key(&self) -> String {
-        // A node from a `member` list has no `node` section, so its position is that of its address.
+        // A node from a `member` list has no `node` section, so its position in the file is the line of its address.
         if self.node.at == *self.at {
             return "totem.interface.member.memberaddr".to_owned();
         }
@@ -41,6 +41,7 @@ impl Endpoint<'_> {
         resolved.map_or_else(|| self.host.to_owned(), |address| format!("{} ({address})", self.host))
     }
 
+    /// Reports a problem with this address that fails `-t` but does not prevent the start.
     fn flaw<'a>(&self, problems: &'a mut Problems, text: &str) -> &'a mut Problem {
         problems.flaw(self.at, &self.key(), format!("{} {text}", self.label()))
     }
@@ -74,8 +75,8 @@ pub fn check(root: &Section, nodes: &[Node], local: usize, host: &Host, problems
 /// Checks that this host has the addresses of the `local` node.
 ///
 /// A missing address is normally reported only by `-t`, because a starting daemon waits for it to appear. The exception
-/// is a node that was selected by host name (`is_guessed`): if the host has none of its addresses but has one of
-/// another node, the host name is probably wrong.
+/// is a node that was not chosen with `evensong.local_node` (`is_guessed`): if the host has none of its addresses but
+/// has one of another node, the host name is probably wrong.
 fn check_local(local: &Node, is_guessed: bool, endpoints: &[Endpoint<'_>], host: &Host, problems: &mut Problems) {
     let has_address =
         |it: &Endpoint<'_>, here: bool| it.address.is_some_and(|at| !at.is_loopback() && host.has(at) == here);
@@ -136,7 +137,7 @@ fn check_reachable(endpoint: &Endpoint<'_>, address: IpAddr, all: &[Endpoint<'_>
     if address.is_unspecified() || address.is_multicast() || address == Ipv4Addr::BROADCAST {
         endpoint.flaw(problems, "is not a unicast address").hint("use the address of one of the node's interfaces");
     } else if let Some((first, _)) = on_link().next().filter(|(_, first)| first.is_ipv4() != address.is_ipv4()) {
-        // Between two literal addresses this is an error, which `nodes` reports.
+        // If both addresses are literal, the `nodes` module reports the mix of families as an error.
         if first.is_name() || endpoint.is_name() {
             let text = format!("and {} mix IPv4 and IPv6 on one link", first.label());
             endpoint.flaw(problems, &text).hint("set totem.ip_version");

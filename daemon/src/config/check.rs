@@ -15,7 +15,8 @@ pub fn check(tree: &Tree, problems: &mut Problems) {
     repeated(&tree.root, problems);
 }
 
-/// Unknown keys and sections are reported only if `names` is set. After unbalanced braces they would be false alarms.
+/// Checks a section and its subsections. Unknown keys and sections are reported only if `names` is true, because with
+/// unbalanced braces such reports would be false alarms.
 fn check_section(section: &Section, names: bool, problems: &mut Problems) {
     let known = rule(&section.path);
     for entry in &section.entries {
@@ -205,6 +206,7 @@ fn is_quoted(value: &str) -> bool {
 /// Warns about single-valued keys that are set twice. The last value applies, as in corosync.
 fn repeated(root: &Section, problems: &mut Problems) {
     for rule in RULES {
+        // `is_list` is true if each section describes another node or link, and so may set the same keys again.
         let is_list = match rule.path {
             "uidgid" | "totem.interface.member" | "logging.logger_subsys" | "logging.logging_daemon" => continue,
             path => matches!(path, "nodelist.node" | "totem.interface"),
@@ -259,7 +261,7 @@ pub fn parse_mode(value: &str) -> Option<u32> {
     (mode & !0o666 == 0 && mode & 0o600 == 0o600).then_some(mode)
 }
 
-/// Niceness: `max`, `min` or a number, as `system.priority` takes it.
+/// Parses `system.priority` into a nice value: `max` (the highest priority, so the lowest value), `min` or a number.
 pub fn parse_priority(value: &str) -> Option<i32> {
     match value {
         "max" => Some(i32::MIN),

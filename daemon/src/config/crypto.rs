@@ -18,15 +18,15 @@ pub const DEFAULT_KEY_FILE: &str = "/etc/corosync/authkey";
 const OTHERS_READ_WRITE: u32 = 0o006;
 const KEYGEN_HINT: &str = "copy the key from a member of the cluster; only for a new cluster, run corosync-keygen";
 
-/// Where the key comes from, and whether it is used.
+/// What reading and checking the key needs, besides the parsed file.
 pub struct KeySource<'a> {
     /// The text of the configuration file.
     pub text: &'a [u8],
-    /// The daemon's working directory, where a relative `keyfile` starts.
+    /// The daemon's working directory, against which a relative `keyfile` is resolved.
     pub state_dir: &'a Path,
     /// Whether the nodelist has other nodes. A node without peers starts even if `key` is invalid.
     pub has_peers: bool,
-    /// The host is in FIPS mode.
+    /// Whether the host is in FIPS mode.
     pub is_fips: bool,
 }
 
@@ -67,6 +67,8 @@ pub fn read(root: &Section, source: &KeySource<'_>, problems: &mut Problems) -> 
     CryptoConfig::new(cipher, Hash::from_name(&hash?.value).unwrap_or(Hash::Sha256), key)
 }
 
+/// Reads the key from `keyfile`, else from `key`, else from the default file. `cause` is the entry that enables
+/// encryption or authentication; problems with the default file are reported at its line.
 fn key(root: &Section, cause: &Entry, source: &KeySource<'_>, problems: &mut Problems) -> Option<Key> {
     let named = root.last("totem", "keyfile").filter(|entry| !entry.value.is_empty());
     if let Some(entry) = root.last("totem", "key") {
@@ -79,7 +81,7 @@ fn key(root: &Section, cause: &Entry, source: &KeySource<'_>, problems: &mut Pro
     let path = named.map_or_else(|| PathBuf::from(DEFAULT_KEY_FILE), |entry| source.state_dir.join(&entry.value));
     let entry = named.unwrap_or(cause);
     let report = |reason| {
-        // Such a long file name may be the key itself, so it must not be printed.
+        // A very long file name may be the key itself, so it must not be printed.
         let name = if entry.value.len() > QUOTED_MAX { quoted(&entry.value) } else { path.display().to_string() };
         let text = format!("key file {name}: {reason}");
         problems.error(&entry.at, &format!("totem.{}", entry.key), text).hint(KEYGEN_HINT);
@@ -101,7 +103,7 @@ fn check_mode(path: &Path, entry: &Entry, problems: &mut Problems) {
 
 fn inline_key(entry: &Entry, source: &KeySource<'_>, problems: &mut Problems) -> Option<Key> {
     let value = raw_value(source.text, entry);
-    // Corosync includes the terminating NUL.
+    // Corosync includes the string's terminating NUL in the key.
     let key = Key::new(&Zeroizing::new([value, &[0]].concat())).ok();
     if key.is_none() {
         let severity = if source.has_peers { Severity::Error } else { Severity::Flaw };

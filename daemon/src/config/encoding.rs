@@ -30,7 +30,8 @@ pub fn normalize(bytes: &[u8], file: &Place, problems: &mut Problems) -> Option<
     }
     let bytes = decoded.as_ref().map_or(bytes, |text| text.as_bytes());
     let bytes = bytes.strip_suffix(DOS_EOF).unwrap_or(bytes);
-    // In a file with LF line ends, a stray CR must not turn the rest of a comment into a setting.
+    // In a file with LF line ends, a stray CR must not turn the rest of a comment into a setting. So a lone CR ends a
+    // line only if the file has more lone CRs than LFs.
     let lone_crs = bytes.windows(2).filter(|pair| pair[0] == b'\r' && !b"\r\n".contains(&pair[1])).count();
     let cr_ends_lines = lone_crs > bytes.iter().filter(|byte| **byte == b'\n').count();
     if cr_ends_lines {

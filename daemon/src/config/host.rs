@@ -15,7 +15,7 @@ const REQUIRED_LOOKUP_MAX: Duration = Duration::from_secs(15);
 /// Maximum number of concurrent lookups.
 const THREADS_MAX: usize = 64;
 
-/// The default key files of corosync and openais.
+/// The default files of the cluster key in corosync and openais.
 const KEY_FILES: [&str; 2] = [super::crypto::DEFAULT_KEY_FILE, "/etc/ais/authkey"];
 
 /// This file contains `1` while the kernel is in FIPS mode.
@@ -119,7 +119,8 @@ impl Host {
             || self.addresses.iter().any(|(own, _)| *own == address)
     }
 
-    /// The host's addresses in the subnet of `network`: that address itself first, then primary before secondary ones.
+    /// The host's addresses in the subnet of `network`: `network` itself first if the host has that address, then
+    /// primary before secondary ones.
     pub fn addresses_on(&self, network: IpAddr) -> Vec<IpAddr> {
         let on_subnet = |(own, mask): &(IpAddr, Option<IpAddr>)| match (own, mask, network) {
             (IpAddr::V4(own), Some(IpAddr::V4(mask)), IpAddr::V4(network)) => own & mask == network & mask,
@@ -130,7 +131,7 @@ impl Host {
         self.has(network).then_some(network).into_iter().chain(subnet).collect()
     }
 
-    /// Whether a cluster key may exist in a default place.
+    /// Whether one of the default key files exists, or cannot be checked.
     pub fn has_default_key(&self) -> bool {
         self.key_files.iter().any(|path| std::fs::exists(path).unwrap_or(true))
     }

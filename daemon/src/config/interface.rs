@@ -37,8 +37,8 @@ pub fn link_number(section: &Section) -> i64 {
     section.get("linknumber").and_then(|entry| parse_int(&entry.value)).unwrap_or(0)
 }
 
-/// The port of a link without `mcastport`. Corosync spaces ports by 2 from the first link that has
-/// `broadcast: yes`, although knet never broadcasts.
+/// The port of a link without `mcastport`. This is 5405 plus the link number. As in corosync, the number counts twice
+/// if this link or a lower one has `broadcast: yes`, although knet never broadcasts.
 pub fn default_port(link: u8, has_broadcast: impl Fn(u8) -> bool) -> u16 {
     PORT + u16::from(link) * if (0..=link).any(has_broadcast) { 2 } else { 1 }
 }

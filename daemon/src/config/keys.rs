@@ -28,7 +28,7 @@ pub enum Kind {
     Address,
     /// `max`, `min` or a number.
     Priority,
-    /// The name or id of a user or group, which `uidgid` looks up.
+    /// The name or id of a user or group, which the `uidgid` module looks up.
     Identity,
     /// A DSCP name or number.
     Dscp,
@@ -231,6 +231,7 @@ const SYSTEM: &[(&str, Kind)] = &[
     ("state_dir", Text),
 ];
 
+/// The keys of a monitored resource.
 const WATCHED: &[(&str, Kind)] = &[("poll_period", Long), ("recovery", Text), ("max", Text)];
 
 /// Minimum size of a client connection's ring buffer: space for two records of the maximum size.

@@ -1,4 +1,4 @@
-//! The settings of the knet transport, with corosync's defaults. `crypto` reads cipher, hash and key.
+//! The settings of the knet transport, with corosync's defaults. The `crypto` module reads cipher, hash and key.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const PONG_COUNT: u32 = 2;
 const PING_PRECISION: u32 = 2048;
 const THREADS_MAX: u32 = 16;
 
-/// Reads the settings for the node at index `local`; `ids` are those of `nodes`.
+/// Reads the settings for the node at index `local`; `ids` are the node ids of `nodes`.
 pub fn read(root: &Section, nodes: &[Node], local: usize, ids: &[NodeId], problems: &mut Problems) -> KnetConfig {
     let defaults = KnetConfig::default();
     let text = |key| root.last("totem", key).map(|entry| entry.value.as_str());
@@ -102,7 +102,8 @@ fn threads(root: &Section, problems: &mut Problems) -> Option<u32> {
     Some(count.min(THREADS_MAX))
 }
 
-/// Links on different addresses can share a port, but taking another link's default port is rarely intended.
+/// Reports links that use the same port. Links on different addresses can share one, so they cause a warning only if
+/// one of them has no `mcastport`: taking another link's default port is rarely intended.
 fn check_ports(root: &Section, links: &[LinkConfig], has_peers: bool, problems: &mut Problems) {
     for (index, second) in links.iter().enumerate() {
         for first in links[..index].iter().filter(|first| first.port == second.port) {

@@ -65,7 +65,8 @@ pub fn add_defaults(root: &mut Section) {
     }
 }
 
-/// Refuses redundant rings over udp and udpu. Returns whether the file has them.
+/// Reports redundant rings over udp and udpu, which prevent the start only if the file has no nodelist. Returns whether
+/// the file has such rings.
 pub fn check_redundancy(root: &Section, problems: &mut Problems) -> bool {
     let second = root.all("totem.interface").into_iter().find(|section| ring_number(section) != 0);
     let mode = root.last("totem", "rrp_mode").filter(|entry| entry.value != "none");
@@ -148,7 +149,8 @@ fn bind_candidates(root: &Section, host: &Host, problems: &mut Problems) -> Opti
     Some(candidates)
 }
 
-/// The address of each entry. The lookups end as soon as `wanted` accepts an address.
+/// The address of each entry, if known. Name lookups end as soon as `wanted` accepts an address, so other names may
+/// stay unresolved.
 fn resolve(root: &Section, entries: &[&Entry], host: &Host, wanted: impl Fn(&IpAddr) -> bool) -> Vec<Option<IpAddr>> {
     let literal = |entry: &Entry| entry.value.parse::<IpAddr>().ok();
     let is_done = entries.iter().filter_map(|entry| literal(entry)).any(|address| wanted(&address));

@@ -168,12 +168,13 @@ fn facility(word: &str) -> Option<u8> {
         "uucp" => 8,
         "cron" => 9,
         "authpriv" => 10,
+        // The only remaining name is `ftp`.
         _ => 11,
     })
 }
 
 /// Checks that the directory of each enabled log file exists. A failure rejects the file in `-t`, but the daemon starts
-/// without that log file. This check can block, so `from_map` leaves it to the logging thread.
+/// without that log file. This check can block, so `from_map` skips it and leaves the files to the logging thread.
 pub fn check_files(root: &Section, config: &LogConfig, problems: &mut Problems) {
     let mut sections = root.all("logging");
     sections.extend(root.all("logging.logger_subsys"));

@@ -49,6 +49,7 @@ pub fn keys(root: &Section, facts: &Facts<'_>, problems: &mut Problems) -> Keys 
     if let Some(net) = facts.net.filter(|net| net.transport == TransportKind::Udp) {
         let group = net.own.parse().ok().and_then(|own| net.group(own));
         let group = group.map(|group| ("mcastaddr", Value::text(group.to_string())));
+        // cmap shows the multicast address and port in use, even if the file does not set them.
         for (key, value) in group.into_iter().chain([("mcastport", Value::U16(net.port))]) {
             writer.keys.entry(format!("totem.interface.0.{key}")).or_insert(value);
         }
@@ -171,7 +172,8 @@ fn last<'a>(section: &'a Section, key: &str) -> Option<&'a Entry> {
     section.entries.iter().rfind(|entry| entry.key == key && !entry.value.is_empty())
 }
 
-/// The value of an entry with the type of its key.
+/// The cmap value of an entry in the section `path`, with the type of its key; `None` if it is invalid, unset or
+/// secret.
 pub fn value(path: &str, entry: &Entry) -> Option<Value> {
     let text = || Some(Value::text(entry.value.clone()));
     let number = parse_int(&entry.value);

@@ -72,7 +72,7 @@ const OPENAIS_FILE: &str = "/etc/ais/openais.conf";
 const OPENAIS_FILE_ENV: &str = "OPENAIS_MAIN_CONFIG_FILE";
 /// Name of the cluster when none is set.
 const CLUSTER_NAME: &str = "evensong";
-/// The default `netmtu` for udp and udpu, and for knet. The latter is also the maximum.
+/// The default `netmtu`: (for udp and udpu, for knet). knet's default is also the maximum for every transport.
 const MTU: (u32, u32) = (1500, 65_536);
 /// The default `netmtu` for udp and udpu over IPv6. With the longer IPv6 header, a full frame at `netmtu: 1500` would
 /// exceed an MTU of 1500 by three bytes.
@@ -150,7 +150,7 @@ pub struct DaemonConfig {
 /// The outcome of reading: settings, unless the file is rejected, and all problems.
 #[derive(Debug)]
 pub struct Outcome {
-    /// The settings; `None` when there is an error.
+    /// The settings; `None` if a problem has the severity `Error`.
     pub config: Option<DaemonConfig>,
     /// All problems, in file order.
     pub problems: Vec<Problem>,
@@ -212,7 +212,7 @@ fn load_for(source: Source, ident: &str, host: &Host, before: Option<&Keys>) -> 
     }
 }
 
-/// Reads a file up to one byte beyond the limit, which `encoding` then reports.
+/// Reads a file up to one byte beyond the size limit, so that `encoding` can report a file that is too large.
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     let failed = |error| format!("cannot read the file: {error}");
     let file = std::fs::File::open(path).map_err(failed)?;
@@ -312,6 +312,7 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
             false => (membership(tree, &mut nodes, &own, host, &mut problems), None),
         };
         let ids = ring_ids(&nodes, root);
+        // `at` is the local node's index in the nodelist.
         let at = local.and_then(|local| ids.iter().position(|id| *id == local));
         net = at.and_then(|at| network::read(root, &nodes, at, &ids, &mut problems)).or(net);
         knet::check_unsupported(root, &nodes, &mut problems);

@@ -17,7 +17,7 @@ pub const LINKS_MAX: usize = 8;
 pub struct Node {
     /// Line that opens its section.
     pub at: Place,
-    /// Its id, if one is set, with the line.
+    /// Its id, if one is set or has been derived from its address, with the line of that setting.
     pub id: Option<(u32, Place)>,
     /// Whether `nodeid` is set to an invalid value.
     pub id_is_wrong: bool,

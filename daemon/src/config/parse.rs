@@ -14,7 +14,7 @@ use super::secret;
 
 /// Longest line in bytes, the newline not counted.
 pub const LINE_MAX: usize = 510;
-/// Longest path of a key or section in bytes (`ICMAP_KEYNAME_MAXLEN` less the NUL).
+/// Longest path of a key or section in bytes (corosync's `ICMAP_KEYNAME_MAXLEN` less the NUL).
 pub const PATH_MAX: usize = 254;
 /// Largest file in bytes.
 pub const FILE_MAX: usize = 1024 * 1024;
@@ -84,8 +84,8 @@ impl Section {
         found
     }
 
-    /// Removes `key` from all sections with this path, and adds `entry` to the first of them. Creates the section if
-    /// there is none.
+    /// Removes `key` from all sections with this path, and adds `entry`, if given, to the first of them. Creates a
+    /// section for the entry if there is none.
     pub fn put(&mut self, path: &str, key: &str, entry: Option<Entry>) {
         self.each(path, &mut |section| section.entries.retain(|entry| entry.key != key));
         let mut entry = entry;
@@ -187,7 +187,7 @@ fn read(text: &[u8], file: &Arc<Path>, cuts_text: bool, problems: &mut Problems)
     (reader.finish(if text.ends_with(b"\n") { line - 1 } else { line }), comment)
 }
 
-/// A closing brace that is indented less than the section that it closes.
+/// A section whose closing brace is indented less than its opening line. `opened` and `closed` are line numbers.
 struct Suspect {
     path: String,
     opened: u32,
@@ -203,10 +203,11 @@ struct Reader<'a> {
     suspect: Option<Suspect>,
     /// A single word on the previous line. It may be the name of a section whose brace is on the next line.
     lone_word: Option<(String, Place)>,
-    /// Whether the previous line held the cluster key, which may have been wrapped.
+    /// Whether the previous line held the cluster key, which may continue on this line if an editor has wrapped it.
     after_secret: bool,
     /// Whether `#` starts a comment in free text too.
     cuts_text: bool,
+    /// The first trailing comment that corosync would refuse.
     first_comment: Option<Place>,
 }
 
@@ -261,8 +262,9 @@ impl Reader<'_> {
         }
     }
 
-    /// Removes a trailing comment. After a free-text value, corosync treats the comment as part of the value. This
-    /// parser does the same unless `cuts_text` is set, because all nodes of a ring must read the same settings.
+    /// Removes a trailing comment. After a free-text value, corosync treats the comment as part of the value. Because
+    /// all nodes of a ring must read the same settings, this parser does the same, unless `cuts_text` is set. The value
+    /// of an unknown key, and the cluster key, are never cut.
     fn without_comment<'a>(&mut self, line: &'a [u8], at: &Place) -> &'a [u8] {
         let Some(end) = line.windows(2).position(|pair| b" \t{}".contains(&pair[0]) && pair[1] == b'#') else {
             return line;
@@ -281,7 +283,7 @@ impl Reader<'_> {
         code
     }
 
-    /// Handles a line that may hold the cluster key without copying its value. False for any other line.
+    /// Handles a line that may hold the cluster key without copying its value. Returns false for any other line.
     fn take_secret(&mut self, line: &[u8], at: &Place) -> bool {
         let is_wrapped = self.after_secret && !line.iter().any(|byte| b":{}".contains(byte));
         let name = secret::name(&self.top().path, line);

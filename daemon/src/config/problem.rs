@@ -65,13 +65,13 @@ impl From<Severity> for Level {
 /// A warning that the daemon also passes on to `evensong status` or `corosync-cfgtool -R`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Concern {
-    /// Other users can read or replace the key.
+    /// Other users can read or replace the cluster key.
     ExposedKey,
     /// The host is in FIPS mode.
     Fips,
     /// The host has the name of one node and the address of another.
     WrongName,
-    /// A reload has not applied this key.
+    /// A reload has not applied the new value of a setting.
     NotApplied,
 }
 
@@ -233,7 +233,8 @@ impl Problems {
         }
     }
 
-    /// All problems, sorted by file and line. Those without a position come last.
+    /// All problems, sorted by file and line. Those about a whole file follow its other problems, and those without a
+    /// position come last.
     pub fn into_sorted(mut self) -> Vec<Problem> {
         let place = |at: &Place| (at.file.clone(), at.line.wrapping_sub(1));
         self.list.sort_by_key(|problem| (problem.at.is_none(), problem.at.as_ref().map(place)));
@@ -253,7 +254,7 @@ impl Problems {
 }
 
 impl Problem {
-    /// Marks the problem as one that the commands also show; see [`Concern`].
+    /// Marks the problem as one that `evensong status` or `corosync-cfgtool -R` also shows; see [`Concern`].
     pub fn concern(&mut self, concern: Concern) -> &mut Problem {
         self.concern = Some(concern);
         self

@@ -52,7 +52,7 @@ pub(super) fn device(root: &Section) -> Option<DeviceOptions> {
 pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &mut Problems) {
     let Some(section) = root.all("quorum").pop() else { return };
     if !options.votequorum {
-        // An invalid provider has been reported.
+        // The `check` module has already reported an invalid provider, so only a missing one is reported here.
         if root.last("quorum", "provider").is_none() && (!section.entries.is_empty() || options.device.is_some()) {
             problems
                 .warning(&section.at, "quorum", "has no effect without a provider: every partition is quorate")
@@ -68,7 +68,7 @@ pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &m
         }
         Ok((_, remarks)) => {
             super::votes::check(root, options, problems);
-            // If this holds, `votes::check` has already compared `two_node` with the nodelist.
+            // If `compared` is true, `votes::check` has already compared `two_node` with the nodelist.
             let compared = !options.nodes.is_empty() && !options.auto_tie_breaker;
             for remark in remarks.into_iter().filter(|remark| !compared || *remark != Remark::TwoNodeOutgrown) {
                 let at = place(root, remark.key()).unwrap_or(&section.at);

@@ -2,6 +2,7 @@
 //!
 //! Some keys ([`FIXED`]) keep their active value and cause a warning, while the rest of the file is applied. Two
 //! changes reject the whole file: a new id for the local node, and a new address for an existing node id.
+//! `legacy::check_reload` also rejects adding or removing the nodelist.
 //!
 //! Throughout this module, `before` holds the cmap keys of the active configuration.
 
@@ -201,8 +202,9 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
     }
 }
 
-/// Whether two names or addresses resolve to a common address. An old name that does not resolve may be replaced by
-/// anything. The address in use may differ from both, because the transport keeps it while the link works.
+/// Whether two names or addresses resolve to a common address. It is also true if the old name does not resolve, so
+/// such a name may be replaced by anything. The address in use may differ from those of both names, because the
+/// transport keeps a link's address while the link works.
 fn is_same_host(old: &str, new: &str, host: &Host) -> bool {
     let names: Vec<String> = [old, new].map(str::to_owned).into();
     let found = host.resolve(&names);
@@ -276,6 +278,7 @@ mod tests {
         assert!(net.broadcast && messages.len() == 1, "{messages:?}");
         // Removing a line that sets the default is no change.
         assert_eq!(without(FILE, "mcastport: 5405\n").1, [""; 0]);
+        // 239.192.2.214 is the group that is derived from the cluster name `lab`.
         let (net, messages) = without(&udp.replace("226.94.1.1", "239.192.2.214"), "mcastaddr: 239.192.2.214\n");
         assert_eq!((net.group, messages), (None, vec![]));
     }

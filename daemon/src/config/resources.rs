@@ -47,6 +47,7 @@ fn off(value: &str) -> bool {
     matches!(value, "" | "off")
 }
 
+/// Reports a number that is out of range. `rest` ends the message with the unit and the value that is used instead.
 fn range(entry: &Entry, key: &str, (least, most): (u64, u64), rest: &str, problems: &mut Problems) {
     // The `check` module has already reported a value that is not a number.
     if entry.value.parse::<u64>().is_ok_and(|number| !(least..=most).contains(&number)) {

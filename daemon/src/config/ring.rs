@@ -1,7 +1,7 @@
 //! Reads and checks the Totem timers and limits.
 //!
 //! The core owns the defaults, the derived values and the hard limits ([`TotemConfig::derive`], [`faults`]). This
-//! module attaches the file positions to its findings, and reports valid combinations that work badly.
+//! module attaches the file positions to the core's findings, and reports valid combinations that work badly.
 
 use evensong_core::config::{faults, TotemConfig, TotemOptions};
 use evensong_core::time::Span;

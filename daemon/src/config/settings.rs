@@ -50,7 +50,7 @@ fn service_state_dir() -> Option<PathBuf> {
 /// Settings that concern the process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SystemConfig {
-    /// Real-time scheduling of the protocol thread.
+    /// Whether the protocol thread requests real-time scheduling (`SCHED_RR`).
     pub round_robin: bool,
     /// The nice value without real-time scheduling. 0 leaves it unchanged, and other values are clamped to the valid
     /// range.
@@ -61,7 +61,7 @@ pub struct SystemConfig {
     pub root_cgroup: RootCgroup,
     /// Directory for what must survive a restart.
     pub state_dir: PathBuf,
-    /// The default directory, if `STATE_DIRECTORY` overrides it.
+    /// The default state directory, if systemd's `STATE_DIRECTORY` overrides it. It may hold state from earlier runs.
     pub previous_state_dir: Option<PathBuf>,
 }
 
@@ -239,6 +239,7 @@ pub fn saf(root: &Section) -> SafConfig {
     SafConfig { enabled: yes(root, "sa_forum", true), memory: crate::sys::memory::usable() }
 }
 
+/// Reads a yes/no key of the `evensong` section.
 fn yes(root: &Section, key: &str, default: bool) -> bool {
     match root.last("evensong", key).map(|entry| entry.value.as_str()) {
         Some("yes") => true,

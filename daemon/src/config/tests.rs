@@ -56,12 +56,15 @@ fn rejected(outcome: &Outcome, parts: &[&str]) {
     has(outcome, parts);
 }
 
+/// Asserts that the daemon would start, and that one message contains all `parts`. That message may be an "error" of
+/// the kind that fails only `-t`.
 #[track_caller]
 fn accepted(outcome: &Outcome, parts: &[&str]) {
     assert!(outcome.config.is_some(), "must be accepted: {:?}", messages(outcome));
     has(outcome, parts);
 }
 
+/// Asserts that one message contains all `parts`.
 #[track_caller]
 fn has(outcome: &Outcome, parts: &[&str]) {
     let messages = messages(outcome);
@@ -161,6 +164,7 @@ fn ids_follow_from_addresses() {
     assert_eq!(config.net.expect("there is a peer").peers[0].node, NodeId(0x7f00_0002));
     rejected(&load_here(&text.replace("127.0.0.2", "b.example")), &["error: nodelist.node.nodeid", "b.example"]);
     rejected(&load_here(&text.replace("127.0.0.2", "127.0.0.1")), &["error: nodelist.node.nodeid", "both have id"]);
+    // 2130706434 is 127.0.0.2, from which the second node's id is derived.
     let same = load_here(&two().replace("nodeid: 1", "nodeid: 2130706434").replace("        nodeid: 2\n", ""));
     rejected(&same, &["error: nodelist.node.nodeid", "both have id 2130706434"]);
     let v6 = two().replace("127.0.0.1", "::1").replace("127.0.0.2", "fd00::2");
@@ -286,7 +290,8 @@ fn the_strict_test_fails_on_warnings() {
     assert!(!outcome().for_test(true).1);
 }
 
-/// As in corosync, the nodelist address is used and `bindnetaddr` is not parsed. Priority 0 selects the default.
+/// As in corosync, the nodelist address is used and `bindnetaddr` is not parsed. The file also has `knet_link_priority:
+/// 0`, which selects the default.
 #[test]
 fn bindnetaddr_is_ignored_with_a_nodelist() {
     let text = "version: 2\n    interface {\n        bindnetaddr: 192.168.1.0/24\n        knet_link_priority: 0\n    }";

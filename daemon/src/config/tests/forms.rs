@@ -39,7 +39,7 @@ fn every_saved_form_reads_like_the_clean_file() {
     }
 }
 
-/// The multicast address is derived from the name, so every node must read the same one.
+/// The multicast address is derived from the cluster name, so evensong must read the same name as corosync.
 #[test]
 fn a_hash_sign_stays_where_corosync_accepts_it() {
     let outcome = with("lab", "lab #2");

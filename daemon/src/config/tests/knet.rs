@@ -25,6 +25,7 @@ fn net(outcome: Outcome) -> NetConfig {
     outcome.for_start().expect("a valid file").net.expect("there are peers")
 }
 
+/// Loads a `file` that must cause no message, and returns its knet settings.
 #[track_caller]
 fn clean(totem: &str, links: &[u8]) -> KnetConfig {
     let outcome = load_here(&file(totem, links));
@@ -135,7 +136,9 @@ fn files_of_cluster_tools_select_cipher_hash_and_key() {
         ("secauth: on\ncrypto_cipher: none", Cipher::None, Hash::Sha256),
         ("secauth: off\ncrypto_cipher: aes128\ncrypto_hash: md5", Cipher::Aes128, Hash::Md5),
     ] {
+        // Only Puppet's file causes warnings, so the other files are tested with `--strict`.
         assert!(load(totem).for_test(totem != puppet).1, "{:?}", messages(&load(totem)));
+        // Only the first 4096 bytes of the key file are used.
         let key = Key::new(&[7; 4096]).expect("a valid length");
         assert_eq!(net(load(totem)).knet.crypto, CryptoConfig::new(cipher, hash, key), "{totem}");
     }
@@ -149,6 +152,7 @@ fn files_of_cluster_tools_select_cipher_hash_and_key() {
 
 #[test]
 fn an_inline_key_is_used_byte_for_byte() {
+    // This value has 127 bytes, which with the terminating NUL is the shortest valid key.
     let value = format!("\"a: b # {}}}", "x".repeat(118));
     let key = Key::new(format!("{value}\0").as_bytes()).expect("128 bytes");
     let knet = clean(&format!("secauth: on\n\tkey :  {value} \r"), &[0]);
@@ -159,6 +163,7 @@ fn an_inline_key_is_used_byte_for_byte() {
 
 #[test]
 fn the_key_appears_in_no_message_and_no_other_cmap_value() {
+    // `@` stands for the key.
     let forms =
         ["key: @", "key: \"@\"", "key: @ # new", "key = @", "key @", "key: @{@", "key: @}", "key:\n@", "Key: @"];
     let misplaced = ["kye: @", "interface {\nkey: @\n}", "}\nkey: @\ntotem {", "}\ntotem.key: @\ntotem {"];

@@ -1,4 +1,5 @@
-//! Files without a nodelist, and their conversion to knet. In the texts, `;` separates lines.
+//! Files without a nodelist, and their conversion to knet. In the texts, `;` separates lines, and the comment `#ring`
+//! marks a place in `totem` where a test can insert settings.
 
 use super::*;
 use crate::config::upgrade::upgrade;
@@ -7,6 +8,7 @@ use crate::net::knet::crypto::{Cipher, Hash};
 const MULTICAST: &str = "# site A;compatibility: whitetank;totem {;version: 2;secauth: off;threads: 0;\
     interface {;ringnumber: 0;bindnetaddr: 192.168.1.0;mcastaddr: 226.94.1.1;mcastport: 4000;ttl: 1;};#ring;};\
     logging {;to_file: no;logger {;ident: CPG;};};amf {;mode: disabled;};aisexec {;user: root;};service {;name: pacemaker;};";
+/// The settings of a second, redundant ring.
 const RING: &str = "rrp_mode: active;interface {;ringnumber: 1;bindnetaddr: 10.0.0.0;mcastport: 4002;}";
 const QUORUM: &str = "quorum {;provider: corosync_votequorum;};";
 
@@ -18,6 +20,7 @@ fn unicast() -> String {
     MULTICAST.replace("threads: 0", "transport: udpu").replace("ttl: 1", &members("192.168.1"))
 }
 
+/// Loads `text` on a host with several addresses: for a reload if `before` is given, and otherwise for a start.
 fn reload(text: &str, before: Option<&Keys>) -> Outcome {
     let addresses =
         ["10.0.0.7", "192.168.1.7", "192.168.1.200", "fd00::7"].map(|text| text.parse().expect("an address"));

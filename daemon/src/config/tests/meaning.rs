@@ -9,7 +9,8 @@ const FILE: &str = "totem {;version: 2;cluster_name: lab;transport: udpu;#totem;
     nodelist {;node {;name: a;nodeid: 1;ring0_addr: 10.0.0.1;#node;};node {;name: b;nodeid: 2;ring0_addr: 10.0.0.2;#node;};\
     node {;name: c;nodeid: 3;ring0_addr: 10.0.0.3;#node;};};quorum {;provider: corosync_votequorum;#quorum;};#top;";
 
-/// One case per line: a text of `FILE`, its replacement, and then the parts of the expected message.
+/// One case per line: a text of `FILE`, its replacement, and then the parts of the expected message. An "error" here
+/// fails `-t` but does not prevent the start.
 const CASES: &str = r#"
 10.0.0.3 | 10.0.0.2 | error: nodelist.node.ring0_addr | node "c" and node "b" (line 20)
 10.0.0.3 | two.test | error: | two.test (10.0.0.2) is the address of both
@@ -90,6 +91,7 @@ fn look_up(name: &str) -> std::io::Result<Vec<IpAddr>> {
     Ok(addresses.split(' ').map(|address| address.parse().expect("an address")).collect())
 }
 
+/// Checks `FILE` as `-t` does, with every `old` replaced by `new`.
 fn verify(old: &str, new: &str) -> Outcome {
     assert!(FILE.contains(old), "{old}");
     let host = Host::fake("a", &[IpAddr::from([10, 0, 0, 1])]).with_names(look_up).verifying();
