@@ -18,7 +18,7 @@ pub fn to_result(error: Status) -> Result<(), Status> {
     }
 }
 
-/// The entries of a C array; NULL is rejected unless it is empty.
+/// The entries of a C array. A NULL `start` is rejected unless `len` is 0.
 ///
 /// # Safety
 /// `start` is NULL, or an array of `len` entries that does not change during `'a`.
@@ -66,7 +66,7 @@ pub unsafe fn output<T>(out: *mut T, make: impl FnOnce() -> Result<T, Status>) -
 }
 
 /// Copies bytes for a callback into a buffer with 8-byte alignment, so that the client can cast it to any numeric type.
-/// A zero word follows them, so a client that reads an absent value gets 0 instead of invalid memory.
+/// A zero word follows them, so a client that reads from an empty value gets 0 instead of invalid memory.
 pub fn aligned(bytes: &[u8]) -> Vec<u64> {
     let words = bytes.chunks(8).map(|chunk| {
         let mut word = [0; 8];

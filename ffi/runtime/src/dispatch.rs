@@ -55,7 +55,7 @@ impl Finalized {
     }
 }
 
-/// Passes the events of `handle` to `callback`. Pointers in a call are valid until `callback` returns.
+/// Passes the events of `handle` to `callback`. Pointers in a `Source::Call` are valid until `callback` returns.
 ///
 /// `callback` is `Copy` so that it has no destructor. Its body must not keep a value with a destructor
 /// alive while client code runs.
@@ -98,7 +98,7 @@ pub struct Dispatch<S: Source> {
     finalized: Finalized,
 }
 
-/// The fields are dropped in this order.
+/// The resources of a dispatch call that has not ended. The fields must be dropped in the order of their declaration.
 struct Running<S: Source> {
     held: Option<S::Held>,
     /// Borrows the connection of `source`.
@@ -114,8 +114,8 @@ impl<S: Source> Dispatch<S> {
         Ok(Dispatch { running: Some(Running { held: None, events, source }), finalized })
     }
 
-    /// Advances the call under the panic guard. Inlining is safe: the guard covers only the calls made inside it, not
-    /// the wait or the callback.
+    /// Advances the call under the panic guard. The wait and the callback must run outside that guard. They do so even
+    /// if this function is inlined into `dispatch`, because the guard covers only the calls made inside it.
     #[inline]
     fn step(&mut self) -> Step<S::Call> {
         let mut step = Step::Return(Status::Library);
@@ -138,6 +138,7 @@ impl<S: Source> Dispatch<S> {
         let source = &**source;
         *held = None;
         if source.is_finalized() {
+            // If the previous step returned an event, its callback has just run.
             return Step::Return(if events.has_event() { self.finalized.called } else { self.finalized.waiting });
         }
         loop {
@@ -185,7 +186,8 @@ extern "C-unwind" {
 /// Waits until the descriptor is readable or a signal arrives. A cancellation point.
 pub fn wait(fd: RawFd) {
     let mut entry = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
-    // Link-time optimization may merge this declaration with one that cannot unwind, so the call must stay indirect.
+    // Link-time optimization may merge this declaration with one that cannot unwind. `black_box` keeps the call
+    // indirect, so that it can still unwind.
     let poll =
         std::hint::black_box(poll as unsafe extern "C-unwind" fn(*mut libc::pollfd, libc::nfds_t, c_int) -> c_int);
     // SAFETY: one entry on our stack.

@@ -31,9 +31,9 @@ impl Successor {
     }
 }
 
-/// Defines `NAME_compat` for each listed function. It calls `NAME` in `$soname` if that library is loaded, and
-/// otherwise `NAME` in this library. Arguments other than the handle are forwarded as machine words, because their C
-/// types differ between the two libraries.
+/// Defines `NAME_compat` for each listed function, which the build exports as `NAME` with the shared symbol version. It
+/// calls `NAME` in `$soname` if that library is loaded, and otherwise `NAME` in this library. Arguments other than the
+/// handle are forwarded as machine words, because their C types differ between the two libraries.
 #[macro_export]
 macro_rules! forward {
     ($soname:literal: $($name:ident($first:ident: $type:ty $(, $word:ident)*);)*) => {

@@ -16,9 +16,10 @@ use evensong_proto::Status;
 use once_cell::race::OnceBox;
 use once_cell::sync::Lazy;
 
+/// The next check value. It starts at random and advances by a large odd step, so it repeats only after 2^32 handles.
 static NEXT_CHECK: Lazy<AtomicU32> = Lazy::new(|| AtomicU32::new(crate::sys::entropy()));
 
-/// Chunk `n` has 2^n slots.
+/// The maximum number of chunks in a table. Chunk `n` has 2^n slots, and is allocated when it is first needed.
 const CHUNKS: usize = 24;
 /// The bits of the check value, in a handle and in a slot's state.
 const CHECK: u64 = !0 << 32;
@@ -63,7 +64,7 @@ impl<T> Drop for Pinned<'_, T> {
     #[inline]
     fn drop(&mut self) {
         if self.slot.state.fetch_sub(1, Ordering::AcqRel) & !CHECK == 1 {
-            // SAFETY: this was the last pin of a removed slot, and its check value keeps it from being reused.
+            // SAFETY: this was the last pin of a removed slot, and `insert` skips the slot until its state is 0.
             let _item = unsafe { (*self.slot.item.get()).take() };
             self.slot.state.store(0, Ordering::Release);
         }
@@ -115,6 +116,7 @@ impl<T> Handles<T> {
     /// Borrows the item of a handle. This takes half as many atomic read-modify-write operations as [`Handles::get`].
     #[inline]
     pub fn pin(&self, handle: u64) -> Option<Pinned<'_, T>> {
+        // If the slots are numbered from 1, chunk `n` starts at number 2^n.
         let number = (handle & !CHECK) + 1;
         let chunk = number.ilog2();
         let slot = self.chunks.get(chunk as usize)?.get()?.get((number - (1 << chunk)) as usize)?;
@@ -158,6 +160,7 @@ mod tests {
         let handle = insert();
         let pinned = table.pin(handle);
         assert!(table.remove(handle).is_some() && table.pin(handle).is_none() && table.pin(u64::MAX).is_none());
+        // The pin keeps the item and slot 0 in use, so a new handle gets slot 1.
         assert_eq!((Arc::strong_count(&item), insert() & !CHECK), (2, 1));
         drop(pinned);
         assert_eq!((Arc::strong_count(&item), insert() & !CHECK), (2, 0));

@@ -1,7 +1,7 @@
 //! The numbering of dispatch flags in `libevs.so.2` and `libcpg.so.2`.
 //!
-//! Corosync 0.93 began to number the flags from 1 instead of 0, but kept the sonames and symbol versions. Only the
-//! environment can tell which numbering a program uses.
+//! Corosync 0.93 began to number the flags from 1 instead of 0, but kept the sonames and symbol versions. The library
+//! cannot detect which numbering a program uses, so the user names the release in an environment variable.
 
 use std::ffi::CStr;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -12,6 +12,7 @@ use evensong_proto::Status;
 /// The numbering that this process uses with one library.
 pub struct DispatchNumbering {
     variable: &'static CStr,
+    /// The value of the first flag: 0 or 1.
     first: AtomicU32,
 }
 
@@ -33,7 +34,7 @@ impl DispatchNumbering {
         Ok(())
     }
 
-    /// Converts the program's flag to the numbering of openais.
+    /// Converts the program's flag to the numbering of openais, which starts at 0.
     #[inline]
     pub fn zero_based(&self, flag: u32) -> u32 {
         flag.wrapping_sub(self.first.load(Ordering::Relaxed))

@@ -42,9 +42,9 @@ struct SlotList<T> {
 }
 
 impl<T: SlotState> SlotList<T> {
-    /// Cleans up the calls that a `longjmp` skipped: those that started at the depth of `frame` or deeper. Only frames
-    /// on the thread's own stack are compared. A client may use other stacks too, and addresses on different stacks say
-    /// nothing about nesting.
+    /// Cleans up the lost calls, which a `longjmp` skipped: those that started at the depth of `frame` or deeper (at a
+    /// lower address). Only frames on the thread's own stack are compared. A client may use other stacks too, and
+    /// addresses on different stacks say nothing about nesting.
     fn abandon_lost(&mut self, frame: usize) {
         // SAFETY: the slot is a leaked box that only `drop` frees, and only this thread uses it.
         let is_lost = |(slot, begun): &(NonNull<T>, usize)| *begun <= frame && unsafe { !slot.as_ref().is_over() };
@@ -142,7 +142,7 @@ impl<T: SlotState + 'static> Active<T> {
         state: impl FnOnce() -> Result<T, Status>,
     ) -> Result<Active<T>, Status> {
         let mut begun = Err(Status::Library);
-        // This local variable identifies the caller's frame, because its offset from that frame is constant.
+        // The address of `begun` identifies the caller's frame, because its offset from that frame is constant.
         let frame = (&raw const begun).addr();
         guard_quick(|| {
             begun = match slots.try_with(DispatchSlots::is_interrupted) {
@@ -217,9 +217,9 @@ mod tests {
                 let put = |frame| slots.put(Counted(Some(Arc::clone(&given))), frame);
                 put(here);
                 put(here - 64);
-                assert_eq!(abandoned(), 0, "a nested dispatch abandons nothing");
+                assert_eq!(abandoned(), 0, "a nested dispatch must not abandon a call");
                 put(usize::MAX);
-                assert_eq!(abandoned(), 0, "a frame on another stack abandons nothing");
+                assert_eq!(abandoned(), 0, "a dispatch on another stack must not abandon a call");
                 put(here - 64);
                 assert_eq!(abandoned(), 1);
                 put(here);

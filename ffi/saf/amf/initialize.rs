@@ -2,7 +2,8 @@
 
 /// Connects to AMF (not served).
 ///
-/// AMF is not served. The library exists so that programs that are linked with it load; this call always fails.
+/// evensong does not implement the Availability Management Framework (AMF). The library exists only so that
+/// programs that are linked with it can load; this call always fails.
 #[no_mangle]
 pub extern "C" fn saAmfInitialize(_amfHandle: *mut SaAmfHandleT, _callbacks: *const SaAmfCallbacksT, _version: *mut SaVersionT) -> SaAisErrorT {
     SaAisErrorT::SA_AIS_ERR_NOT_SUPPORTED

@@ -1,4 +1,4 @@
-// The functions of `saEvt.h`.
+// The functions of `saEvt.h`. The including crate defines `RULES`, which selects how strictly calls are validated.
 
 use evensong_saf::evt::{self, types::*};
 
@@ -201,8 +201,8 @@ pub unsafe extern "C" fn saEvtEventDataGet(
 
 /// Publishes an event.
 ///
-/// Stores the event's id. `eventData` may be NULL. The handle can be published again. Subscribers receive a
-/// publisher's events of one priority in order.
+/// Stores the event's id. `eventData` may be NULL. The same `eventHandle` can be used to publish again.
+/// Subscribers receive the events that have the same publisher and priority in the order of publication.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_ACCESS`: the channel is not open for publishing.
@@ -227,7 +227,7 @@ pub unsafe extern "C" fn saEvtEventPublish(
 ///
 /// # Errors
 /// - `SA_AIS_ERR_ACCESS`: the channel is not open for subscribing.
-/// - `SA_AIS_ERR_EXIST`: the id is in use on this channel handle.
+/// - `SA_AIS_ERR_EXIST`: `subscriptionId` is in use on this channel handle.
 /// - `SA_AIS_ERR_INIT`: the handle has no deliver callback.
 /// - `SA_AIS_ERR_NO_RESOURCES`: the node or the handle has too many or too large subscriptions.
 /// - `SA_AIS_ERR_TOO_BIG`: the filters exceed 64 KiB, counting 4 more bytes for each.
@@ -243,8 +243,8 @@ pub unsafe extern "C" fn saEvtEventSubscribe(
 
 /// Cancels a subscription.
 ///
-/// Queued events that match no other subscription are discarded. If too many events are queued to check them all
-/// against the remaining filters, the unchecked ones are reported as lost.
+/// Queued events that match no other subscription are discarded. If the queue is so long that not every event
+/// can be checked against the remaining filters, the unchecked ones are reported as lost.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_NOT_EXIST`: there is no such subscription.

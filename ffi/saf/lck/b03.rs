@@ -2,7 +2,7 @@
 
 /// Gets a limit of the lock service.
 ///
-/// The value is stored in `uint64Value`.
+/// The value is stored in the member `uint64Value` of `limitValue`.
 #[no_mangle]
 pub unsafe extern "C" fn saLckLimitGet(
     lckHandle: SaLckHandleT,

@@ -116,8 +116,9 @@ pub extern "C" fn saLckResourceClose(lockResourceHandle: SaLckResourceHandleT) -
 /// The lock is held only if the call succeeds and `lockStatus` is `SA_LCK_LOCK_GRANTED`. Release it with
 /// `saLckResourceUnlock`.
 ///
-/// A request that an orphan lock blocks, at once or later, ends with the status `SA_LCK_LOCK_ORPHANED`. Recover the
-/// protected data, call `saLckLockPurge`, and repeat the request. With `SA_LCK_LOCK_NO_QUEUE`, the status is
+/// An orphan lock is one that was taken with `SA_LCK_LOCK_ORPHAN` and whose holder has gone. If such a lock
+/// blocks the request, at once or later, the status is `SA_LCK_LOCK_ORPHANED`. Recover the protected data, call
+/// `saLckLockPurge`, and repeat the request. With `SA_LCK_LOCK_NO_QUEUE`, the status is
 /// `SA_LCK_LOCK_NOT_QUEUED` whether or not the blocking lock is an orphan.
 ///
 /// While the request waits, the holders' waiter callbacks receive `waiterSignal`, and other threads can use the
@@ -149,7 +150,7 @@ pub unsafe extern "C" fn saLckResourceLock(
 /// Requests a lock without waiting.
 ///
 /// The grant callback receives `invocation` and the result of `saLckResourceLock`. `saLckResourceUnlock`
-/// cancels the request, and its callback.
+/// cancels the request, and the grant callback is then not called.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_INIT`: the handle has no grant callback.

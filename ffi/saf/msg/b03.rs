@@ -39,7 +39,7 @@ pub unsafe extern "C" fn saMsgMessageDataFree(msgHandle: SaMsgHandleT, data: *mu
 
 /// Gets the space that a message needs in a queue besides its data.
 ///
-/// It is 0: only the data counts against a priority area.
+/// It is 0: only the data counts against the queue's capacity.
 #[no_mangle]
 pub unsafe extern "C" fn saMsgMetadataSizeGet(msgHandle: SaMsgHandleT, metadataSize: *mut SaUint32T) -> SaAisErrorT {
     // SAFETY: the C caller passes NULL or valid pointers.
@@ -48,7 +48,7 @@ pub unsafe extern "C" fn saMsgMetadataSizeGet(msgHandle: SaMsgHandleT, metadataS
 
 /// Gets a limit of the message service.
 ///
-/// The value is stored in `uint64Value`.
+/// The value is stored in the member `uint64Value` of `limitValue`.
 #[no_mangle]
 pub unsafe extern "C" fn saMsgLimitGet(
     msgHandle: SaMsgHandleT,

@@ -55,15 +55,16 @@ pub extern "C" fn saMsgFinalize(msgHandle: SaMsgHandleT) -> SaAisErrorT {
 
 /// Opens or creates a queue for receiving.
 ///
-/// Pass attributes with `SA_MSG_QUEUE_CREATE`, and NULL without it. The timeout is ignored. Release the handle
-/// with `saMsgQueueClose`.
+/// Pass `creationAttributes` if `openFlags` includes `SA_MSG_QUEUE_CREATE`, and NULL otherwise. The timeout is
+/// ignored. Release the handle with `saMsgQueueClose`.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_BUSY`: the queue is already open.
 /// - `SA_AIS_ERR_NOT_EXIST`: there is no such queue, and none is to be created.
 /// - `SA_AIS_ERR_EXIST`: the queue exists with other attributes.
 /// - `SA_AIS_ERR_BAD_FLAGS`: a flag is unknown.
-/// - `SA_AIS_ERR_INIT`: `SA_MSG_QUEUE_RECEIVE_CALLBACK` is set, and the handle has no received callback.
+/// - `SA_AIS_ERR_INIT`: `SA_MSG_QUEUE_RECEIVE_CALLBACK` is set, and the handle has no
+///   `saMsgMessageReceivedCallback`.
 /// - `SA_AIS_ERR_NO_RESOURCES`: the limit on queues or memory is reached.
 #[no_mangle]
 pub unsafe extern "C" fn saMsgQueueOpen(
@@ -103,7 +104,7 @@ pub unsafe extern "C" fn saMsgQueueOpenAsync(
 
 /// Closes a queue.
 ///
-/// It keeps and accepts messages for its retention time or, if it is persistent, until `saMsgQueueUnlink`.
+/// The queue keeps and accepts messages for its retention time or, if it is persistent, until `saMsgQueueUnlink`.
 #[no_mangle]
 pub extern "C" fn saMsgQueueClose(queueHandle: SaMsgQueueHandleT) -> SaAisErrorT {
     call(&|| object::close(msg::API, queueHandle))
@@ -262,14 +263,14 @@ pub unsafe extern "C" fn saMsgMessageSend(
 
 /// Sends a message without waiting.
 ///
-/// If the local node can foresee an error of `saMsgMessageSend`, the call waits for the result and returns it.
-/// No callback follows a call that returns an error.
+/// If the local daemon predicts an error, such as a missing or full queue, the call waits for the result like
+/// `saMsgMessageSend` and returns it. No callback follows a call that returns an error.
 ///
-/// With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
-/// `saMsgMessageSend`. Without it, a later failure is not reported.
+/// With `SA_MSG_MESSAGE_DELIVERED_ACK`, `saMsgMessageDeliveredCallback` receives `invocation` and the result of
+/// `saMsgMessageSend`. Without that flag, a later failure is not reported.
 ///
 /// # Errors
-/// - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no delivered callback.
+/// - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no callback for it.
 /// - `SA_AIS_ERR_BAD_FLAGS`: a flag is unknown.
 /// - `SA_AIS_ERR_TRY_AGAIN`: too many calls are pending.
 #[no_mangle]
@@ -364,14 +365,14 @@ pub unsafe extern "C" fn saMsgMessageReply(
 
 /// Replies without waiting.
 ///
-/// If the local node can foresee an error of `saMsgMessageReply`, the call waits for the result and returns it.
-/// No callback follows a call that returns an error.
+/// If the local daemon predicts an error, the call waits for the result like `saMsgMessageReply` and returns
+/// it. No callback follows a call that returns an error.
 ///
-/// With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
+/// With `SA_MSG_MESSAGE_DELIVERED_ACK`, `saMsgMessageDeliveredCallback` receives `invocation` and the result of
 /// `saMsgMessageReply`.
 ///
 /// # Errors
-/// - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no delivered callback.
+/// - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no callback for it.
 /// - `SA_AIS_ERR_BAD_FLAGS`: a flag is unknown.
 #[no_mangle]
 pub unsafe extern "C" fn saMsgMessageReplyAsync(

@@ -40,6 +40,8 @@ pub unsafe fn mcast_groups<G: Generation>(
     })
 }
 
+/// Sends a message to `groups`, or to the joined groups if that is `None`. `number` is the `evs_guarantee_t` value.
+///
 /// # Safety
 /// As [`mcast_joined`].
 #[inline(always)]

@@ -88,7 +88,7 @@ pub extern "C-unwind" fn evs_dispatch(
     evs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, mode))
 }
 
-/// Joins groups, at most 50 per call. A handle can be a member of any number of groups.
+/// Joins groups, at most 50 per call. A handle can be a member of up to 32766 groups.
 #[no_mangle]
 pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
     // SAFETY: the client passes NULL or a valid pointer.

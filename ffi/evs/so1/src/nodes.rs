@@ -22,7 +22,8 @@ use crate::generation::Callbacks;
 pub struct Nodes {
     known: Mutex<BTreeMap<u32, IpAddr>>,
     /// The last IPv4 lookup: the node id in the high 32 bits and the address in the low 32 bits, or 0. Consecutive
-    /// messages often have the same sender, and a map lookup for each adds a tenth to the cost of a small message.
+    /// messages often have the same sender, and a map lookup for each would make a small message about 10% more
+    /// expensive.
     last: AtomicU64,
 }
 

@@ -16,6 +16,7 @@ use libc::iovec;
 
 type Callbacks = evs_callbacks_t;
 
+/// The dispatch flags start at 0 or 1, depending on the release that this environment variable names.
 static NUMBERING: DispatchNumbering = DispatchNumbering::new(c"EVENSONG_EVS2_RELEASE");
 
 /// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.
@@ -60,7 +61,7 @@ pub extern "C-unwind" fn evs_dispatch(
     evs_error_t::from_status(evensong_evs::dispatch::<Callbacks>(handle, mode))
 }
 
-/// Joins groups, at most 50 per call. A handle can be a member of any number of groups.
+/// Joins groups, at most 50 per call. A handle can be a member of up to 32766 groups.
 #[no_mangle]
 pub unsafe extern "C" fn evs_join(handle: evs_handle_t, groups: *mut evs_group, group_cnt: c_int) -> evs_error_t {
     // SAFETY: the client passes NULL or a valid pointer.
@@ -128,6 +129,7 @@ pub unsafe extern "C" fn evs_membership_get(
     })
 }
 
+// `libevs.so.4` uses a symbol version that this library also has, so calls meant for it can arrive here.
 evensong_runtime::forward! { c"libevs.so.4":
     evs_dispatch(handle: u64, flag);
     evs_fd_get(handle: u64, fd);

@@ -13,7 +13,7 @@ use libc::{sighandler_t, SIGSEGV, SIG_DFL};
 const HINT: &str = "libevs: the program crashed in its first callback; \
                     if it was built for corosync 0.96 to 0.99, set EVENSONG_EVS4_RELEASE=0.97\n";
 
-/// Watches the first call of one kind of callback in this process.
+/// Watches the first call of one kind of callback in this process. The flag is true until that call begins.
 pub struct FirstCall(AtomicBool);
 
 impl FirstCall {
@@ -21,8 +21,8 @@ impl FirstCall {
         FirstCall(AtomicBool::new(true))
     }
 
-    /// Runs a callback, which may leave through `longjmp`. A `SIGSEGV` handler that the program installed is not
-    /// replaced.
+    /// Runs a callback, which may leave through `longjmp`. During the first call, a `SIGSEGV` prints the hint, unless
+    /// the variable is set or the program has installed its own handler.
     #[inline]
     pub fn run(&self, callback: impl FnOnce()) {
         let is_first = self.0.load(Relaxed) && self.0.swap(false, Relaxed);
@@ -35,7 +35,8 @@ impl FirstCall {
     }
 }
 
-/// Installs `new` for one `SIGSEGV` if the current handler is `old`.
+/// Replaces the `SIGSEGV` handler with `new` if it is `old`, and returns whether it did. After one signal, the default
+/// action applies again.
 #[cold]
 fn replace_handler(old: sighandler_t, new: sighandler_t) -> bool {
     // SAFETY: zeroes are a valid `sigaction`, the pointers are to it, and `on_crash` is async-signal-safe.
@@ -50,8 +51,8 @@ fn replace_handler(old: sighandler_t, new: sighandler_t) -> bool {
     }
 }
 
-/// Prints the hint and raises the signal again. It is delivered when the handler returns, with its default action and
-/// the context of the crash.
+/// Prints the hint and raises the signal again. The signal is delivered when this handler returns, with its default
+/// action and the context of the crash.
 extern "C" fn on_crash(signal: c_int) {
     // SAFETY: both functions are async-signal-safe, and the text is static.
     unsafe {

@@ -53,8 +53,8 @@ unsafe fn initialize_early(handle: *mut evs_handle_t, callbacks: *mut early::evs
 /// Closes a connection to the extended virtual synchrony service.
 ///
 /// Leaves all groups and invalidates the handle and its descriptor. An `evs_dispatch` in progress
-/// returns `CS_OK` if its own callback finalized the handle, and `CS_ERR_LIBRARY` if another thread
-/// did.
+/// returns `CS_OK` if the handle is finalized during a callback, and `CS_ERR_LIBRARY` if another
+/// thread finalizes it while the call waits for an event.
 #[no_mangle]
 pub extern "C" fn evs_finalize(handle: evs_handle_t) -> cs_error_t {
     cs_error_t::from_status(evensong_evs::finalize::<Callbacks>(handle))

@@ -46,7 +46,7 @@ pub enum pload_error_t {
     PLOAD_ERR_NOT_EXIST = 12,
     /// The object already exists.
     PLOAD_ERR_EXIST = 14,
-    /// Not supported by every node.
+    /// A node in the ring does not support the call.
     PLOAD_ERR_NOT_SUPPORTED = 20,
     /// Refused for security reasons.
     PLOAD_ERR_SECURITY = 29,

@@ -34,7 +34,8 @@ pub fn ask(handle: u64, request: Request) -> Result<Answer, Status> {
     }
 }
 
-/// Connects to the daemon and selects the callback model. Returns the handle, and `QUORUM_SET` or `QUORUM_FREE`.
+/// Connects to the daemon and selects the callback model. Returns the handle, and `QUORUM_SET` if a quorum provider is
+/// configured or `QUORUM_FREE` if none is.
 pub fn connect(callbacks: Callbacks, context: *mut c_void) -> Result<(u64, c_int), Status> {
     let handle = Instance::<Quorum>::initialize(callbacks)?;
     Instance::<Quorum>::get(handle)?.context.store(context, Ordering::Relaxed);

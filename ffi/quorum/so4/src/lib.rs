@@ -18,6 +18,7 @@ use evensong_runtime::arguments::{self, output, to_result};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED_1 as FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
+/// The highest flag that `quorum_dispatch` accepts.
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_BLOCKING;
 
 /// Connects to the daemon and stores the new handle. `callbacks` may be NULL.

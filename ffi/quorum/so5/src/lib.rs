@@ -17,6 +17,7 @@ use evensong_runtime::arguments::{self, output, required, store, to_result};
 use evensong_runtime::control::{dispatch, Instance, FINALIZED};
 use evensong_types::{cs_dispatch_flags_t, cs_error_t, number};
 
+/// The highest flag that `quorum_dispatch` accepts.
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
 /// Connects to the quorum service.

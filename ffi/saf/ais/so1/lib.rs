@@ -8,6 +8,7 @@
 
 use evensong_saf::prelude::*;
 
+/// The entry points validate calls by the more permissive rules of openais up to 0.78.
 const RULES: Rules = Rules::Lax;
 
 include!("../../ckpt/entries.rs");

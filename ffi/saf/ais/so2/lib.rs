@@ -8,6 +8,7 @@
 
 use evensong_saf::prelude::*;
 
+/// The entry points validate calls by the stricter rules that apply from `.so.2` on.
 const RULES: Rules = Rules::Strict;
 
 include!("../../ckpt/entries.rs");

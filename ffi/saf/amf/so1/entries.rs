@@ -18,6 +18,7 @@ not_supported! {
     saAmfProtectionGroupTrackStart saAmfReadinessStateGet saAmfStoppingComplete
 }
 
+// The third argument points to a `SaVersionT`, whose first byte is the release code.
 #[no_mangle]
 extern "C" fn saAmfInitialize(_handle: usize, _callbacks: usize, release_code: Option<&u8>) -> u32 {
     match release_code {

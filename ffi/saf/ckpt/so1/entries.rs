@@ -13,7 +13,8 @@ pub extern "C" fn saCkptCheckpointSynchronizeAsync(
     call(&move || match session::check(ckpt::API, ckptHandle) {
         // SAFETY: only clients of June 2005 pass the service handle, and they pass three arguments.
         Ok(()) => ckpt::synchronize_async(checkpointHandle, unsafe { invocation.assume_init() }),
-        // Later clients omit the first argument.
+        // The first argument is no service handle, so this is a later client: it passes the checkpoint handle first and
+        // the invocation second.
         Err(_) => ckpt::synchronize_async(ckptHandle, checkpointHandle),
     })
 }

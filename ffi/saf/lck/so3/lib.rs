@@ -7,6 +7,7 @@
 
 use evensong_saf::prelude::*;
 
+/// The version of the SA Forum specification that the library reports to clients.
 const VERSION: Version = (b'B', 3, 1);
 
 include!("../entries.rs");

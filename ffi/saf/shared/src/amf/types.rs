@@ -12,7 +12,7 @@ pub const SA_AMF_PM_ABNORMAL_END: u32 = 4;
 pub const SA_AMF_PM_ALL_ERRORS: u32 = 7;
 /// Maximum length of a health check key, in bytes.
 pub const SA_AMF_HEALTHCHECK_KEY_MAX: u32 = 32;
-/// A new assignment.
+/// A new assignment of a component service instance (CSI).
 pub const SA_AMF_CSI_ADD_ONE: u32 = 1;
 /// One existing assignment.
 pub const SA_AMF_CSI_TARGET_ONE: u32 = 2;
@@ -20,11 +20,11 @@ pub const SA_AMF_CSI_TARGET_ONE: u32 = 2;
 pub const SA_AMF_CSI_TARGET_ALL: u32 = 4;
 /// The component uses this API.
 pub const SA_AMF_COMP_SA_AWARE: u32 = 1;
-/// It is a proxy.
+/// The component is a proxy.
 pub const SA_AMF_COMP_PROXY: u32 = 2;
-/// It has a proxy.
+/// The component has a proxy.
 pub const SA_AMF_COMP_PROXIED: u32 = 4;
-/// It runs in the cluster.
+/// The component runs in the cluster.
 pub const SA_AMF_COMP_LOCAL: u32 = 8;
 
 /// A connection to AMF.

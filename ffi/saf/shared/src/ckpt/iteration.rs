@@ -21,13 +21,15 @@ struct Iteration {
 }
 
 pub fn begin(handle: u64, chosen: u32, time: SaTimeT) -> Result<u64> {
+    // The expiration times that the iteration selects. `None` selects nothing: no section is ever corrupted.
     let expirations = match chosen {
         _ if chosen == SA_CKPT_SECTIONS_FOREVER as u32 => Some(SaTimeT::MAX..=SaTimeT::MAX),
         _ if chosen == SA_CKPT_SECTIONS_LEQ_EXPIRATION_TIME as u32 => Some(SaTimeT::MIN..=time),
         _ if chosen == SA_CKPT_SECTIONS_GEQ_EXPIRATION_TIME as u32 => Some(time..=SaTimeT::MAX),
         _ if chosen == SA_CKPT_SECTIONS_CORRUPTED as u32 => None,
         _ if chosen == SA_CKPT_SECTIONS_ANY as u32 => Some(SaTimeT::MIN..=SaTimeT::MAX),
-        // openais of June 2005 ignores this argument, and its testckpt passes 0.
+        // openais of June 2005 ignores this argument, and its test program testckpt passes 0. So accept 0 where the
+        // permissive rules of `.so.1` apply (see `lax.rs`).
         0 if lax::attributes(handle).is_some() => Some(SaTimeT::MIN..=SaTimeT::MAX),
         _ => return Err(Status::InvalidParam),
     };
@@ -35,6 +37,7 @@ pub fn begin(handle: u64, chosen: u32, time: SaTimeT) -> Result<u64> {
     let Some(Answer::Sections { mut sections }) = checkpoint.session.call(Op::List { handle })? else {
         return Err(Status::Library);
     };
+    // Hide the section in which `lax.rs` stores the default section.
     sections.retain(|section| section.id.0 != lax::DEFAULT_ID);
     sections.retain(|section| expirations.as_ref().is_some_and(|range| range.contains(&section.expires)));
     ITERATIONS.insert(unique(), Iteration { checkpoint, sections, next: 0 })

@@ -2,9 +2,9 @@
 //! section ids may have any length, and writes may exceed `maxSectionSize`.
 //!
 //! The daemon implements only the stricter rules of later releases. So the library creates such a checkpoint with
-//! widened attributes: huge size limits, and one more section. The widening is reversible, so that a library of any
-//! soname can report the attributes that the client gave. The default section is stored as an ordinary section with a
-//! reserved id.
+//! widened attributes: huge size limits and, if `maxSections` exceeds 1, one more section. That is an ordinary section
+//! with a reserved id, and it holds the default section. The widening is reversible, so that a library of any soname
+//! can report the attributes that the client gave.
 //!
 //! Libraries on different nodes share this encoding, so it must not change.
 
@@ -22,11 +22,13 @@ use crate::{time, Result};
 const WIDENED: u32 = 1 << 31;
 /// XORed into the size limits. That makes any realistic limit too large to reach, and a second XOR restores it.
 const SIZE_MASK: u64 = 0x5555 << 48;
+/// The reserved id under which the default section is stored.
 pub const DEFAULT_ID: &[u8] = b"\0evensong default section";
 
 /// The `.so.1` handles of widened checkpoints, with the client's attributes.
 static HANDLES: Table<(Object, Attributes)> = Table::new();
 
+/// Converts plain attributes to widened ones or back, and sets `max_sections` to the given value.
 fn toggle(attributes: &Attributes, max_sections: u32) -> Attributes {
     Attributes {
         flags: attributes.flags ^ WIDENED,
@@ -55,7 +57,8 @@ pub fn has_reserved_section(attributes: &Attributes) -> bool {
     attributes.max_sections > 1
 }
 
-/// Completes an open. Every opener creates the default section, because the creator may not have done so yet.
+/// Completes an open under the lax rules: if the checkpoint is widened, creates its default section and records the
+/// handle. Every opener tries to create the section, because the checkpoint's creator may not have done so yet.
 pub fn register(checkpoint: &Object) -> Result {
     let handle = checkpoint.handle;
     let attributes = match checkpoint.session.call(Op::Status { handle }) {
@@ -81,8 +84,8 @@ pub fn attributes(handle: u64) -> Option<Attributes> {
     HANDLES.with(handle, |(_, attributes)| Ok(attributes.clone())).ok()
 }
 
-/// Rewrites an operation for a widened checkpoint: applies the size checks that the daemon no longer makes, and
-/// replaces the empty section id with `DEFAULT_ID`.
+/// Rewrites an operation for a widened checkpoint: checks the data of a create or overwrite against the client's
+/// `maxSectionSize`, which the widening disables in the daemon, and replaces the empty section id with `DEFAULT_ID`.
 pub fn adapt(op: &mut Op, attributes: &Attributes) -> Result {
     let check_size = |data: &Blob| ensure(data.len() as u64 <= attributes.max_section_size, Status::InvalidParam);
     let translate = |id: &mut Blob| {

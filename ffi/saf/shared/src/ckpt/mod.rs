@@ -35,6 +35,7 @@ pub fn initialize(callbacks: Option<&SaCkptCallbacksT>, version: Option<&mut SaV
     Session::open(Box::new(callbacks.copied().unwrap_or_default()))
 }
 
+/// Runs an operation on an open checkpoint. All operations except status and read need write access.
 fn call(handle: u64, mut op: Op) -> Result<Option<Answer>> {
     let checkpoint = Object::get(API, handle)?;
     ensure(
@@ -72,6 +73,7 @@ pub fn open(
     });
     let (handle, is_lax, plain) = (object.handle, rules == Rules::Lax, create.transpose()?);
     let widened = plain.as_ref().map(lax::widen).transpose()?;
+    // `own` is the encoding with which this soname creates checkpoints.
     let (own, other) = if is_lax { (widened, plain) } else { (plain, widened) };
     // Under the lax rules, even a reader may have to create the default section, so it opens the checkpoint for
     // writing. `call` enforces the access mode that the client requested.
@@ -106,6 +108,7 @@ pub fn status(handle: u64) -> Result<SaCkptCheckpointDescriptorT> {
         return Err(Status::Library);
     };
     let restored = lax::restore(&attributes);
+    // Do not count the section that widening has added.
     let sections = sections.saturating_sub(restored.as_ref().is_some_and(lax::has_reserved_section).into());
     let attributes = restored.unwrap_or(attributes);
     Ok(SaCkptCheckpointDescriptorT {
@@ -140,8 +143,8 @@ pub unsafe fn section_id<'a>(id: *const SaCkptSectionIdT) -> Result<&'a [u8]> {
     unsafe { input(id).and_then(|id| array(id.id, id.idLen.into())) }
 }
 
-/// Converts an expiration time. A negative time means "never", because openais reads it as unsigned. So does
-/// 0xffffffff, which openais's benchmarks pass with that meaning.
+/// Converts an expiration time. A negative time means "never", because openais reads it as unsigned. The value
+/// 0xffffffff also means "never", because openais's benchmarks pass it with that meaning.
 fn expiry(time: SaTimeT) -> Expiry {
     match time {
         ..0 | 0xffff_ffff | SaTimeT::MAX => Expiry { time: SaTimeT::MAX, after: FOREVER },

@@ -22,6 +22,7 @@ pub const API: ApiId = TypeId::of::<Membership>;
 #[derive(Default)]
 struct Membership {
     callbacks: SaClmCallbacksT,
+    /// Which nodes a change notification lists; `None` while the client does not track changes.
     tracking: Mutex<Option<Listing>>,
     /// For each node: its id, the view in which it joined, and its join time. The daemon reports only the time since
     /// the join, so the result is cached to keep `bootTimestamp` the same in every call.
@@ -129,6 +130,7 @@ pub unsafe fn track(handle: u64, flags: u8, buffer: Option<&mut SaClmClusterNoti
         ),
         _ => Ok(()),
     };
+    // If the current view could not be reported, undo the change of tracking.
     if let (Err(_), Some(previous)) = (result, previous) {
         set_tracking(&session, previous)?;
     }
