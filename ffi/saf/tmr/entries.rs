@@ -8,7 +8,7 @@ use evensong_saf::tmr::{self, types::*};
 /// version, A.01.01.
 ///
 /// # Errors
-/// - `SA_AIS_ERR_VERSION`: another release letter or a higher major version.
+/// - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is 0 or too high.
 /// - `SA_AIS_ERR_NO_RESOURCES`: the process is out of descriptors.
 #[no_mangle]
 pub unsafe extern "C" fn saTmrInitialize(
@@ -34,7 +34,7 @@ pub unsafe extern "C" fn saTmrSelectionObjectGet(
 
 /// Runs the callback for expired timers, oldest first.
 ///
-/// Missed periods of a timer give one callback.
+/// If several periods of a timer have passed, the callback runs only once for them.
 ///
 /// `SA_DISPATCH_ONE` waits for one expiration, `SA_DISPATCH_ALL` handles those that are due, and
 /// `SA_DISPATCH_BLOCKING` continues until the handle is finalized.
@@ -78,11 +78,11 @@ pub unsafe extern "C" fn saTmrTimerStart(
 
 /// Replaces the schedule of a timer, and stores the current wall-clock time.
 ///
-/// Pending skips are discarded, and the expiration count continues.
+/// Pending requests of `saTmrPeriodicTimerSkip` are discarded, and the expiration count continues.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_NOT_EXIST`: an unknown timer.
-/// - `SA_AIS_ERR_INVALID_PARAM`: a change between single-event and periodic.
+/// - `SA_AIS_ERR_INVALID_PARAM`: a single-event timer would become periodic, or the reverse.
 #[no_mangle]
 pub unsafe extern "C" fn saTmrTimerReschedule(
     tmrHandle: SaTmrHandleT,
@@ -100,7 +100,7 @@ pub unsafe extern "C" fn saTmrTimerReschedule(
 /// Cancels a timer and stores the pointer that it was started with.
 ///
 /// An expiration that has not been dispatched is discarded. As in openais, a single-event timer can be
-/// cancelled after its callback; the last 1024 are remembered.
+/// cancelled after its callback; the library remembers the last 1024 such timers.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_NOT_EXIST`: an unknown timer.
@@ -116,7 +116,7 @@ pub unsafe extern "C" fn saTmrTimerCancel(
 
 /// Suppresses the callback for the next expiration of a periodic timer.
 ///
-/// Calls accumulate.
+/// Each further call suppresses one more expiration.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_NOT_EXIST`: there is no periodic timer with this id.
@@ -127,7 +127,7 @@ pub extern "C" fn saTmrPeriodicTimerSkip(tmrHandle: SaTmrHandleT, timerId: SaTmr
 
 /// Stores the time until a timer's next expiration, or 0 if it is due.
 ///
-/// Expirations that are to be skipped count too.
+/// The next expiration may be one whose callback `saTmrPeriodicTimerSkip` suppresses.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_NOT_EXIST`: an unknown timer.

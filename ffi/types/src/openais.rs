@@ -16,6 +16,7 @@ pub fn error_number(number: u32) -> u32 {
         19 => 20,
         // ERR_SECURITY has another number.
         100 => 29,
+        // All others become ERR_LIBRARY.
         _ => 2,
     }
 }
@@ -33,7 +34,7 @@ mod tests {
     fn every_code_maps_to_one_that_openais_defines() {
         let named = [1, 2, 5, 6, 7, 8, 9, 10, 11, 12, 14, 20, 29, 30];
         for number in 0..=128 {
-            assert!(named.contains(&error_number(number)), "{number}");
+            assert!(named.contains(&error_number(number)), "code {number} maps to one that openais lacks");
         }
         assert_eq!([1, 6, 9, 12, 14, 19, 100].map(error_number), [1, 6, 9, 12, 14, 20, 29]);
     }

@@ -46,7 +46,7 @@ pub type SaTimeT = SaInt64T;
 pub type SaNtfIdentifierT = SaUint64T;
 /// A descriptor to poll.
 pub type SaSelectionObjectT = SaUint64T;
-/// Id that matches a response to its callback.
+/// Id that links a callback with the asynchronous call or the response that belongs to it.
 pub type SaInvocationT = SaUint64T;
 /// A length in bytes.
 pub type SaSizeT = SaUint64T;
@@ -114,7 +114,7 @@ pub enum SaAisErrorT {
     SA_AIS_ERR_LIBRARY = 2,
     /// Version not supported.
     SA_AIS_ERR_VERSION = 3,
-    /// Initialization failed.
+    /// The call needs a callback that was not supplied when the handle was initialized.
     SA_AIS_ERR_INIT = 4,
     /// The operation timed out.
     SA_AIS_ERR_TIMEOUT = 5,

@@ -21,8 +21,8 @@ impl StateMachine for Election {
         self.0.get_or_insert((update.sender, update.stamp));
     }
 
-    // A leader that has departed is deposed. So is one that was elected before a loss of updates (an earlier
-    // `history`), because its token may be outdated.
+    // A leader that has departed is deposed. So is one that was elected before the replicas may have lost updates
+    // (`history` has grown since), because its token may be outdated.
     fn set_members(&mut self, members: &[ReplicaId], stamp: Stamp) {
         self.0.take_if(|(leader, token)| !members.contains(leader) || token.history != stamp.history);
     }
@@ -59,7 +59,7 @@ fn leader(election: &Replica<Election>) -> Result<(ReplicaId, Stamp), Error> {
 
 fn run() -> Result<(), Error> {
     // If the state is lost, the replicas simply elect again, with a greater token. If all replicas have stopped, the
-    // token is greater only if the clocks are synchronized.
+    // next token is derived from the system clock, so it is greater only if the clocks are synchronized.
     let options = ReplicaOptions::new(|_| OnLoss::Continue).timeout(Duration::from_secs(2));
     let election = Replica::join_with(&Daemon::from_env(), "election", Election::default(), options)?;
     let mut shown = String::new();
@@ -75,7 +75,7 @@ fn run() -> Result<(), Error> {
             println!("{line}");
             shown = line;
         }
-        // The timeout also lets a leader notice that its daemon is frozen.
+        // Read again after a second even without a change, so that a leader notices if its daemon is frozen.
         election.wait_for_change(&status, Duration::from_secs(1))?;
     }
 }

@@ -52,7 +52,7 @@ impl Daemon {
         Daemon { run_dir: run_dir.into(), answer_timeout: ANSWER_TIMEOUT, retry_timeout: RETRY_TIMEOUT }
     }
 
-    /// The same daemon, with another limit for each wait of the handles that are made from it.
+    /// Sets both timeouts, for an answer and for retries, of the handles that are made from the returned value.
     #[must_use]
     pub fn with_timeout(self, timeout: Duration) -> Daemon {
         Daemon { answer_timeout: timeout, retry_timeout: timeout, ..self }
@@ -110,6 +110,7 @@ impl Daemon {
 
     fn track<T>(&self, select: fn(ControlEvent) -> Option<T>) -> Result<Watch<T>> {
         let connection = self.connect(Service::Quorum)?;
+        // Callback model 1 (`QUORUM_MODEL_V1`) reports membership changes as well as quorum.
         for request in
             [quorum::Request::Model { model: 1 }, quorum::Request::TrackStart { flags: TRACK_CURRENT_AND_CHANGES }]
         {

@@ -41,8 +41,9 @@ impl Object {
         self.flags & flag.into() != 0
     }
 
-    /// Opens it with `op`: asynchronously if there is an invocation. The handle is registered first, because another
-    /// thread may dispatch an event for it before the call returns.
+    /// Opens the object with `op`. The call is asynchronous if the client gave an `invocation`, its id for the
+    /// callback. The handle is registered first, because another thread may dispatch an event for it before the call
+    /// returns.
     pub fn open(&self, op: Op, invocation: Option<SaInvocationT>, callback: OpenCallback) -> Result<u64> {
         self.open_then(op, invocation, callback, |_, result| result)
     }
@@ -78,7 +79,7 @@ impl Object {
     }
 }
 
-/// Closes an object. The handle is released even if the daemon no longer knows it.
+/// Closes an object. The handle is released even if the daemon reports an error, except for `SA_AIS_ERR_TRY_AGAIN`.
 pub fn close(api: ApiId, handle: u64) -> Result {
     let session = Object::get(api, handle)?.session;
     let result = session.run(Op::Close { handle });

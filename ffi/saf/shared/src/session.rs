@@ -60,7 +60,9 @@ pub(crate) struct Session {
     main: Link,
     /// The daemon's id for the session, with which side connections attach to it.
     key: u64,
+    /// The side connections that no call is using.
     idle: Mutex<Vec<Link>>,
+    /// The asynchronous calls that have not completed, by the tag of their request.
     pending: Table<Completion>,
     /// Whether the session has sent a cluster-wide operation, so that the replicated state may refer to it.
     replicated: AtomicBool,
@@ -119,6 +121,7 @@ impl Session {
         link.ask(&Request::Attach { session: self.key }).is_ok().then_some(link)
     }
 
+    /// Runs an operation and waits for its result.
     pub fn call(&self, op: impl Into<Op>) -> Result<Option<Answer>> {
         self.ask(&Request::Call { op: op.into() })
     }
@@ -128,7 +131,7 @@ impl Session {
         self.call(op).map(drop)
     }
 
-    /// Calls an operation that may wait for another client.
+    /// Like `call`, but uses a side connection if `may_wait` says that the operation may wait for another client.
     pub fn call_waiting(&self, op: Op, may_wait: bool) -> Result<Option<Answer>> {
         if may_wait {
             self.ask_aside(&Request::Call { op })
@@ -143,6 +146,7 @@ impl Session {
         self.ask(&request(tag)).map(drop).inspect_err(|_| self.pending.discard(tag))
     }
 
+    /// Starts an operation without waiting for its result, which goes to `completion`.
     pub fn submit(&self, op: Op, completion: Completion) -> Result {
         self.start(|tag| Request::Submit { tag: Some(tag), op }, completion)
     }

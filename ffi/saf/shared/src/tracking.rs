@@ -19,6 +19,7 @@ impl Listing {
     }
 }
 
+/// What a track call requests: the current members, in the client's buffer or by callback, and later changes.
 pub struct Flags {
     pub current_in_buffer: bool,
     pub current_by_callback: bool,

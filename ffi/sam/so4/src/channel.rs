@@ -140,7 +140,7 @@ mod tests {
         assert!(matches!(try_receive(&parent), Received::Message(Message::Store, length) if length.len() == 8));
         let mut got = Vec::new();
         while got.len() < data.len() {
-            let Received::Message(Message::Data, chunk) = try_receive(&parent) else { panic!("data") };
+            let Received::Message(Message::Data, chunk) = try_receive(&parent) else { panic!("not a Data packet") };
             got.extend(chunk);
         }
         assert_eq!((got, try_receive(&parent)), (data, Received::Message(Message::Heartbeat, Vec::new())));

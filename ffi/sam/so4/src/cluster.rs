@@ -63,7 +63,7 @@ impl Cluster {
         known
     }
 
-    /// Processes pending quorum notifications. If the daemon is gone, it fails, and quorum counts as lost.
+    /// Processes pending quorum notifications. If the daemon is gone, the call fails, and quorum counts as lost.
     pub fn update_quorum(&mut self) -> Result<(), Status> {
         let result = self.dispatch_quorum(DISPATCH_ALL);
         if result.is_err() {
@@ -149,7 +149,7 @@ impl Cluster {
     }
 }
 
-/// Nanoseconds on the clock of `cs_timestamp_get`.
+/// Nanoseconds on the monotonic clock, which corosync's `cs_timestamp_get` also uses.
 fn timestamp() -> u64 {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `time` is writable, and the monotonic clock always exists.

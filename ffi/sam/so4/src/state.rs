@@ -108,6 +108,7 @@ fn require_parent() -> Result<RawFd, Status> {
     to_parent().ok_or(Status::BadHandle)
 }
 
+/// Fails with `CS_ERR_BAD_HANDLE` unless the process is in one of these phases.
 fn within(phases: &[Phase]) -> Result<(), Status> {
     phases.contains(&phase()).then_some(()).ok_or(Status::BadHandle)
 }

@@ -84,6 +84,7 @@ fn exit_supervisor(end: End, status: i32) -> ! {
     unsafe { libc::exit(status) }
 }
 
+/// Waits for the child to end. Returns its exit status, or 0 if a signal killed it or the wait failed.
 fn wait_for(child: Pid) -> i32 {
     loop {
         match waitpid(child, None) {
@@ -104,7 +105,7 @@ struct Supervisor {
     channel: Option<OwnedFd>,
     /// Whether health checking is running.
     started: bool,
-    /// The start of the current heartbeat interval.
+    /// The start of the current heartbeat interval. Any message from the child starts a new one, as does a failure.
     last_heartbeat: Instant,
     /// Whether the warning signal has been sent.
     warned: bool,
@@ -217,6 +218,7 @@ impl Supervisor {
             }
             Message::Stop => {
                 let stopped = state::lock().cluster.state(child::STOPPED);
+                // Health checking stops only if the child is told that its call succeeded.
                 self.started &= stopped.is_err();
                 self.reply(stopped);
             }
@@ -260,6 +262,7 @@ impl Supervisor {
         Ok(())
     }
 
+    /// Returns `Ok` once the partition is quorate or the child has exited.
     fn wait_for_quorum(&self) -> Result<(), Status> {
         loop {
             let mut state = state::lock();

@@ -4,7 +4,8 @@ use std::ffi::c_int;
 
 use evensong_types::CEnum;
 
-/// The bits of a recovery policy. The header declares this enum by hand, with aliases and combinations.
+/// The bits of a recovery policy. The C header has a separately written declaration of this enum, which adds aliases
+/// and combinations.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the header describes them")]

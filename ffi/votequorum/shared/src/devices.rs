@@ -22,8 +22,8 @@ pub unsafe extern "C" fn votequorum_getinfo(
 /// Registers a quorum device on the local node.
 ///
 /// All nodes must use the same `name`, which must not be empty and must fit in
-/// `VOTEQUORUM_QDEVICE_MAX_NAME_LEN` bytes. Registering it again has no effect. The device's votes
-/// count once `votequorum_qdevice_poll` casts them.
+/// `VOTEQUORUM_QDEVICE_MAX_NAME_LEN` bytes with its NUL. Registering the same name again has no
+/// effect. The device's votes count once `votequorum_qdevice_poll` casts them.
 ///
 /// # Errors
 ///

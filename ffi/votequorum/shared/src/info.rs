@@ -4,17 +4,17 @@ use std::ffi::{c_char, c_int, c_uint};
 
 use evensong_proto::votequorum::Info;
 
-/// two_node: one node of a two-node cluster is quorate on its own.
+/// The option `two_node` is on: one node of a two-node cluster is quorate on its own.
 pub const VOTEQUORUM_INFO_TWONODE: c_int = 1;
 /// This partition has quorum.
 pub const VOTEQUORUM_INFO_QUORATE: c_int = 2;
-/// wait_for_all: no quorum until all nodes have joined once.
+/// The option `wait_for_all` is on: no quorum until all nodes have joined once.
 pub const VOTEQUORUM_INFO_WAIT_FOR_ALL: c_int = 4;
-/// last_man_standing: expected votes are lowered some time after nodes fail.
+/// The option `last_man_standing` is on: expected votes are lowered some time after nodes fail.
 pub const VOTEQUORUM_INFO_LAST_MAN_STANDING: c_int = 8;
-/// auto_tie_breaker: a designated node decides an even split.
+/// The option `auto_tie_breaker` is on: a designated node decides an even split.
 pub const VOTEQUORUM_INFO_AUTO_TIE_BREAKER: c_int = 16;
-/// allow_downscale: expected votes are lowered when a node leaves cleanly.
+/// The option `allow_downscale` is on: expected votes are lowered when a node leaves cleanly.
 pub const VOTEQUORUM_INFO_ALLOW_DOWNSCALE: c_int = 32;
 /// The node has a quorum device.
 pub const VOTEQUORUM_INFO_QDEVICE_REGISTERED: c_int = 64;

@@ -21,6 +21,7 @@ use evensong_votequorum::types::*;
 use evensong_votequorum::{device, execute, info_of, Callbacks, Votequorum};
 use types::*;
 
+/// The highest flag that `votequorum_dispatch` accepts.
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_BLOCKING;
 /// The flag in a node list entry's state that marks the quorum device.
 const IS_DEVICE: u32 = 0x80;
@@ -37,7 +38,8 @@ pub unsafe extern "C" fn votequorum_initialize(
     // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
     let callbacks = Callbacks {
-        // Corosync 1 numbers the node states one higher, because NODESTATE_JOINING comes first.
+        // Node id 0 is the quorum device. For real nodes, corosync 1 numbers the states one higher, because
+        // NODESTATE_JOINING comes first.
         state: |node| if node.node == NodeId(0) { node.state | IS_DEVICE } else { node.state + 1 },
         ..callbacks.into()
     };
@@ -71,6 +73,7 @@ pub unsafe extern "C" fn votequorum_getinfo(
 #[no_mangle]
 pub extern "C" fn votequorum_setvotes(handle: votequorum_handle_t, nodeid: c_uint, votes: c_uint) -> cs_error_t {
     status(|| {
+        // In `SetVotes`, node id 0 would be the quorum device, so look up the id of the local node.
         let node = if nodeid == 0 { info_of(handle, 0)?.node } else { NodeId(nodeid) };
         execute(handle, Request::SetVotes { node, votes })
     })
@@ -126,14 +129,15 @@ pub unsafe extern "C" fn votequorum_qdisk_getinfo(
     status(|| unsafe { output(info, || device_info(handle).map(votequorum_qdisk_info::from)) })
 }
 
-/// Returns `CS_OK` without effect: nodes are never disallowed when partitions merge.
+/// Returns `CS_OK` without effect. In corosync 1, the call marks the node as holding application
+/// state, which can make a partition refuse it in a merge. evensong refuses no node for that.
 #[no_mangle]
 pub extern "C" fn votequorum_setstate(handle: votequorum_handle_t) -> cs_error_t {
     status(|| Instance::<Votequorum>::get(handle).map(|_| ()))
 }
 
-/// Returns `CS_OK` without effect: with `quorum.allow_downscale`, the daemon announces a clean
-/// shutdown itself.
+/// Returns `CS_OK` without effect. In corosync 1, the call announces that the node is leaving.
+/// With `quorum.allow_downscale`, evensong's daemon announces a clean shutdown itself.
 #[no_mangle]
 pub extern "C" fn votequorum_leaving(handle: votequorum_handle_t) -> cs_error_t {
     status(|| Instance::<Votequorum>::get(handle).map(|_| ()))

@@ -9,9 +9,9 @@ pub const VOTEQUORUM_MAX_QDISK_NAME_LEN: usize = 255;
 
 /// The node holds application state; never set.
 pub const VOTEQUORUM_INFO_FLAG_HASSTATE: c_int = 1;
-/// The cluster has disallowed nodes; never set.
+/// Some nodes are in `NODESTATE_DISALLOWED`; never set.
 pub const VOTEQUORUM_INFO_FLAG_DISALLOWED: c_int = 2;
-/// two_node: one node of a two-node cluster is quorate on its own.
+/// The option `two_node` is on: one node of a two-node cluster is quorate on its own.
 pub const VOTEQUORUM_INFO_FLAG_TWONODE: c_int = 4;
 /// This partition has quorum.
 pub const VOTEQUORUM_INFO_FLAG_QUORATE: c_int = 8;
@@ -29,7 +29,7 @@ pub const NODESTATE_MEMBER: c_int = 2;
 pub const NODESTATE_DEAD: c_int = 3;
 /// The node has announced that it is leaving.
 pub const NODESTATE_LEAVING: c_int = 4;
-/// The node is disallowed; never reported.
+/// The node was refused when partitions merged; never reported.
 pub const NODESTATE_DISALLOWED: c_int = 5;
 
 /// Vote and quorum information for a node.
@@ -68,7 +68,9 @@ pub struct votequorum_qdisk_info {
 mod current {
     pub(super) const TWO_NODE: u32 = 1;
     pub(super) const QUORATE: u32 = 2;
+    /// A quorum device is registered.
     pub(super) const DEVICE: u32 = 64;
+    /// The device casts its vote for the node's partition.
     pub(super) const DEVICE_VOTES: u32 = 256;
 }
 

@@ -19,6 +19,7 @@ use evensong_votequorum::info::votequorum_info;
 use evensong_votequorum::types::*;
 use evensong_votequorum::{device, execute, info_of, Votequorum};
 
+/// The highest flag that `votequorum_dispatch` accepts.
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
 /// Connects to the daemon and stores the new handle. `callbacks` may be NULL.

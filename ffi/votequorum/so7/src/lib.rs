@@ -26,6 +26,7 @@ use evensong_votequorum::types::*;
 use evensong_votequorum::{device, execute, info_of, Votequorum};
 use release::Kind;
 
+/// The highest flag that `votequorum_dispatch` accepts.
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
 /// Connects to the daemon and stores the new handle. `callbacks` may be NULL.

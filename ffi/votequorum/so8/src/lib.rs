@@ -24,6 +24,7 @@ use evensong_votequorum::types::*;
 use evensong_votequorum::{device, execute, info_of, Callbacks, Votequorum};
 pub use model::*;
 
+/// The highest flag that `votequorum_dispatch` accepts.
 const FLAGS: cs_dispatch_flags_t = cs_dispatch_flags_t::CS_DISPATCH_ONE_NONBLOCKING;
 
 /// Connects to the votequorum service.
@@ -49,8 +50,8 @@ pub unsafe extern "C" fn votequorum_initialize(
 
 /// Connects to the votequorum service, with a callback for the extra information of quorum devices.
 ///
-/// Works like `votequorum_initialize`. `model` is copied and may be NULL; its field `model` must be
-/// `VOTEQUORUM_MODEL_V1`.
+/// Works like `votequorum_initialize`. `model` is copied and may be NULL. Set its field `model` to
+/// `VOTEQUORUM_MODEL_V1`; as in corosync, the value is not checked.
 ///
 /// # Errors
 ///

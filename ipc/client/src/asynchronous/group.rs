@@ -47,15 +47,15 @@ pub struct AsyncGroup(Source<Group>);
 pub struct AsyncWatch<T>(Source<Watch<T>>);
 
 impl AsyncGroup {
-    /// As [`Group::join`]. If it is cancelled, the others may see this process join and leave, and it can join again at
-    /// once.
+    /// As [`Group::join`]. If the future is cancelled, the other members may see this process join and leave. The
+    /// process can join again at once.
     pub async fn join(daemon: &Daemon, name: impl AsRef<[u8]>) -> Result<AsyncGroup> {
         let (daemon, name) = (daemon.clone(), name.as_ref().to_vec());
         let group = unblock(move || Group::connect(&daemon, &name)).await?;
         Source::new(enter(group, 0).await?).map(AsyncGroup)
     }
 
-    /// As [`Group::leave`]. If it is cancelled, the process leaves all the same, and can join again at once.
+    /// As [`Group::leave`]. If the future is cancelled, the process still leaves, and can join again at once.
     pub async fn leave(self) -> Result<()> {
         let group = self.0.handle;
         let _closer = Closer(Some(group.sender()));
@@ -74,6 +74,7 @@ impl AsyncGroup {
 
     /// As [`Group::send`]. If the future is dropped before it completes, nothing has been sent.
     pub async fn send(&self, message: &[u8]) -> Result<()> {
+        // `false`: nothing reads the group's events while this call borrows the group.
         self.0.handle.sender.sleep_and_send(message, false).await
     }
 
@@ -117,11 +118,11 @@ impl<T> Stream for AsyncWatch<T> {
     }
 }
 
-/// A handle whose descriptor the runtime watches.
+/// A `Group` or `Watch` whose descriptor the tokio runtime polls.
 #[derive(Debug)]
 struct Source<H> {
     handle: H,
-    /// A duplicate of its socket, which is never read here.
+    /// A duplicate of the handle's socket. It serves only to wait for readiness, and is never read.
     socket: UnixStream,
     has_ended: bool,
 }
@@ -134,6 +135,7 @@ impl<H: AsFd> Source<H> {
     }
 
     fn poll<T>(&mut self, context: &mut Context<'_>, try_recv: fn(&mut H) -> Result<Option<T>>) -> Poll<Result<T>> {
+        // Count against tokio's cooperative budget, so that a steady flow of events cannot starve other tasks.
         let budget = ready!(tokio::task::coop::poll_proceed(context));
         loop {
             if let Some(item) = try_recv(&mut self.handle).transpose() {

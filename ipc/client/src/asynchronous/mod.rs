@@ -17,8 +17,8 @@ async fn unblock<T: Send + 'static>(call: impl FnOnce() -> Result<T> + Send + 's
     tokio::task::spawn_blocking(call).await.map_err(refused)?
 }
 
-/// Closes a group's connection when it is dropped. A blocking call outlives its cancelled future, and would otherwise
-/// keep the process in the group.
+/// A guard that closes a group's connection when the guard is dropped. A blocking call outlives its cancelled future,
+/// and would otherwise keep the process in the group.
 struct Closer(Option<Sender>);
 
 impl Drop for Closer {
@@ -27,7 +27,7 @@ impl Drop for Closer {
     }
 }
 
-/// As [`Group::enter`].
+/// Sends the join request, as [`Group::enter`] does. If the future is cancelled, the connection is closed.
 async fn enter(group: Group, flags: u32) -> Result<Group> {
     let mut closer = Closer(Some(group.sender()));
     unblock(move || group.enter(flags)).await.inspect(|_| closer.0 = None)

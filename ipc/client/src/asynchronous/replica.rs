@@ -14,8 +14,8 @@ const LOCK_PAUSE: Duration = Duration::from_millis(1);
 
 /// A [`Replica`](crate::Replica) for a tokio runtime with time enabled. Share it between tasks with an `Arc`.
 ///
-/// The state still changes on the replica's own thread, and neither a call nor the drop waits for that thread on the
-/// runtime. All futures are cancel-safe, but an update that has been submitted is not cancelled.
+/// As with a `Replica`, the state changes on the replica's own thread. Neither a call nor the drop blocks a runtime
+/// thread to wait for it. All futures are cancel-safe, but an update that has been submitted is not cancelled.
 ///
 /// ```
 /// # let _daemon = evensong_lab::Daemon::for_example();
@@ -88,6 +88,8 @@ impl<S: StateMachine> AsyncReplica<S> {
     pub async fn read<R>(&self, read: impl FnOnce(&S) -> R) -> Result<R> {
         let mut read = Some(read);
         loop {
+            // A barrier is an entry without an update. Once it is applied, the state has all earlier updates.
+            // `restores` counts the snapshots loaded by then; if another is loaded before the read, start again.
             let (request, pending) = self.shared.prepare_barrier(self.timeout);
             self.push(request).await?;
             let restores = pending.finish().await?;
@@ -138,7 +140,7 @@ impl<S: StateMachine> AsyncReplica<S> {
         tokio::time::timeout(timeout, self.wait(attempt)).await.unwrap_or_else(|_| Err(self.shared.obstacle()))
     }
 
-    /// Repeats `attempt` after each change, until it has a result.
+    /// Repeats `attempt` after each notification from the replica, until it returns a result.
     async fn wait<T>(&self, mut attempt: impl FnMut(&mut Inbox<S::Output>) -> Option<Result<T>>) -> Result<T> {
         tokio::task::coop::consume_budget().await;
         loop {

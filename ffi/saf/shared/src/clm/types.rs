@@ -45,9 +45,9 @@ pub struct SaClmClusterNodeT {
     pub nodeName: SaNameT,
     /// Whether it is a member.
     pub member: SaBoolT,
-    /// Wall-clock time at which it was first seen.
+    /// Wall-clock time at which the local node saw it join.
     pub bootTimestamp: SaTimeT,
-    /// The view in which it joined.
+    /// The `viewNumber` of the membership in which it joined.
     pub initialViewNumber: SaUint64T,
 }
 

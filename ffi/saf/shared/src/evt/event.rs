@@ -28,6 +28,7 @@ type Encoded = (Arc<Vec<u8>>, Range<usize>);
 struct Event {
     channel: Object,
     encoded: Encoded,
+    /// Whether the event came from the daemon. Otherwise the client allocated it for publishing.
     is_delivered: bool,
     /// Whether the client has made a call on this event that only openais of June 2005 accepts; see `data`.
     is_2005: bool,
@@ -47,6 +48,7 @@ fn encode(event: &EventRef<'_>) -> Encoded {
     (Arc::new(encoded), range)
 }
 
+/// Creates the handle for an event that is about to be passed to the client's callback.
 pub(super) fn delivered(channel: &Object, encoded: Encoded) -> Result<u64> {
     EVENTS.insert(unique(), Event { channel: channel.clone(), encoded, is_delivered: true, is_2005: false })
 }
@@ -162,9 +164,9 @@ unsafe fn copy_prefix(buffer: *mut u8, capacity: u64, bytes: &[u8]) -> Result {
 
 /// Copies the data of an event.
 ///
-/// For an event that was allocated, not delivered, the call succeeds in openais of June 2005 and fails from 0.70 on,
-/// although both have the same soname. Only the earlier clients may pass a NULL size, so such a call selects the
-/// earlier behaviour for this event.
+/// On an allocated event, the call succeeds with no data in openais of June 2005, and fails from openais 0.70 on,
+/// although both have the same soname. Only clients of June 2005 may pass a NULL size. So after such a call on an
+/// allocated event, all calls on that event behave as in June 2005.
 pub unsafe fn data(handle: u64, buffer: *mut c_void, size: Option<&mut SaSizeT>, rules: Rules) -> Result {
     ensure(size.is_some() || rules == Rules::Lax, Status::InvalidParam)?;
     EVENTS.with(handle, |event| {

@@ -14,7 +14,9 @@ use crate::Result;
 
 #[derive(Default)]
 pub struct Inbox {
+    /// The encoded deliveries of the batch.
     records: Arc<Vec<u8>>,
+    /// The offset in `records` of the first unread delivery.
     next: usize,
     /// The subscriptions, by channel handle and subscription id. The library keeps this copy because a callback may
     /// cancel a subscription in the middle of a batch.
@@ -49,6 +51,8 @@ impl Inbox {
         for delivery in Delivery::parse_all(&self.records[self.next..]) {
             self.next += delivery.size();
             let event = EventRef::parse(delivery.event)?;
+            // If the subscription that the daemon chose has been cancelled, look for another one on the same channel
+            // handle that matches. The event that reports lost events matches any subscription.
             let subscription =
                 self.subscriptions.get_key_value(&(delivery.handle, delivery.subscription)).or_else(|| {
                     let mut others = self.subscriptions.range((delivery.handle, 0)..=(delivery.handle, u32::MAX));

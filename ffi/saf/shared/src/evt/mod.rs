@@ -105,7 +105,7 @@ pub fn unlink(session: u64, name: &[u8]) -> Result {
 }
 
 /// Returns the bytes of a pattern, and subtracts its encoded size from `remaining`. Fails with `SA_AIS_ERR_TOO_BIG` if
-/// that is too small.
+/// `remaining` is too small.
 unsafe fn pattern<'a>(pattern: &SaEvtEventPatternT, remaining: &mut usize) -> Result<&'a [u8]> {
     // SAFETY: the client passes NULL or a valid pointer.
     let bytes = unsafe { array(pattern.pattern, pattern.patternSize) }?;

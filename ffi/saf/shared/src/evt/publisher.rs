@@ -16,8 +16,8 @@ use crate::object::Object;
 use crate::session::Session;
 use crate::{time, Result};
 
-/// How long a publish call waits under backpressure. It is longer than a membership change takes, because Asterisk does
-/// not retry after `SA_AIS_ERR_TRY_AGAIN`.
+/// How long a publish call waits under backpressure. It must outlast a membership change, because Asterisk, a client of
+/// this service, does not retry after `SA_AIS_ERR_TRY_AGAIN`.
 const BACKPRESSURE_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
@@ -48,11 +48,12 @@ impl Publisher {
         let event = EventRef { id, time: time::now(), data: &[], ..template };
         head.clear();
         if event.retention != 0 {
-            // A retained event counts against the memory limit, so it needs a reply.
+            // A retained event counts against the memory limit, so the daemon may refuse it. Wait for the reply.
             event.encode(head);
             session.run(Op::Publish { handle: *handle, event: Blob([head, data].concat()) })?;
         } else {
-            // Encode `Request::Publish` by hand, so that the data need not be copied into it.
+            // Encode `Request::Publish` here, so that the data need not be copied into it. `head` gets everything
+            // before the data: the channel handle, the length of the event, and the event's attributes.
             head.extend_from_slice(&handle.to_ne_bytes());
             let length = head.len()..head.len() + size_of::<u32>();
             head.resize(length.end, 0);
@@ -65,6 +66,7 @@ impl Publisher {
     }
 }
 
+/// Sends an event without waiting for a reply. Under backpressure, it retries with pauses that grow to 10 ms.
 fn send(session: &Session, head: &[u8], data: &[u8]) -> Result {
     let mut blocked = None;
     loop {

@@ -83,7 +83,7 @@ pub struct SaEvtEventFilterT {
     pub filter: SaEvtEventPatternT,
 }
 
-/// The filters of a subscription, matched with patterns by position.
+/// The filters of a subscription. The first applies to an event's first pattern, and so on.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct SaEvtEventFilterArrayT {

@@ -24,7 +24,7 @@ static LOCKS: Table<Lock> = Table::new();
 
 struct Lock {
     resource: Object,
-    /// Asynchronous unlocks whose result is not known yet.
+    /// The number of asynchronous unlocks whose result is not known yet.
     unlocks: usize,
 }
 
@@ -68,7 +68,8 @@ pub struct LockRequest {
 }
 
 impl LockRequest {
-    /// Stores the lock's id before the request is sent, because another thread may run its callbacks at once.
+    /// Validates the request, creates the lock's id, and returns it with the operation to send. The id is stored for
+    /// the client before the request is sent, because another thread may run the lock's callbacks at once.
     unsafe fn register(&self, resource: &Object, timeout: u64) -> Result<(SaLckLockIdT, Op)> {
         let exclusive = self.mode == SA_LCK_EX_LOCK_MODE as u32;
         ensure(exclusive || self.mode == SA_LCK_PR_LOCK_MODE as u32, Status::InvalidParam)?;
@@ -101,6 +102,7 @@ impl LockRequest {
         let completion: Completion = Box::new(move |_, event| {
             let error = outcome(&event);
             let Event::Done { lock: status, .. } = event else { return None };
+            // The daemon reports `SA_AIS_ERR_INTERRUPT` if an unlock has withdrawn the request.
             let is_cancelled = error == SaAisErrorT::SA_AIS_ERR_INTERRUPT || !is_wanted(lock);
             let status = settle(lock, status.unwrap_or(LockStatus::NotQueued));
             if is_cancelled {
@@ -113,7 +115,7 @@ impl LockRequest {
     }
 }
 
-/// Releases the id of a lock that was not granted.
+/// Converts the outcome of a lock request to its C value, and releases the lock's id unless the lock was granted.
 fn settle(lock: SaLckLockIdT, status: LockStatus) -> SaLckLockStatusT {
     let refusal = match status {
         LockStatus::Granted => return SA_LCK_LOCK_GRANTED,
@@ -156,7 +158,7 @@ pub fn unlock(lock: SaLckLockIdT, invocation: Option<SaInvocationT>) -> Result {
     session.submit(op.into(), completion).inspect_err(|error| finish(Err(*error)))
 }
 
-/// Releases the id unless the lock may still need unlocking.
+/// Handles the result of an unlock: releases the lock's id, unless the client may have to unlock again.
 fn settle_unlock(lock: SaLckLockIdT, result: Result) {
     // NotExist can mean that the unlock overtook another thread's lock request, which may still be granted.
     if !matches!(result, Err(Status::TryAgain | Status::NotExist)) {

@@ -55,7 +55,7 @@ pub enum SaLckLockModeT {
     SA_LCK_EX_LOCK_MODE = 2,
 }
 
-/// A limit of the service (B.03).
+/// A limit of the service (since version B.03 of the specification).
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub enum SaLckLimitIdT {
@@ -72,7 +72,7 @@ pub type SaLckResourceOpenCallbackT = Option<
     ),
 >;
 
-/// Reports the result of `saLckResourceLockAsync`. The spelling is that of openais.
+/// Reports the result of `saLckResourceLockAsync`. The lowercase "callback" in the name is as in openais.
 pub type SaLckLockGrantcallbackT =
     Option<unsafe extern "C-unwind" fn(invocation: SaInvocationT, lockStatus: SaLckLockStatusT, error: SaAisErrorT)>;
 

@@ -29,6 +29,7 @@ impl Tracked {
         groups.extend(listing.map(|listing| (name.into(), listing)));
     }
 
+    /// Builds the track callback for a group's member list. `group` is `None` if the group has been deleted.
     pub fn notify(
         &self,
         callback: SaMsgQueueGroupTrackCallbackT,

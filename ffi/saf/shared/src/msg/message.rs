@@ -13,7 +13,7 @@ use crate::object::Object;
 use crate::session::Session;
 use crate::{time, Result};
 
-/// The additional arguments of an asynchronous call.
+/// The additional arguments of an asynchronous call; `None` for a synchronous one.
 type Async = Option<(SaInvocationT, SaMsgAckFlagsT)>;
 
 unsafe fn outgoing(message: *const SaMsgMessageT) -> Result<Message> {
@@ -25,6 +25,7 @@ unsafe fn outgoing(message: *const SaMsgMessageT) -> Result<Message> {
     Ok(Message { kind, version, priority, time: time::now(), sender_name: sender.into(), data: data.into() })
 }
 
+/// The size of the client's buffer. It is unlimited if `data` is NULL, because the library then allocates one.
 fn capacity(buffer: &SaMsgMessageT) -> u64 {
     if buffer.data.is_null() {
         u64::MAX
@@ -33,6 +34,7 @@ fn capacity(buffer: &SaMsgMessageT) -> u64 {
     }
 }
 
+/// Copies a received message to the client's buffer and its send time to `sent`, and returns the sender id.
 unsafe fn incoming(answer: Option<Answer>, buffer: &mut SaMsgMessageT, sent: *mut SaTimeT) -> Result<SaMsgSenderIdT> {
     match answer {
         Some(Answer::Message { message, sender }) => {

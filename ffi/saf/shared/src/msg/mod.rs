@@ -52,6 +52,7 @@ pub fn initialize(callbacks: Option<&SaMsgCallbacksT>, version: Option<&mut SaVe
 fn attributes(given: &SaMsgQueueCreationAttributesT) -> Result<Attributes> {
     ensure(given.creationFlags & !SA_MSG_QUEUE_PERSISTENT == 0, Status::BadFlags)?;
     let persistent = given.creationFlags != 0;
+    // The retention time does not apply to a persistent queue, so a negative one is not an error there.
     let retention = if persistent { given.retentionTime.max(0) } else { given.retentionTime };
     Ok(Attributes { persistent, sizes: given.size.to_vec(), retention: time::duration(retention)? })
 }

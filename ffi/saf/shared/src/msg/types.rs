@@ -16,7 +16,7 @@ pub type SaMsgAckFlagsT = SaUint32T;
 pub type SaMsgQueueCreationFlagsT = SaUint32T;
 /// Flags for opening a queue.
 pub type SaMsgQueueOpenFlagsT = SaUint32T;
-/// Send flag: report the result to the delivered callback.
+/// Send flag: report the result to `saMsgMessageDeliveredCallback`.
 pub const SA_MSG_MESSAGE_DELIVERED_ACK: u32 = 1;
 /// Creation flag: keep the queue until it is unlinked.
 pub const SA_MSG_QUEUE_PERSISTENT: u32 = 1;
@@ -26,7 +26,7 @@ pub const SA_MSG_MESSAGE_HIGHEST_PRIORITY: u8 = 0;
 pub const SA_MSG_MESSAGE_LOWEST_PRIORITY: u8 = 3;
 /// Open flag: create the queue if it does not exist.
 pub const SA_MSG_QUEUE_CREATE: u32 = 1;
-/// Open flag: announce messages to the received callback.
+/// Open flag: announce messages to `saMsgMessageReceivedCallback`.
 pub const SA_MSG_QUEUE_RECEIVE_CALLBACK: u32 = 2;
 /// Open flag: discard the queued messages.
 pub const SA_MSG_QUEUE_EMPTY: u32 = 4;
@@ -37,7 +37,7 @@ pub const SA_MSG_QUEUE_EMPTY: u32 = 4;
 pub struct SaMsgQueueCreationAttributesT {
     /// 0 or `SA_MSG_QUEUE_PERSISTENT`.
     pub creationFlags: SaMsgQueueCreationFlagsT,
-    /// Capacity of each priority area, in bytes.
+    /// Capacity in bytes of each priority area, the part of the queue for messages of one priority.
     pub size: [SaSizeT; 4],
     /// How long a queue that is not persistent outlives its close.
     pub retentionTime: SaTimeT,
@@ -145,7 +145,8 @@ pub struct SaMsgMessageT {
     pub priority: SaUint8T,
 }
 
-/// Capacity states (B.03). They belong to the notification service, which is not provided.
+/// Capacity states, from version B.03 of the specification. They belong to the notification service, which is
+/// not provided.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub enum SaMsgMessageCapacityStatusT {
@@ -165,7 +166,7 @@ pub enum SaMsgMessageCapacityStatusT {
 pub struct SaMsgQueueThresholdsT {
     /// Usage at which an area counts as full.
     pub capacityReached: [SaSizeT; 4],
-    /// Usage at which it counts as available again.
+    /// Usage at which an area counts as available again.
     pub capacityAvailable: [SaSizeT; 4],
 }
 

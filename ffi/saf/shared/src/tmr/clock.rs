@@ -18,7 +18,8 @@ pub struct Clock {
     deadlines: BTreeSet<(i64, u64)>,
 }
 
-/// Creates an epoll descriptor. Each `Clock` adds its timerfd, so it is readable while any deadline is due.
+/// Creates the selection object, the SA Forum's term for the descriptor that a client polls. It is an epoll descriptor
+/// to which each `Clock` adds its timerfd, so it is readable while any deadline is due.
 pub fn selection_object() -> Result<OwnedFd> {
     // SAFETY: the call returns a new descriptor or -1.
     unsafe { own(libc::epoll_create1(libc::EPOLL_CLOEXEC)) }

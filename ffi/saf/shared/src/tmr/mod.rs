@@ -24,8 +24,8 @@ use types::*;
 static HANDLES: Handles<Timers> = Handles::new();
 
 thread_local! {
-    /// Keeps the descriptor open while this thread polls it. The reference cannot live on the stack, because the thread
-    /// may be cancelled in poll, and cancellation must not unwind through a destructor.
+    /// Keeps a handle's `selection_object` open while this thread polls it. The reference cannot live on the stack,
+    /// because the thread may be cancelled in poll, and cancellation must not unwind through a destructor.
     static POLLED: Cell<Option<Arc<Timers>>> = const { Cell::new(None) };
 }
 
@@ -123,9 +123,11 @@ pub fn dispatch(handle: SaTmrHandleT, flags: u32) -> SaAisErrorT {
     }
 }
 
+/// Decides what `dispatch` does next. The first step sets `began` to the current wall-clock and monotonic times.
 fn next_step(handle: SaTmrHandleT, mode: Mode, began: &mut Option<[i64; 2]>) -> Result<Step> {
     POLLED.set(None);
     let timers = match get(handle) {
+        // The handle was finalized during this dispatch call, which then succeeds.
         Err(_) if began.is_some() => return Ok(Step::Return),
         timers => timers?,
     };

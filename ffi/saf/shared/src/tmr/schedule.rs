@@ -11,8 +11,10 @@ use super::types::*;
 use crate::arguments::ensure;
 use crate::Result;
 
+// Indices into `Schedule::clocks`, and into the pair of times that `Schedule::now` returns.
 const WALL: usize = 0;
 const MONOTONIC: usize = 1;
+/// The maximum length of `Schedule::fired`.
 const FIRED_MAX: usize = 1024;
 
 #[derive(Clone, Copy)]
@@ -23,7 +25,7 @@ pub struct Timer {
     pub expirations: u64,
     clock: usize,
     deadline: i64,
-    /// Expirations that are not to be reported.
+    /// The number of coming expirations that the client has asked to skip.
     skips: u64,
 }
 
@@ -98,7 +100,8 @@ impl Schedule {
         self.get(id).map(|timer| (timer.deadline - self.clocks[timer.clock].now()).max(0))
     }
 
-    /// Takes the oldest expiration up to `now`. All missed periods of a timer are reported as one.
+    /// Returns the timer that is most overdue at `now`, after rescheduling it if it is periodic and removing it
+    /// otherwise. All missed periods of a timer are reported as one.
     pub fn expire(&mut self, now: [i64; 2]) -> Option<(SaTmrTimerIdT, Timer)> {
         loop {
             let overdue = |clock: usize| self.clocks[clock].first().map(|(deadline, id)| (now[clock] - deadline, id));
@@ -129,6 +132,7 @@ impl Schedule {
     /// Makes the selection object permanently readable, so that waiting threads wake up and see that the handle is
     /// gone.
     pub fn wake(&mut self) {
+        // Add a deadline in the past that belongs to no timer.
         self.clocks[MONOTONIC].insert(0, 0);
     }
 
