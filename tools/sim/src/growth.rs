@@ -32,7 +32,7 @@ impl Growth {
     }
 }
 
-/// A membership change, until all services have synchronized.
+/// The cost of one membership change, measured until all services have synchronized.
 #[derive(Clone, Copy, Debug)]
 pub struct Change {
     /// Its duration.

@@ -119,10 +119,10 @@ pub struct Host {
     pub saved_promises: Option<(Instant, Inherited)>,
     /// The time that its daemon needs per input, in nanoseconds.
     pub slow: u64,
-    /// It emulates corosync, and so neither sends nor receives evensong's protocol extensions.
+    /// Whether the host emulates corosync, and so neither sends nor receives evensong's protocol extensions.
     pub plain: bool,
-    /// It emulates an old evensong release, such as 0.1.0: it announces no capabilities, and has neither backpressure
-    /// nor fast membership.
+    /// Whether the host emulates an old evensong release, such as 0.1.0, which announces no capabilities, and has
+    /// neither backpressure nor fast membership.
     pub incapable: bool,
     /// The frames in its socket receive buffer.
     pub inbox: VecDeque<Bytes>,
@@ -136,7 +136,7 @@ pub struct Host {
     pub port: Shaper,
     /// Frames that the daemon had not yet sent when it was paused. They are lost if it crashes.
     pub outbox: VecDeque<(NodeId, Bytes)>,
-    /// An event is scheduled that lets the daemon process its inbox and outbox.
+    /// Whether an event is scheduled that lets the daemon process its inbox and outbox.
     pub run_due: bool,
     /// A fault that waits for a certain output of its daemon.
     pub trap: Option<Trap>,
@@ -225,8 +225,9 @@ impl Host {
         }
     }
 
-    /// Like [`Host::disguise`], for a sent frame. In the profile `saf`, a capability announcement that is retransmitted
-    /// for an evensong node stays intact, because the SA Forum services need all members to read the same ones.
+    /// Like [`Host::disguise`], for a sent frame. In the profile `saf`, a capability announcement of an evensong node
+    /// that a stand-in for corosync retransmits stays intact, because the SA Forum services need all members to read
+    /// the same announcements.
     pub fn disguise_sent(&self, frame: Bytes, options: &Options) -> Bytes {
         let frame = self.disguise(frame);
         if !self.plain || options.profile != Profile::Saf {
@@ -243,8 +244,8 @@ impl Host {
         }
     }
 
-    /// When to check again whether the daemon can run. A pause needs polling, because it ends early with the fault
-    /// phase.
+    /// When to check again whether the daemon can run. A pause needs polling, because it is cut short if the fault
+    /// phase ends.
     pub fn next_poll(&self, now: u64) -> u64 {
         self.busy_until.clamp(now, now + POLL_INTERVAL)
     }

@@ -66,7 +66,7 @@ impl World {
         self.note(&text);
         self.connect_observers(at);
         if !self.options.programs.is_empty() {
-            // The kernel reports twice the usable size.
+            // Imitate the kernel, which reports twice the usable size of a socket buffer.
             let size = u32::try_from(self.options.socket_buffer).unwrap_or(u32::MAX).saturating_mul(2);
             self.feed(at, Input::SocketBuffers { receive: size, send: size });
         }
@@ -92,6 +92,7 @@ impl World {
         let knet = self.knet.as_mut()?;
         knet.injector.on_start(at);
         let seq = knet.file.first_seq.filter(|_| self.hosts[at].life == 1);
+        // The engine takes its first sequence number from the top 16 bits of the nonce.
         let nonce = seq.map_or(nonce, |seq| u64::from(seq) << 48 | nonce >> 16);
         Some(Endpoint::new(self.knet_config(at)?, nonce, at, &self.options, self.local(at)))
     }
@@ -204,7 +205,7 @@ impl World {
         self.list_all();
         for at in 0..self.hosts.len() {
             if self.hosts[at].daemon.is_some() {
-                // The pause was cut short, so the event that processes the queued packets may be scheduled too late.
+                // If a pause was cut short, the event that processes the queued packets may be scheduled too late.
                 if self.hosts[at].run_due {
                     self.queue.push(self.now, Event::Run { host: at, life: self.hosts[at].life });
                 }

@@ -1,7 +1,7 @@
 //! The simulator's command line. It runs a range of seeds, and prints each failure with the command that reproduces it.
 //!
 //! Exit codes: 0 success, 10 an invariant was violated, 11 a run did not settle after its faults, 12 a panic, 13 a seed
-//! gave two different runs, 2 invalid arguments.
+//! gave two different runs, 2 invalid arguments, 1 `--mutations` found a disabled rule that no checker notices.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -92,6 +92,7 @@ struct Sums {
     events: u64,
     delivered: u64,
     configs: u64,
+    /// Daemons started.
     lives: u64,
     link_faults: u64,
     /// Seeds in which frames were relayed.

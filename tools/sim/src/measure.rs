@@ -149,6 +149,7 @@ impl Measurement {
             print!(
                 "{:7} {:8.2} {:10.2} {:12} {:13}",
                 line * step / MILLI,
+                // One byte per nanosecond is 8000 Mbit/s.
                 slowest.unwrap_or(0) as f64 * 8000.0 / step as f64,
                 (totals.dropped - before.dropped) as f64 * 100.0 / (totals.frames - before.frames).max(1) as f64,
                 totals.retransmits - before.retransmits,
@@ -188,6 +189,7 @@ impl Totals {
         let mut totals = Totals { frames: world.network.counters.sent, ..Totals::default() };
         for host in &world.hosts {
             let ring = host.daemon.as_ref().map(|daemon| daemon.node.ring_counters()).unwrap_or_default();
+            // A frame that the uplink dropped has not reached the network's counter.
             totals.frames += host.uplink.dropped;
             totals.dropped += host.uplink.dropped + host.port.dropped + host.overruns;
             totals.retransmits += ring.resent;

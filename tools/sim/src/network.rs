@@ -46,7 +46,7 @@ pub struct Link {
 #[derive(Clone, Copy, Debug, Default)]
 struct Pair {
     link: Link,
-    /// Nothing passes.
+    /// Whether this direction is cut, so that nothing passes.
     cut: bool,
     /// The number of frames sent in this direction.
     sent: u32,
@@ -229,6 +229,7 @@ pub fn without_capabilities(frame: Bytes) -> Bytes {
     patch_announcement(frame, 8, &0u64.to_ne_bytes())
 }
 
+/// Overwrites the field at `offset` in the body of a frame's capability announcement, if the frame has one.
 fn patch_announcement(frame: Bytes, offset: usize, value: &[u8]) -> Bytes {
     let id = capability::SERVICE << 16 | capability::ANNOUNCE;
     let head = [&GROUP_HEADER[..], &id.to_ne_bytes()].concat();

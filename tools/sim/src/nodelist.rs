@@ -87,7 +87,8 @@ impl World {
         }
     }
 
-    /// Reloads a host's nodelist and knet configuration. A paused daemon reloads when it resumes.
+    /// Reloads a host's nodelist and knet configuration. A paused daemon reloads when it resumes. A host that has been
+    /// removed from the nodelist keeps its old list.
     pub fn reread(&mut self, at: usize) {
         if self.hosts[at].busy_until > self.now {
             let next_poll_at = self.hosts[at].next_poll(self.now);

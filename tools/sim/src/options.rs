@@ -114,17 +114,17 @@ pub struct Options {
     pub totem: TotemOptions,
     /// The maximum size of a frame.
     pub frame_size: u32,
-    /// The nodes implement safe delivery, instead of treating it as agreed.
+    /// Whether the nodes implement safe delivery, instead of treating it as agreed.
     pub honour_safe: bool,
-    /// A single-node ring also builds frames, instead of delivering messages directly.
+    /// Whether a single-node ring also builds frames, instead of delivering messages directly.
     pub always_frame: bool,
     /// The default behaviour of the network between any two hosts.
     pub link: Link,
-    /// The transport is knet.
+    /// The knet configuration; `None` if the run does not use the knet engine.
     pub knet: Option<KnetOptions>,
     /// Link capacities and their changes. Links start unlimited.
     pub shapes: Vec<Reshape>,
-    /// A frame for all nodes crosses the uplink once (udp) instead of once per peer (udpu).
+    /// Whether a frame for all nodes crosses the uplink once (udp) instead of once per peer (udpu).
     pub multicast: bool,
     /// Bytes of frames that a receive buffer holds.
     pub socket_buffer: usize,
@@ -134,7 +134,7 @@ pub struct Options {
     pub readers: ReaderLimits,
     /// A host that emulates an old evensong release, without backpressure and fast membership.
     pub incapable: Option<usize>,
-    /// Nothing fails, so the first ring of all nodes must last.
+    /// Whether the first ring of all nodes must last until the end of the run, because nothing fails.
     pub steady: bool,
     /// How many random directions between hosts have the loss `bad_loss`.
     pub bad_links: usize,
@@ -159,10 +159,12 @@ pub struct Options {
     pub drift: u64,
     /// The longest time to store a ring sequence number, in nanoseconds.
     pub store: u64,
-    /// The probability per million that a restarted host has lost its stored state.
+    /// The probability per million that a restarted host has lost its stored state. That happens only if no node is in
+    /// a ring with the host or is forming a ring.
     pub wiped: u32,
-    /// How many hosts emulate corosync. With them in the ring, the other nodes use corosync's rules for the window, for
-    /// packing messages into frames, and for fragmented messages that a membership change interrupts.
+    /// How many hosts are drawn to emulate corosync; a host may be drawn twice, and `usize::MAX` selects all. With such
+    /// a host in the ring, the other nodes use corosync's rules for the window, for packing messages into frames, and
+    /// for fragmented messages that a membership change interrupts.
     pub plain_hosts: usize,
     /// Makes this a reference run: all hosts emulate corosync over this transport, including its token retransmit
     /// timing and libknet's link states.
@@ -177,7 +179,7 @@ pub struct Options {
     pub calm_time: u64,
     /// Events after which faults end early; 0: no limit.
     pub events_max: u64,
-    /// The faults of the profile `failover`.
+    /// The faults of the profiles `failover` and `large`.
     pub plan: Option<Plan>,
     /// The quorum provider and its options.
     pub quorum: Rule,

@@ -60,7 +60,7 @@ impl Content {
         bytes.first_chunk::<NUMBERED>().map(|head| u64::from_le_bytes(*head))
     }
 
-    /// Whether these are the bytes of message `number`.
+    /// Whether the bytes after the leading number are those of message `number`.
     pub fn is_intact(&self, number: u64, bytes: &[u8]) -> bool {
         bytes.len() <= LONGEST && bytes[NUMBERED..] == *self.rest(number, bytes.len() - NUMBERED)
     }

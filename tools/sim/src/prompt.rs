@@ -36,12 +36,14 @@ enum Action {
 impl World {
     /// Runs the probes. It does nothing unless the ring has several nodes, and no faults, slow hosts or workload.
     pub fn probe(&mut self) {
+        // The number of running daemons.
         let runs = self.hosts.iter().filter(|host| host.daemon.is_some()).count();
         let loaded = !self.options.shapes.is_empty() || !self.options.programs.is_empty();
         if loaded || self.options.slow_hosts > 0 || runs < 2 || !self.network.is_good() {
             return;
         }
-        // The ring counts as settled once cpg has synchronized, but votequorum may still wait for its device.
+        // The ring counts as settled once cpg has synchronized, but votequorum may still wait for its device. So wait,
+        // for up to a token timeout, until every node accepts messages.
         for _ in 0..self.totem.token.0 / MILLI {
             if self.hosts.iter().filter_map(|host| host.daemon.as_ref()).all(|daemon| daemon.node.has_room()) {
                 break;
@@ -86,6 +88,7 @@ impl World {
         };
         let clients: Vec<usize> = (0..self.clients.len()).filter(|client| is_member(self, client)).collect();
         let client = rng.pick(&clients);
+        // Channel 0 is evs; the others are cpg groups.
         let in_group = self.clients[client].channel != 0;
         let action = match rng.below(8) {
             0 => Action::Joined(
@@ -117,7 +120,7 @@ impl World {
             self.run_until(self.now + step);
             missing = self.missing_of(action, first);
         }
-        // The wait covered every message since `first`, also those that other clients sent meanwhile.
+        // Compute the limit again, because the wait also covered the messages that other clients sent meanwhile.
         let (took, bound) = (self.now - sent, self.time_for(first, loses));
         if took > bound + step && self.wrong.is_none() {
             let lost = if loses { ", one frame lost" } else { "" };
@@ -181,6 +184,7 @@ impl World {
         let messages = &self.checker.messages[first..];
         let payloads =
             self.hosts.iter().filter_map(|host| host.daemon.as_ref()?.knet.as_ref()?.engine.datagram_payload());
+        // The payload of the smallest frame, with an allowance of 200 bytes for headers.
         let frame = u64::from(payloads.fold(self.options.frame_size, u32::min)) - 200;
         let frames: u64 = messages.iter().map(|message| u64::from(message.len) / frame + 1).sum();
         let visits = frames.max(1).div_ceil(u64::from(self.totem.max_messages.min(self.totem.window_size)));

@@ -33,6 +33,7 @@ enum Stage {
 pub struct Device {
     stage: Stage,
     awaits_reply: bool,
+    /// The id and members of the ring that votequorum last reported to the client.
     ring: (RingId, Vec<NodeId>),
     /// Whether the arbiter has chosen that ring.
     chosen: bool,
@@ -124,7 +125,7 @@ impl Device {
         Device::of(world, at).expect("it runs").awaits_reply = true;
         let name = NAME.to_vec();
         let request = match stage {
-            // CS_TRACK_CHANGES, which starts with the current ring.
+            // Flag 2 is `CS_TRACK_CHANGES`. Its first notification reports the current ring.
             Stage::Track => Request::TrackStart { context: 0, flags: 2, lists: true },
             Stage::Register => Request::Register { name },
             Stage::MasterWins => Request::MasterWins { name, wins: world.options.quorum.master_wins() },

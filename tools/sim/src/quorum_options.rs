@@ -40,7 +40,8 @@ impl Rule {
         matches!(self, Rule::Drawn(seed) if Rng::new(seed, 8).one_in(3))
     }
 
-    /// The options for these nodes, in ascending order of id.
+    /// The options for `nodes`, which must be sorted by id. `tracked_votes` is the value of expected votes that the
+    /// host has stored for `expected_votes_tracking`.
     pub fn options(self, nodes: &[NodeId], tracked_votes: u32) -> QuorumOptions {
         let seed = match self {
             Rule::None => return QuorumOptions::default(),
@@ -53,6 +54,7 @@ impl Rule {
         };
         let rng = &mut Rng::new(seed, 7);
         loop {
+            // Draw again until votequorum accepts the combination.
             let options = draw_options(rng, nodes);
             if Settings::at_start(nodes[0], &options).is_ok() {
                 return QuorumOptions { tracked_votes, ..options };

@@ -22,9 +22,9 @@ pub struct Setup {
     pub config: NodeConfig,
     /// The first sequence number of each ring.
     pub first_seq: Seq,
-    /// It emulates corosync.
+    /// Whether the node emulates corosync.
     pub corosync: bool,
-    /// It is part of a reference run; see [`Options::reference`](crate::options::Options::reference).
+    /// Whether the node is part of a reference run; see [`Options::reference`](crate::options::Options::reference).
     pub reference: bool,
     /// See [`Options::slow_delivery`](crate::options::Options::slow_delivery).
     pub slow_delivery: Option<(usize, Span)>,

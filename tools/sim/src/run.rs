@@ -119,6 +119,7 @@ pub fn play(world: &mut World) -> Outcome {
         world.events_end = max;
     }
     world.run_until(fault_time);
+    // This profile checks only that no node panics.
     if world.options.profile == Profile::Hostile {
         return Outcome::Ok;
     }

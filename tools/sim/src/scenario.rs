@@ -142,17 +142,17 @@ impl Scenario {
 
     /// Kills a daemon.
     pub fn kill(&mut self, host: usize) {
-        assert!(self.world.crash(host), "host {host} runs a daemon");
+        assert!(self.world.crash(host), "host {host} has no daemon to kill");
     }
 
     /// Stops a daemon cleanly.
     pub fn stop(&mut self, host: usize) {
-        assert!(self.world.stop(host), "host {host} runs a daemon");
+        assert!(self.world.stop(host), "host {host} has no daemon to stop");
     }
 
     /// Starts a daemon.
     pub fn start(&mut self, host: usize) {
-        assert!(self.world.hosts[host].daemon.is_none(), "host {host} runs a daemon");
+        assert!(self.world.hosts[host].daemon.is_none(), "cannot start a second daemon on host {host}");
         self.world.start(host);
         self.check();
     }

@@ -22,7 +22,8 @@ pub struct Sentinel {
 }
 
 impl Sentinel {
-    /// Pauses a host's daemon until `until`, and schedules the sentinel's first check.
+    /// Pauses a host's daemon until `until`, and schedules the sentinel's first check unless the daemon was already
+    /// paused.
     pub(crate) fn block(world: &mut World, at: usize, until: u64) {
         let (now, host) = (world.now, &mut world.hosts[at]);
         let ran = host.paused_until.is_none_or(|until| until <= now);
@@ -43,7 +44,7 @@ impl Sentinel {
         }
     }
 
-    /// Reports a daemon that is still paused.
+    /// Reports a daemon that is still paused, unless the whole host is paused, and schedules the next check.
     pub(crate) fn watch(world: &mut World, at: usize) {
         let (now, host) = (world.now, &world.hosts[at]);
         let Some(sentinel) = host.daemon.as_ref().map(|daemon| &daemon.sentinel) else { return };

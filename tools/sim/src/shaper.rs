@@ -107,6 +107,7 @@ mod tests {
     /// Departures in milliseconds of five frames offered at 10 ms, and the drops. `later` applies once they are queued.
     fn departures(shape: Shape, later: Shape) -> (Vec<u64>, u64) {
         let mut shaper = Shaper { shape: Some(shape), ..Shaper::default() };
+        // With `HEADERS`, a frame has 1000 bytes.
         let frame = || Queued { frame: vec![0; 958].into(), to: Vec::new() };
         let first = (0..5).filter_map(|_| shaper.push(frame(), 10 * MILLI)).max();
         shaper.shape = Some(later);

@@ -39,7 +39,7 @@ pub struct Envelope {
     pub sender: usize,
     /// The evs groups that they go to, one bit each.
     pub groups: u8,
-    /// They ask for safe delivery.
+    /// Whether the messages ask for safe delivery.
     pub safe: bool,
 }
 

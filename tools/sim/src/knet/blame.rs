@@ -29,8 +29,8 @@ fn symptom(outcome: &Outcome) -> Option<Symptom<'_>> {
     }
 }
 
-/// Whether a mixed ring was overloaded, a ring of only stand-ins fails in the same way, and the run passes if the
-/// stand-ins send nothing.
+/// Whether corosync's traffic explains the failure of a mixed ring over knet with limited bandwidth. It does if a ring
+/// of only stand-ins fails in the same way, and the mixed ring passes when its stand-ins send nothing.
 pub fn overloaded_by_corosync(options: &Options, outcome: &Outcome) -> bool {
     let (corosync, seen) = (options.corosync_hosts(), symptom(outcome));
     let mixed = !corosync.is_empty() && options.plain_hosts != Corosync::All.hosts();

@@ -39,7 +39,7 @@ impl Datagram {
         &self.0[PREFIX..]
     }
 
-    /// Bytes of the IP packet.
+    /// The size of the IP packet. The IP and UDP headers take 48 bytes with IPv6, and 28 with IPv4.
     pub fn size(&self, ipv6: bool) -> u32 {
         self.sealed().len() as u32 + if ipv6 { 48 } else { 28 }
     }

@@ -18,6 +18,7 @@ pub(super) const OVERHEADS: [Overhead; 4] =
 
 /// The same run over knet. Damaged datagrams would fail authentication, so they count as lost.
 pub fn over_knet(mut options: Options, knet: KnetOptions) -> Options {
+    // knet's node ids have only 16 bits.
     for id in options.ids.iter_mut().filter(|id| **id > u16::MAX.into()) {
         *id >>= 16;
     }
@@ -74,7 +75,8 @@ fn draw_knet(rng: &mut Rng, token: u64) -> KnetOptions {
     }
     rng.shuffle(&mut kinds);
     kinds.truncate(1 + rng.index(kinds.len()));
-    // In a redundant run every datagram must decrypt, but congestion can delay one until its key has been dropped.
+    // In a redundant run (`KnetOptions::redundant`), every datagram must decrypt, but congestion can delay one until
+    // its key has been dropped.
     if redundant && kinds.iter().any(|kind| matches!(kind, Rekey | RekeyEach)) {
         kinds.retain(|kind| *kind != Congestion);
     }

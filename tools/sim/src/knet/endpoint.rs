@@ -26,13 +26,14 @@ pub struct Endpoint {
     pub engine: Engine,
     /// The number of datagrams that no key could decrypt.
     pub unreadable: u64,
-    /// Switches to a key that not all members had confirmed.
+    /// The number of times that the daemon switched to a key that not all members had confirmed.
     pub unconfirmed: u64,
     keys: Keyring<SimKey>,
     session: Session<SimKey>,
     /// The generator of salts for session keys, and a new salt that the node has not received yet.
     salts: Rng,
     salt: Option<Salt>,
+    /// False if the self-test has disabled the rule `FreshSalts`. All salts are then zero.
     fresh_salts: bool,
     /// The session key and nonce range of each sent batch that the nonce checker has not yet recorded.
     pub(crate) reservations: Vec<(SimSessionKey, Range<u64>)>,
@@ -46,6 +47,7 @@ pub struct Endpoint {
     data: VecDeque<(NodeId, Datagram)>,
     /// The datagram payload size that was last reported to the node.
     payload: Option<u32>,
+    /// False if the self-test has disabled the rule `Failover`. Data then uses only the link with the highest priority.
     failover: bool,
 }
 
@@ -66,6 +68,7 @@ impl Endpoint {
             unconfirmed: 0,
             keys: Keyring::new(key),
             session: Session::new(node),
+            // With `KnetOptions::reverted`, every host except the reverted one gets another seed.
             salts: Rng::new(nonce ^ u64::from(reverted.is_some_and(|reverted| reverted != host)), 24),
             salt: None,
             fresh_salts: options.rule_off != Some(Mutation::FreshSalts),
@@ -178,6 +181,7 @@ impl Endpoint {
         });
         self.unreadable += u64::from(matches!(received, Err(Rejected::Format)));
         let (frame, has_next_key) = received?;
+        // A peer already sends with the new key, which counts as confirmation that all members have loaded it.
         if has_next_key {
             self.confirm(CryptoPhase::Loaded, now);
             self.rotate(now);

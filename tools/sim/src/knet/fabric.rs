@@ -9,17 +9,17 @@ use crate::rng::Rng;
 /// One direction of one link between two hosts. Each impairment lasts until an instant.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Lane {
-    /// Nothing passes.
+    /// When the cut ends. Nothing passes until then.
     pub cut_until: u64,
     /// Datagrams lost per million.
     pub loss: u32,
     /// When the loss ends.
     pub loss_until: u64,
-    /// Larger IP packets vanish without an error.
+    /// The MTU of a black hole: larger IP packets vanish without an error.
     pub mtu: u32,
     /// When the black hole ends.
     pub mtu_until: u64,
-    /// Other traffic delays every datagram.
+    /// The queue of other traffic, which delays every datagram.
     pub congestion: Congestion,
 }
 

@@ -78,7 +78,7 @@ pub struct Injector {
     /// Faults so far.
     pub faults: u64,
     rng: Rng,
-    /// When each link was last added to the file.
+    /// When each link was last added to the configuration file or removed from it.
     added: [u64; LINKS_MAX],
     /// A sample of past datagrams and their receivers.
     recorded: Vec<(usize, Datagram)>,
@@ -133,7 +133,8 @@ impl Injector {
         world.knet = Some(knet);
     }
 
-    /// Ends the faults. Each pair of hosts gets one working link; the damage on the others stays.
+    /// Ends the faults. Each pair of hosts gets one working link. On the other links, loss and congestion end, but cuts
+    /// and MTU black holes stay.
     pub(crate) fn end(&self, file: &KnetOptions, fabric: &mut Fabric, now: u64) {
         for (a, b) in pairs(fabric.interfaces.len()) {
             let best = file.configured().min_by_key(|link| fabric.impaired_until(a, b, *link).max(self.added[*link]));
@@ -242,8 +243,8 @@ impl Injection<'_> {
         }
     }
 
-    /// Whether a link may fail. In a redundant run, another link must have worked for a token timeout, which is enough
-    /// for it to come up.
+    /// Whether a link may fail. In a redundant run (`KnetOptions::redundant`), another link must have worked for a
+    /// token timeout, which is enough for it to come up.
     fn may_fail(&self, a: usize, b: usize, link: usize) -> bool {
         let works = |other: usize| {
             let since = self.fabric.impaired_until(a, b, other).max(self.injector.added[other]);

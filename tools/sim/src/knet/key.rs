@@ -48,7 +48,7 @@ pub struct SimSessionKey {
     pub salt: Salt,
     /// The sender.
     pub node: NodeId,
-    /// The high bits of the counter.
+    /// The bits of the sender's nonce counter above `PHASE_BITS`. Each value has its own key.
     pub phase: u64,
 }
 

@@ -40,7 +40,7 @@ pub struct Knet {
     pub injector: Injector,
     /// The key files.
     pub rollout: Rollout,
-    /// Checks that link faults do not change the membership.
+    /// Checks that link faults do not change the membership, if the run is redundant (`KnetOptions::redundant`).
     pub failover: Failover,
     /// Checks that no nonce is reused under a session key.
     pub nonces: Nonces,

@@ -9,7 +9,7 @@ use crate::check::{wrong, Checked, Property};
 /// The counters used under each key.
 #[derive(Debug, Default)]
 pub struct Nonces {
-    /// The end of the last reservation.
+    /// For each key, the end of the last range of counters that was recorded.
     used: BTreeMap<SimSessionKey, u64>,
     /// Packets sealed with session keys.
     pub packets: u64,

@@ -10,17 +10,17 @@ use evensong_proto::ids::{LinkId, NodeId};
 use super::LinkFault;
 use crate::options::Options;
 
-/// Longer than any run.
+/// Longer than any run, so a timer with this interval never expires.
 const DAY: Span = Span::from_millis(86_400_000);
 
-/// One link number.
+/// The properties of one link, which are the same on all hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkSpec {
     /// Whether the configuration file lists it.
     pub configured: bool,
     /// `knet_link_priority`.
     pub priority: u8,
-    /// The address family.
+    /// Whether the link uses IPv6 instead of IPv4.
     pub ipv6: bool,
     /// The initial MTU of its interfaces.
     pub mtu: u32,
@@ -51,13 +51,13 @@ pub struct KnetOptions {
     pub pong_count: u32,
     /// `knet_pmtud_interval`.
     pub pmtud_interval: Span,
-    /// Where sequence numbers begin at a daemon's first start, if not at random.
+    /// Where knet's sequence numbers begin at a daemon's first start, if not at random.
     pub first_seq: Option<u16>,
     /// The kinds of link faults.
     pub faults: Vec<LinkFault>,
-    /// Mean nanoseconds between them.
+    /// Mean nanoseconds between two link faults.
     pub fault_every: u64,
-    /// Every pair of hosts keeps a working link and nothing else fails, so the membership must not change.
+    /// Whether every pair of hosts keeps a working link and nothing else fails. The membership must then not change.
     pub redundant: bool,
     /// Models a host that is restored from a snapshot: it generates the same session key salts as in the run without
     /// this option, while the other hosts generate new ones. Nothing else differs between the two runs.

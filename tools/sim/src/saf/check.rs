@@ -13,7 +13,7 @@ pub type Item = (u32, u32);
 #[derive(Clone, Copy, Debug)]
 pub struct Holder {
     pub exclusive: bool,
-    /// The configuration in which a call has last confirmed that.
+    /// The configuration in which a successful call last confirmed that the program holds the lock.
     pub config: Option<usize>,
 }
 
@@ -63,6 +63,7 @@ impl Observations {
         Ok(())
     }
 
+    /// Records that a program holds the lock, and checks for a conflicting holder in the same configuration.
     pub fn hold(&mut self, program: usize, new: Holder) -> Checked {
         self.holders.insert(program, new);
         for (other, old) in &self.holders {
@@ -78,7 +79,8 @@ impl Observations {
         self.holders.remove(&program);
     }
 
-    /// Retained events may arrive late, at a subscription or a merge.
+    /// Records an event that a program has received. The order of retained events is not checked, because they may
+    /// arrive late, at a subscription or a merge.
     pub fn event(&mut self, program: usize, item: Item, is_retained: bool) -> Checked {
         self.events.entry(program).or_default().add("event", item, !is_retained)
     }
@@ -87,7 +89,7 @@ impl Observations {
         self.messages.entry(reader).or_default().add("message", item, true)
     }
 
-    /// Any two subscribers got their common events in the same order.
+    /// Checks that any two subscribers got their common events in the same order.
     pub fn check_event_order(&self) -> Checked {
         for (one, first) in &self.events {
             for (other, second) in self.events.range(..*one) {

@@ -38,7 +38,7 @@ pub fn draw(seed: u64, nodes: Option<usize>) -> Options {
     (options.fault_every, options.outage) = (rng.pick(&[400, 1200]) * MILLI, 2000 * MILLI);
     options.faults.extend([Kind::Partition, Kind::Partition, Kind::Isolate, Kind::Isolate, Kind::Crash]);
     (options.late_start, options.store) = (0, options.store.min(20 * MILLI));
-    // A slower token leaves more of the run's events to the programs.
+    // With a slower token, fewer of the run's `events_max` events are token hops, and more are left for the programs.
     options.link.delay = options.link.delay.max(MILLI);
     options.totem.seqno_unchanged_const = Some(3);
     (options.load.think, options.load.burst) = (200 * MILLI, 2);
@@ -53,7 +53,7 @@ pub fn draw(seed: u64, nodes: Option<usize>) -> Options {
 pub struct Programs {
     all: Vec<Program>,
     seen: Observations,
-    /// The hosts that had quorum at some time in a configuration.
+    /// `(host, configuration)` for each configuration in which the host had quorum at some time.
     quorate: Vec<(usize, Option<usize>)>,
 }
 
@@ -135,7 +135,7 @@ impl Programs {
         program.on_reply(status, answer, Situation { config, quorate }, &mut self.seen)
     }
 
-    /// Waits until all calls have returned and the replicas are equal.
+    /// Waits until all calls have returned and the replicas are equal, and then checks the order of the events.
     pub fn finish(world: &mut World) -> Checked {
         if world.saf.all.is_empty() {
             return Ok(());

@@ -38,7 +38,7 @@ pub struct Program {
     /// The requests without a reply yet, oldest first.
     unanswered: Vec<Request>,
     subscribed: bool,
-    /// Whether the lock that it holds is exclusive.
+    /// Whether the lock that it holds is exclusive; `None` if it holds no lock.
     holds: Option<bool>,
     sent: u32,
     /// Its own events that have not come back.
@@ -122,6 +122,7 @@ impl Program {
     fn publish(&mut self) -> Request {
         self.sent += 1;
         self.unechoed += 1;
+        // For the checker, the event id has the sender in its high half and the event's number in its low half.
         let (id, mut event) = ((self.index as u64) << 32 | u64::from(self.sent), Blob::default());
         let retention = if self.rng.one_in(8) { self.rng.between(1, 5000) * MILLI } else { 0 };
         EventRef { id, retention, ..EventRef::default() }.encode(&mut event.0);
@@ -133,6 +134,7 @@ impl Program {
 
     fn message(&mut self) -> msg::Message {
         self.sent += 1;
+        // For the checker, `kind` carries the sender and `version` the message's number.
         msg::Message { kind: self.index as u32, version: self.sent, data: Blob(vec![7; 200]), ..Default::default() }
     }
 
@@ -149,7 +151,7 @@ impl Program {
             seen.release(self.index);
             requests.push(call(lck::Op::Unlock { handle, lock }));
         } else {
-            // Any call shows whether the handle is still valid.
+            // Check that the program still has its lock: the reply to any call shows whether the handle is still valid.
             requests.push(call(lck::Op::Purge { handle }));
         }
     }

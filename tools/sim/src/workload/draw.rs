@@ -38,7 +38,7 @@ pub(crate) fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options
     options.link.delay = rng.pick(&[50, 100, 200, 1000]) * 1000;
     options.link.jitter = rng.pick(&[0, 10, 100]) * 1000;
     add_shapes(rng, &mut options, mbit);
-    // The data in flight does not shrink with the backlog limits, so the slack must cover it.
+    // These runs use small backlog limits, but have as much data in flight as ever, so the slack must cover that data.
     let senders = options.programs.iter().filter(|spec| spec.rate > 0);
     let slack = 4 * KIB * mbit + senders.map(|spec| 4 * (u64::from(spec.size) + 32 * KIB)).sum::<u64>();
     let soft = rng.pick(&[128, 512, 2048]) * KIB;
@@ -67,6 +67,7 @@ pub(crate) fn draw_relay(seed: u64, nodes: Option<usize>) -> Options {
     let rng = &mut Rng::new(seed, 14);
     let (nodes, mbit) = (nodes.unwrap_or(rng.pick(&[3, 3, 3, 4, 4, 5, 6, 8])), rng.pick(&[10u64, 30, 30, 100]));
     let (safe, size) = (rng.one_in(4), rng.pick(&[1000, 5000, 20_000, 100_000]));
+    // A heavy sender offers 1.2 times the link's rate.
     let heavy = |host| Spec { safe, ..Spec::sender(host, 1, (mbit * 150_000).div_ceil(size), size as u32) };
     let mut programs = Vec::from_iter((0..rng.pick(&[1, 1, 2, 3])).map(|_| heavy(rng.index(nodes))));
     programs.extend((0..nodes).map(|host| Spec::reader(host, 1)));
@@ -115,7 +116,7 @@ fn senders(rng: &mut Rng, nodes: usize, mbit: u64) -> Vec<Spec> {
     (0..heavy + light).map(sender).collect()
 }
 
-/// Adds members that fall behind, or makes senders fall behind.
+/// Adds group members that fall behind in reading, or makes existing senders do so.
 fn add_readers(rng: &mut Rng, programs: &mut Vec<Spec>, nodes: usize, mbit: u64) {
     let senders = programs.len();
     for number in 0..rng.between(1, 4) {

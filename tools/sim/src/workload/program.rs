@@ -30,7 +30,7 @@ pub struct Spec {
     pub host: usize,
     /// Its group, from 1 on.
     pub group: usize,
-    /// It uses evs instead of cpg.
+    /// Whether it uses evs instead of cpg.
     pub evs: bool,
     /// Messages per second, or [`FLOOD`].
     pub rate: u64,
@@ -40,9 +40,9 @@ pub struct Spec {
     pub count: u64,
     /// When it starts to send.
     pub start: u64,
-    /// It asks for safe delivery.
+    /// Whether it asks for safe delivery.
     pub safe: bool,
-    /// It sends all its messages from one callback, and reads nothing meanwhile.
+    /// Whether it sends all its messages from one callback, and reads nothing meanwhile.
     pub in_callback: bool,
     /// Time that it spends on each message that it reads.
     pub read_time: u64,
@@ -112,7 +112,7 @@ pub struct Program {
     pub unread: Unread,
     /// Why flow control delays its next message, if it does.
     pub wait: Option<Wait>,
-    /// The daemon has disconnected it.
+    /// Whether the daemon has disconnected it.
     pub evicted: bool,
     /// When it last read a message.
     pub read_at: u64,
@@ -122,7 +122,7 @@ pub struct Program {
     pub over_at: u64,
     /// When its backlog was last too small to block senders.
     pub under_at: u64,
-    /// It was behind when the daemon last measured it.
+    /// Whether it was behind in reading when the daemon last measured it.
     pub(super) watched: bool,
     /// When it is ready to read the next message.
     ready: u64,
@@ -219,7 +219,8 @@ impl Program {
 
     /// When the next message is due, if the previous one was due at `due` and is accepted `now`.
     fn due_after(&self, due: u64, now: u64) -> u64 {
-        // Even a flood takes time: 200 ns per call and 1 ns per byte, and it is at most 2 ms ahead of the daemon.
+        // Even a flood takes time: 200 ns per call and 1 ns per byte. While the daemon accepts nothing, a flooding
+        // sender builds up at most 2 ms of overdue messages.
         let gap = (1_000_000_000 / self.spec.rate).max(200 + u64::from(self.spec.size));
         let floor = if self.spec.rate == FLOOD { now.saturating_sub(2_000_000) } else { 0 };
         due.max(floor) + gap
