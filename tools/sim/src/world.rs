@@ -76,9 +76,9 @@ pub struct World {
     pub faults_rng: Rng,
     /// The random stream for the clients' actions.
     pub clients_rng: Rng,
-    /// The fault phase is over.
+    /// Whether the fault phase is over.
     pub calm: bool,
-    /// Clients have stopped sending and leaving.
+    /// Whether the clients have stopped sending and leaving.
     pub quiet: bool,
     /// By host: whether the configuration file's nodelist has it.
     pub listed: Vec<bool>,
@@ -105,9 +105,10 @@ pub struct World {
     submitted: Submitted,
     /// The client and status of the latest reply.
     pub answer: Option<(u32, Status)>,
-    /// A host that asked to be stopped.
+    /// A host whose node has asked to shut down. Its daemon stops once its outputs are drained.
     shut_down: Option<usize>,
     auditor: Auditor,
+    /// The number of timer events since the time last advanced; see `SPINNING`.
     same_instant: u32,
     /// A node checks its internal invariants once in this many events.
     check_every: u64,
@@ -428,7 +429,7 @@ impl World {
         }
     }
 
-    /// Gives a frame to the network, once for each host that it is for.
+    /// Gives a frame to the network, once for each host that it is for. Node id 0 in `to` stands for all other hosts.
     fn transmit(&mut self, at: usize, to: NodeId, frame: &Bytes) {
         let now = self.local(at);
         self.replays.record(self.host_of(to), frame);
@@ -581,7 +582,7 @@ impl World {
         };
         let mut lens = requests.lens();
         lens.truncate(admission.executed);
-        // The node reads no payload of a burst that it delivers as a unit.
+        // The node reads no payload of a burst that it delivers as a unit, so create those payloads here.
         for &len in &lens[source.numbers.len()..] {
             source.create(len);
         }
@@ -604,7 +605,7 @@ impl World {
 
     /// Carries out a node's outputs and plans its next tick.
     fn drain(&mut self, at: usize) {
-        // A check after every call would cost more than the run itself under load.
+        // Checking the node's invariants after every call would cost more than the run itself under load.
         if let Some(daemon) = self.hosts[at].daemon.as_ref().filter(|_| self.events.is_multiple_of(self.check_every)) {
             daemon.node.check();
         }
@@ -722,6 +723,7 @@ impl World {
             Output::Send { to, frames } => return self.send_frame(at, to, frames.bytes().clone()),
             Output::StoreRingSeq { seq } => {
                 host.stored = seq;
+                // A slow write to the disk blocks the daemon.
                 if self.options.store > 0 && !self.calm {
                     let until = self.now + self.faults_rng.below(self.options.store);
                     Sentinel::block(self, at, until);

@@ -1,5 +1,5 @@
-//! Runs the simulator with each line of `seeds.txt`, and checks that each fault that `known-faults.txt` tolerates still
-//! occurs.
+//! Runs the simulator with each line of `seeds.txt`, and checks that each protocol defect that `known-faults.txt`
+//! tolerates still occurs.
 
 use std::process::{Command, Output};
 
@@ -27,6 +27,7 @@ fn simulate(flag: &str, arguments: &str) -> Output {
         .expect("the simulator starts")
 }
 
+/// Runs one line of the list, and describes an unexpected result. A line that starts with `known` is expected to fail.
 fn problem(line: &str) -> Option<String> {
     assert!(!line.contains("--time"), "a time limit makes the verdict depend on the machine: {line}");
     let known = line.strip_prefix("known ");

@@ -32,7 +32,8 @@ pub fn strip(name: &str, built: &mut Built) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns a current copy of `full` without debug information, made by objcopy with any further `options`.
+/// Returns the path of a copy of `full` without debug information. objcopy makes it, with any further `options`, unless
+/// an existing copy is newer than `full`.
 fn convert(
     full: &Path,
     extension: &str,

@@ -26,7 +26,7 @@ pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> R
     for library in libraries.iter().filter(|library| library.archive.is_some()) {
         archive::prepare(library, &mut built)?;
     }
-    // The sentinel is built with the daemon's profile, so line tables would make up most of its size.
+    // Strip the sentinel: it is built with the daemon's cargo profile, whose line tables would be most of its size.
     archive::strip(SENTINEL, &mut built)?;
     let generated = root.join("target/stage").join(notices::CRATES);
     put::write_over(&generated, notices::text(&crates)?.as_bytes(), 0o644)?;

@@ -8,7 +8,8 @@ use crate::dist::DEFAULTS;
 use crate::plan::{files_below, Place};
 use crate::{put, Directories};
 
-/// Each installed template, and its copy in `/etc`.
+/// Each installed template, and its copy in `/etc`. Empty for the 32-bit libraries, and for a prefix that is not
+/// system-wide.
 fn pairs(directories: &Directories) -> Result<Vec<(PathBuf, PathBuf)>, String> {
     if !directories.is_system_wide() || directories.lib32 {
         return Ok(Vec::new());

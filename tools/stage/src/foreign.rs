@@ -12,7 +12,7 @@ use crate::{put, Directories};
 /// The package of each path that has one. Empty on a system without dpkg.
 pub fn owners(paths: &BTreeSet<PathBuf>, directories: &Directories) -> BTreeMap<PathBuf, String> {
     let database = put::on_disk(directories, Path::new("/var/lib/dpkg"));
-    // With a merged /usr, dpkg may know a file by its path outside it.
+    // With a merged /usr, dpkg may know a file by its path without `/usr`, such as `/lib/x` for `/usr/lib/x`.
     let unmerged = |path: &Path| Path::new("/").join(path.strip_prefix("/usr").unwrap_or(path));
     let names: BTreeMap<_, _> = paths.iter().flat_map(|path| [(path.clone(), path), (unmerged(path), path)]).collect();
     if names.is_empty() || !database.exists() {
@@ -28,7 +28,8 @@ pub fn owners(paths: &BTreeSet<PathBuf>, directories: &Directories) -> BTreeMap<
     String::from_utf8_lossy(&output).lines().filter_map(owner).collect()
 }
 
-/// The directory for backups. It is outside the library directory, where ldconfig would link to them.
+/// The directory for backups. It is outside the library directory, because ldconfig would create links to any backups
+/// there.
 fn backups(directories: &Directories) -> PathBuf {
     put::on_disk(directories, &put::place(directories, Place::Data).join("evensong/replaced"))
 }
@@ -56,7 +57,7 @@ pub fn restore(path: &Path, directories: &Directories) -> Result<(), String> {
     put::remove(&backup)?;
     let data = put::on_disk(directories, &put::place(directories, Place::Data));
     for parent in backup.ancestors().skip(1).take_while(|parent| *parent != data) {
-        // Fails while it holds other files.
+        // This fails for a directory that holds other backups, which then stays.
         fs::remove_dir(parent).ok();
     }
     Ok(())

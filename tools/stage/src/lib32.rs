@@ -25,14 +25,15 @@ pub fn build(root: &Path, libraries: &[Library]) -> Result<Built, String> {
         // Cargo has no stable option to build the standard library, or to name its sources.
         cargo.arg("-Zbuild-std").env("RUSTC_BOOTSTRAP", "1").env("__CARGO_TESTS_ONLY_SRC_ROOT", sources);
     }
-    // Symbol versions need lld, and rustc uses its own copy only for the host.
+    // Symbol versions need lld, and rustc uses its own copy only for the host target. So add that copy to `PATH`.
     let mut path = env::var_os("PATH").unwrap_or_default();
     path.push(":");
     path.push(rustc_path("target-libdir")?.join("../bin/gcc-ld"));
     Ok(build::run(cargo.env("PATH", path))?.0)
 }
 
-/// The sources from which the standard library must be built; `None` if the toolchain has the target.
+/// The sources from which the standard library must be built; `None` if the toolchain has the target. Unless
+/// `RUST_SRC_PATH` is set, this first tries to add a missing target with rustup.
 fn std_sources() -> Result<Option<PathBuf>, String> {
     let rustlib = rustc_path("sysroot")?.join("lib/rustlib");
     let has_target = || rustlib.join(TARGET).join("lib").is_dir();

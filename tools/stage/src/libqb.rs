@@ -11,8 +11,9 @@
 //! - mold 1 and GNU ld before 2.35 search only the `-L` directories, of which `by-path` is the first.
 //!
 //! Many builds drop the `-L` options, because they expect libraries in a default directory. So `libdir` has a
-//! `libevensong_qb` too, which forwards to the one in `evensong/libqb`. The flags name that directory before `libdir`:
-//! CMake and meson pass a library by its full path, and mold 1 could then not follow the relative path in the script.
+//! `libevensong_qb` too, which forwards to the one in `evensong/libqb`. The flags name `evensong/libqb` before
+//! `libdir`, because CMake and meson pass a library by its full path. If they found the forwarder first, mold 1 could
+//! not follow the relative path in it.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -26,7 +27,7 @@ pub const FLAGS: &str = "${libqb_path} -levensong_qb";
 
 /// The files that make `-levensong_qb` work in another directory. `path` leads from that directory to `evensong/libqb`.
 pub fn forwarders(path: &str) -> [(&'static str, Source); 2] {
-    // ldconfig warns of a file in a library directory unless it has this comment.
+    // ldconfig warns about a linker script in a library directory, unless the script contains this C comment.
     let script = format!("/* GNU ld script */\nINPUT(\"{path}/libevensong_qb.so\")\n");
     [
         ("libevensong_qb.so", Source::Template(script)),
@@ -37,7 +38,7 @@ pub fn forwarders(path: &str) -> [(&'static str, Source); 2] {
 /// The files for programs that are compiled with `cc_flags`.
 pub fn items(cc_flags: &[&str]) -> Vec<Item> {
     let find = |name| find_library(name, cc_flags);
-    // A distribution's libqb that is installed later lands beside libc.
+    // If libqb is missing, link to libc's directory, where the distribution's libqb would be installed later.
     let shared = find("libqb.so").or_else(|| Some(find("libc.so")?.with_file_name("libqb.so")));
     let link = |path: PathBuf| Source::Link(path.to_string_lossy().into_owned());
     let empty_archive = || Source::Template("!<arch>\n".to_owned());

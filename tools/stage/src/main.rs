@@ -2,7 +2,7 @@
 //!
 //! `stage` builds with cargo and installs into `target/stage/usr`, so that tests use the same files as a user's
 //! installation. `install` copies from there to the destination, so root can run it without cargo and without a build
-//! directory of its own. `plan` lists every file and its destination.
+//! directory of its own. The module `plan` lists every file and its destination.
 
 mod archive;
 mod build;
@@ -72,7 +72,7 @@ pub struct Directories {
     mandir: Option<PathBuf>,
     #[arg(long, value_parser = absolute())]
     unitdir: Option<PathBuf>,
-    /// The 32-bit libraries have their own list of installed files.
+    /// Whether this is the installation of the 32-bit libraries, which has its own list of installed files.
     #[arg(skip)]
     lib32: bool,
 }

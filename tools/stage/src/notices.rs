@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::plan::{files_below, read};
 
-/// The generated file.
+/// The name of the generated file with the crates' notices.
 pub const CRATES: &str = "THIRD-PARTY";
 /// The notices of Rust's standard library, which not every toolchain has.
 pub const STANDARD_LIBRARY: &str = "COPYRIGHT-library.html";

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::libqb;
 use crate::plan::{files_below, read, Generations, Item, Library, Place, Source};
 
-/// The files of the current libraries.
+/// The pkg-config files for the default directory. `Generations::Current` leaves out those of openais.
 pub fn current(root: &Path, generations: Generations) -> Result<Vec<Item>, String> {
     let mut items = Vec::new();
     for path in files_below(&root.join("pkgconfig"))? {
@@ -31,6 +31,7 @@ pub fn legacy(root: &Path, libraries: &[Library]) -> Result<Vec<Item>, String> {
         };
         let package = Package { generation, release, name };
         let template = |file: &str| read(&templates.join(file)).map(|text| package.fill(&text));
+        // A row without a library describes the generation's package as a whole.
         if soname == "-" {
             items.push(package.item(&format!("pkgconfig/{name}.pc"), Source::Template(template("corosync.pc.in")?)));
             if package.has_libqb() {
@@ -43,6 +44,7 @@ pub fn legacy(root: &Path, libraries: &[Library]) -> Result<Vec<Item>, String> {
         let library = library.ok_or_else(|| format!("{}: unknown library {soname}", table.display()))?;
         for (suffix, file) in [("so", Some(soname)), ("a", library.archive.as_deref())] {
             let Some(target) = file.map(|file| format!("../../../{file}")) else { continue };
+            // An older ABI gets a linker script, which rejects objects that were compiled with the current header.
             let link = if library.is_old {
                 Source::Template(template("link.ld.in")?.replace("@TARGET@", &target))
             } else {

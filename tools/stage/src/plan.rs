@@ -254,7 +254,7 @@ pub fn read(path: &Path) -> Result<String, String> {
     fs::read_to_string(path).map_err(|e| format!("{}: {e}", path.display()))
 }
 
-/// Regular files below `dir` in order of their names; none when the directory does not exist.
+/// The files at any depth below `dir`, in order of their names; none when the directory does not exist.
 pub fn files_below(dir: &Path) -> Result<Vec<PathBuf>, String> {
     if !dir.exists() {
         return Ok(Vec::new());

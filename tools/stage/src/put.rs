@@ -2,7 +2,7 @@
 //!
 //! Every file is written under a temporary name and renamed over its target, so that running programs keep the library
 //! that they have mapped. The installation includes a list of its files and of the directories that were created for
-//! them. Uninstalling removes exactly the listed files, and an upgrade removes those that the new version lacks.
+//! them. Uninstalling removes only the listed files, and an upgrade removes those that the new version lacks.
 
 use crate::plan::{Item, Place, Source};
 use crate::Directories;
@@ -28,7 +28,8 @@ pub fn install(items: &[Item], directories: &Directories) -> Result<Report, Stri
     let now: BTreeSet<PathBuf> = items.iter().map(path_of).collect();
     let mut dirs = before.dirs;
     dirs.extend(now.iter().chain([&list_path(directories)]).flat_map(|path| missing_above(path, directories)));
-    // Written first, so that an interrupted installation can be repeated or removed.
+    // List both the old and the new files before installing any, so that an interrupted installation can be repeated or
+    // removed.
     write_list(&list, &(&before.files | &now), &dirs, directories)?;
     let mut changed = 0;
     for item in items {

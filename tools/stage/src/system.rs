@@ -40,6 +40,7 @@ pub fn install(items: &[Item], directories: &Directories) -> Result<put::Report,
     existing.difference(&before).try_for_each(|path| foreign::back_up(path, directories))?;
     let unmodified = defaults::unmodified(directories)?;
     let report = put::install(items, directories)?;
+    // Where the upgrade has removed a file, put back the foreign file that it once replaced.
     before.iter().try_for_each(|path| foreign::restore(path, directories))?;
     if !directories.lib32 {
         units::migrate(directories)?;

@@ -17,7 +17,7 @@ const SEARCH_PATH: [&str; 4] =
 struct Link {
     path: PathBuf,
     target: PathBuf,
-    /// In a directory such as `multi-user.target.wants`; otherwise it gives the unit a name.
+    /// Whether the link is in a directory such as `multi-user.target.wants`. Otherwise it gives the unit a name.
     is_dependency: bool,
 }
 
@@ -65,7 +65,8 @@ pub fn migrate(directories: &Directories) -> Result<(), String> {
     Ok(())
 }
 
-/// Points the links to removed units at the distribution's units, or removes them if there are none.
+/// Removes the links to uninstalled units. A dependency link is replaced by one to the distribution's unit, if that
+/// exists.
 pub fn hand_back(directories: &Directories, was_installed: impl Fn(&Path) -> bool) -> Result<(), String> {
     let exists = |path: &PathBuf| put::on_disk(directories, path).symlink_metadata().is_ok_and(|data| data.is_file());
     for link in links(directories).iter().filter(|link| was_installed(&link.target) && !exists(&link.target)) {

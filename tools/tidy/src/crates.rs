@@ -57,6 +57,7 @@ fn violations(metadata: &Value) -> Vec<String> {
     for package in metadata["packages"].as_array().into_iter().flatten() {
         let manifest = relative(&package["manifest_path"]).unwrap_or_default();
         let from = manifest.trim_end_matches("/Cargo.toml");
+        // cargo reports `publish = false` as an empty list of registries.
         if package["publish"].as_array().is_some_and(Vec::is_empty) == PUBLISHED.contains(&from) {
             problems.push(format!("{manifest}: set publish = {}", PUBLISHED.contains(&from)));
         }

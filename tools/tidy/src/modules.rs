@@ -1,5 +1,5 @@
-//! Rules inside the core and the daemon: module order, and where shared memory and statistics keys may be named.
-//! Tests are exempt.
+//! Rules inside the core and the daemon: the order of the modules, which of them may name shared-memory items, and
+//! which may contain statistics keys. Tests are exempt.
 
 use crate::references::References;
 
@@ -59,6 +59,7 @@ pub fn check(name: &str, source: &str) -> Vec<String> {
     };
     let mut problems = path.first().map(|module| imports(order, module, &references)).unwrap_or_default();
     if !name.starts_with(NATIVE_IPC) {
+        // `Body` is allowed everywhere, because it is only a view of some bytes.
         let items = references.shm_items.iter().filter(|item| *item != "Body");
         let items = items.chain(references.identifiers.get("RecordHeader"));
         problems.extend(items.map(|item| format!("only {NATIVE_IPC} may name the shared-memory item `{item}`")));

@@ -67,7 +67,8 @@ fn is(token: &TokenTree, character: char) -> bool {
     matches!(token, TokenTree::Punct(punct) if punct.as_char() == character)
 }
 
-/// The first segments of `::a::b` or `::{a::b, c}`, if the path continues that way after `supers` times `::super`.
+/// Skips `supers` leading `::super` segments of `path`, and returns the names that follow: `a` for `::a::b`, and `a`
+/// and `c` for `::{a::b, c}`. Returns nothing if the path has fewer such segments.
 fn segments(path: &[TokenTree], supers: usize) -> Vec<String> {
     let [colon, _, next, rest @ ..] = path else { return Vec::new() };
     match next {

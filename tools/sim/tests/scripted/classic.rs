@@ -1,5 +1,6 @@
 //! One bad node in a ring that runs the classic Totem membership protocol instead of fast membership. Such a ring
-//! should behave like corosync, so each fault is also applied to a ring whose nodes all emulate corosync.
+//! should behave like corosync, so each fault is also applied to a ring whose nodes all emulate corosync. The ids in
+//! test names, such as R01, refer to `docs/CASES.md`.
 
 use evensong_contract::Transport;
 use evensong_sim::knet::{over_knet, KnetOptions};
@@ -96,13 +97,15 @@ impl Case {
         scenario
     }
 
-    /// Applies a fault for six times `token` + `consensus`, adds what it costs, and checks that the ring recovers.
+    /// Applies a fault for 6 × (`token` + `consensus`), adds what it costs to `cost`, and checks that the ring
+    /// recovers.
     fn measure_fault(self, fault: &impl Fn(Case, &mut Scenario), cost: &mut Cost) {
         // The timers of real nodes do not expire together, so every node's clock has its own rate.
         let mut scenario = self.start_with(Options { drift: 10_000, ..self.options() });
         fault(self, &mut scenario);
         // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
         scenario.world.network.set_cut(0, 0, true);
+        // `last` has, for each host, the bytes that it has received and the time at which that number last rose.
         let (mut last, mut together) = (vec![(0, 0); self.hosts], true);
         for now in (0..6 * recovery_ms(&scenario)).step_by(STEP_MS as usize) {
             scenario.run(STEP_MS);

@@ -32,8 +32,8 @@ fn a_burst_on_slow_links_keeps_the_ring() {
     }
 }
 
-/// With corosync in the ring, frames may have 64 KiB. Sending 17 of them to both peers in one token visit would take
-/// 1.8 s at 10 Mbit/s, longer than the token timeout of 1 s.
+/// With corosync in the ring, frames may have 64 KiB. Sending 17 of them (corosync's `max_messages`) to both peers in
+/// one token visit would take 1.8 s at 10 Mbit/s, longer than the token timeout of 1 s.
 #[test]
 fn a_burst_of_large_knet_frames_on_slow_links_keeps_the_ring() {
     let programs = vec![Spec { count: 30, ..Spec::sender(1, 1, FLOOD, 100_000) }, Spec::reader(0, 1)];
@@ -104,7 +104,8 @@ fn a_shallow_switch_queue_is_not_overrun() {
     }
 }
 
-/// The first `senders` of three nodes flood, and after 50 ms `links` replaces 10 Gbit/s.
+/// The first `senders` of three nodes flood, at first over links of 10 Gbit/s. After 50 ms, the capacity changes to
+/// that of `links`.
 fn slowing_down(senders: usize, links: Reshape) -> Options {
     let programs = (0..senders).map(|host| Spec::sender(host, 1, FLOOD, 10_000)).collect();
     let mut options = shaped(3, programs, all_links(links.side, 10_000, DEEP_KB));
@@ -250,7 +251,7 @@ fn bursts(rate: u64, count: u64, delay_ms: u64) -> Options {
 /// the sender and the reader both receive it.
 fn repeated_burst_ms(scenario: &Scenario) -> u64 {
     let sender = scenario.program(0);
-    assert_eq!(sender.stats.latencies.len() as u64, 2 * sender.spec.count, "every message arrives");
+    assert_eq!(sender.stats.latencies.len() as u64, 2 * sender.spec.count, "every message must arrive");
     sender.stats.latencies[2..].iter().sum::<u64>() / (2 * sender.spec.count - 2) / MILLI
 }
 
@@ -264,8 +265,8 @@ fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
         let knet = |nodes: usize| over_knet(Options { plain_hosts: nodes, ..udpu.clone() }, KnetOptions::new(1));
         let [corosync, times @ ..] = [knet(Corosync::All.hosts()), knet(1), knet(0), udpu.clone()]
             .map(|options| repeated_burst_ms(&Scenario::loaded(options, 7000)));
-        // With a short token timeout, udpu is not compared. corosync needs 2 s over udpu, so evensong has no reason to
-        // send more per visit there.
+        // The baseline is corosync over knet. With a short token timeout, the udpu run is not compared with it: over
+        // udpu, corosync needs 2 s per burst, so evensong has no reason to send more per visit there.
         let compared = &times[..if token < 3000 { 2 } else { 3 }];
         assert!(compared.iter().all(|ms| 2 * ms <= 3 * corosync), "{token}: {times:?} ms, corosync {corosync} ms");
     }
@@ -293,7 +294,7 @@ fn a_loaded_ring_notices_a_longer_path() {
         scenario.run(3000);
         let before = scenario.program(0).stats.received;
         scenario.run(1000);
-        // The link carries 6 MB/s to each peer.
+        // An uplink of 100 Mbit/s carries about 6 MB/s to each of the two peers. Half of that rate must arrive.
         let bytes = scenario.program(0).stats.received - before;
         assert!(bytes > 3_000_000, "{senders} senders, {plain_hosts} corosync nodes: {bytes} bytes per second");
     }

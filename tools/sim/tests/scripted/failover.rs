@@ -47,8 +47,9 @@ impl Case {
         scenario
     }
 
-    /// Injects a fault under the checkers of the profile. Returns the percentage of a healthy node's messages that
-    /// reached all healthy nodes within 0.5 s, the sum of the stalls in milliseconds, and whether a node was removed.
+    /// Injects a fault under the checkers of the profile `failover`. Returns the percentage of a healthy node's
+    /// messages that reached all healthy nodes within 0.5 s, the sum of the stalls in milliseconds, and whether a node
+    /// was removed.
     fn measure_fault(self, fault: NodeFault, ms: u64) -> (u64, u64, bool) {
         let mut world = World::new(self.options(), 0);
         let mut trial = Trial::prepare(&mut world, Plan::new(self.bad, fault, ms * MILLI)).expect("the ring forms");
@@ -126,7 +127,7 @@ fn service_continues_while_a_node_flaps() {
     }
 }
 
-/// A ring so large that its members send status requests to all members less often during a stall.
+/// A ring so large that, during a stall, each member asks the others for their status less often than in a small ring.
 const LARGE: Case = Case { nodes: 64, setting: None, bad: 1 };
 
 #[test]
@@ -153,7 +154,7 @@ fn a_large_ring_removes_a_node_that_flaps() {
 }
 
 /// The outages are the longest silences that `docs/FAILOVER.md` says never remove a node: 0.65 s with a failure timeout
-/// of 1 s, and otherwise 0.99 times the timeout less 1 s.
+/// of 1 s, and otherwise (0.99 × timeout) - 1 s.
 #[test]
 fn a_large_ring_survives_the_longest_documented_outage() {
     let hosts = Vec::from_iter(0..LARGE.nodes);
@@ -163,7 +164,8 @@ fn a_large_ring_survives_the_longest_documented_outage() {
         scenario.run(2000);
         let rings = scenario.rings(0);
         for parts in [vec![&hosts[1..2]], hosts.chunks(32).collect(), hosts.chunks(1).collect()] {
-            // A third outage would use up the isolated node's allowance of stalls (its stall budget), and remove it.
+            // Each kind of outage occurs only twice. A third would use up the isolated node's allowance of stalls (its
+            // stall budget), and remove it.
             for phase in [0, 53] {
                 scenario.part(&parts);
                 scenario.run(outage);
@@ -265,11 +267,11 @@ fn seeds_that_once_failed() {
     let conflicts = [212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238, 27_189, 29_822];
     // A tie-breaker kept an isolated node of three from giving up its ring.
     let ties = [7474, 7671, 9694];
-    // Periodic faults missed all status frames; packet loss was mistaken for two pauses; a node with too long a round
-    // trip was admitted.
+    // Periodic faults hit the token but never a status frame; packet loss was mistaken for two pauses; a node with too
+    // long a round trip was admitted.
     let stalls = [2934, 5351, 8115, 8440, 10_358, 10_368, 26_492, 48_275, 5849, 5990, 7360, 9603];
-    // The last three: a foreign node withdrew from a merge; a join overtook a commit token; a merged ring stalled but
-    // kept the node that had just joined.
+    // The three seeds in the next line: a foreign node withdrew from a merge; a join overtook a commit token; a merged
+    // ring stalled but kept the node that had just joined.
     for seed in conflicts.into_iter().chain(ties).chain(stalls).chain([2177, 12_770, 20_697]) {
         assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");
     }
@@ -287,11 +289,12 @@ fn a_cut_between_a_member_and_a_joining_node_during_installation_keeps_the_other
         [1, 3].into_iter().for_each(|host| scenario.start(host));
         scenario
     };
+    // A first run finds `installed`, the milliseconds until some node installs the merged ring.
     let (mut first, mut installed) = (merging(), 0);
     while (0..5).all(|host| first.members(host).len() < 5) {
         first.run(1);
         installed += 1;
-        assert!(installed < 30_000, "the rings merge");
+        assert!(installed < 30_000, "the rings must merge within 30 s");
     }
     for at in installed - 3..installed + 3 {
         let mut scenario = merging();
@@ -314,6 +317,7 @@ fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
             scenario.wait_for_one_ring(3000);
             (nodes - guests..nodes).for_each(|host| scenario.kill(host));
             scenario.run(2000);
+            // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
             scenario.world.network.set_cut(0, 0, true);
             for host in (0..nodes).filter(|host| *host != bad) {
                 let limit = Some((passes, u64::MAX / 4));
@@ -321,6 +325,7 @@ fn a_node_whose_path_drops_the_commit_token_is_removed_and_stays_out() {
                 scenario.world.network.link_mut(bad, host).long_late = limit.filter(|_| outbound);
             }
             (nodes - guests..nodes).for_each(|host| scenario.start(host));
+            // Without guests, the crash of the last host causes the membership change that needs a commit token.
             let running = if guests == 0 { nodes - 1 } else { nodes };
             (running..nodes).for_each(|host| scenario.kill(host));
             let healthy = Vec::from_iter((1..=running as u32).filter(|node| *node != bad as u32 + 1));
@@ -343,6 +348,7 @@ fn slow_rotations_do_not_keep_a_node_whose_path_drops_large_frames() {
         let mut scenario = Scenario::with(options);
         // The fault begins before service synchronization.
         scenario.wait_for_members(0, &[1, 2, 3, 4, 5], 3000);
+        // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
         scenario.world.network.set_cut(0, 0, true);
         for host in [0, 1, 2, 4] {
             let (from, to) = if outbound { (3, host) } else { (host, 3) };

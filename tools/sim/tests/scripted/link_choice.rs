@@ -1,4 +1,5 @@
-//! Checks which knet link carries the data when some links are slow or lossy, under the ring's real traffic.
+//! Checks which knet link carries the data when some links are slow or lossy, under the ring's real traffic. The ids in
+//! test names, such as F04, refer to `docs/CASES.md`.
 
 use evensong_core::knet::Policy;
 use evensong_core::stats::knet::LinkCounters;

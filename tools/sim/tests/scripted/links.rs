@@ -1,4 +1,5 @@
-//! Link faults, key rotation and session keys with the knet transport.
+//! Link faults, key rotation and session keys with the knet transport. The ids in test names, such as B67, refer to
+//! `docs/CASES.md`.
 
 use std::collections::BTreeSet;
 
@@ -135,6 +136,7 @@ fn case_key_1_no_key_repeats_when_one_node_is_reverted_with_its_generator() {
         let second = keys(None, Some(host));
         assert!(second.len() == first.len() && second.is_disjoint(&first), "host {host}");
     }
+    // As a control, switch the rule `FreshSalts` off. The two runs then use the same keys.
     assert_eq!(keys(Some(Mutation::FreshSalts), Some(0)), keys(Some(Mutation::FreshSalts), None));
 }
 

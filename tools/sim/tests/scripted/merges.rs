@@ -17,11 +17,12 @@ fn merging() -> Scenario {
 
 /// Copies of that scenario, one stopped at each of the last 30 ms before the merged ring is installed.
 fn moments() -> impl Iterator<Item = Scenario> {
+    // A first run finds `installed`, the milliseconds until host 1 installs the merged ring.
     let (mut first, mut installed) = (merging(), 0_u64);
     while first.members(1).len() < 2 {
         first.run(1);
         installed += 1;
-        assert!(installed < 3000, "the rings merge");
+        assert!(installed < 3000, "the rings must merge within 3 s");
     }
     (installed.saturating_sub(30)..installed).map(|at| {
         let mut scenario = merging();

@@ -24,6 +24,7 @@ fn probe(scenario: &mut Scenario) {
     let within = run::bound(&scenario.world);
     assert_eq!(run::settle(&mut scenario.world, within), Outcome::Ok);
     scenario.world.probe();
+    // This panics if the check has found a violation.
     scenario.run(0);
 }
 
@@ -101,7 +102,7 @@ fn a_ring_with_a_corosync_representative_is_prompt_after_a_pause() {
             scenario.run(105 + 5 * rest);
             send(&mut scenario);
             let took = scenario.wait_for("message", 1000, |scenario| scenario.world.checker.missing());
-            assert!(took <= 20, "{took} ms after {rest}");
+            assert!(took <= 20, "the delivery took {took} ms in round {rest}");
         }
     }
 }

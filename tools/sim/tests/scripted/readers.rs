@@ -107,7 +107,7 @@ fn a_slow_reader_does_not_delay_other_groups() {
     for (readers, incapable) in [(default, None), (default, Some(0)), (SMALL, None), (SMALL, Some(2))] {
         let programs = [slow(), Spec::sender(0, 1, 500, 10_000), Spec::sender(2, 2, 20, 100)];
         let scenario = Scenario::loaded(Options { readers, incapable, ..with_defaults(&programs) }, 4990);
-        assert!(scenario.program(0).unread.level().read > 9_900_000, "the reader is kept busy");
+        assert!(scenario.program(0).unread.level().read > 9_900_000, "the reader must be kept busy");
         assert_eq!(scenario.program(1).stats.blocked, readers == SMALL);
         let light = &scenario.program(2).stats;
         assert!(light.sent == 100 && light.latency_ms(100) < 5.0, "{} ms", light.latency_ms(100));
@@ -148,7 +148,7 @@ fn many_senders_are_paced_at_lower_rates() {
         programs.extend([Spec::sender(0, 1, rate, 10_000); 32]);
         let scenario = Scenario::loaded(Options::with_programs(1, programs), 300);
         let reader = scenario.program(0);
-        assert!(reader.unread.level().read >= 290 * MILLI / read_time * 10_000, "the reader never waits");
+        assert!(reader.unread.level().read >= 290 * MILLI / read_time * 10_000, "the reader must never idle");
         assert!(reader.stats.peak_backlog < 4 << 20, "{} bytes", reader.stats.peak_backlog);
     }
 }
@@ -198,8 +198,8 @@ fn a_light_sender_does_not_hold_the_token_in_a_mixed_ring() {
     scenario.end();
 }
 
-/// corosync sends more in one token visit with 64 KiB frames than the reader consumes while its node may delay the
-/// token.
+/// corosync ignores holds, so the reader's node can slow it down only by delaying the token. With 64 KiB frames,
+/// corosync sends more in one token visit than the reader consumes during the longest such delay.
 #[test]
 fn a_corosync_sender_over_knet_does_not_evict_a_slow_reader() {
     let programs = [Spec { read_time: 20 * MILLI, ..slow() }, Spec::sender(0, 1, FLOOD, 10_000)];
@@ -250,7 +250,7 @@ fn a_hold_does_not_survive_a_quick_restart_of_its_node() {
         ];
         let mut scenario = Scenario::loaded(Options { steady: false, ..with_small_limits(&programs) }, 50);
         while scenario.program(0).unread.foreign() <= SMALL.soft {
-            assert!(scenario.world.now < 2 * Spec::START, "the backlog passes the soft limit");
+            assert!(scenario.world.now < 2 * Spec::START, "the backlog must pass the soft limit within 1 s");
             scenario.run(1);
         }
         scenario.world.run_until(scenario.world.now + delay);

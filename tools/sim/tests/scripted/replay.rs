@@ -21,6 +21,7 @@ fn record_and_replay(options: Options) -> World {
     let mut world = World::new(options, 0);
     world.recorded_host = Some(0);
     assert_eq!(run::play(&mut world), Outcome::Ok);
+    // A daemon's recording is collected only when the daemon ends.
     world.crash(0);
     for recording in &world.recordings {
         if let Err(at) = recording.replay() {
@@ -43,7 +44,7 @@ fn a_node_under_faults_replays_to_the_same_outputs() {
     for profile in [Profile::Mixed, Profile::ReaderFaults, Profile::Saf] {
         let runs = (1..=3).map(|seed| record_and_replay(Options::draw(seed, profile, Some(3))));
         let recordings: Vec<Recording> = runs.flat_map(|world| world.recordings).collect();
-        // Without faults, a daemon installs only two or three rings.
+        // Without faults, a daemon installs only two or three rings, so more than ten show that faults have occurred.
         assert!(outputs(&recordings, |output| matches!(output, Output::StoreRingSeq { .. })) > 10, "{profile:?}");
         assert!(count(&recordings, |call| matches!(call, Call::Submit { .. })) > 100, "{profile:?}");
         assert!(outputs(&recordings, |output| matches!(output, Output::Send { .. })) > 1000, "{profile:?}");

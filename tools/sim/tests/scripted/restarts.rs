@@ -54,7 +54,7 @@ fn case_b12_a_node_that_joins_briefly_leaves_no_stale_group_members() {
         assert_eq!(
             lives,
             [scenario.world.hosts[0].life, scenario.world.hosts[1].life],
-            "the other daemons keep running"
+            "the other daemons must keep running"
         );
         scenario.world.hosts[2].config_version = 2;
         scenario.start(2);
@@ -62,6 +62,7 @@ fn case_b12_a_node_that_joins_briefly_leaves_no_stale_group_members() {
     }
 }
 
+/// All permutations of `hosts`.
 fn orders(hosts: &[usize]) -> Vec<Vec<usize>> {
     if hosts.is_empty() {
         return vec![Vec::new()];
@@ -240,7 +241,7 @@ fn case_b95_a_client_that_joins_immediately_receives_its_own_join_first() {
         scenario.start(host);
         scenario.wait_for_one_ring(scenario.settle_ms());
         scenario.run(50);
-        assert!(!scenario.world.checker.views[host].members.is_empty(), "its clients are in their groups");
+        assert!(!scenario.world.checker.views[host].members.is_empty(), "its clients must have joined groups");
     }
     scenario.end();
 }

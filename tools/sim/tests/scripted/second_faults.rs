@@ -7,6 +7,7 @@ use evensong_sim::workload::{Spec, FLOOD};
 
 const MILLI: u64 = 1_000_000;
 
+/// A ring of five nodes with `one_way_ms` per hop, advanced to 10 ms before the 5 s mark.
 fn five(one_way_ms: u64, programs: Vec<Spec>) -> Scenario {
     let mut options = Options { programs, steady: false, ..options(5, None) };
     (options.totem.seqno_unchanged_const, options.link.delay) = (Some(3), one_way_ms * MILLI);

@@ -100,10 +100,10 @@ fn a_pause_that_ends_early_releases_the_queued_frames() {
     let before = scenario.rings(0);
     scenario.world.set_trap(1, Trap { moment: Moment::Data, passes: 0, strike: Strike::Pause });
     scenario.run(500);
-    assert!(!scenario.world.hosts[1].outbox.is_empty(), "the daemon is paused with unsent frames");
+    assert!(!scenario.world.hosts[1].outbox.is_empty(), "the daemon must be paused with unsent frames");
     scenario.world.end_faults();
     scenario.run(scenario.settle_ms());
-    assert_eq!(scenario.rings(0), before, "the membership did not change");
+    assert_eq!(scenario.rings(0), before, "the membership must not change");
     scenario.end();
 }
 

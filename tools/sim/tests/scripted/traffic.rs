@@ -21,8 +21,8 @@ fn case_b14_messages_of_a_paused_node_are_delivered_only_after_it_rejoins() {
         scenario.wait_for_members(1, &[2], timeouts + 100);
         scenario.run(300);
         scenario.wait_for_one_ring(scenario.settle_ms());
-        assert!(scenario.rings(0) > before[0], "the paused node installs a new ring");
-        assert_eq!(scenario.rings(1) - before[1], 2, "one change removes the node, and one adds it");
+        assert!(scenario.rings(0) > before[0], "the paused node must install a new ring");
+        assert_eq!(scenario.rings(1) - before[1], 2, "one change must remove the node, and one must add it");
         scenario.run(round);
     }
     scenario.end();
@@ -35,7 +35,7 @@ fn case_b34_data_that_is_late_costs_no_change() {
     for late_host in 0..3 {
         let mut options = Scenario::options(3);
         options.totem.token = Some(5000);
-        // This ring completes 50 rotations long before the data arrives.
+        // This ring completes 50 rotations long before the data arrives, so the count alone must not remove the node.
         options.totem.fail_recv_const = Some(50);
         options.load.think = 50_000_000;
         let mut scenario = Scenario::with(options);
@@ -74,7 +74,7 @@ fn case_b34_a_node_that_receives_no_data_leaves_the_ring_and_rejoins() {
             let is_logged = scenario.world.trace.lines().any(|text| text.contains(&line));
             (!is_logged).then(|| "the node has not logged it".to_owned())
         });
-        assert!(took >= scenario.totem().fail_recv_time.0 / 1_000_000, "only after the time limit: {took} ms");
+        assert!(took >= scenario.totem().fail_recv_time.0 / 1_000_000, "logged too early, after {took} ms");
         assert_eq!((scenario.members(deaf_host), scenario.rings(deaf_host)), (vec![deaf_host as u32 + 1], before + 1));
         scenario.world.network.for_all(|link| link.long_late = None);
         scenario.wait_for_one_ring(scenario.settle_ms());
@@ -106,7 +106,7 @@ fn case_b41_full_frames_are_recovered() {
         assert_eq!(
             [scenario.rings(0), scenario.rings(2)],
             before.map(|rings| rings + 1),
-            "recovery takes one membership change"
+            "recovery must take only one membership change"
         );
         scenario.world.network.for_all(|link| link.loss = 0);
         scenario.end();
@@ -138,7 +138,7 @@ fn case_b43_a_node_that_is_cut_off_in_recovery_costs_no_message() {
         scenario.wait_for_one_ring(1500);
         scenario.world.network.for_all(|link| link.loss = 100_000);
         scenario.run(30);
-        // The trigger is a commit token, a token or a multicast that is retransmitted for recovery.
+        // The trigger is a commit token (frame type 4), a token (0), or a multicast retransmitted for recovery (1).
         let moment = Moment::Frame([4, 0, 1][round as usize % 3]);
         let trap = Trap { moment, passes: round / 3 % 8, strike: Strike::Isolate };
         let host = round as usize % 2;
