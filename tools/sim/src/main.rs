@@ -286,6 +286,13 @@ fn print_failure(args: &Args, seed: u64, word: &str, what: &str, report: &Report
     if args.knet {
         command += " --knet";
     }
+    if args.twice {
+        command += " --twice";
+    }
+    #[cfg(feature = "mutation")]
+    if let Some(rule) = &args.without {
+        command += &format!(" --without {rule}");
+    }
     if let Some(corosync) = args.corosync.as_ref().and_then(clap::ValueEnum::to_possible_value) {
         command += &format!(" --corosync {}", corosync.get_name());
     }
