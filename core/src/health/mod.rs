@@ -32,7 +32,7 @@ pub enum Delivery {
 pub struct Report {
     /// Whether messages are delivered.
     pub delivery: Delivery,
-    /// Time since the ring last proved that it delivers.
+    /// Time since a token last showed that all members had every frame, or had received more than before.
     pub since_progress: Span,
     /// Why messages are not delivered.
     pub ring: Option<Diagnosis>,

@@ -16,7 +16,7 @@ use crate::time::{Instant, Span};
 /// The state that is kept between checks.
 #[derive(Debug, Default)]
 pub struct MonitorState {
-    /// When the ring last proved that it delivers; at first, the time of the first check.
+    /// The latest result of `Ring::progress`; before there is one, the time of the first check.
     progress: Option<Instant>,
     /// Whether the ring is still the same as at `progress`, with no membership change begun since.
     same_ring: bool,

@@ -43,8 +43,9 @@ pub type Selector = fn(&Bounds, bool) -> Box<dyn Controller>;
 #[derive(Debug, Default)]
 struct LightSenders {
     last_message: Option<Instant>,
-    /// Until when a light sender is expected to wait behind a heavy sender on any node, and behind one on this node.
+    /// Until when a light sender counts as active, and so as sharing the ring with any heavy sender.
     shared_until: Instant,
+    /// Until when a light sender counts as sharing this node's send queue with a heavy sender.
     queue_shared_until: Instant,
     /// Whether a local light sender has queued a message since the last visit.
     waiting: bool,
@@ -178,15 +179,18 @@ impl SendPolicy {
         bound.min(2 * self.controller.share(senders, &self.bounds)).max(1)
     }
 
-    /// The frames to queue for a visit: the share, or fewer if half-full frames of `payload` bytes would use up the
-    /// byte budget.
+    /// The number of frames to queue for a visit. That is this node's share, unless the byte budget allows fewer. A
+    /// frame holds up to `payload` bytes, and is counted as half of that, so that partly filled frames can still use
+    /// the whole budget.
     pub fn queued_share(&self, payload: usize, env: &Env) -> u32 {
         let frames = self.budget(env).map_or(u64::MAX, |(bytes, _)| bytes.div_ceil(payload as u64 / 2));
         frames.min(self.share(env).into()) as u32
     }
 
-    /// Corrects the `fcc` and `backlog` of a token that brings `new` frames after `quiet` visits without any. A damaged
-    /// value would otherwise circulate for as long as the ring lasts.
+    /// Corrects the token's `fcc` and `backlog`, because a damaged value would circulate for as long as the ring lasts.
+    ///
+    /// Other members have sent `new` frames since the last visit. If they have sent none, `quiet` is the number of
+    /// visits before this one that also brought none; otherwise it is 0. So `backlog` is reset only in a silent ring.
     pub fn correct(&self, token: &mut Token, new: u32, quiet: u32) {
         let observed = new.saturating_add(self.sent.frames);
         // `fcc` also counts retransmissions, so it may exceed the observed frames while there are requests.

@@ -8,7 +8,7 @@ use crate::health::{Delivery, Diagnosis, Report};
 pub const PREFIX: &str = "stats.health.";
 /// `running`, `interrupted` or `stalled`.
 pub const DELIVERY: &str = "stats.health.delivery";
-/// Milliseconds since the ring last proved that it delivers.
+/// Milliseconds since a token last showed that all members had every frame, or had received more than before.
 pub const SINCE_PROGRESS: &str = "stats.health.since_progress_ms";
 /// The subjects of diagnoses.
 pub const SUBJECTS: [&str; 4] = ["ring", "membership", "exclusion", "group"];

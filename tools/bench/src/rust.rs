@@ -100,6 +100,7 @@ fn updates(session: &Session, target: &Target, extent: Extent, report: &mut Repo
     const FIELDS: [&str; 2] = ["p50_us", "per_second"];
     let row = |(name, unit)| Row { reference_optional: true, ..Row::new(SPEC.key, name, unit, "etcd") };
     let mut rows = [("one update of 100 B, p50", "us"), ("512 pipelined updates of 100 B", "msg/s")].map(row);
+    // This row repeats the latency of the first, and compares it with the round trip of a safe message instead of etcd.
     let mut latency = [Row::new(SPEC.key, "one update of 100 B beside a safe message, p50", "us", "safe round trip")];
     let has_etcd = Path::new(ETCD).exists();
     if !has_etcd {

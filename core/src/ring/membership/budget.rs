@@ -11,7 +11,7 @@ use crate::time::{Instant, Span};
 pub const SHORT_WAIT: Span = Span::from_millis(1000);
 /// The probation of a node that has used up its budget.
 pub const LONG_WAIT: Span = Span::from_millis(10_000);
-/// The bucket leaks a tenth of the elapsed time, so a node may stall the ring for a tenth of the time.
+/// The bucket leaks a tenth of the time between stalls, so a node may stall the ring for about 1/11 of all time.
 const LEAK_DIVISOR: u64 = 10;
 /// Two stalls alone, such as the two pauses of a VM snapshot, never use up the budget: the stalls other than the two
 /// longest must add up to a tenth of the budget.

@@ -34,7 +34,7 @@ pub struct Tracker {
 #[derive(Debug, Default)]
 pub struct Trackers {
     /// The trackers by map, key and rank. The rank gives corosync's order of notification: exact trackers, newest
-    /// first, then prefixes, oldest first.
+    /// first, then prefixes, oldest first. A tracker of the empty prefix is ranked like an exact one.
     by_key: [BTreeMap<String, BTreeMap<i64, Tracker>>; 2],
     by_client: BTreeMap<ClientId, Vec<Location>>,
     count: usize,
