@@ -189,7 +189,8 @@ impl TotemOptions {
 pub const WINDOW_SIZE: u32 = 50;
 /// corosync's default `max_messages`.
 pub const MAX_MESSAGES: u32 = 17;
-/// The default of [`TotemConfig::adaptive_max`]; larger windows gain no throughput.
+/// The default of [`TotemConfig::adaptive_max`]; larger windows gain no throughput. Smaller ones cost more in wake-ups
+/// than they save in cache misses.
 pub const ADAPTIVE_MAX: (u32, u32) = (3000, 1000);
 
 impl TotemConfig {

@@ -6,7 +6,7 @@ use evensong_proto::ids::NodeId;
 use super::connection::QueueLevel;
 
 /// With several nodes, a reader with at least this many unread bytes counts as behind. A longer queue no longer fits
-/// the CPU cache.
+/// the CPU cache. A limit of 1 MB would slow the senders too early, and cost up to a third of the rate.
 const BEHIND: u32 = 3_000_000;
 /// Delivered bytes between two checks for space in the event queue.
 const PROBE: u32 = 4096;

@@ -21,7 +21,8 @@ use super::fault::Fault;
 use super::reassembly::Fragment;
 use super::server::Server;
 
-/// A batch ends with the request or burst that reaches this many requests.
+/// A batch ends with the request or burst that reaches this many requests. Without the limits of a batch, busy clients
+/// would delay the token until it counts as lost.
 const BATCH_REQUESTS: u32 = 128;
 /// A batch ends with the request that reaches this many bytes.
 const BATCH_BYTES: u32 = 128 * 1024;

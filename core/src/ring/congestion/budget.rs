@@ -61,7 +61,8 @@ impl Visit {
 pub struct Budget {
     /// Bytes per visit that meet the delay target.
     bytes: u64,
-    /// Bytes per visit that keep this node's share against a sender that does not back off, such as corosync.
+    /// Bytes per visit that keep this node's share against a sender that does not back off, such as corosync. The
+    /// price is a light sender's latency, whose median rose from 6 to 11 ms in the simulator.
     matching: u64,
     /// Bytes per visit that the queues on the path hold.
     limit: u64,

@@ -15,6 +15,7 @@ const SAMPLES: usize = 3;
 /// The number of visits that a probe lasts. Its first rotation still includes full visits of other members.
 const PROBE_VISITS: u32 = SAMPLES as u32 + 1;
 /// A probe is due once rotations have been delayed for this many base rotation times, clamped to the bounds below.
+/// That keeps the cost of probing near 6 % of a flood's rate on a long path, and far lower on a LAN.
 const PROBE_AFTER: u64 = 64;
 const PROBE_AFTER_MIN: Span = Span::from_millis(1000);
 const PROBE_AFTER_MAX: Span = Span::from_millis(4000);

@@ -19,7 +19,7 @@ const WARM: u32 = 256 * 1024;
 const WARM_STREAM: u32 = 1 << 20;
 /// With several nodes, writing returns early to the start of the ring buffer only if `free` bytes are free there and at
 /// most `unread` bytes are unread. After flow control begins to slow down the senders, the messages of further token
-/// visits still arrive, and must fit.
+/// visits still arrive, and must fit. The price is that a new connection is slower at first, because of page faults.
 const WARM_MULTI_NODE: Return = Return { free: 6_000_000, unread: 2_000_000 };
 
 /// Events of one client.

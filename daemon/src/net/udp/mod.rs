@@ -42,7 +42,8 @@ const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Most batches of multicasts that one `receive` call reads before it delivers the held tokens.
 const BATCHES: usize = 16;
 
-/// Bytes that are sent to one peer before the same frames are sent to the next.
+/// Bytes that are sent to one peer before the same frames are sent to the next. If the peers' links are slower than
+/// this node's, alternating keeps all of them busy instead of one at a time.
 const BYTES_PER_PEER: usize = 60_000;
 
 /// Epoll keys for the receiving sockets, for interface changes, for answers of the resolver, and for sockets that have

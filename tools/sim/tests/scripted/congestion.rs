@@ -256,7 +256,8 @@ fn repeated_burst_ms(scenario: &Scenario) -> u64 {
 }
 
 /// A burst may take 1.5 times as long as with corosync's window. With a `seqno_unchanged_const` of 5, the
-/// representative holds the token between the bursts.
+/// representative holds the token between the bursts. The first burst of a ring is not counted: it takes several times
+/// as long, because the window has yet to grow.
 #[test]
 fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
     for (unchanged, token) in [(30, 3650), (5, 3650), (30, 1650), (30, 1000)] {
