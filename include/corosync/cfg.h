@@ -153,27 +153,28 @@ struct corosync_cfg_node_status_v1 {
    */
   unsigned int nodeid;
   /**
-   * Nonzero if the node is a member of the ring.
+   * Nonzero if the node is reachable: for a peer with knet, over any connected link, and
+   * otherwise as a member of the ring.
    */
   uint8_t reachable;
   /**
-   * Nonzero if the node is reached through another node.
+   * Nonzero if the node is reached through another node; always 0.
    */
   uint8_t remote;
   /**
-   * Nonzero if the node is outside the cluster.
+   * Nonzero if the node is outside the cluster; always 0.
    */
   uint8_t external;
   /**
-   * Lowest knet protocol version that the node supports.
+   * Lowest knet protocol version that the node supports; always 0.
    */
   uint8_t onwire_min;
   /**
-   * Highest knet protocol version that the node supports.
+   * Highest knet protocol version that the node supports; always 0.
    */
   uint8_t onwire_max;
   /**
-   * The knet protocol version in use.
+   * The knet protocol version in use; always 0.
    */
   uint8_t onwire_ver;
   /**
@@ -191,11 +192,12 @@ extern "C" {
  *
  * Stores a new connection handle in `cfg_handle`; close it with `corosync_cfg_finalize`.
  * `cfg_callbacks` is copied; it and its members may be NULL. The shutdown callback runs only after
- * `corosync_cfg_trackstart`.
+ * `corosync_cfg_trackstart`. (libcfg.so.4 subscribes with corosync_cfg_state_track, and
+ * libcfg.so.6 cannot subscribe.)
  *
  * # Errors
  *
- * - `CS_ERR_LIBRARY`: The daemon is not running.
+ * - `CS_ERR_LIBRARY`: The daemon is not running. (libcfg.so.4 returns `CS_ERR_TRY_AGAIN`.)
  * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
  * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
  */

@@ -158,8 +158,8 @@ cs_error_t evs_initialize(evs_handle_t *handle, struct evs_callbacks_t *callback
  * Closes a connection to the extended virtual synchrony service.
  *
  * Leaves all groups and invalidates the handle and its descriptor. An `evs_dispatch` in progress
- * returns `CS_OK` if its own callback finalized the handle, and `CS_ERR_LIBRARY` if another thread
- * did.
+ * returns `CS_OK` if the handle is finalized during a callback, and `CS_ERR_LIBRARY` if another
+ * thread finalizes it while the call waits for an event.
  */
 cs_error_t evs_finalize(evs_handle_t handle);
 

@@ -80,8 +80,8 @@ cs_error_t sam_finalize(void);
  * Forks a supervised process.
  *
  * The call returns in the child, and again in each restarted child. The parent supervises them and
- * exits with the last one. Call it before creating threads, which do not survive the fork. Health
- * checking begins with `sam_start`.
+ * exits when a child has ended and is not to be restarted. Call the function before creating
+ * threads, which do not survive the fork. Health checking begins with `sam_start`.
  *
  * Unless it is NULL, `instance_id` receives the number of the child, starting at 1.
  *
@@ -150,8 +150,8 @@ cs_error_t sam_hc_callback_register(sam_hc_callback_t cb);
 /**
  * Sets the signal for a process that misses its heartbeat.
  *
- * The supervisor sends `warn_signal` first, and SIGKILL after another interval. The default is
- * SIGTERM.
+ * The supervisor sends `warn_signal` when the process first misses an interval, and SIGKILL when
+ * it misses another. The default is SIGTERM.
  *
  * # Errors
  *

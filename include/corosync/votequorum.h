@@ -22,7 +22,7 @@ __asm__(".weak evensong_current_votequorum_h; .hidden evensong_current_votequoru
 #include <corosync/corotypes.h>
 
 /**
- * two_node: one node of a two-node cluster is quorate on its own.
+ * The option `two_node` is on: one node of a two-node cluster is quorate on its own.
  */
 #define VOTEQUORUM_INFO_TWONODE 1
 
@@ -32,22 +32,22 @@ __asm__(".weak evensong_current_votequorum_h; .hidden evensong_current_votequoru
 #define VOTEQUORUM_INFO_QUORATE 2
 
 /**
- * wait_for_all: no quorum until all nodes have joined once.
+ * The option `wait_for_all` is on: no quorum until all nodes have joined once.
  */
 #define VOTEQUORUM_INFO_WAIT_FOR_ALL 4
 
 /**
- * last_man_standing: expected votes are lowered some time after nodes fail.
+ * The option `last_man_standing` is on: expected votes are lowered some time after nodes fail.
  */
 #define VOTEQUORUM_INFO_LAST_MAN_STANDING 8
 
 /**
- * auto_tie_breaker: a designated node decides an even split.
+ * The option `auto_tie_breaker` is on: a designated node decides an even split.
  */
 #define VOTEQUORUM_INFO_AUTO_TIE_BREAKER 16
 
 /**
- * allow_downscale: expected votes are lowered when a node leaves cleanly.
+ * The option `allow_downscale` is on: expected votes are lowered when a node leaves cleanly.
  */
 #define VOTEQUORUM_INFO_ALLOW_DOWNSCALE 32
 
@@ -307,8 +307,8 @@ cs_error_t votequorum_initialize(votequorum_handle_t *handle,
 /**
  * Connects to the votequorum service, with a callback for the extra information of quorum devices.
  *
- * Works like `votequorum_initialize`. `model` is copied and may be NULL; its field `model` must be
- * `VOTEQUORUM_MODEL_V1`.
+ * Works like `votequorum_initialize`. `model` is copied and may be NULL. Set its field `model` to
+ * `VOTEQUORUM_MODEL_V1`; as in corosync, the value is not checked.
  *
  * # Errors
  *
@@ -459,8 +459,8 @@ cs_error_t votequorum_getinfo(votequorum_handle_t handle,
  * Registers a quorum device on the local node.
  *
  * All nodes must use the same `name`, which must not be empty and must fit in
- * `VOTEQUORUM_QDEVICE_MAX_NAME_LEN` bytes. Registering it again has no effect. The device's votes
- * count once `votequorum_qdevice_poll` casts them.
+ * `VOTEQUORUM_QDEVICE_MAX_NAME_LEN` bytes with its NUL. Registering the same name again has no
+ * effect. The device's votes count once `votequorum_qdevice_poll` casts them.
  *
  * # Errors
  *

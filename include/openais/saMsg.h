@@ -16,7 +16,7 @@
 #include "saAis.h"
 
 /**
- * Send flag: report the result to the delivered callback.
+ * Send flag: report the result to `saMsgMessageDeliveredCallback`.
  */
 #define SA_MSG_MESSAGE_DELIVERED_ACK 1
 
@@ -41,7 +41,7 @@
 #define SA_MSG_QUEUE_CREATE 1
 
 /**
- * Open flag: announce messages to the received callback.
+ * Open flag: announce messages to `saMsgMessageReceivedCallback`.
  */
 #define SA_MSG_QUEUE_RECEIVE_CALLBACK 2
 
@@ -85,7 +85,8 @@ typedef enum {
 } SaMsgLimitIdT;
 
 /**
- * Capacity states (B.03). They belong to the notification service, which is not provided.
+ * Capacity states, from version B.03 of the specification. They belong to the notification service, which is
+ * not provided.
  */
 typedef enum {
   /**
@@ -93,7 +94,7 @@ typedef enum {
    */
   SA_MSG_QUEUE_CAPACITY_REACHED = 1,
   /**
-   * A queue has room again.
+   * A queue has free space again.
    */
   SA_MSG_QUEUE_CAPACITY_AVAILABLE = 2,
   /**
@@ -101,7 +102,7 @@ typedef enum {
    */
   SA_MSG_QUEUE_GROUP_CAPACITY_REACHED = 3,
   /**
-   * A group has room again.
+   * A group has free space again.
    */
   SA_MSG_QUEUE_GROUP_CAPACITY_AVAILABLE = 4,
 } SaMsgMessageCapacityStatusT;
@@ -123,7 +124,7 @@ typedef enum {
    */
   SA_MSG_QUEUE_GROUP_REMOVED = 3,
   /**
-   * Its state changed.
+   * Its state changed; never reported.
    */
   SA_MSG_QUEUE_GROUP_STATE_CHANGED = 4,
 } SaMsgQueueGroupChangesT;
@@ -273,7 +274,7 @@ typedef struct {
    */
   SaMsgQueueCreationFlagsT creationFlags;
   /**
-   * Capacity of each priority area, in bytes.
+   * Capacity in bytes of each priority area, the part of the queue for messages of one priority.
    */
   SaSizeT size[4];
   /**
@@ -376,7 +377,7 @@ typedef struct {
    */
   SaSizeT capacityReached[4];
   /**
-   * Usage at which it counts as available again.
+   * Usage at which an area counts as available again.
    */
   SaSizeT capacityAvailable[4];
 } SaMsgQueueThresholdsT;
@@ -425,15 +426,16 @@ SaAisErrorT saMsgFinalize(SaMsgHandleT msgHandle);
 /**
  * Opens or creates a queue for receiving.
  *
- * Pass attributes with `SA_MSG_QUEUE_CREATE`, and NULL without it. The timeout is ignored. Release the handle
- * with `saMsgQueueClose`.
+ * Pass `creationAttributes` if `openFlags` includes `SA_MSG_QUEUE_CREATE`, and NULL otherwise. The timeout is
+ * ignored. Release the handle with `saMsgQueueClose`.
  *
  * # Errors
  * - `SA_AIS_ERR_BUSY`: the queue is already open.
  * - `SA_AIS_ERR_NOT_EXIST`: there is no such queue, and none is to be created.
  * - `SA_AIS_ERR_EXIST`: the queue exists with other attributes.
  * - `SA_AIS_ERR_BAD_FLAGS`: a flag is unknown.
- * - `SA_AIS_ERR_INIT`: `SA_MSG_QUEUE_RECEIVE_CALLBACK` is set, and the handle has no received callback.
+ * - `SA_AIS_ERR_INIT`: `SA_MSG_QUEUE_RECEIVE_CALLBACK` is set, and the handle has no
+ *   `saMsgMessageReceivedCallback`.
  * - `SA_AIS_ERR_NO_RESOURCES`: the limit on queues or memory is reached.
  */
 SaAisErrorT saMsgQueueOpen(SaMsgHandleT msgHandle,
@@ -461,7 +463,7 @@ SaAisErrorT saMsgQueueOpenAsync(SaMsgHandleT msgHandle,
 /**
  * Closes a queue.
  *
- * It keeps and accepts messages for its retention time or, if it is persistent, until `saMsgQueueUnlink`.
+ * The queue keeps and accepts messages for its retention time or, if it is persistent, until `saMsgQueueUnlink`.
  */
 SaAisErrorT saMsgQueueClose(SaMsgQueueHandleT queueHandle);
 
@@ -573,7 +575,7 @@ SaAisErrorT saMsgQueueGroupTrackStop(SaMsgHandleT msgHandle, const SaNameT *queu
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: there is no such queue or group.
- * - `SA_AIS_ERR_QUEUE_FULL`: the priority area has no room.
+ * - `SA_AIS_ERR_QUEUE_FULL`: the queue lacks free space for this priority.
  * - `SA_AIS_ERR_QUEUE_NOT_AVAILABLE`: the group has no members.
  * - `SA_AIS_ERR_TOO_BIG`: the message exceeds 64 MiB.
  * - `SA_AIS_ERR_NO_RESOURCES`: the service's memory limit is reached.
@@ -586,14 +588,14 @@ SaAisErrorT saMsgMessageSend(SaMsgHandleT msgHandle,
 /**
  * Sends a message without waiting.
  *
- * If the local node can foresee an error of `saMsgMessageSend`, the call waits for the result and returns it.
- * No callback follows a call that returns an error.
+ * If the local daemon predicts an error, such as a missing or full queue, the call waits for the result like
+ * `saMsgMessageSend` and returns it. No callback follows a call that returns an error.
  *
- * With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
- * `saMsgMessageSend`. Without it, a later failure is not reported.
+ * With `SA_MSG_MESSAGE_DELIVERED_ACK`, `saMsgMessageDeliveredCallback` receives `invocation` and the result of
+ * `saMsgMessageSend`. Without that flag, a later failure is not reported.
  *
  * # Errors
- * - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no delivered callback.
+ * - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no callback for it.
  * - `SA_AIS_ERR_BAD_FLAGS`: a flag is unknown.
  * - `SA_AIS_ERR_TRY_AGAIN`: too many calls are pending.
  */
@@ -667,14 +669,14 @@ SaAisErrorT saMsgMessageReply(SaMsgHandleT msgHandle,
 /**
  * Replies without waiting.
  *
- * If the local node can foresee an error of `saMsgMessageReply`, the call waits for the result and returns it.
- * No callback follows a call that returns an error.
+ * If the local daemon predicts an error, the call waits for the result like `saMsgMessageReply` and returns
+ * it. No callback follows a call that returns an error.
  *
- * With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
+ * With `SA_MSG_MESSAGE_DELIVERED_ACK`, `saMsgMessageDeliveredCallback` receives `invocation` and the result of
  * `saMsgMessageReply`.
  *
  * # Errors
- * - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no delivered callback.
+ * - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no callback for it.
  * - `SA_AIS_ERR_BAD_FLAGS`: a flag is unknown.
  */
 SaAisErrorT saMsgMessageReplyAsync(SaMsgHandleT msgHandle,
@@ -711,14 +713,14 @@ SaAisErrorT saMsgMessageDataFree(SaMsgHandleT msgHandle, void *data);
 /**
  * Gets the space that a message needs in a queue besides its data.
  *
- * It is 0: only the data counts against a priority area.
+ * It is 0: only the data counts against the queue's capacity.
  */
 SaAisErrorT saMsgMetadataSizeGet(SaMsgHandleT msgHandle, SaUint32T *metadataSize);
 
 /**
  * Gets a limit of the message service.
  *
- * The value is stored in `uint64Value`.
+ * The value is stored in the member `uint64Value` of `limitValue`.
  */
 SaAisErrorT saMsgLimitGet(SaMsgHandleT msgHandle, SaMsgLimitIdT limitId, SaLimitValueT *limitValue);
 

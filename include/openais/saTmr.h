@@ -84,7 +84,7 @@ extern "C" {
  * version, A.01.01.
  *
  * # Errors
- * - `SA_AIS_ERR_VERSION`: another release letter or a higher major version.
+ * - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is 0 or too high.
  * - `SA_AIS_ERR_NO_RESOURCES`: the process is out of descriptors.
  */
 SaAisErrorT saTmrInitialize(SaTmrHandleT *tmrHandle,
@@ -101,7 +101,7 @@ SaAisErrorT saTmrSelectionObjectGet(SaTmrHandleT tmrHandle, SaSelectionObjectT *
 /**
  * Runs the callback for expired timers, oldest first.
  *
- * Missed periods of a timer give one callback.
+ * If several periods of a timer have passed, the callback runs only once for them.
  *
  * `SA_DISPATCH_ONE` waits for one expiration, `SA_DISPATCH_ALL` handles those that are due, and
  * `SA_DISPATCH_BLOCKING` continues until the handle is finalized.
@@ -132,11 +132,11 @@ SaAisErrorT saTmrTimerStart(SaTmrHandleT tmrHandle,
 /**
  * Replaces the schedule of a timer, and stores the current wall-clock time.
  *
- * Pending skips are discarded, and the expiration count continues.
+ * Pending requests of `saTmrPeriodicTimerSkip` are discarded, and the expiration count continues.
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: an unknown timer.
- * - `SA_AIS_ERR_INVALID_PARAM`: a change between single-event and periodic.
+ * - `SA_AIS_ERR_INVALID_PARAM`: a single-event timer would become periodic, or the reverse.
  */
 SaAisErrorT saTmrTimerReschedule(SaTmrHandleT tmrHandle,
                                  SaTmrTimerIdT timerId,
@@ -147,7 +147,7 @@ SaAisErrorT saTmrTimerReschedule(SaTmrHandleT tmrHandle,
  * Cancels a timer and stores the pointer that it was started with.
  *
  * An expiration that has not been dispatched is discarded. As in openais, a single-event timer can be
- * cancelled after its callback; the last 1024 are remembered.
+ * cancelled after its callback; the library remembers the last 1024 such timers.
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: an unknown timer.
@@ -159,7 +159,7 @@ SaAisErrorT saTmrTimerCancel(SaTmrHandleT tmrHandle,
 /**
  * Suppresses the callback for the next expiration of a periodic timer.
  *
- * Calls accumulate.
+ * Each further call suppresses one more expiration.
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: there is no periodic timer with this id.
@@ -169,7 +169,7 @@ SaAisErrorT saTmrPeriodicTimerSkip(SaTmrHandleT tmrHandle, SaTmrTimerIdT timerId
 /**
  * Stores the time until a timer's next expiration, or 0 if it is due.
  *
- * Expirations that are to be skipped count too.
+ * The next expiration may be one whose callback `saTmrPeriodicTimerSkip` suppresses.
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: an unknown timer.

@@ -42,7 +42,7 @@ typedef enum {
    */
   SA_CLM_NODE_LEFT = 3,
   /**
-   * Its attributes changed.
+   * Its attributes changed; never reported.
    */
   SA_CLM_NODE_RECONFIGURED = 4,
 } SaClmClusterChangesT;
@@ -110,11 +110,11 @@ typedef struct {
    */
   SaBoolT member;
   /**
-   * Wall-clock time at which it was first seen.
+   * Wall-clock time at which the local node saw it join.
    */
   SaTimeT bootTimestamp;
   /**
-   * The view in which it joined.
+   * The `viewNumber` of the membership in which it joined.
    */
   SaUint64T initialViewNumber;
 } SaClmClusterNodeT;

@@ -328,7 +328,7 @@ enum cpg_error_t cpg_membership_get(cpg_handle_t handle,
 enum cpg_error_t cpg_local_get(cpg_handle_t handle, unsigned int *local_nodeid);
 
 /**
- * Gets the flow control state, which is enabled while a slow member blocks the group's senders.
+ * Gets the flow control state, which is enabled while the handle is under backpressure.
  */
 enum cpg_error_t cpg_flow_control_state_get(cpg_handle_t handle,
                                             enum cpg_flow_control_state_t *flow_control_enabled);

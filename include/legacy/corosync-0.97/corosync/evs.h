@@ -140,7 +140,7 @@ cs_error_t evs_fd_get(evs_handle_t handle, int *fd);
 cs_error_t evs_dispatch(evs_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Joins groups, at most 50 per call. A handle can be a member of any number of groups.
+ * Joins groups, at most 50 per call. A handle can be a member of up to 32766 groups.
  */
 cs_error_t evs_join(evs_handle_t handle, const struct evs_group *groups, size_t group_cnt);
 

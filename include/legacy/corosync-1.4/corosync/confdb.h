@@ -424,7 +424,7 @@ cs_error_t confdb_key_decrement(confdb_handle_t handle,
 cs_error_t confdb_key_iter_start(confdb_handle_t handle, hdb_handle_t object_handle);
 
 /**
- * Gets the next key and its value. The buffers must hold 257 and 256 bytes.
+ * Gets the next key and its value. `key_name` must hold 257 bytes, and `value` 256.
  *
  * Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_key_iter_start` was not called, and
  * `CS_ERR_TOO_BIG` if the value is longer; the next call then continues with the following key.

@@ -25,7 +25,7 @@ extern "C" {
  * Always fails: no service accepts raw connections.
  *
  * Returns `CS_ERR_TRY_AGAIN` if the daemon is not running or the socket name is not corosync's,
- * and otherwise `CS_ERR_NOT_EXIST`.
+ * and `CS_ERR_NOT_EXIST` if the daemon can be reached.
  */
 cs_error_t coroipcc_service_connect(const char *socket_name,
                                     unsigned int service,

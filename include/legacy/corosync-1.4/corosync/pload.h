@@ -61,7 +61,7 @@ enum pload_error_t {
    */
   PLOAD_ERR_EXIST = 14,
   /**
-   * Not supported by every node.
+   * A node in the ring does not support the call.
    */
   PLOAD_ERR_NOT_SUPPORTED = 20,
   /**
@@ -114,8 +114,8 @@ enum pload_error_t pload_fd_get(pload_handle_t handle, int *fd);
  * Makes every node send `msg_count` messages of `msg_size` bytes (at most 1000000), and returns
  * when the test starts. Each node logs the duration. `code` has no effect on the test.
  *
- * Returns `PLOAD_ERR_NOT_SUPPORTED` if a node's daemon would exit after the test, as corosync
- * does.
+ * Returns `PLOAD_ERR_NOT_SUPPORTED` if the ring includes a corosync node, because corosync's
+ * daemon would exit after the test.
  */
 unsigned int pload_start(pload_handle_t handle,
                          unsigned int code,

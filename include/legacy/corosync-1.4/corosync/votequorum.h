@@ -30,12 +30,12 @@
 #define VOTEQUORUM_INFO_FLAG_HASSTATE 1
 
 /**
- * The cluster has disallowed nodes; never set.
+ * Some nodes are in `NODESTATE_DISALLOWED`; never set.
  */
 #define VOTEQUORUM_INFO_FLAG_DISALLOWED 2
 
 /**
- * two_node: one node of a two-node cluster is quorate on its own.
+ * The option `two_node` is on: one node of a two-node cluster is quorate on its own.
  */
 #define VOTEQUORUM_INFO_FLAG_TWONODE 4
 
@@ -75,7 +75,7 @@
 #define NODESTATE_LEAVING 4
 
 /**
- * The node is disallowed; never reported.
+ * The node was refused when partitions merged; never reported.
  */
 #define NODESTATE_DISALLOWED 5
 
@@ -231,13 +231,14 @@ cs_error_t votequorum_qdisk_poll(votequorum_handle_t handle, unsigned int state)
 cs_error_t votequorum_qdisk_getinfo(votequorum_handle_t handle, struct votequorum_qdisk_info *info);
 
 /**
- * Returns `CS_OK` without effect: nodes are never disallowed when partitions merge.
+ * Returns `CS_OK` without effect. In corosync 1, the call marks the node as holding application
+ * state, which can make a partition refuse it in a merge. evensong refuses no node for that.
  */
 cs_error_t votequorum_setstate(votequorum_handle_t handle);
 
 /**
- * Returns `CS_OK` without effect: with `quorum.allow_downscale`, the daemon announces a clean
- * shutdown itself.
+ * Returns `CS_OK` without effect. In corosync 1, the call announces that the node is leaving.
+ * With `quorum.allow_downscale`, evensong's daemon announces a clean shutdown itself.
  */
 cs_error_t votequorum_leaving(votequorum_handle_t handle);
 

@@ -20,7 +20,7 @@
 #include <corosync/corotypes.h>
 
 /**
- * two_node: one node of a two-node cluster is quorate on its own.
+ * The option `two_node` is on: one node of a two-node cluster is quorate on its own.
  */
 #define VOTEQUORUM_INFO_FLAG_TWONODE 1
 
@@ -30,22 +30,22 @@
 #define VOTEQUORUM_INFO_FLAG_QUORATE 2
 
 /**
- * wait_for_all: no quorum until all nodes have joined once.
+ * The option `wait_for_all` is on: no quorum until all nodes have joined once.
  */
 #define VOTEQUORUM_INFO_WAIT_FOR_ALL 4
 
 /**
- * last_man_standing: expected votes are lowered some time after nodes fail.
+ * The option `last_man_standing` is on: expected votes are lowered some time after nodes fail.
  */
 #define VOTEQUORUM_INFO_LAST_MAN_STANDING 8
 
 /**
- * auto_tie_breaker: a designated node decides an even split.
+ * The option `auto_tie_breaker` is on: a designated node decides an even split.
  */
 #define VOTEQUORUM_INFO_AUTO_TIE_BREAKER 16
 
 /**
- * allow_downscale: expected votes are lowered when a node leaves cleanly.
+ * The option `allow_downscale` is on: expected votes are lowered when a node leaves cleanly.
  */
 #define VOTEQUORUM_INFO_LEAVE_REMOVE 32
 

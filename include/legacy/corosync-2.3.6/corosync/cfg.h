@@ -97,11 +97,12 @@ extern "C" {
  *
  * Stores a new connection handle in `cfg_handle`; close it with `corosync_cfg_finalize`.
  * `cfg_callbacks` is copied; it and its members may be NULL. The shutdown callback runs only after
- * `corosync_cfg_trackstart`.
+ * `corosync_cfg_trackstart`. (libcfg.so.4 subscribes with corosync_cfg_state_track, and
+ * libcfg.so.6 cannot subscribe.)
  *
  * # Errors
  *
- * - `CS_ERR_LIBRARY`: The daemon is not running.
+ * - `CS_ERR_LIBRARY`: The daemon is not running. (libcfg.so.4 returns `CS_ERR_TRY_AGAIN`.)
  * - `CS_ERR_ACCESS`: The user may not connect; see `uidgid` in corosync.conf(5).
  * - `CS_ERR_NO_RESOURCES`: The daemon has reached its connection limit.
  */

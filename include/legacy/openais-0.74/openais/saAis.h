@@ -47,7 +47,7 @@ enum SaAisErrorT {
    */
   SA_AIS_ERR_VERSION = 3,
   /**
-   * Initialization failed.
+   * The call needs a callback that was not supplied when the handle was initialized.
    */
   SA_AIS_ERR_INIT = 4,
   /**
@@ -251,7 +251,7 @@ typedef SaUint64T SaNtfIdentifierT;
 typedef SaUint64T SaSelectionObjectT;
 
 /**
- * Id that matches a response to its callback.
+ * Id that links a callback with the asynchronous call or the response that belongs to it.
  */
 typedef SaUint64T SaInvocationT;
 

@@ -327,9 +327,10 @@ SaAisErrorT saCkptFinalize(SaCkptHandleT ckptHandle);
 /**
  * Opens or creates a checkpoint.
  *
- * Pass attributes with `SA_CKPT_CHECKPOINT_CREATE`, and NULL without it. Their `creationFlags` must be exactly one
- * of the three update options, with or without `SA_CKPT_CHECKPOINT_COLLOCATED`. The timeout is ignored. Release
- * the handle with `saCkptCheckpointClose`.
+ * Pass creation attributes if the open flags include `SA_CKPT_CHECKPOINT_CREATE`, and NULL otherwise. Their
+ * `creationFlags` must be exactly one of `SA_CKPT_WR_ALL_REPLICAS`, `SA_CKPT_WR_ACTIVE_REPLICA` and
+ * `SA_CKPT_WR_ACTIVE_REPLICA_WEAK`, with or without `SA_CKPT_CHECKPOINT_COLLOCATED`. The timeout is ignored.
+ * Release the handle with `saCkptCheckpointClose`.
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: there is no such checkpoint, and none is to be created.
@@ -410,13 +411,14 @@ SaAisErrorT saCkptCheckpointStatusGet(SaCkptCheckpointHandleT checkpointHandle,
 /**
  * Creates a section.
  *
- * `initialData` may be NULL if the size is 0. Only the low 32 bits of the size are used.
+ * `initialData` may be NULL if the size is 0. The size has 64 bits in the header of openais 0.80, but only the
+ * low 32 are used.
  *
  * An id of `SA_CKPT_GENERATED_SECTION_ID` is replaced with a generated one; release its bytes with free(3).
  *
  * # Errors
  * - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.
- * - `SA_AIS_ERR_EXIST`: the section exists, or the checkpoint has only the default section.
+ * - `SA_AIS_ERR_EXIST`: the section exists, or `maxSections` is 1, which allows only the default section.
  * - `SA_AIS_ERR_NO_SPACE`: the checkpoint has `maxSections` sections.
  * - `SA_AIS_ERR_NO_RESOURCES`: the data exceeds 64 MiB or the service's memory limit.
  */
@@ -482,8 +484,8 @@ SaAisErrorT saCkptSectionIterationFinalize(SaCkptSectionIterationHandleT section
 /**
  * Writes ranges of sections atomically.
  *
- * Sections grow as needed, up to `maxSectionSize`. The data is visible on every node that delivers a cpg
- * message sent after the call.
+ * Sections grow as needed, up to `maxSectionSize`. If a cpg message is sent after this call returns, every
+ * node has the data by the time it delivers that message.
  *
  * If an element fails, nothing is written, and its index is stored in `erroneousVectorIndex`, which may be
  * NULL.
@@ -516,8 +518,8 @@ SaAisErrorT saCkptSectionOverwrite(SaCkptCheckpointHandleT checkpointHandle,
 /**
  * Reads ranges of sections atomically.
  *
- * Sets `readSize` of each element. If `dataBuffer` is NULL, the rest of the section is read into a new buffer;
- * release it with free(3).
+ * Sets `readSize` of each element. If `dataBuffer` is NULL, the section is read from `dataOffset` to its end
+ * into a new buffer; release it with free(3).
  *
  * The index of an element that fails is stored in `erroneousVectorIndex`, which may be NULL.
  *

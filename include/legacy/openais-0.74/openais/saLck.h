@@ -63,7 +63,7 @@ typedef enum {
    */
   SA_LCK_LOCK_GRANTED = 1,
   /**
-   * Granting it would cause a deadlock.
+   * Granting it would cause a deadlock; never reported.
    */
   SA_LCK_LOCK_DEADLOCK = 2,
   /**
@@ -75,7 +75,7 @@ typedef enum {
    */
   SA_LCK_LOCK_ORPHANED = 4,
   /**
-   * The limit on locks was reached.
+   * The limit on locks was reached; never reported. The call fails instead.
    */
   SA_LCK_LOCK_NO_MORE = 5,
   /**
@@ -102,7 +102,7 @@ typedef void (*SaLckResourceOpenCallbackT)(SaInvocationT invocation,
                                            SaAisErrorT error);
 
 /**
- * Reports the result of `saLckResourceLockAsync`. The spelling is that of openais.
+ * Reports the result of `saLckResourceLockAsync`. The lowercase "callback" in the name is as in openais.
  */
 typedef void (*SaLckLockGrantcallbackT)(SaInvocationT invocation,
                                         SaLckLockStatusT lockStatus,
@@ -260,8 +260,9 @@ SaAisErrorT saLckResourceClose(SaLckResourceHandleT lockResourceHandle);
  * The lock is held only if the call succeeds and `lockStatus` is `SA_LCK_LOCK_GRANTED`. Release it with
  * `saLckResourceUnlock`.
  *
- * A request that an orphan lock blocks, at once or later, ends with the status `SA_LCK_LOCK_ORPHANED`. Recover the
- * protected data, call `saLckLockPurge`, and repeat the request. With `SA_LCK_LOCK_NO_QUEUE`, the status is
+ * An orphan lock is one that was taken with `SA_LCK_LOCK_ORPHAN` and whose holder has gone. If such a lock
+ * blocks the request, at once or later, the status is `SA_LCK_LOCK_ORPHANED`. Recover the protected data, call
+ * `saLckLockPurge`, and repeat the request. With `SA_LCK_LOCK_NO_QUEUE`, the status is
  * `SA_LCK_LOCK_NOT_QUEUED` whether or not the blocking lock is an orphan.
  *
  * While the request waits, the holders' waiter callbacks receive `waiterSignal`, and other threads can use the
@@ -285,7 +286,7 @@ SaAisErrorT saLckResourceLock(SaLckResourceHandleT lockResourceHandle,
  * Requests a lock without waiting.
  *
  * The grant callback receives `invocation` and the result of `saLckResourceLock`. `saLckResourceUnlock`
- * cancels the request, and its callback.
+ * cancels the request, and the grant callback is then not called.
  *
  * # Errors
  * - `SA_AIS_ERR_INIT`: the handle has no grant callback.

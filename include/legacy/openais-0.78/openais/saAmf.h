@@ -39,7 +39,7 @@
 #define SA_AMF_HEALTHCHECK_KEY_MAX 32
 
 /**
- * A new assignment.
+ * A new assignment of a component service instance (CSI).
  */
 #define SA_AMF_CSI_ADD_ONE 1
 
@@ -59,17 +59,17 @@
 #define SA_AMF_COMP_SA_AWARE 1
 
 /**
- * It is a proxy.
+ * The component is a proxy.
  */
 #define SA_AMF_COMP_PROXY 2
 
 /**
- * It has a proxy.
+ * The component has a proxy.
  */
 #define SA_AMF_COMP_PROXIED 4
 
 /**
- * It runs in the cluster.
+ * The component runs in the cluster.
  */
 #define SA_AMF_COMP_LOCAL 8
 
@@ -407,7 +407,8 @@ extern "C" {
 /**
  * Connects to AMF (not served).
  *
- * AMF is not served. The library exists so that programs that are linked with it load; this call always fails.
+ * evensong does not implement the Availability Management Framework (AMF). The library exists only so that
+ * programs that are linked with it can load; this call always fails.
  */
 SaAisErrorT saAmfInitialize(SaAmfHandleT *amfHandle,
                             const SaAmfCallbacksT *callbacks,

@@ -196,7 +196,7 @@ typedef struct {
 } SaEvtEventFilterT;
 
 /**
- * The filters of a subscription, matched with patterns by position.
+ * The filters of a subscription. The first applies to an event's first pattern, and so on.
  */
 typedef struct {
   /**
@@ -362,8 +362,8 @@ SaAisErrorT saEvtEventDataGet(SaEvtEventHandleT eventHandle,
 /**
  * Publishes an event.
  *
- * Stores the event's id. `eventData` may be NULL. The handle can be published again. Subscribers receive a
- * publisher's events of one priority in order.
+ * Stores the event's id. `eventData` may be NULL. The same `eventHandle` can be used to publish again.
+ * Subscribers receive the events that have the same publisher and priority in the order of publication.
  *
  * # Errors
  * - `SA_AIS_ERR_ACCESS`: the channel is not open for publishing.
@@ -384,7 +384,7 @@ SaAisErrorT saEvtEventPublish(SaEvtEventHandleT eventHandle,
  *
  * # Errors
  * - `SA_AIS_ERR_ACCESS`: the channel is not open for subscribing.
- * - `SA_AIS_ERR_EXIST`: the id is in use on this channel handle.
+ * - `SA_AIS_ERR_EXIST`: `subscriptionId` is in use on this channel handle.
  * - `SA_AIS_ERR_INIT`: the handle has no deliver callback.
  * - `SA_AIS_ERR_NO_RESOURCES`: the node or the handle has too many or too large subscriptions.
  * - `SA_AIS_ERR_TOO_BIG`: the filters exceed 64 KiB, counting 4 more bytes for each.
@@ -396,8 +396,8 @@ SaAisErrorT saEvtEventSubscribe(SaEvtChannelHandleT channelHandle,
 /**
  * Cancels a subscription.
  *
- * Queued events that match no other subscription are discarded. If too many events are queued to check them all
- * against the remaining filters, the unchecked ones are reported as lost.
+ * Queued events that match no other subscription are discarded. If the queue is so long that not every event
+ * can be checked against the remaining filters, the unchecked ones are reported as lost.
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: there is no such subscription.

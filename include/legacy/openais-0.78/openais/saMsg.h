@@ -16,7 +16,7 @@
 #include "saAis.h"
 
 /**
- * Send flag: report the result to the delivered callback.
+ * Send flag: report the result to `saMsgMessageDeliveredCallback`.
  */
 #define SA_MSG_MESSAGE_DELIVERED_ACK 1
 
@@ -41,7 +41,7 @@
 #define SA_MSG_QUEUE_CREATE 1
 
 /**
- * Open flag: announce messages to the received callback.
+ * Open flag: announce messages to `saMsgMessageReceivedCallback`.
  */
 #define SA_MSG_QUEUE_RECEIVE_CALLBACK 2
 
@@ -67,7 +67,7 @@ typedef enum {
    */
   SA_MSG_QUEUE_GROUP_REMOVED = 3,
   /**
-   * Its state changed.
+   * Its state changed; never reported.
    */
   SA_MSG_QUEUE_GROUP_STATE_CHANGED = 4,
 } SaMsgQueueGroupChangesT;
@@ -207,7 +207,7 @@ typedef struct {
    */
   SaMsgQueueCreationFlagsT creationFlags;
   /**
-   * Capacity of each priority area, in bytes.
+   * Capacity in bytes of each priority area, the part of the queue for messages of one priority.
    */
   SaSizeT size[4];
   /**
@@ -345,15 +345,16 @@ SaAisErrorT saMsgFinalize(SaMsgHandleT msgHandle);
 /**
  * Opens or creates a queue for receiving.
  *
- * Pass attributes with `SA_MSG_QUEUE_CREATE`, and NULL without it. The timeout is ignored. Release the handle
- * with `saMsgQueueClose`.
+ * Pass `creationAttributes` if `openFlags` includes `SA_MSG_QUEUE_CREATE`, and NULL otherwise. The timeout is
+ * ignored. Release the handle with `saMsgQueueClose`.
  *
  * # Errors
  * - `SA_AIS_ERR_BUSY`: the queue is already open.
  * - `SA_AIS_ERR_NOT_EXIST`: there is no such queue, and none is to be created.
  * - `SA_AIS_ERR_EXIST`: the queue exists with other attributes.
  * - `SA_AIS_ERR_BAD_FLAGS`: a flag is unknown.
- * - `SA_AIS_ERR_INIT`: `SA_MSG_QUEUE_RECEIVE_CALLBACK` is set, and the handle has no received callback.
+ * - `SA_AIS_ERR_INIT`: `SA_MSG_QUEUE_RECEIVE_CALLBACK` is set, and the handle has no
+ *   `saMsgMessageReceivedCallback`.
  * - `SA_AIS_ERR_NO_RESOURCES`: the limit on queues or memory is reached.
  */
 SaAisErrorT saMsgQueueOpen(SaMsgHandleT msgHandle,
@@ -381,7 +382,7 @@ SaAisErrorT saMsgQueueOpenAsync(SaMsgHandleT msgHandle,
 /**
  * Closes a queue.
  *
- * It keeps and accepts messages for its retention time or, if it is persistent, until `saMsgQueueUnlink`.
+ * The queue keeps and accepts messages for its retention time or, if it is persistent, until `saMsgQueueUnlink`.
  */
 SaAisErrorT saMsgQueueClose(SaMsgQueueHandleT queueHandle);
 
@@ -493,7 +494,7 @@ SaAisErrorT saMsgQueueGroupTrackStop(SaMsgHandleT msgHandle, const SaNameT *queu
  *
  * # Errors
  * - `SA_AIS_ERR_NOT_EXIST`: there is no such queue or group.
- * - `SA_AIS_ERR_QUEUE_FULL`: the priority area has no room.
+ * - `SA_AIS_ERR_QUEUE_FULL`: the queue lacks free space for this priority.
  * - `SA_AIS_ERR_QUEUE_NOT_AVAILABLE`: the group has no members.
  * - `SA_AIS_ERR_TOO_BIG`: the message exceeds 64 MiB.
  * - `SA_AIS_ERR_NO_RESOURCES`: the service's memory limit is reached.
@@ -506,14 +507,14 @@ SaAisErrorT saMsgMessageSend(SaMsgHandleT msgHandle,
 /**
  * Sends a message without waiting.
  *
- * If the local node can foresee an error of `saMsgMessageSend`, the call waits for the result and returns it.
- * No callback follows a call that returns an error.
+ * If the local daemon predicts an error, such as a missing or full queue, the call waits for the result like
+ * `saMsgMessageSend` and returns it. No callback follows a call that returns an error.
  *
- * With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
- * `saMsgMessageSend`. Without it, a later failure is not reported.
+ * With `SA_MSG_MESSAGE_DELIVERED_ACK`, `saMsgMessageDeliveredCallback` receives `invocation` and the result of
+ * `saMsgMessageSend`. Without that flag, a later failure is not reported.
  *
  * # Errors
- * - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no delivered callback.
+ * - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no callback for it.
  * - `SA_AIS_ERR_BAD_FLAGS`: a flag is unknown.
  * - `SA_AIS_ERR_TRY_AGAIN`: too many calls are pending.
  */
@@ -587,14 +588,14 @@ SaAisErrorT saMsgMessageReply(SaMsgHandleT msgHandle,
 /**
  * Replies without waiting.
  *
- * If the local node can foresee an error of `saMsgMessageReply`, the call waits for the result and returns it.
- * No callback follows a call that returns an error.
+ * If the local daemon predicts an error, the call waits for the result like `saMsgMessageReply` and returns
+ * it. No callback follows a call that returns an error.
  *
- * With `SA_MSG_MESSAGE_DELIVERED_ACK`, the delivered callback receives `invocation` and the result of
+ * With `SA_MSG_MESSAGE_DELIVERED_ACK`, `saMsgMessageDeliveredCallback` receives `invocation` and the result of
  * `saMsgMessageReply`.
  *
  * # Errors
- * - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no delivered callback.
+ * - `SA_AIS_ERR_INIT`: an acknowledgement is requested, and the handle has no callback for it.
  * - `SA_AIS_ERR_BAD_FLAGS`: a flag is unknown.
  */
 SaAisErrorT saMsgMessageReplyAsync(SaMsgHandleT msgHandle,

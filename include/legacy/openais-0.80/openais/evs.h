@@ -216,7 +216,7 @@ enum evs_error_t evs_fd_get(evs_handle_t handle, int *fd);
 enum evs_error_t evs_dispatch(evs_handle_t handle, enum evs_dispatch_t dispatch_types);
 
 /**
- * Joins groups, at most 50 per call. A handle can be a member of any number of groups.
+ * Joins groups, at most 50 per call. A handle can be a member of up to 32766 groups.
  */
 enum evs_error_t evs_join(evs_handle_t handle, struct evs_group *groups, int group_cnt);
 
