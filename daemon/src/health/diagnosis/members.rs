@@ -111,7 +111,7 @@ fn describe(
             "The host is overloaded, swapping or was paused. To clear this, run there: corosync-cmapctl -C schedmiss",
         ),
         Kind::Overloaded => (
-            format!("{} overloaded: the daemon keeps running up to {figure} ms late, which delays messages and can make links look slow or lossy", layout.subject(nodes, "is", "are")),
+            format!("{} overloaded: the daemon keeps running about {figure} ms late, which delays messages and can make links look slow or lossy", layout.subject(nodes, "is", "are")),
             "Check the CPU load and swapping there, and on the hypervisor of a virtual machine",
         ),
         Kind::NoSentinel => (
