@@ -1,6 +1,6 @@
 /*
  * Tests cmap iteration: key order, prefixes, keys that are added or deleted during an iteration, invalid arguments, and
- * use of an iterator after its end.
+ * use of an iterator after its last key and after cmap_iter_finalize.
  */
 #include "maps.h"
 

@@ -2,10 +2,12 @@
  * Tests cmap trackers: which events they receive, with which values and in which order, what happens to pending events
  * when a tracker is deleted, and dispatching.
  *
- * The event masks are written as numbers: 7 is CMAP_TRACK_ADD, _MODIFY and _DELETE, and 15 adds CMAP_TRACK_PREFIX.
+ * The event masks are written as numbers: CMAP_TRACK_DELETE is 1, _MODIFY is 2, _ADD is 4 and _PREFIX is 8. So 7
+ * selects every event on one key, and 15 every event on the keys with that prefix.
  */
 #include "maps.h"
 
+/* The trackers belong to `map`. Most changes to the keys are made through `other`. */
 static cmap_handle_t map, other;
 
 static cmap_track_handle_t track(const char *key, int events, const char *name)

@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 static cpg_handle_t other;
+/* The number of calls to busy_deliver(), which makes its cpg calls only the first time. */
 static int inside;
 
 static void flags(void)

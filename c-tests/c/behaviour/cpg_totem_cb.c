@@ -18,7 +18,10 @@ static void on_ring(cpg_handle_t handle, struct cpg_ring_id ring, uint32_t count
 	seen_ring = ring;
 }
 
-/* `callback` says whether to register the totem callback, and `expected` whether to wait until it is called. */
+/*
+ * Joins a group with the model flags `flags`, and prints the events. If `callback` is set, the totem callback is
+ * registered. If `expected` is set, the function waits until that callback has been called.
+ */
 static void with(const char *title, unsigned int flags, int callback, int expected)
 {
 	struct cpg_name group = named("totem");

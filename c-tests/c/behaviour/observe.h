@@ -78,7 +78,7 @@ static struct pid_table *pid_table;
 /* The process that called begin(). It starts all the others. */
 static pid_t first_pid;
 
-/* The label to print instead of a pid. */
+/* The label to print instead of a pid: "pN" if it is in pid_table, else "me" for this process, "0" or "somebody". */
 UNUSED static const char *pid_label(uint32_t pid)
 {
 	static char label[4][16];

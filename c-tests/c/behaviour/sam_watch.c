@@ -32,7 +32,7 @@ static int restarts(void)
 	return 1;
 }
 
-/* Sends no health check, so it receives the warning signal and is then killed. */
+/* The first instance sends no health check, so it receives the warning signal and is killed. The second one exits. */
 static int silent(void)
 {
 	signal(SIGTERM, on_signal);

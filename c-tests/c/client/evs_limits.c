@@ -68,6 +68,7 @@ int main(void)
 	CHECK(evs_initialize(&many, &callbacks) == EVS_OK);
 	CHECK(evs_initialize(&one, &callbacks) == EVS_OK);
 	CHECK(evs_join(one, &groups[GROUPS_MAX - 1], 1) == EVS_OK);
+	/* One evs_join accepts at most 50 groups. */
 	CHECK(evs_join(many, groups, 51) == EVS_ERR_TOO_MANY_GROUPS);
 	for (i = 0; i < GROUPS_MAX; i += step) {
 		step = GROUPS_MAX - i < 50 ? GROUPS_MAX - i : 50;

@@ -6,7 +6,12 @@
 #include "../hostile/wire.h"
 #include <assert.h>
 
+/*
+ * OFFER_STATE is the offset of the offer's state word in the control page. OFFER combines the flags of an offered
+ * message: the agreed guarantee (2), LENT, and OFFERED of request.rs (0x200).
+ */
 enum { OFFER_STATE = 1280, OFFER = 2 | LENT | 0x200, CPG_DELIVER = 0x0281, CPG_CONFCHG = 0x0283, TIMEOUT_MS = 20000 };
+/* The values of the state word. */
 enum { IDLE, OFFERED, CLAIMED, COMPLETE, WITHDRAWN };
 
 static struct conn peer;
@@ -71,8 +76,9 @@ int main(void)
 	expect_message("second", 6);
 
 	/*
-	 * The records have non-zero padding, and 5 in `a` and `b`, where a delivery has the node id and the pid. The
-	 * daemon must pass on neither. Every 300th record has another guarantee, which splits them into several bursts.
+	 * The records have non-zero padding, and 5 in `a` and `b`, where a delivery has the node id and the pid.
+	 * Neither the padding nor the 5s may reach the delivered events. Every 300th record has the guarantee safe (3)
+	 * instead of agreed (2), which splits the records into several bursts.
 	 */
 	memset(peer.memory + peer.welcome.request_at + peer.tail, 0xff, 64000);
 	for (uint32_t i = 0; i < 1000; i++)
@@ -83,8 +89,8 @@ int main(void)
 	close_conn(&peer);
 
 	/*
-	 * Two offers that exceed the zero-copy area, one above the size limit, a record that lacks its body, and an
-	 * unknown guarantee.
+	 * The invalid records are two offers that extend beyond the zero-copy area, an offer above the size limit, a
+	 * message that lacks its body, and a message with an unknown guarantee.
 	 */
 	expect_closed((struct record){0, CPG_MCAST, OFFER, peer.welcome.loan_size - 4, 5});
 	expect_closed((struct record){0, CPG_MCAST, OFFER, UINT32_MAX, 2});

@@ -2,7 +2,8 @@
  * half GROUP TOTAL FRAGMENTS
  *
  * A cpg member that sends only the first FRAGMENTS fragments of a message of TOTAL bytes. It prints the daemon's result
- * for the last fragment, and stays connected until its standard input is closed.
+ * for the last fragment that it sent, and stays connected until its standard input is closed. It sends no further
+ * fragment after an error.
  */
 #include "wire.h"
 

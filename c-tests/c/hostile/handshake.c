@@ -47,7 +47,10 @@ static void refused(uint32_t first, uint32_t last, uint32_t service, uint32_t st
 	close(fd);
 }
 
-/* Sends a truncated hello. With `stay`, the socket is left open until the daemon's handshake timeout. */
+/*
+ * Sends a truncated hello. With `stay`, the client leaves its socket open, so only the daemon's handshake timeout or
+ * the exit of this program ends the connection.
+ */
 static void truncated_hello(int stay)
 {
 	uint32_t words[16] = {MAGIC, 1, 1, CPG, 1};
@@ -73,7 +76,7 @@ static void byte_by_byte(void)
 	close(fd);
 }
 
-/* The daemon must not leak descriptors that are passed with a hello. */
+/* Passes descriptors with a hello. tests/hostile.rs checks afterwards that the daemon has not leaked them. */
 static void descriptors(uint32_t service)
 {
 	enum { COUNT = 64 };

@@ -2,9 +2,10 @@
  * scribble SEED ROUNDS GROUP [KIND]
  *
  * Connects to the test's daemon with a valid handshake, and then corrupts the shared memory, with random bytes or with
- * plausible but invalid values. Prints "round N KIND SEED" before each round, so that a round can be repeated, and
- * "broken: ..." for each failed check. Exits with 0 if no check failed. The rounds cycle through the table `kinds`;
- * with KIND, only the rounds of that kind run.
+ * plausible but invalid values. Prints "broken: ..." for each failed check, and exits with 0 if there was none.
+ *
+ * The rounds cycle through the table `kinds`; with KIND, only the rounds of that kind run. Round N uses the random seed
+ * SEED + N, and first prints "round", N, its kind and that seed. To repeat a round, pass the same SEED and its KIND.
  */
 #define _GNU_SOURCE
 #include "wire.h"
@@ -31,6 +32,10 @@ static double now(void)
 	return time.tv_sec + time.tv_nsec / 1e9;
 }
 
+/*
+ * Appends a request with `len` bytes of body, without publishing it. Every 61st byte of the body is random, starting
+ * with the first, and the others are zero.
+ */
 static void request(struct conn *conn, uint16_t kind, uint16_t flags, uint32_t a, uint32_t b, uint32_t len)
 {
 	static unsigned char body[2000];
@@ -216,6 +221,7 @@ static void bad_fragments(struct conn *conn)
 static void leak_iterations(struct conn *conn)
 {
 	for (int at = 0; at < 20000 && !hung_up(conn->fd, 0); at++) {
+		/* 3 is CPG_ITERATION_ALL. */
 		unsigned char body[140] = {3};
 
 		put(conn, (struct record){140, CPG_ITERATE, 0, 0, 1 + at}, body, 140);
@@ -258,7 +264,7 @@ static void after_shutdown(struct conn *conn)
 	expect(0, "the daemon did not close the connection after the client shut down its socket");
 }
 
-/* Fills the socket with 'R' bytes, each of which asks the daemon for a notification, and reads none. */
+/* Fills the socket with 'R' bytes, each of which asks the daemon for a notification. The client reads nothing. */
 static void flood_wakeups(struct conn *conn)
 {
 	char bytes[4096];

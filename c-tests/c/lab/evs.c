@@ -5,7 +5,7 @@
  * evs identifies nodes but not processes, so every pid is printed as 0, and each configuration change is printed as
  * both a "v" and an "r" line. Messages are sent alternately with evs_mcast_joined and evs_mcast_groups. When the number
  * of members changes, evs_membership_get must agree with the callback; otherwise the program prints "differs" and both
- * counts.
+ * counts. The "gone" line has only the error code. The "sent" line has the next message number instead of a count.
  */
 #include <corosync/evs.h>
 #include <poll.h>

@@ -10,14 +10,16 @@
  *   send COUNT SIZE GAP_US   send, and keep dispatching
  *   ping COUNT SIZE          send each message when the previous one has come back
  *   transfer COUNT SIZE      send from a deliver callback, retrying without dispatching, as pmxcfs does
- *   reply SIZE               answer each message of another client from the callback, retrying like "transfer"
+ *   reply SIZE               answer each message of another client from the callback, retrying like "transfer";
+ *                            replies are not answered
  *   stall                    stop dispatching
  *   read DELAY_US            dispatch, spending this long on each message
  *   state                    only print the counters
  *
  * The answer is "state PID SENT RECEIVED REFUSED DAMAGED MEMBERS RESULT FAILURE FLOW_CONTROL". REFUSED counts the sends
- * that returned CS_ERR_TRY_AGAIN. RESULT is the code of the last join, leave, watch or query. FAILURE is any other
- * error of a send or a dispatch, or 0.
+ * that returned CS_ERR_TRY_AGAIN. DAMAGED counts the messages that arrived corrupt or out of order. RESULT is the code
+ * of the last join, leave, watch or query. FAILURE is the error of a send or a dispatch that failed with something
+ * other than CS_ERR_TRY_AGAIN, or 0. With evs, MEMBERS and FLOW_CONTROL are always 0.
  */
 #include <poll.h>
 #include <stdio.h>

@@ -270,7 +270,8 @@ static void use_merge(void)
 	CALL(saMsgQueueStatusGet(messages, NAME, &status));
 	REQUIRE(status.saMsgQueueUsage[0].numberOfMessages == 2 * MESSAGES);
 	/*
-	 * After the merge, the queue handle is valid on only one side. saMsgMessageCancel tests whether it is this one.
+	 * After the merge, the queue handle is valid on only one side. saMsgMessageCancel is called only to find out
+	 * whether the handle is still valid here.
 	 */
 	if (saMsgMessageCancel(queue) != SA_AIS_ERR_BAD_HANDLE)
 		for (received = 0; received < MESSAGES;)
@@ -340,8 +341,9 @@ static void on_evs(evs_handle_t handle, unsigned int node, const void *data, siz
 }
 
 /*
- * Sends `count` messages to as many connections as a node accepts, of which only the last one dispatches. Before that,
- * it sends `unread` messages to a group without members, to widen the flow-control window.
+ * Opens as many connections as a node accepts, all in one group, and sends `count` messages to that group. Only the
+ * last connection dispatches. To widen the flow-control window first, the function sends `unread` messages to a group
+ * without members.
  */
 static void fan_out(int unread, int count, size_t size)
 {

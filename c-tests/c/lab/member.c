@@ -49,12 +49,13 @@ static unsigned char buffer[LONGEST];
 static char mark[64];
 static uint64_t sent;
 /*
- * The first four are set by the commands of the same names. `owed` counts the messages that "answer" has yet to send.
+ * `rate`, `size`, `nap` and `answer` are set by the commands of the same names. `owed` counts the messages that the
+ * "answer" command has yet to send.
  */
 static long rate, size, nap, answer, owed;
 /*
- * `refused` is the time at which the pending message first got CS_ERR_TRY_AGAIN, or 0. `longest` is the longest wait
- * from then until a message was accepted, in seconds.
+ * `refused` is the time at which the pending message first got CS_ERR_TRY_AGAIN, or 0. `longest` is the longest time,
+ * in seconds, that any message has waited between its first CS_ERR_TRY_AGAIN and its acceptance.
  */
 static double refused, longest;
 static int joined;
