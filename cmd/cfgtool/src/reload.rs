@@ -37,6 +37,7 @@ impl Results {
         // A node that the new file no longer lists cannot apply it.
         for (node, record) in records.iter().filter(|(node, record)| members.contains(node) && record.listed) {
             let (daemon, title) = (record.daemon.as_ref(), record.title.clone());
+            // A node reports only its latest reload. The result of a later request therefore counts for this one too.
             let why = match daemon.and_then(|daemon| daemon.reload.as_ref()).filter(|reload| reload.request >= request)
             {
                 Some(reload) => {
@@ -76,14 +77,15 @@ impl Results {
     }
 }
 
+/// Requests the reload and prints its results. The exit status of a failed reload is its `cs_error_t` value.
 pub fn run(json: bool) -> Result<u8, Failure> {
     if !json {
         print("Reloading corosync.conf...\n");
     }
     let session = connect(true)?;
     let local = session.ask(Request::Reload).err();
-    // `local` is the error of the local reload. `InvalidParam` means that the local daemon rejected its file, so the
-    // other members still have results.
+    // `local` is the error of the local reload. `InvalidParam` means that the local daemon rejected its own file. The
+    // request has still reached the other members, so their results are collected in that case too.
     let results = match (local, ask(&session, Request::LocalGet)) {
         (None | Some(Status::InvalidParam), Ok(Answer::Node { node })) => Results::collect(node.0).ok(),
         _ => None,
@@ -137,8 +139,9 @@ mod tests {
             let daemon = Some(Daemon { implementation: implementation.to_owned(), version: None, reports, reload });
             NodeRecord { listed: true, member_since: since, daemon, ..NodeRecord::default() }
         };
-        // The request is the second on the ring with sequence number 8. Each row gives the number of failed and of
-        // unknown results, and whether the command keeps waiting.
+        // The request `[8, 2]` is the second on the ring with sequence number 8. Each row has a node's record and the
+        // expected outcome: the number of failed results, the number of unknown results, and whether the command keeps
+        // waiting.
         for (record, expected) in [
             (record("evensong", true, Some(4), Some(([8, 2], None))), (0, 0, false)),
             (record("evensong", true, None, Some(([12, 1], Some("error")))), (1, 0, false)),

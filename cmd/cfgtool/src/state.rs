@@ -93,7 +93,7 @@ impl State {
 
     /// Prints each link with the state of all nodes on it (`-s`). `only` selects one link by number or address.
     pub fn show_links(&self, only: Option<&str>, brief: bool, json: bool) -> Result<(), Failure> {
-        // The local node has only a loopback link, so another node is needed to list the links.
+        // The local node has only a loopback link, so the list of links comes from another node if there is one.
         let other = self.nodes.iter().rfind(|node| node.id != self.own).or(self.nodes.first());
         let wanted =
             |link: &&LinkStatus| link.enabled && only.is_none_or(|only| self.link_matches(link.number.0, only));

@@ -95,8 +95,8 @@ struct Style {
     binary: bool,
     quiet: bool,
     json: bool,
-    /// Whether strings are printed without escaping. Scripts need that: it is set for `-g` and `-q` if the output is
-    /// not a terminal.
+    /// Whether strings are printed without escaping, as scripts need. It is set if `-g` or `-q` is given and the output
+    /// is not a terminal.
     exact: bool,
 }
 
@@ -190,7 +190,8 @@ fn remove_all(maps: &Maps, prefix: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Executes the lines of a `-p` file. Stops at the first key that cannot be set.
+/// Executes the lines of a `-p` file. Stops at the first key that cannot be set. A key that cannot be deleted is
+/// reported, but is not a failure.
 fn load(maps: &Maps, file: &str) -> Result<u8, Failure> {
     let text =
         std::fs::read_to_string(file).map_err(|error| Failure::new(format!("Couldn't open file {file}: {error}")))?;
@@ -212,6 +213,7 @@ fn load(maps: &Maps, file: &str) -> Result<u8, Failure> {
     Ok(0)
 }
 
+/// Prints the named keys (`-g`). Fails at the first key that cannot be read, after printing the keys before it.
 fn show_each(maps: &Maps, keys: &[String], style: Style) -> Result<u8, Failure> {
     let mut found = Vec::new();
     let mut missing = None;

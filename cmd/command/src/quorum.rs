@@ -17,7 +17,8 @@ const CHANGES: u32 = 2;
 /// How long to wait for the event with the current quorum state.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// `VOTEQUORUM_INFO_*`.
+/// `VOTEQUORUM_INFO_*`. `DEVICE` stands for `QDEVICE_REGISTERED`, `DEVICE_VOTES` for `QDEVICE_CAST_VOTE`, and
+/// `DEVICE_WINS` for `QDEVICE_MASTER_WINS`.
 #[allow(missing_docs, reason = "the names are those of `votequorum.h`")]
 pub mod flag {
     pub const TWO_NODE: u32 = 1;
@@ -108,7 +109,7 @@ impl Cluster {
         self.quorum.ask(quorum::Request::TrackStart { flags }).map(|_| ()).map_err(failed)
     }
 
-    /// Waits for the next quorum event; `None` after `timeout`.
+    /// Waits for the next event. Returns `None` if none arrives within `timeout`, or if it is not a quorum event.
     pub fn next(&self, timeout: Duration) -> Result<Option<Partition>, Failure> {
         let failed = |error| Failure::new(format!("Unable to dispatch quorum status: {}", code_name(error)));
         let event = self.quorum.event(timeout).map_err(failed)?;
@@ -134,7 +135,7 @@ impl Cluster {
         self.names.get(&node).map(String::as_str)
     }
 
-    /// Addresses of a node, one for each link. The error is a `cs_error_t`.
+    /// The addresses of a node, one for each link whose address is resolved. The error is a `cs_error_t`.
     pub fn addresses(&self, node: u32) -> Result<Vec<IpAddr>, Status> {
         match self.cfg.ask(cfg::Request::Addresses { node: NodeId(node) })? {
             Some(ControlAnswer::Cfg(cfg::Answer::Addresses { addresses })) => Ok(addresses),

@@ -16,7 +16,8 @@ pub fn type_name(value: &Value) -> &'static str {
     TYPES[usize::from(value.kind()) - 1]
 }
 
-/// Formats a value as text. A string is returned as it is, so the result can contain any bytes.
+/// Formats a value as text. A binary value is escaped, but a string is returned as it is, so the result can contain any
+/// bytes.
 pub fn shown(value: &Value) -> Vec<u8> {
     match value {
         Value::I8(number) => number.to_string().into(),
@@ -42,7 +43,8 @@ fn escaped(byte: u8) -> Vec<u8> {
     }
 }
 
-/// A key with its value for `--json`. Numbers are numbers, everything else is text.
+/// A key with its value for `--json`. Strings and binary values become JSON strings. Numbers become JSON numbers,
+/// except that a non-finite float becomes null.
 pub fn json<'a>(key: &'a str, value: &Value) -> Key<'a> {
     let shown = match value {
         Value::I64(number) => json!(number),

@@ -65,6 +65,7 @@ fn run(arguments: Arguments) -> Result<u8, Failure> {
     Ok(0)
 }
 
+/// The groups for `--json`. If `names` is set (`-n`), their members are omitted.
 fn by_group(members: &[Member], names: bool) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     for run in members.chunk_by(|a, b| a.group == b.group) {
@@ -93,6 +94,7 @@ fn fields(members: &[Member], delimiter: u8, shown: impl Fn(&GroupName) -> Vec<u
     text
 }
 
+/// The default output. `nodes` is the connection to the CFG service, which supplies the nodes' addresses.
 fn table(members: &[Member], nodes: &Session, shown: impl Fn(&GroupName) -> Vec<u8>) -> Vec<u8> {
     let mut text = format!("Group Name\t{:>10}\t{:>10}\n", "PID", "Node ID").into_bytes();
     let mut known = BTreeMap::new();

@@ -41,11 +41,13 @@ pub fn problems(snapshot: &Snapshot, statistics: &Keys, votes: &Votes, has_devic
         has_device,
         observed: keys::SUBJECTS.iter().zip(kinds).filter_map(observed).collect(),
     };
+    // The daemon's `Problem` type is converted to that of the command through their common JSON form.
     diagnose(&cluster).iter().filter_map(|problem| serde_json::from_value(serde_json::json!(problem)).ok()).collect()
 }
 
 fn layout(snapshot: &Snapshot) -> Layout {
     let listed = |node: &Node| {
+        // The snapshot has no links for the local node, so that node's addresses are numbered from 0.
         let links = node.links.iter().map(|link| link.link).chain(0..);
         (node.node, Listed { name: node.name.clone(), hosts: links.zip(node.addresses.iter().cloned()).collect() })
     };
@@ -64,6 +66,7 @@ fn layout(snapshot: &Snapshot) -> Layout {
 
 fn summary(snapshot: &Snapshot, statistics: &Keys) -> Summary {
     let mut findings = Vec::new();
+    // This key describes a fault of the local network without naming a link, so the finding is added for every link.
     let trouble = statistics.get("stats.network.trouble").and_then(Value::as_text);
     for (link, trouble) in layout(snapshot).ports.into_keys().filter_map(|link| Some((link, trouble?))) {
         findings.push(Finding { link: Some(link), ..Finding::new(Kind::LocalLink, trouble) });

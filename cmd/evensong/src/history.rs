@@ -82,8 +82,8 @@ pub fn run(Options { mut paths, since, config, json }: Options) -> Result<u8, Fa
     Ok(0)
 }
 
-/// The width at which lines are wrapped. It is `None` on a very narrow terminal, and if the output is not a terminal,
-/// so that grep finds whole events.
+/// The width at which lines are wrapped, or `None` for no wrapping. Output that does not go to a terminal is not
+/// wrapped, so that grep finds whole events. Output on a very narrow terminal is not wrapped either.
 fn terminal_width() -> Option<usize> {
     let size = std::io::stdout().is_terminal().then(ratatui::crossterm::terminal::size);
     size?.ok().map(|(columns, _)| usize::from(columns)).filter(|columns| *columns >= INDENT + 20)

@@ -30,7 +30,7 @@ use evensong_command::{output, print, print_json, Failure};
 
 use source::Source;
 
-/// The period over which `status` measures message rates.
+/// The minimum period over which `status` and `report` measure message rates.
 const SAMPLE: Duration = Duration::from_millis(500);
 /// The exit status without quorum, the same as in `corosync-quorumtool`.
 const NOT_QUORATE: u8 = 2;

@@ -20,7 +20,7 @@ pub enum Colours {
 }
 
 impl Colours {
-    /// Uses colours if standard output is a terminal, unless `NO_COLOR` is set.
+    /// Uses colours if standard output is a terminal, unless `NO_COLOR` is set to a non-empty value.
     pub fn of_output() -> Colours {
         let unwanted = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         if std::io::stdout().is_terminal() && !unwanted {

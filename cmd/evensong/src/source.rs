@@ -30,7 +30,7 @@ const DEFAULT_TRANSPORT: &str = "knet";
 const NO_TRANSPORT: &str = "none";
 /// The packet size when `netmtu` is not set.
 const DEFAULT_PACKET: u64 = 1500;
-/// Links per node.
+/// The maximum number of links per node.
 const LINKS_MAX: u8 = 8;
 /// UDP port when none is set.
 const DEFAULT_PORT: u64 = 5405;
@@ -45,8 +45,9 @@ const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// `Source::query` fails if the daemon sends no reply for this long. The individual requests have no timeout.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(15);
-/// Longest wait for the token of an idle ring, and the interval between checks for it.
+/// The longest time that `Source::sample` waits for the token of an idle ring.
 const TOKEN_WAIT: Duration = Duration::from_secs(3);
+/// The interval between checks during that wait.
 const TOKEN_POLL: Duration = Duration::from_millis(50);
 
 /// Keys of a map, by name.
@@ -103,8 +104,9 @@ impl Source {
         })?
     }
 
-    /// A snapshot with rates that are measured over at least `time`. The call also waits for a token visit, for at most
-    /// `TOKEN_WAIT`, so that a ring which has just stopped does not pass as healthy.
+    /// A snapshot with rates that are measured over at least `time`. While the daemon reports the ring as running, the
+    /// call also waits for token progress, for at most `TOKEN_WAIT`. A ring that has just stopped therefore does not
+    /// pass as healthy.
     pub fn sample(&mut self, time: Duration) -> Result<Snapshot, Failure> {
         self.status()?;
         let began = Instant::now();
@@ -122,7 +124,7 @@ impl Source {
             && self.statistics.number(health::SINCE_PROGRESS)?.is_some_and(|ms| Duration::from_millis(ms) >= period))
     }
 
-    /// All keys of both maps.
+    /// All keys of the configuration map, and all keys of the statistics map, in that order.
     pub fn keys(&self) -> Result<[Vec<(String, Value)>; 2], Failure> {
         Ok([self.config.all("").map_err(lost)?, self.statistics.all("").map_err(lost)?])
     }
@@ -152,6 +154,7 @@ impl Source {
         };
         let ipv6_extra = if nodes.iter().any(Node::is_v6) { IPV6_EXTRA.into() } else { 0 };
         let secauth = text("totem.secauth")?.is_some_and(|value| value == "on");
+        // `implied` is the algorithm that `secauth: on` selects if `key` is not set.
         let algorithm = |key, implied: &str| {
             let name = text(key)?.or_else(|| secauth.then(|| implied.to_owned()));
             Ok(name.filter(|name| name != "none" && transport == "knet"))
@@ -189,6 +192,7 @@ impl Source {
             snapshot.compare(before);
         }
         let records: BTreeMap<u32, NodeRecord> = record::parse(&statistics, record::PREFIX).collect();
+        // A daemon older than 0.3 publishes no records and no problems, so the command makes the diagnosis itself.
         snapshot.problems = match records.is_empty() {
             true => earlier::problems(&snapshot, &statistics, &self.cluster, text("quorum.device.model")?.is_some()),
             false => record::parse(&statistics, HEALTH_PROBLEMS).map(|(_, problem)| problem).collect(),
@@ -340,6 +344,7 @@ fn number(keys: &Keys, key: &str) -> u64 {
     keys.get(key).and_then(Value::as_u64).unwrap_or_default()
 }
 
+/// The traffic counters. `sent` has the `runtime.services.cpg.` keys, which count both sent and delivered messages.
 fn counters(statistics: &Keys, sent: &Keys) -> Counters {
     let ring = |name: &str| number(statistics, &format!("stats.srp.{name}"));
     Counters {

@@ -119,6 +119,8 @@ fn put<'a>(keys: impl Iterator<Item = (&'a str, &'a Value)>, text: &mut String) 
     }
 }
 
+/// Appends the comparison of the file with the active configuration. `key_differs` is true if the cluster's secret in
+/// the key file differs from the active one.
 fn file(compared: &Comparison, key_differs: bool, map: &Map, text: &mut String) {
     let path = printable(compared.file.as_os_str().as_encoded_bytes());
     let differences: Vec<_> = compared.changes.iter().filter_map(|change| difference(change, map)).collect();

@@ -74,7 +74,8 @@ pub fn nodes(snapshot: &Snapshot) -> Table {
     Table { head: &[" ID", "NODE", "STATE", " VOTES", "LINKS"], rows: snapshot.nodes.iter().map(row).collect() }
 }
 
-/// The knet links to other nodes, those that are down or impaired first. Other transports do not monitor links.
+/// The knet links to other nodes. Links that are down or impaired come first. With other transports the table is empty,
+/// because they do not monitor links.
 pub fn links(snapshot: &Snapshot) -> Table {
     let row = |node: &Node, link: &Link| {
         let (look, state) = match &link.impairment {
@@ -124,7 +125,8 @@ pub fn groups<'a>(snapshot: &Snapshot, groups: impl IntoIterator<Item = &'a Grou
     Table { head: &["GROUP", " MEMBERS", "NODES"], rows: groups.into_iter().map(row).collect() }
 }
 
-/// An escaped group name without the terminating NUL that clients such as Pacemaker include.
+/// An escaped group name without the terminating NUL that clients such as Pacemaker include. A name that consists of
+/// only a NUL is left unchanged.
 fn without_nul(name: &str) -> &str {
     // If an odd number of backslashes precedes `\x00`, its backslash is the second half of an escaped backslash, so the
     // name does not end in a NUL.
@@ -132,7 +134,7 @@ fn without_nul(name: &str) -> &str {
     name.strip_suffix(r"\x00").filter(|rest| !rest.is_empty()).filter(is_complete).unwrap_or(name)
 }
 
-/// Wraps text at spaces into lines of at most `width` characters.
+/// Wraps text at spaces into lines of at most `width` characters. A longer word is not split, and exceeds the width.
 pub fn folded(text: &str, width: usize) -> std::vec::IntoIter<String> {
     let mut lines = vec![String::new()];
     for word in text.split(' ') {
@@ -160,7 +162,8 @@ pub fn rate(rate: f64) -> String {
     }
 }
 
-/// The summary lines for the members' daemon versions, and for the members that do not report their own health.
+/// The summary lines for the members' daemon versions, and for the members that do not report their own health. If the
+/// local daemon is too old to report versions, a single line says so instead.
 fn versions(snapshot: &Snapshot) -> Vec<(&'static str, String)> {
     if snapshot.nodes.iter().any(|node| node.local && node.daemon.is_none()) {
         return vec![(

@@ -58,6 +58,7 @@ mod tests {
 
     #[test]
     fn unsupported_and_contradictory_options_are_refused() {
+        // Returns the first word of the error message, or "" if there is none. `x` in each line is the program name.
         let complaint = |line: &str| {
             let arguments = Arguments::try_parse_from(line.split(' ')).expect("valid options");
             arguments.complaint().unwrap_or_default().split([',', ' ']).next().unwrap_or_default()

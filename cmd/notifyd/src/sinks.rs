@@ -26,7 +26,8 @@ pub struct Sinks {
 }
 
 impl Sinks {
-    /// The flags enable syslog, the terminal and D-Bus respectively.
+    /// `events` sends events to syslog, and `print` also prints those logged events on standard error. `dbus` sends
+    /// events to D-Bus.
     pub fn new(events: bool, print: bool, dbus: bool) -> Sinks {
         let mut sinks = Sinks { log: SystemLog::default(), events, print, bus: dbus.then(Bus::default) };
         if let Some(message) = sinks.bus.as_mut().and_then(Bus::connect) {
@@ -99,11 +100,13 @@ impl Bus {
         self.first_failure(sent)
     }
 
+    /// Connects to the bus. Returns an error message for the first of a series of failures.
     fn connect(&mut self) -> Option<String> {
         let connected = self.connected().map(|_| ());
         self.first_failure(connected)
     }
 
+    /// Returns the connection, and opens it first if necessary.
     fn connected(&mut self) -> zbus::Result<&Connection> {
         let connection = match self.connection.take() {
             Some(connection) => connection,

@@ -19,7 +19,7 @@ pub const PREFIX: &str = "stats.health.nodes.";
 pub struct NodeRecord {
     /// Its name in messages.
     pub title: String,
-    /// Whether it is in the nodelist.
+    /// Whether it is in the nodelist. It is always true for the local node, and if there is no nodelist.
     pub listed: bool,
     /// The sequence number of the ring in which it became a member; 0 for the local node, and `None` if it is not a
     /// member.

@@ -59,7 +59,7 @@ impl Collector {
         self.timeout + QUERY_PAUSE
     }
 
-    /// The result of a query that started after this call. Concurrent scrapes share it.
+    /// Returns the result of a query that starts after this call has begun. Concurrent scrapes can share one query.
     pub async fn scrape(&self) -> Scrape {
         let requested = Instant::now();
         let query = async {

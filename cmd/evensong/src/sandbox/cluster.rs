@@ -1,7 +1,6 @@
 //! Starts the daemons of a sandbox, and injects faults into them: kill, pause and network split.
 //!
-//! Each daemon starts a sentinel, a helper process that reports to the other nodes when the daemon exits or stops
-//! running.
+//! Each daemon starts a sentinel, a helper process that reports to the other nodes when the daemon exits or freezes.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -54,6 +53,7 @@ pub struct Cluster<'a> {
     /// The first three bytes of the nodes' loopback addresses, derived from the sandbox's process id. The last byte is
     /// the node id.
     network: [u8; 3],
+    /// The daemon of each node, at the index of its node id minus 1; `None` once the daemon is known to have exited.
     processes: Vec<Option<Process>>,
     /// The nodes that are split from the others.
     split_off: Vec<u32>,
@@ -76,6 +76,7 @@ impl<'a> Cluster<'a> {
         cluster.settle().map(|_| cluster)
     }
 
+    /// The ids of all nodes.
     fn numbers(&self) -> std::ops::RangeInclusive<u32> {
         1..=self.processes.len() as u32
     }

@@ -47,6 +47,7 @@ impl Installation {
     }
 }
 
+/// The directories in a search path variable such as `PATH`.
 fn listed(variable: &str) -> Vec<PathBuf> {
     let value = std::env::var_os(variable).filter(|value| !value.is_empty());
     value.map_or_else(Vec::new, |value| std::env::split_paths(&value).collect())

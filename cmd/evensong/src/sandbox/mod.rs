@@ -167,6 +167,7 @@ fn serve(nodes: u32, command: &[OsString]) -> Result<u8, String> {
     }
 }
 
+/// The message for any failure to listen on the control socket. Its advice assumes that the path is too long.
 fn too_long(socket: PathBuf, error: &std::io::Error) -> String {
     format!("Cannot listen on {}: {error}. Use a shorter path in TMPDIR or {}", socket.display(), directory::VARIABLE)
 }
@@ -175,7 +176,7 @@ fn not_run(program: &Command, error: &std::io::Error) -> String {
     format!("Cannot run {}: {error}", program.get_program().display())
 }
 
-/// Serves one request; false if it asks to stop.
+/// Serves one request. Returns false if the request is `stop`.
 fn answer(mut stream: &UnixStream, cluster: &mut Cluster<'_>) -> bool {
     let mut line = String::new();
     let _ = stream.set_read_timeout(Some(REQUEST_TIMEOUT));
@@ -217,6 +218,7 @@ fn exec(node: u32, command: &[OsString]) -> Result<u8, String> {
     Err(not_run(&program, &error))
 }
 
+/// Prepares `command` to run as a client of `node`. Returns `None` if `command` is empty.
 fn client(directory: &Directory, installation: &Installation, node: u32, command: &[OsString]) -> Option<Command> {
     let (name, arguments) = command.split_first()?;
     let mut program = Command::new(name);

@@ -1,7 +1,7 @@
 //! `evensong top`: the live screen.
 //!
-//! A separate thread queries the daemon, so that the keys work even while the daemon does not respond. The terminal is
-//! restored however the program ends: by a key, a signal, an error or a panic.
+//! A separate thread queries the daemon, so that the keyboard works even while the daemon does not respond. The
+//! terminal is restored however the program ends: by a key press, a signal, an error or a panic.
 
 mod screen;
 

@@ -38,7 +38,7 @@ const HELP: &str = "
  EVENTS/S    messages and membership changes delivered to the client
  blocked     flow control: a member of the client's group reads too slowly";
 
-/// The effect of a key that the main loop must carry out.
+/// An action that the main loop must carry out after a key press.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Quit.
@@ -70,7 +70,7 @@ pub struct Screen {
     paused: bool,
     help: bool,
     list: List,
-    /// The selected sort order, modulo the number of orders that the list has.
+    /// The number of times that `s` was pressed in this list. Modulo the list's number of sort orders, it selects one.
     order: usize,
     /// The scroll position: the number of rows above the first visible one.
     above: usize,
@@ -78,6 +78,7 @@ pub struct Screen {
     visible: usize,
 }
 
+/// A sort order: its name on the screen, and the function that sorts the list.
 type Order<T> = (&'static str, fn(&mut Vec<&T>));
 
 const PROGRAM_ORDERS: [Order<Client>; 3] = [
@@ -124,6 +125,7 @@ impl Screen {
     /// Handles a key press.
     pub fn key(&mut self, key: KeyEvent) -> Option<Action> {
         let control = key.modifiers.contains(KeyModifiers::CONTROL);
+        // Any key closes an open help text. Only Ctrl-C and Ctrl-Z then also have their usual effect.
         if std::mem::take(&mut self.help) && !(control && matches!(key.code, KeyCode::Char('c' | 'z'))) {
             return None;
         }
@@ -166,6 +168,7 @@ impl Screen {
         (self.list, self.order, self.above) = (list, 0, 0);
     }
 
+    /// Sets the refresh interval. `ms` is `None` if `INTERVALS` has no further step, and the interval then stays.
     fn set_interval(&mut self, ms: Option<&u64>) -> Action {
         self.interval = ms.map_or(self.interval, |ms| Duration::from_millis(*ms));
         Action::Interval(self.interval)
@@ -175,6 +178,7 @@ impl Screen {
     pub fn draw(&mut self, frame: &mut Frame<'_>) {
         let area = frame.area();
         let problems = self.problems(usize::from(area.width));
+        // The label of a summary line takes 10 columns, and its text is wrapped in the remaining width.
         let wrapped = |(name, text): (&'static str, String)| {
             [name]
                 .into_iter()
@@ -317,7 +321,7 @@ impl Screen {
         frame.render_widget(Paragraph::new(lines.collect::<Vec<_>>()), area);
     }
 
-    /// The chosen list in the chosen order.
+    /// The chosen list in the chosen order, and the name of that order.
     fn table(&self) -> (Table, &'static str) {
         match self.list {
             List::Programs => {
