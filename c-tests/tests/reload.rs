@@ -48,7 +48,7 @@ fn case_b57_many_programs_use_both_maps_while_keys_vanish() {
     let cmapctl = stage::usr().join("sbin/corosync-cmapctl");
     let shown = daemon.client(&cmapctl).args(["-m", "stats", "stats.ipcs."]).run();
     let connections = shown.stdout.lines().filter(|line| line.contains(".procname ")).count();
-    assert_eq!(connections, 1, "only the connection of cmapctl itself is left:\n{}", shown.stdout);
+    assert_eq!(connections, 1, "only the connection of cmapctl itself may be left:\n{}", shown.stdout);
 }
 
 #[test]

@@ -13,10 +13,12 @@ const DWELL: Duration = Duration::from_secs(2);
 /// Replaces `DWELL` after each restart of node 3. It is longer than the default failure timeout of three nodes, 8.03 s.
 const FINAL_DWELL: Duration = Duration::from_secs(9);
 
-/// The clients that observe one running node, and the nodes that were restarted since that node's own start.
+/// The clients that observe one running node.
 struct Witness {
     observer: Observer,
+    /// The number of this node's member in the cpg group.
     member: usize,
+    /// The nodes that were restarted since this node's own start, in order.
     restarted: Vec<usize>,
 }
 

@@ -12,7 +12,7 @@ use c_tests::{dice, note, scenario};
 use evensong_contract::known::{self, Findings};
 use evensong_contract::{draw, judge, judge_reference, parse, summary, Engine, Repeats, Scenario, Violation};
 
-/// The clusters are nearly idle, so many run side by side.
+/// How many scenarios run at once. The clusters are nearly idle, so the number can be high.
 const PARALLEL: usize = 12;
 
 /// A scenario, with the suite and number under which the list of known faults refers to it.

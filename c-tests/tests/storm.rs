@@ -18,7 +18,8 @@ use c_tests::lab::{Config, Engine, Group, Lab};
 use c_tests::stage;
 use serde_json::Value;
 
-/// The time in which a ring must form: the token and consensus timeouts, plus three seconds for everything else.
+/// The time in which a ring must form: the token and consensus timeouts, plus three seconds for everything else. The
+/// storm of partitions allows twice this time.
 const SETTLE: Duration = Duration::from_millis(1000 + 1200 + 3000);
 /// The time limit for forming a ring, instead of `SETTLE`, on a machine that may be busy.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -31,7 +32,8 @@ const STABLE_AFTER: Duration = Duration::from_secs(1);
 const RESIDENT_MAX: u64 = 100 << 10;
 /// How much the survivor's private memory may grow after the warm-up, in KiB.
 const GROWTH_MAX: u64 = 8 << 10;
-/// The rounds in which buffers grow to their working size.
+/// The number of rounds in which buffers grow to their working size. A storm that ends within them, as in `make test`,
+/// does not check `GROWTH_MAX`.
 const WARM_UP_ROUNDS: usize = 10;
 const NODES: [usize; 3] = [1, 2, 3];
 
@@ -48,6 +50,7 @@ fn case_b36_a_storm_of_partitions_ends_in_one_ring_each_time() {
 }
 
 /// Runs rounds of faults, each followed by a repair and a check. `inject` causes one fault and returns its description.
+/// `settle` limits the time from a repair to a ring, but only if `EVENSONG_STORM_SECONDS` is set.
 fn storm(case: u64, settle: Duration, inject: fn(&mut Storm) -> String) {
     let seconds: Option<u64> = std::env::var("EVENSONG_STORM_SECONDS").ok().and_then(|text| text.parse().ok());
     let Some(mut storm) = Storm::new(case, seed(1)) else { return };
@@ -312,8 +315,9 @@ impl Storm {
     }
 }
 
-/// Makes the members send messages of all sizes at a low rate. The cpg members also send a burst now and after each
-/// configuration change. Many messages are thus in flight during a fault, and little CPU time is used in between.
+/// Makes the members send messages of all sizes at a low rate. The cpg members also send a burst immediately, and
+/// another after each configuration change. Many messages are thus in flight during a fault, and little CPU time is
+/// used in between.
 fn talk(groups: &mut [Group; 2], members: &[usize]) {
     groups.iter_mut().zip([30, 3]).for_each(|(group, rate)| group.talk(members, rate, 0));
     members.iter().for_each(|member| groups[0].say(*member, "answer 100"));

@@ -59,7 +59,8 @@ impl Build {
     }
 }
 
-/// The release's API test programs must print what the release expected of them.
+/// The release's API test programs must print what the release expected of them. They are built with the libraries of
+/// `client` and run on the daemon of `daemon`. If linked dynamically, they load the libraries of `daemon`.
 fn api_programs(client: Build, linkage: Against, daemon: Build) {
     let tests = release_tree().join("c-tests");
     let libraries = if linkage == Against::Archives { client } else { daemon }.usr().join("lib");
@@ -203,7 +204,7 @@ fn a_ring_is_upgraded_and_downgraded_node_by_node_under_load() {
     traffic.check();
 }
 
-/// Waits until these nodes are a ring and each reports this verdict and these expected votes.
+/// Waits until these nodes form a ring and each reports this quorum state (`quorate`) and these expected votes.
 fn expect_quorum(lab: &Lab, ring: &[usize], quorate: bool, expected: u32) {
     lab.wait_for_ring(ring);
     let program = Release.compile("lab/view.c", Against::Archives);

@@ -36,7 +36,7 @@ fn replicas(nodes: usize, settings: &str) -> Option<(Lab, Vec<Replica<Journal>>)
 fn case_api_5_one_replica_restarts_while_another_is_stopped() {
     let Some((lab, mut replicas)) = replicas(5, "") else { return };
     replicas.truncate(4);
-    // Replica 0 is stopped. It would otherwise be the donor, which sends its state to the restarted replica.
+    // Stop the replica on node 1. It would otherwise be the donor, which sends its state to the restarted replica.
     while_stopped(&lab, &replicas[0], || {
         let restarted = join(&on(&lab, 5));
         assert_eq!((restarted.update(b"a"), replicas[1].update(b"b")), (Ok(1), Ok(2)));
@@ -77,6 +77,7 @@ fn case_api_5_an_error_names_the_replicas_that_it_waits_for() {
 
 #[test]
 fn case_api_7_every_call_to_a_frozen_daemon_times_out() {
+    // `patient` keeps the default timeout, whereas calls through `daemon` time out after 2 s.
     let (mut running, patient) = tight();
     let daemon = patient.clone().with_timeout(Duration::from_secs(2));
     let (map, group) = (Map::configuration(&daemon).expect("a map"), Group::join(&daemon, "g").expect("a group"));

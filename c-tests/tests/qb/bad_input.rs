@@ -55,6 +55,7 @@ fn case_b07_damaged_ring_buffers_close_only_their_connection() {
         node.resume();
         assert_eq!(outcome(faulty), "CS_OK", "{line}");
     }
+    // The loop has truncated six files and overwritten three.
     let logged = || ["was truncated", "invalid data in its libqb"].map(|text| node.log().matches(text).count());
     lab.wait_until("each disconnect is logged", || logged() == [6, 3]);
     group.settle(&all);

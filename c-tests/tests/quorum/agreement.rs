@@ -113,8 +113,8 @@ fn case_a05b_a_tie_breaker_list_in_a_mixed_ring_is_warned_about() {
     (1..=3).for_each(|number| _ = lab.node(number).wait_for_log("auto_tie_breaker_node lists several nodes"));
 }
 
-/// Node 5 breaks the tie. In the losing half, node 3 then stalls beyond the token timeout. When it rejoins, the
-/// previous ring of that half no longer contains node 5, and corosync lets the next listed node, 2, break the tie.
+/// Node 5 breaks the tie. In the losing half, node 3 then stalls beyond the token timeout. When node 3 rejoins, node 5
+/// was not in the previous ring, so corosync lets the next listed node, 2, break the tie.
 fn reform_the_losing_half(engines: [Engine; 2]) {
     let Some(lab) = cluster(&engines.repeat(3), "auto_tie_breaker: 1\nauto_tie_breaker_node: 5 2") else { return };
     expect(&lab, &[1, 2, 3, 4, 5, 6], "quorate 1");

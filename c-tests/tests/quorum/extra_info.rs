@@ -2,7 +2,8 @@
 //! to its node.
 //!
 //! The client prints results as numbers: 1 is `CS_OK`, 7 is `CS_ERR_INVALID_PARAM` and 12 is `CS_ERR_NOT_EXIST`. `get
-//! NODE` also prints the size and whether the node has the flag for extra information. An event is `NODE SIZE`.
+//! NODE` also prints the size and whether the node has the flag for extra information. Node 0 means the local node. An
+//! event is `NODE SIZE`.
 
 use c_tests::compile::{compile, source, Against};
 use c_tests::lab::{Engine, Lab};

@@ -77,9 +77,9 @@ fn reload(lab: &Lab, number: usize, more: &str) -> String {
     view(lab, &[1, 2, 3])
 }
 
-/// Replaces the daemons of three nodes one after another with `next`, and then splits and merges the cluster. The first
-/// two daemons are killed. If corosync's `corosync-cfgtool` is installed, it shuts the last one down, and requests a
-/// reload on nodes 1 and 2 after the first replacement.
+/// Kills the daemons of three nodes one after another and replaces each with `next`. Then splits and merges the
+/// cluster. If corosync is installed, its `corosync-cfgtool` requests a reload on nodes 1 and 2 after the first
+/// replacement, and the last daemon is shut down with that tool instead of killed.
 ///
 /// All members must agree after every step. Returns the quorum states of the steps, followed by those after the
 /// reloads.

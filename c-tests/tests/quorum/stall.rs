@@ -6,7 +6,7 @@ use std::time::Duration;
 use c_tests::lab::Lab;
 use c_tests::stall::HostMonitor;
 
-/// Both daemons log this after a pause of 80 % of the token timeout.
+/// Both evensong and corosync log this after a pause of 80 % of the token timeout.
 const PAUSE: &str = "was not scheduled";
 
 /// Watches for stalls. A stall is a pause that a daemon logs, or a monitor thread that oversleeps by more than half of
@@ -15,7 +15,9 @@ pub struct StallMonitor<'a> {
     lab: &'a Lab,
     host: HostMonitor,
     token: Duration,
+    /// How many pauses each node had logged at the end of the previous step.
     pauses: Vec<usize>,
+    /// Whether the host stalled in the previous step.
     in_previous_step: bool,
 }
 

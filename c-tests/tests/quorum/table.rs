@@ -104,7 +104,8 @@ fn has_tie_breaker_list(options: &str) -> bool {
     options.lines().any(|line| line.strip_prefix("auto_tie_breaker_node: ").is_some_and(|ids| ids.contains(' ')))
 }
 
-/// The quorum states of all partitions after each step, from a run without unplanned rings.
+/// The quorum states of all partitions after each step, from a run without unplanned rings. The nodes alternate between
+/// the two `engines`.
 fn verdicts(engines: [Engine; 2], row: &Row) -> Option<String> {
     for token in TOKENS {
         match attempt(&Lab::new(row.0)?, engines, row, token) {
@@ -128,6 +129,7 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
     let mut alive: BTreeSet<usize> = (1..=count).collect();
     let mut parts = vec![(1..=count).collect::<Vec<_>>()];
     let (mut before, mut counts) = (Vec::new(), ring_counts(lab));
+    // `returned` becomes true once a stopped or killed node has been started again (see `DOWNSCALE`).
     let mut returned = false;
     let mut monitor = StallMonitor::start(lab, Duration::from_millis(token.into()));
     let is_evensong = |node: &usize| engines[node - 1] == Engine::Evensong;
@@ -157,7 +159,7 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
         waits.into_iter().for_each(std::thread::sleep);
         let unplanned = |now: &[usize]| {
             // A node that has stepped down passes through a ring of its own and then merges again, which adds two
-            // rings.
+            // rings. Every member of its partition is allowed these two.
             let later = step_down_counts(lab);
             let detours = |part: &[usize]| part.iter().filter(|node| later[*node - 1] > step_downs[*node - 1]).count();
             let exceeds = |part: &[usize], most: usize| {
@@ -181,7 +183,7 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
         let failure =
             |what: &str| format!("{seen}{step}: {what} on {engines:?}:\n{}\n{}", states.join("\n"), lab.log_tails());
         // With a tie-breaker list, the corosync members of the losing half become quorate when it re-forms
-        // (docs/QUORUM.md).
+        // (docs/QUORUM.md). After an unplanned ring, the check for two quorate partitions therefore ignores them.
         let counts_as_split = |node| is_evensong(node) || unplanned.is_empty() || !has_tie_breaker_list(options);
         let quorate = present.iter().zip(&states).filter(|(part, lines)| {
             // `view_unless` returns one line for all members, and `stable_states` one for each. `cycle` covers both.

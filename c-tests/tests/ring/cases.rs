@@ -28,6 +28,7 @@ fn case_b38_a_removed_node_does_not_disturb_the_ring() {
     group.settle(&[0, 1, 2]);
     group.check();
     assert_eq!(lab.wait_for_ring(&[1, 2, 3]), ring);
+    // SIGUSR1 makes the daemon log its statistics.
     lab.node(1).signal(Signal::SIGUSR1);
     let line = lab.node(1).wait_for_log("dropped ");
     assert!(!line.contains("dropped 0 from unlisted"), "{line}");
@@ -105,7 +106,7 @@ fn case_b79_truncated_and_invalid_frames_do_not_disturb_a_ring() {
     assert!(used < Duration::from_secs(10), "the daemon used too much CPU time: {used:?}");
 }
 
-/// One frame of each type, captured from corosync for the tests of the core crate.
+/// At least one frame of each type, captured from corosync for the tests of the core crate.
 fn frames() -> Vec<Vec<u8>> {
     let directory = stage::root().join("core/tests/frames");
     let mut frames = Vec::new();

@@ -12,7 +12,7 @@ fn a_slow_member_throttles_the_senders_and_gets_every_message() {
     let Some(lab) = Lab::new(3) else { return };
     let ring = lab.form(&[Engine::Evensong; 3]);
     let mut group = Group::join(&lab, "talk", &[1, 2, 3]);
-    // The member on node 3 spends 20 microseconds on each message.
+    // The member on node 3 spends 20 microseconds on each message. The others send as fast as they can (rate -1).
     group.say(2, "nap 20");
     group.talk(&[0, 1], -1, 1400);
     group.wait_for_messages(&[0, 1, 2], 100_000);
@@ -29,9 +29,10 @@ fn clients_are_notified_only_of_complete_messages_from_other_nodes() {
     let Some(lab) = Lab::new(2) else { return };
     lab.form(&[Engine::Evensong; 2]);
     let program = compile(&source("client/huge.c"), Against::Staged);
+    // The arguments of `huge.c` on both nodes: the group has 4 members, and the first 2 send one message of each size.
     let all = ["4", "2", "30000000", "100000000"];
-    // The arguments of `huge.c`: node 1 runs member 0, and node 2 runs members 1 to 3. Of the four members in `all`,
-    // the first two send one message of each size.
+    // Before those come a node's first member and its number of members: node 1 runs member 0, and node 2 runs members
+    // 1 to 3.
     let [first, second] = [["0", "1"], ["1", "3"]].map(|here| here.into_iter().chain(all));
     let timeout = Duration::from_secs(100);
     let first = lab.node(1).client(&program).args(first).timeout(timeout).spawn();

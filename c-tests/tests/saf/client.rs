@@ -8,8 +8,8 @@ use c_tests::compile::{compile_as, source};
 use c_tests::lab::Lab;
 use c_tests::{stage, Program, Running};
 
-/// Builds `c/saf/PROGRAM.c` for the libraries in `usr/LIB`. `generation` is an openais release: 5 for 2005, 80 for
-/// 0.80, 114 for 1.1.4. `libraries` are package names or linker options.
+/// Builds `c/saf/PROGRAM.c` for the libraries in `usr/LIB`. `generation` is an openais release, such as 5 for that of
+/// 2005, 80 for 0.80, or 114 for 1.1.4. `libraries` are pkg-config package names or linker options.
 pub fn build(lib: &str, program: &str, generation: u32, libraries: &str) -> PathBuf {
     let directory = match generation {
         5 => "evensong/legacy/openais-2005".to_owned(),

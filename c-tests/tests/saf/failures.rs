@@ -19,6 +19,7 @@ fn a_killed_process_releases_locks_and_queues() {
 #[test]
 fn a_killed_node_loses_its_references_and_rejoins_with_the_state() {
     let Some(lab) = cluster(Config::default(), [Engine::Evensong; 3]) else { return };
+    // The tracking flags: 2 is `SA_TRACK_CHANGES`, and 4 is `SA_TRACK_CHANGES_ONLY`.
     let mut trackers = ["track 2", "track 4"].map(|step| Client::on(&lab, 2, "clm", step));
     let mut writer = Client::on(&lab, 1, "ckpt", "open, write 1500000");
     let _victims =

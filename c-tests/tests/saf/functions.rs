@@ -1,4 +1,5 @@
-//! Calls every function of every SA Forum library, in every soname, with valid and invalid arguments.
+//! Calls every function of every SA Forum library, in every soname, with valid and invalid arguments. AMF is the
+//! exception: evensong does not implement it, so its client only checks for `SA_AIS_ERR_NOT_SUPPORTED`.
 
 use std::collections::BTreeSet;
 use std::path::Path;

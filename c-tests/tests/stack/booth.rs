@@ -25,6 +25,7 @@ fn a_resource_runs_where_booth_grants_its_ticket() {
         return;
     }
     let Some(lab) = cluster(Engine::Evensong, 3, 1, quorum("")) else { return };
+    // Without this preloaded library, boothd would wait forever for its own address on newer kernels.
     let addresses = compile_as(&source("lab/addresses.c"), "shared", |command| _ = command.args(["-shared", "-fPIC"]));
     let booth = |what: &str| format!("env LD_PRELOAD={} {what} -c /run/booth.conf", addresses.display());
     let _pacemaker = pacemaker(&lab, &[1], RULE);

@@ -16,7 +16,7 @@ use crate::{await_output, cluster, default_timers, installed, quorum, serve, TIM
 
 const RUNS: usize = 5;
 /// The tolerance of the comparison, in seconds. sbd counts in whole seconds, and in some runs pacemaker waits a second
-/// before fencing, on both daemons.
+/// before fencing, on evensong as on corosync.
 const RESOLUTION: f64 = 1.0;
 const WATCHDOG: &str = "/run/watchdog";
 
@@ -29,8 +29,8 @@ const ON_NODE_2: &str =
     r##"<rule id="r" score="1000"><expression id="e" attribute="#uname" operation="eq" value="node2"/></rule>"##;
 
 /// The pacemaker configuration. With a watchdog timeout of 5 s, sbd resets a node 8 to 11 s after it has lost quorum,
-/// on both daemons. `stonith-watchdog-timeout` is 12 s, because with 10 s the resource would sometimes run on two nodes
-/// at once, on either daemon.
+/// on evensong as on corosync. `stonith-watchdog-timeout` is 12 s, because with 10 s the resource would sometimes run
+/// on two nodes at once, with either daemon.
 const CIB: &str = r##"<cib crm_feature_set="3.0.14" validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0">
 <configuration><crm_config><cluster_property_set id="options">
 <nvpair id="o1" name="stonith-watchdog-timeout" value="12s"/>
@@ -78,12 +78,14 @@ struct Times {
     removed: f64,
     /// Pacemaker begins to stop the resource, or the node resets before that.
     stop: f64,
+    /// The cut-off node resets.
     reset: f64,
     /// The resource starts elsewhere.
     start: f64,
 }
 
-/// Makes sure that sbd and pacemaker can reset this node only. In a PID namespace, reboot(2) ends just that namespace.
+/// Makes sure that sbd and pacemaker can reset only this node, and not the host. In a PID namespace, reboot(2) ends
+/// just that namespace.
 fn confine(node: &Node) {
     for kind in ["pid", "mnt"] {
         let host = fs::read_link(format!("/proc/self/ns/{kind}")).expect("a namespace");
@@ -232,8 +234,9 @@ fn assert_as_safe_as_corosync(nodes: usize, short_timeout_ms: Option<u32>) {
         let reference = &results[usize::from(case.in_steps)];
         let (actual, expected) = (lateness(runs), lateness(reference));
         println!("{case:?}: median seconds from the start elsewhere to the stop and the reset: {actual:.2?}; corosync: {expected:.2?}");
-        assert!(runs.iter().all(|run| run.inquorate <= run.removed), "{case:?}: removed while quorate");
-        assert!(!runs_twice(runs) || runs_twice(reference), "{case:?}: the resource ran twice");
+        assert!(runs.iter().all(|run| run.inquorate <= run.removed), "{case:?}: a node was removed while quorate");
+        assert!(!runs_twice(runs) || runs_twice(reference), "{case:?}: the resource ran on two nodes at once");
+        // The times of the stop and the reset are compared only for a clean cut.
         assert!(
             case.in_steps || actual.iter().zip(expected).all(|(actual, expected)| *actual <= expected + RESOLUTION),
             "{case:?} stops or resets later than corosync"

@@ -100,6 +100,7 @@ fn sbd_watches_the_cluster_and_obeys_a_poison_pill() {
     let Some(lab) = cluster(Engine::Evensong, 3, 3, quorum("")) else { return };
     let disk = &disk.device;
     program(&lab, 1, &format!("sbd -d {disk} create")).run().expect_success();
+    // Giving `-W` twice disables the watchdog.
     let start = |number| serve(&lab, number, &format!("sbd -d {disk} -W -W -P -D -p /run/sbd.pid watch"));
     let _running: Vec<Running> = (1..=3).map(start).collect();
     await_output(&lab, 1, &format!("sbd -d {disk} list"), &["node1 clear", "node2 clear", "node3 clear"]);

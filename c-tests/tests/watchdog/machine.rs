@@ -127,8 +127,8 @@ impl Archive {
     }
 
     fn entry(&mut self, name: &str, mode: u32, bytes: &[u8]) {
-        // The header fields: inode, mode, uid, gid, link count, mtime, size, two major and minor device numbers, name
-        // length and checksum.
+        // The header fields: inode, mode, uid, gid, link count, mtime, size, two pairs of major and minor device
+        // numbers, name length and checksum.
         let number = u32::try_from(self.0.len() / 4 + 1).expect("a small disk");
         let size = u32::try_from(bytes.len()).expect("a small file");
         let length = u32::try_from(name.len() + 1).expect("a short name");

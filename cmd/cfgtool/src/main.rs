@@ -18,8 +18,9 @@ use evensong_proto::Status;
 
 /// The reason that a killed node writes to its log.
 const REASON: &str = "Killed by corosync-cfgtool";
-/// The shutdown flags: `ASK` lets the registered clients veto the shutdown, and `REGARDLESS` ignores their vetoes.
+/// The shutdown flag that lets the registered clients veto the shutdown.
 const ASK: u32 = 0;
+/// The shutdown flag that ignores vetoes.
 const REGARDLESS: u32 = 1;
 /// The number of shutdown attempts, one second apart, while the daemon returns `CS_ERR_TRY_AGAIN`.
 const TRIES: u32 = 30;
