@@ -1,6 +1,7 @@
 /*
  * Subscribes to cpg, libquorum (both models) and libvotequorum in one process, and prints each notification. The first
- * word of a line names the callback, and REP.SEQ is the ring id:
+ * word of a line names the callback. REP.SEQ is the ring id (representative and sequence number). "+" marks a node that
+ * joined, and "-" one that left:
  *
  *   cpg MEMBER... +NODE:REASON... -NODE:REASON...
  *   cpg.ring REP.SEQ MEMBER...

@@ -119,7 +119,8 @@ int main(void)
 	cpg_fd_get(cpg, &polled[1].fd);
 	quorum_fd_get(quorum, &polled[2].fd);
 	/*
-	 * Tests compare times from different nodes. If this call fails, the times are only less exact on a busy host.
+	 * Tests compare timestamps from different nodes, and real-time priority keeps them accurate on a busy host. If
+	 * this call fails, the timestamps are merely less accurate.
 	 */
 	sched_setscheduler(0, SCHED_RR, &priority);
 	while (poll(polled, 3, send_due(cpg, &next, count)) >= 0) {

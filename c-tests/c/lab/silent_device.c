@@ -1,6 +1,6 @@
 /*
- * Registers a quorum device, polls once and exits. At the next membership change, votequorum waits for another poll
- * from the device until its sync_timeout expires.
+ * Registers a quorum device, calls votequorum_qdevice_poll once and exits. At the next membership change, votequorum
+ * waits for another such call until the device's sync_timeout expires.
  */
 #include <corosync/votequorum.h>
 #include <stddef.h>

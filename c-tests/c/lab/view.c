@@ -3,6 +3,7 @@
  *
  * Prints this node's quorum state on one line: quorate or not, the vote counts, and "ID:VOTES/EXPECTED" for each of the
  * nodes 1 to NODES, or "-" for a node that is not a member. All members of a ring must print the same line.
+ * It prints "not ready" instead if it cannot connect or read the state.
  */
 #include <corosync/quorum.h>
 #include <corosync/votequorum.h>

@@ -120,7 +120,7 @@ static void nodes(uint64_t handle)
 	SAY("kill with a long reason", edge_kill_node(handle, 4711, reason));
 }
 
-/* A shutdown request, and the result of corosync_cfg_try_shutdown. */
+/* A shutdown request on `handle`. `answer` receives the result of corosync_cfg_try_shutdown. */
 struct question {
 	uint64_t handle;
 	int answer;

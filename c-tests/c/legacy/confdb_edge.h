@@ -21,7 +21,8 @@ enum callbacks { NO_STRUCT, NO_FUNCTIONS, ALL_FUNCTIONS };
 
 /*
  * The test program defines these, and the library's callbacks forward to them. In on_created, `first` is the new object
- * and `second` is its parent. In on_key, `first` is the object that holds the key.
+ * and `second` is its parent. In on_key, `first` is the object that holds the key, and `second` is the parent of the
+ * tracked object.
  */
 static void on_created(uint64_t handle, uint64_t first, uint64_t second, const char *name, size_t len);
 static void on_destroyed(uint64_t handle, uint64_t parent, const char *name, size_t len);

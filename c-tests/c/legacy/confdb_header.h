@@ -48,6 +48,10 @@ static inline void changed(confdb_handle_t handle, unsigned int parent, unsigned
 }
 #define FUNCTIONS {changed}
 #else
+/*
+ * Despite their names, `parent` receives the object that the event concerns and `object` receives a parent, as in
+ * corosync 1. The same holds in key_changed(); see confdb_edge.h.
+ */
 static inline void created(confdb_handle_t handle, hdb_handle_t parent, hdb_handle_t object, const void *name, size_t len)
 {
 	on_created(handle, parent, object, name, len);
@@ -84,7 +88,10 @@ static inline int edge_finalize(uint64_t handle)
 	return (int)confdb_finalize(handle);
 }
 
-/* Returns the result of `call`, which writes to `to`, a pointer to the generation's `type`. Widens it into `place`. */
+/*
+ * Makes the enclosing function return the result of `call`, which writes a number of the generation's `type` to `*to`.
+ * On success, that number is widened into `*place`.
+ */
 #define WIDENED(type, place, call) \
 	do { \
 		type got = 0, *to = (place) ? &got : NULL; \

@@ -17,7 +17,7 @@
 /* The key that wait_for() is waiting for, and the number of notifications about it. */
 static char wanted[64];
 static int notifications;
-/* The latest notification: the name of the changed key, or "created" for a new object. */
+/* The name of the key that on_key() printed last, or "created" if on_created() has run since. */
 static char last[64];
 
 /* Replaces the name of this program's own connection, which differs between runs, with fixed text. */

@@ -223,6 +223,7 @@ static void membership(void)
 
 static void dispatching(void)
 {
+	/* The dispatch flags to try. The unknown flags 99 and -1 block until the callback finalizes the handle. */
 	static const int ends[] = {ONE, ALL, BLOCKING, 99, -1};
 	struct iovec part = part_of("x");
 	char title[40];

@@ -16,8 +16,9 @@
 
 #include "generation.h"
 
-/* The capacity of a member list, and the maximum length of a group name. */
+/* The capacity of a member list. */
 #define MEMBERS 128
+/* The maximum length of a group name. */
 #define NAME 128
 
 /* The callbacks to pass to the initialize call: a NULL pointer, a structure of NULL pointers, or real functions. */

@@ -16,9 +16,11 @@
 
 #include "generation.h"
 
-/* The capacity of a node list, the size of a node's text form, and the size of a group name. */
+/* The capacity of a node list. */
 #define NODES 8
+/* The size of the buffer for a node's text form. */
 #define TEXT 64
+/* The size of a group name. */
 #define GROUP 32
 
 /* The callbacks to pass to the initialize call: a NULL pointer, a structure of NULL pointers, or real functions. */

@@ -1,7 +1,7 @@
 /*
- * Guarded memory for the builds with -DFACTS, which call a library through its recorded ABI instead of its header. Each
- * argument is copied to just before an inaccessible page, and the bytes before it are filled with a pattern. A library
- * that assumes another size or layout then crashes or damages the pattern.
+ * Guarded memory for the builds with -DFACTS, which call a library through its recorded ABI instead of its header. A
+ * structure or output buffer is placed just before an inaccessible page, and the bytes before the buffer are filled
+ * with a pattern. A library that assumes another size or layout then crashes or damages the pattern.
  */
 #ifndef PLACED_H
 #define PLACED_H
@@ -17,7 +17,7 @@
 
 static int guard_damaged;
 
-/* The size of the accessible pages before the guard page. */
+/* The size of the accessible pages before the guard page: they hold `size` bytes and at least 64 of the pattern. */
 static inline size_t mapped_size(size_t size)
 {
 	return (size + 64 + PAGE - 1) / PAGE * PAGE;

@@ -38,7 +38,10 @@ const char *plugin_run(void)
 	struct name group = {.length = (uint32_t)snprintf(group.value, NAME, "plug-in %d", GENERATION)};
 	struct iovec part = {"message", 7};
 	uint64_t handle = 0;
-	/* The results of initialize and the first dispatch, of join and the second dispatch, and of the send. */
+	/*
+	 * `first` is the error of initialize, or else the result of the first dispatch. `second` is the error of the
+	 * join, or else the result of the second dispatch. `third` is the result of the send.
+	 */
 	int first, second, third;
 	Dl_info library = {0};
 

@@ -21,7 +21,7 @@ static void on_quorum(uint64_t handle, uint32_t quorate, uint64_t ring_seq, uint
 #include "placed.h"
 enum { ONE = 1, ALL = 2, BLOCKING = 3, CURRENT = 1, CHANGES = 2 };
 
-/* Only later releases have a third argument, so the library must ignore the garbage in its register. */
+/* corosync 2 added a third argument. The library of corosync 1 must ignore the garbage that is passed there. */
 extern unsigned long quorum_initialize(void *handle, void *callbacks, unsigned long rubbish);
 extern unsigned long quorum_finalize(unsigned long handle);
 extern unsigned long quorum_fd_get(unsigned long handle, void *fd);

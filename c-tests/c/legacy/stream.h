@@ -1,11 +1,11 @@
 /*
- * The main loop of cpg_stream.c and evs_stream.c. Such a group member prints one line for each event, in a format that
- * does not depend on the generation (the library release, see generation.h). The tests can thus compare what members of
- * different generations received. It reads these commands from standard input:
+ * The main loop of cpg_stream.c and evs_stream.c. Each program joins a group and prints one line for each event, in a
+ * format that does not depend on the generation (the library release, see generation.h). The tests can thus compare
+ * what members of different generations received. The loop reads these commands from standard input:
  *
  *   say TEXT       send one message
  *   count NAME N   send N messages: NAME 1, NAME 2, ...
- *   end            finalize the handle and exit
+ *   end            finalize the handle and exit; an unknown command or the end of the input does the same
  *
  * The including file defines dispatch(), send_text() and finish(), and passes its descriptor to main_loop().
  */

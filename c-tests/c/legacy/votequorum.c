@@ -108,8 +108,8 @@ static void show_info(uint64_t handle, unsigned int node)
 }
 
 /*
- * Vote changes take effect once the ring delivers them. Waits until the node has `votes` votes, and until the total
- * includes a vote of the quorum device (`device` is 1) or does not (0).
+ * Waits until the node has `votes` votes, because a change takes effect only when the ring delivers it. If `device` is
+ * 1, the total must also include a vote of the quorum device; if it is 0, the total must not.
  */
 static void await_votes(uint64_t handle, unsigned int votes, int device)
 {

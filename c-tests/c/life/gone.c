@@ -2,8 +2,15 @@
  * gone blocked|polling|calling|sending|zerocopy|evs|later
  *
  * Checks how calls fail when the daemon is killed, and that the client can reconnect to a new daemon. The argument
- * selects what the client is doing at that moment. With "later" it is idle, and makes its next call after a line on
- * standard input.
+ * selects what the client is doing at that moment:
+ *
+ *   blocked    waiting in cpg_dispatch
+ *   polling    waiting in poll() on the cpg descriptor
+ *   calling    calling cpg_local_get in a loop
+ *   sending    calling cpg_mcast_joined in a loop
+ *   zerocopy   calling cpg_zcb_mcast_joined in a loop
+ *   evs        waiting in evs_dispatch
+ *   later      nothing; it makes its next call after a line on standard input
  *
  * It prints "ready", and then "gone CODE" with the error of the call that noticed the daemon's death. It checks that
  * the other calls fail too, finalizes, waits for a new daemon, sends itself a message, and prints "again". It exits

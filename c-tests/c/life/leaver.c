@@ -3,7 +3,7 @@
  *
  * Checks that the queued messages of a client that has exited do not hold up other clients. While the daemon is
  * stopped, a child queues many messages and exits, and then its parent queues half as many. Prints "parent" and "child"
- * in the order in which their last messages are delivered.
+ * in the order in which their last messages are delivered. The test expects "parent" first.
  */
 #include <assert.h>
 #include <corosync/evs.h>
@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 /*
- * This is more than the daemon can process before it notices the child's exit, which takes it two polls of its
- * descriptors.
+ * The number of messages that the parent queues. It is more than the daemon can process before it notices the child's
+ * exit, which takes the daemon two polls of its descriptors.
  */
 #define MESSAGES 25000
 

@@ -11,8 +11,9 @@
  *   quiet    do not print the joins and leaves of other members
  *
  * It prints "joined", "member PID", "left PID REASON" and "error CODE WHERE". When standard input is closed, it
- * finishes sending, waits for its own messages, and prints "sent N own N others N wrong N again N", where "again"
- * counts retries. It exits with 0 if no message was wrong and, unless it is deaf, all its own messages arrived.
+ * takes up to 10 s to finish sending and to receive its own messages. It then prints "sent N own N others N wrong N
+ * again N", where "again" counts retries. It exits with 0 if no message was wrong and, unless it is deaf, all its own
+ * messages arrived.
  */
 #include <corosync/cpg.h>
 #include <errno.h>

@@ -12,10 +12,14 @@
 #include <sys/stat.h>
 
 #define SCENE(name) (!strcmp(argv[1], name))
-/* The size of the largest message that the daemon accepts from this release. */
+/*
+ * The size of the largest message that the daemon accepts from this release. For corosync 1 it is 1 MiB less 1024
+ * bytes. For openais it is the library's event buffer less the headers of a delivery.
+ */
 #define LARGEST (COROSYNC_1 ? 1047552 : 512000 - 184)
 
 static const struct cpg_name test_group = {1, "g"};
+/* The bytes 0 to 250, repeated. Message n starts at offset n % 251, so consecutive messages differ. */
 static unsigned char pattern[1 << 20];
 static size_t deliveries, changes, last_size, callback_us;
 
@@ -129,7 +133,7 @@ static void zero_copy(int truncated)
 	START(request, 2, 5000);
 	request.length = 5000;
 	buffer = map_file(map.path, "corosync_zerocopy", map.size = sizeof *buffer + request.header.size, &fd);
-	/* Early releases leave the headers out of the size of the file. */
+	/* Early releases, such as corosync 1.0.0, leave the headers out of the size of the file. */
 	assert(RELEASE > 1000 || !ftruncate(fd, 5000));
 	assert(CALL(CALLS, map, reply) == CS_OK);
 	unmap.key = execute.key = buffer->key;
@@ -159,14 +163,17 @@ static void calls(void)
 	/* The connection must keep working after the client has changed its user. */
 	assert(!seteuid(4000));
 	echo(0);
+	/* Request 8 is the cpg_finalize of corosync 1. */
 	START(finalize, 8, 0);
 	assert((COROSYNC_1 ? CALL(CALLS, finalize, reply) : cpg_leave(0, &test_group)) == CS_OK);
 	assert(send_pattern(0, 1) == CS_ERR_NOT_EXIST);
 }
 
 /*
- * Passes the daemon an invalid file, segment or semaphore set in the handshake, such as a symlink or one of the wrong
- * size. The daemon must reject the connection, and must not modify or remove the object.
+ * Names an invalid object in the handshake. The daemon must reject the connection, and must not modify or remove the
+ * object. For corosync 1, `how` selects a symlink (0), an unrelated file (1) or a FIFO (2) as the event buffer. For
+ * openais, it selects a segment of the wrong size (0), a semaphore that is not zero (1) or a set of four semaphores
+ * instead of three (2).
  */
 static void pass_invalid_object(int how)
 {
@@ -204,8 +211,8 @@ static void pass_invalid_object(int how)
 
 /*
  * Corrupts the connection, which the daemon must then close. `how` selects an invalid request size (0 to 3), an unknown
- * request id (4), an invalid read position (5, 6), a stray byte on the socket (7), or removed semaphores or a truncated
- * file (8 and above).
+ * request id (4), an invalid read position (5, 6) or a stray byte on the socket (7). 8 removes the semaphores if they
+ * are System V, and otherwise truncates the control file. 9 to 11 truncate the request, response or event buffer.
  */
 static void damage(int how)
 {
@@ -241,6 +248,7 @@ int main(int argc, char **argv)
 	setbuf(stdout, NULL);
 	for (size_t at = 0; at < sizeof pattern; at++)
 		pattern[at] = at % 251;
+	/* The argument is the service number; 8 is cpg. */
 	create_objects(SCENE("connect") ? number : 8);
 	if (SCENE("connect"))
 		return printf("%d\n", handshake()) < 0;

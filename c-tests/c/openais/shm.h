@@ -14,6 +14,7 @@
 
 enum { REQUEST, RESPONSE, EVENT };
 
+/* The shared control block. `read` and `write` are positions in the event buffer, which is a ring buffer. */
 static struct {
 	volatile uint32_t read, write;
 #if RELEASE >= 1270
@@ -25,6 +26,7 @@ static struct {
 #endif
 } *control;
 
+/* The handshake request. `segment` and `set` are the keys of a System V memory segment and semaphore set. */
 static struct {
 	header_field service;
 #if COROSYNC_1
@@ -41,11 +43,13 @@ static char *buffers[3];
 static size_t filled;
 /* The id of the System V semaphore set. */
 static int set;
+/* The descriptors of the files of corosync 1: the control block, then the request, response and event buffers. */
 int files[4];
 
 /*
- * Posts (1) or waits for (-1) a semaphore. Returns 0 on failure. EACCES means that this process has changed its user,
- * so it asks the daemon to make that user the owner of the System V semaphore set.
+ * Posts the semaphore of `role` if `amount` is 1, and waits for it if `amount` is -1. Returns 0 on failure. EACCES from
+ * semop means that this process has changed its user. The function then asks the daemon to make that user the owner of
+ * the System V semaphore set, and retries.
  */
 static int change(int role, int amount)
 {

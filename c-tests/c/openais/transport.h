@@ -19,9 +19,12 @@
 
 #define COROSYNC_1 (RELEASE >= 1000)
 #define SHARED_MEMORY (RELEASE == 806 || COROSYNC_1)
-/* Aligns to 8 bytes from `release` on, and to 4 bytes in earlier releases. */
+/* Aligns to 8 bytes from `release` on, and to 4 bytes in earlier releases. ALIGNED_SINCE(0) always aligns to 8. */
 #define ALIGNED_SINCE(release) __attribute__((aligned(RELEASE >= (release) ? 8 : 4)))
-/* Fills a request with garbage and sets its header: the id `number`, and its size plus `extra` bytes that follow. */
+/*
+ * Fills a request with garbage and sets its header. The id is `number`. The size covers the request and the `extra`
+ * bytes that the caller sends after it.
+ */
 #define START(request, number, extra) \
 	(memset(&(request), 0xa5, sizeof(request)), (request).header.size = sizeof(request) + (extra), \
 	 (request).header.id = (number))
