@@ -2,7 +2,7 @@
 # overlay on the Debian trees in $images (see image.sh), keeps its changes in $scratch, and is attached to a shared
 # bridge that has no route to the outside.
 
-# The pids, by container name, of systemd-nspawn and of the container's process 1.
+# By container name, `supervisor` holds the pid of systemd-nspawn, and `leader` that of the container's process 1.
 declare -A supervisor leader
 cgroup=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/evensong-packages-$$
 
@@ -47,7 +47,8 @@ boot() {
 	eventually on "$1" 'systemctl is-active multi-user.target'
 }
 
-# inside NAME USER SCRIPT: runs the script without booting the container, in $scratch/build
+# inside NAME USER SCRIPT: runs the script in the container without booting it. The working directory is /build, which
+# is $scratch/build on the host.
 inside() {
 	mkdir -p "$cgroup/$1" "$scratch/build"
 	chmod 777 "$scratch/build"

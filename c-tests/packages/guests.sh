@@ -1,13 +1,14 @@
-# Virtual machines in place of the containers, under QEMU's software emulation. This file replaces boot, on and
-# power_off of containers.sh, so that steps.sh works on both. A guest's disk is a copy of the container's tree, and its
-# only network is the bridge. QEMU exits when a guest resets, so a fenced guest stays down until the test boots it.
+# Virtual machines in place of the containers, under QEMU's software emulation. This file replaces the functions `boot`,
+# `on` and `power_off` of containers.sh, so that steps.sh also works on guests. A guest's disk is a copy of the
+# container's tree, and its only network is the bridge. QEMU exits when a guest resets, so a fenced guest stays down
+# until the test boots it.
 
 machine=$PWD/target/machine
 modules=(virtio_pci virtio_blk virtio_net virtio_console crc32c_generic ext4 softdog dlm gfs2)
 declare -A boots
 PATH=$PATH:$machine/usr/bin
 
-# Builds an initrd with the modules above. It omits udev, which makes a guest boot several times faster.
+# Builds an initrd with the modules above. It omits udev, because a guest boots several times faster without it.
 make_initrd() {
 	local tree=$scratch/initrd version module
 	version=$(basename "$machine"/lib/modules/*)

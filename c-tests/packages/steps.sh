@@ -11,6 +11,8 @@ manual() {
 	echo 'cd /mnt'
 	block "$@"
 }
+
+# block PAGE HEADING [N]: prints only the code block
 block() {
 	awk -v heading="## $2" -v wanted="${3:-1}" '
 		/^#+ / { inside = $0 == heading; count = 0 }
@@ -19,8 +21,8 @@ block() {
 		END { if (!found) { print "echo no such block in the manual; exit 1"; exit 1 } }' "docs/$1.md"
 }
 
-# The commands that install this build and evensong 0.2.0. They run without standard input, so the test fails if dpkg
-# asks about a changed configuration file.
+# The command to_evensong installs this build, and to_0_2_0 installs evensong 0.2.0. They run without standard input, so
+# the test fails if dpkg asks about a changed configuration file.
 to_evensong='apt install /mnt/evensong_*.deb /mnt/libevensong_*.deb'
 to_0_2_0='apt install /mnt/0.2.0/evensong_*.deb /mnt/0.2.0/libevensong_*.deb'
 # The libraries of 0.2.0 are too old for pacemaker in Debian 13.
@@ -42,7 +44,8 @@ is_back() {
 		fails grep evensong <(corosync -v; systemctl cat corosync; ldd /usr/sbin/corosync-cpgtool)'
 }
 
-# runs NODE corosync|evensong [PREFIX]: checks that the unit, the process name and the pid file identify that daemon
+# runs NODE corosync|evensong [PREFIX]: checks that the unit, the process name and the pid file identify one process,
+# and that it is that daemon, started from PREFIX/sbin (default: /usr/sbin)
 runs() {
 	on "$1" 'pid=$(systemctl show -P MainPID corosync)
 		test "$(pgrep -x corosync) $(pidof corosync) $(cat /run/corosync.pid)" = "$pid $pid $pid"

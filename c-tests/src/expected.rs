@@ -52,7 +52,8 @@ pub fn exactly(name: &str, done: &Finished) {
     }
 }
 
-/// Compares a program's output on evensong with its recording, allowing for the listed differences.
+/// Compares a program's output on evensong with its recording. The output must differ by exactly the listed
+/// differences.
 pub fn on_evensong(name: &str, kind: Kind, done: &Finished) {
     on_evensong_in(&directory(), name, kind, done);
 }
@@ -70,7 +71,7 @@ pub fn on_evensong_in(directory: &Path, name: &str, kind: Kind, done: &Finished)
     let reasons: String = wanted.lines().filter(is_reason).map(|line| format!("{line}\n")).collect();
     let listed: String = wanted.lines().filter(|line| !is_reason(line)).map(|line| format!("{line}\n")).collect();
     if report == listed {
-        assert!(report.is_empty() || !reasons.is_empty(), "{}: no reason is given", path.display());
+        assert!(report.is_empty() || !reasons.is_empty(), "{}: no # line gives a reason", path.display());
         return;
     }
     if recording() {

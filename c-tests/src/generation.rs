@@ -74,7 +74,7 @@ pub const CFG: [Generation; 3] = [
     generation(240, "corosync-2.4", "libcfg.so.6"),
 ];
 
-/// Both generations of confdb, the object database. In openais 0.80 it had the soname of libcfg.
+/// Both generations of confdb, the object database. In openais 0.80 its library had the soname `libcfg.so.2`.
 pub const CONFDB: [Generation; 2] =
     [generation(80, "openais-0.80", "libcfg.so.2"), generation(140, "corosync-1.4", "libconfdb.so.4")];
 

@@ -22,7 +22,7 @@ pub fn difference(expected: &str, got: &str) -> Option<String> {
     Some(report)
 }
 
-/// Positions of a longest common subsequence.
+/// Returns the lines of a longest common subsequence, each as (index in `left`, index in `right`).
 fn common(left: &[&str], right: &[&str]) -> Vec<(usize, usize)> {
     let mut best = vec![vec![0_u32; right.len() + 1]; left.len() + 1];
     for i in (0..left.len()).rev() {

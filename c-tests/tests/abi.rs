@@ -99,6 +99,7 @@ fn read(path: &Path) -> Shared {
             _ => {}
         }
     }
+    // Every file that the tests read must have a GNU hash table.
     assert!(sections.iter().any(|section| section.sh_type(endian) == elf::SHT_GNU_HASH), "{}", path.display());
     shared
 }
@@ -122,7 +123,8 @@ fn each_function_of_a_library_with_a_development_link_has_a_manual_page() {
             // Legacy headers map the documented name to this symbol.
             let function = function.replace("evs_initialize_2009_04", "evs_initialize");
             let page = fs::read_to_string(stage::usr().join(format!("share/man/man3/{function}.3")));
-            assert!(page.is_ok_and(|page| page.contains(&format!("{function}("))), "{function}: see tools/headers");
+            // `tools/headers` generates the pages.
+            assert!(page.is_ok_and(|page| page.contains(&format!("{function}("))), "{function} has no manual page");
         }
     }
 }
@@ -139,7 +141,7 @@ fn manual_pages_are_indexed_and_format_without_warnings() {
     index.expect_success();
     for page in &pages {
         let entry = format!("{}: \"{} - ", page.display(), page.file_stem().expect("a name").display());
-        assert!(index.stdout.contains(&entry), "{entry}");
+        assert!(index.stdout.contains(&entry), "lexgrog did not print the entry {entry}");
     }
     // The formatter behind `man --warnings`, started once for all pages.
     let formatted = run(Program::new("groff").args(["-man", "-t", "-Tutf8", "-ww", "-z"]));
@@ -185,7 +187,8 @@ fn each_library_exports_the_symbols_of_every_upstream_release() {
             .unwrap_or_else(|| panic!("{} is not an upstream soname", library.soname));
         for (function, node) in wanted {
             let own = exported.get(*function);
-            // A default version also satisfies a program that was linked without symbol versions.
+            // `node` is the symbol version that upstream had, or "-" for none. A default version also satisfies a
+            // program that was linked without symbol versions.
             let is_provided = own
                 .into_iter()
                 .flatten()
@@ -196,7 +199,7 @@ fn each_library_exports_the_symbols_of_every_upstream_release() {
 }
 
 /// A program that was linked against the installed corosync libraries finds every function, with its version, in
-/// evensong's.
+/// evensong's libraries.
 #[test]
 fn each_library_exports_the_symbols_of_the_installed_corosync_library() {
     let mut uncompared = vec![
@@ -270,7 +273,8 @@ fn read_needed(program: &Path) -> BTreeSet<String> {
     read(program).needed
 }
 
-/// Compiles a program with the flags from pkg-config, and runs it.
+/// Compiles a program with the flags that pkg-config prints for `arguments`, and runs it. `name` goes into the
+/// program's file name, and "static" also selects static linking.
 fn by_pkg_config(arguments: &[&str], name: &str) {
     let source = compile::source("harness/everything.c");
     let output = stage::scratch().join(format!("pkgconfig-{name}-{}", std::process::id()));

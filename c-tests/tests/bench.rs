@@ -2,7 +2,7 @@
 //!
 //! The tests check that the output has the format that scripts and the benchmark tool parse, that no message is lost,
 //! that failures are reported, and that no process is left behind. "Classic" output is the text format of the
-//! benchmark's namesake, such as corosync's cpgbench; `-j` and `-J` print JSON.
+//! benchmark's namesake, such as corosync's cpgbench. `-j` prints JSON instead, and `-J` prints both.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -50,8 +50,8 @@ fn text_output_has_the_classic_format() {
     }
 }
 
-/// Each generation of evsbench begins with a configuration change. The oldest prints nodes by address, later ones by
-/// id.
+/// Each generation of evsbench first prints the results of its setup calls and a configuration change. The oldest
+/// prints nodes by address, later ones by id. Those of openais also leave a group.
 #[test]
 fn the_evsbench_of_each_generation_prints_its_classic_header() {
     let daemon = Daemon::start();
@@ -115,6 +115,7 @@ fn results_are_complete_and_no_message_is_lost() {
             assert_eq!(number(line, "delivered"), number(line, "writes"), "{name}: {line}");
         }
     }
+    // With `-d` the measured time ends at the last delivery, so every message is in time.
     let done = run(&daemon, "cpgbench", "-t 0.01 -s 64 -d -j");
     assert_eq!(number(&done.expect_success().stdout, "in_time"), number(&done.stdout, "writes"));
     for mode in ["poll", "spin"] {

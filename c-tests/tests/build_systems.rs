@@ -65,7 +65,8 @@ fn shell(directory: &Path, script: &str) -> String {
     shell.timeout(Duration::from_secs(300)).run().expect_success().stdout.clone()
 }
 
-/// `script` builds `out/plain` and `out/qb` with `tool`. Both must run, and only the second may depend on libqb.
+/// Runs `script`, which must build `out/plain` and `out/qb`. Both must run, and only `out/qb` may depend on libqb.
+/// Skips the check if the program `tool` or libqb's headers are not installed.
 fn check(tool: &str, files: &[(&str, &str)], script: &str) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let directory = directory.path();
@@ -125,8 +126,8 @@ fn case_api_1_cmake_with_only_the_library_names() {
 }
 
 /// The pkg-config flags reach libqb through a linker script (see `tools/stage/src/libqb.rs`). CMake passes that script
-/// by its path, and mold 1 does not look beside a script for the files that the script names. `plain` must link all the
-/// same; `qb` is built without CMake and mold.
+/// by its path, and mold 1 does not search a script's directory for the files that the script names. `plain` must link
+/// all the same; `qb` is built without CMake and mold.
 #[test]
 fn cmake_links_with_mold() {
     let files = [("CMakeLists.txt", &*CMAKE.replace("name plain qb", "name plain"))];

@@ -4,6 +4,7 @@
  */
 #include "../behaviour/observe.h"
 
+/* How many more times a callback leaves and rejoins. */
 static int rounds;
 
 static void again(cpg_handle_t handle, const struct cpg_name *group)

@@ -88,12 +88,13 @@ static void too_long(void)
 	SHOW(cpg_finalize(handle));
 }
 
-/* The number of damaged messages. Only the parent reports it; its messages are one byte longer than the child's. */
+/* The number of damaged messages. Only the parent reports it. */
 static int corrupt;
 
 static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
 		       size_t len)
 {
+	/* This is right only in the parent, whose messages are one byte longer than the child's. */
 	size_t wanted = pid == (uint32_t)getpid() ? 3000001 : 3000000;
 
 	(void)handle, (void)group, (void)node;
@@ -108,7 +109,7 @@ static void *send_three(void *argument)
 	return NULL;
 }
 
-/* The child: it sends three messages, and meanwhile receives its own and the parent's. */
+/* Runs in the child: sends three messages, and returns 0 once it has received three from either sender. */
 static int other_process(void)
 {
 	cpg_callbacks_t callbacks = {on_message, NULL};

@@ -76,6 +76,7 @@ static void guarantees(evs_handle_t handle)
 }
 
 #define COUNT 5000
+/* `next` is the number that the next message must start with. `wrong` counts the messages that do not. */
 static int next, wrong;
 
 static void on_message(hdb_handle_t handle, unsigned int node, const void *msg, size_t len)

@@ -23,7 +23,7 @@ long sysconf(int name)
 	return size ? atol(size) : __sysconf(name);
 }
 
-/* Each message starts with its sequence number, and the rest of it equals `data`. */
+/* Asserts that a message starts with the next sequence number, and that the rest of it matches `data`. */
 static void verify(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg, size_t len)
 {
 	(void)handle, (void)node, (void)pid;
@@ -59,6 +59,7 @@ static void receive(cpg_handle_t handle, int count)
 		assert(cpg_dispatch(handle, CS_DISPATCH_ONE) == CS_OK);
 }
 
+/* Prints "ready", and waits until the test writes to standard input or closes it. */
 static void pause_for_test(void)
 {
 	puts("ready");
@@ -113,6 +114,7 @@ static cs_error_t blocked(void)
 			assert(++sent < 10000);
 		while (cpg_local_get(handle, &node) == CS_ERR_TRY_AGAIN)
 			usleep(1000);
+		/* A refusal counts as the block only after 800 messages, which nearly fill the backlog. */
 		if (send_zero_copy(handle, sent, 10000) == CS_OK)
 			sent++;
 		else if (sent > 800)
@@ -171,6 +173,7 @@ static cs_error_t damage(const char *name, int truncate)
 		signal(SIGBUS, _exit);
 		_exit(cpg_local_get(handle, &node));
 	}
+	/* In a header file, 8248 bytes cover all fields up to and including the flow control word. */
 	assert(truncate ? ftruncate(file, 0) == 0 : write(file, memset(data, 0x7f, 8248), 8248) == 8248);
 	puts("ready");
 	assert(poll(&socket, 1, -1) == 1);

@@ -25,6 +25,7 @@ static SaAisErrorT create(const char *id, const void *data, size_t size)
 	return saCkptSectionCreate(checkpoint, &(SaCkptSectionCreationAttributesT){ ID(id), SA_TIME_END }, data, size);
 }
 
+/* Returns whether the section `id` holds exactly these bytes. */
 static int contains(const char *id, const void *data, size_t size)
 {
 	SaCkptIOVectorElementT element = { *ID(id), malloc(size + 1), size + 1, 0, 0 };

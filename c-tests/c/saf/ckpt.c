@@ -197,7 +197,10 @@ static void lax_rules(void)
 	OK(saCkptFinalize(service));
 }
 
-/* Adds a section to a checkpoint that has n sections, and that another version of the library may have created. */
+/*
+ * Adds a section to a checkpoint that another version of the library may have created. n is the number of sections
+ * before that: 0 for the first client, and 1 for the second, which also unlinks the checkpoint.
+ */
 STEP(share)
 {
 	OK(saCkptInitialize(&service, &(SaCkptCallbacksT){ on_open, on_done }, VERSION('B', 1)));

@@ -9,6 +9,10 @@
 LIFE_CYCLE(Clm, 'B', 1)
 
 static SaClmHandleT service;
+/*
+ * `members` is the member count of the last notification, and `unchanged` is the number of its entries with
+ * SA_CLM_NODE_NO_CHANGE. `tracking` holds the flags that the step "track" was given.
+ */
 static unsigned members, unchanged, tracking;
 static SaClmClusterChangesT last_change[4];
 

@@ -45,6 +45,7 @@ STEP(dlm_store)
 	EVENTUALLY(cpg_mcast_joined(group, CPG_TYPE_AGREED, &(struct iovec){ &n, sizeof(n) }, 1) == CS_OK);
 }
 
+/* Waits until a checkpoint of n sections is announced, and checks the sections in the order of their creation. */
 STEP(dlm_retrieve)
 {
 	SaCkptSectionIterationHandleT iteration;
@@ -107,11 +108,13 @@ STEP(ocfs2_load)
 	CHECK(contains("protocol", "1.1", 3));
 }
 
+/* Waits until the checkpoint of the step "ocfs2_store" has been removed. */
 STEP(ocfs2_gone)
 {
 	/*
 	 * While the checkpoint exists, opening it with different attributes fails with SA_AIS_ERR_EXIST. Such a failed
-	 * open takes no reference. A successful one would, and closing it could be what removes the checkpoint.
+	 * open takes no reference. Polling with an open that succeeds would take one, and then this step's own close
+	 * could be what removes the checkpoint.
 	 */
 	EVENTUALLY(open_checkpoint(NAME("ocfs2"), ATTRIBUTES(0, 5, 32), CREATE) == SA_AIS_OK);
 	EQUAL(status().numberOfSections, 0);

@@ -14,6 +14,7 @@ LIFE_CYCLE(Evt, 'B', 1)
 static SaEvtHandleT service;
 static SaEvtChannelHandleT channel;
 static SaEvtEventHandleT last;
+/* `subscription` is the one that delivered the last event. on_event() cancels `one_shot` at its next event. */
 static SaEvtSubscriptionIdT subscription, one_shot;
 static int values[8192];
 static _Atomic int received;
@@ -134,7 +135,10 @@ STEP(calls)
 	DISPATCH_UNTIL(Evt, service, received == 1);
 	attributes(retained);
 
-	/* Filters and priorities. An event that matches two subscriptions is delivered once. */
+	/*
+	 * "other" matches no filter. "z" has the highest priority, 0, so it overtakes "az". "az" matches both
+	 * subscriptions, but is delivered once.
+	 */
 	publish("other", 0, 0, 3);
 	publish("az", 3, 0, 4);
 	publish("z", 0, 0, 5);

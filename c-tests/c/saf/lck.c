@@ -141,6 +141,7 @@ STEP(calls)
 	FAILS(BAD_HANDLE, join(thread));
 }
 
+/* If set, the next connect() first runs this function in another thread, and waits for it. */
 static void *(*before_connect)(void *);
 
 /*

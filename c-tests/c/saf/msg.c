@@ -58,6 +58,7 @@ static void *wait_for_message(void *unused)
 	return (void *)(long)saMsgMessageGet(queue, &(SaMsgMessageT){ 0 }, unused, &sender, SA_TIME_END);
 }
 
+/* Sends "ping" with saMsgMessageSendReceive, and expects the reply "pong". */
 static void *ask(void *unused)
 {
 	SaMsgMessageT reply = { 0 };

@@ -18,7 +18,7 @@
 
 #include <saAis.h>
 
-/* A millisecond, and a long timeout, in the nanoseconds of SaTimeT. */
+/* SaTimeT counts nanoseconds. MS is one millisecond, and LONG is a timeout of 30 s. */
 #define MS 1000000LL
 #define LONG (30000 * MS)
 #define B03 (GENERATION >= 110)
@@ -44,7 +44,8 @@
 
 /*
  * Defines the thread function dispatcher(), and the step life_cycle. That step tests the four functions that every
- * service has: Initialize, SelectionObjectGet, Dispatch and Finalize.
+ * service has: Initialize, SelectionObjectGet, Dispatch and Finalize. `release` is the release code of the API, and
+ * `newest` is the highest major version that the library supports.
  */
 #define LIFE_CYCLE(Api, release, newest) \
 	static void *dispatcher(void *handle) \
@@ -94,6 +95,7 @@ static inline SaTimeT now(void)
 	return time.tv_sec * 1000 * MS + time.tv_nsec;
 }
 
+/* Returns whether the time lies within the last ten minutes. */
 static inline int recent(SaTimeT time)
 {
 	return time <= now() && time > now() - 20 * LONG;

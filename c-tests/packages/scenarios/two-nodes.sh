@@ -12,8 +12,8 @@ is_up() { kill -0 "${leader[$1]}" 2>/dev/null; }
 has_flag() { for node in "${pair[@]}"; do eventually on "$node" "corosync-quorumtool | grep '^Flags:.* $1'"; done; }
 
 # Makes sure that sbd can reset only its own container, as reboot(2) does in a PID namespace. A plain file stands in for
-# the watchdog, so -T keeps sbd from setting the watchdog's timeout. -R keeps sbd from asking for real-time priority,
-# which a container does not have.
+# the watchdog, so sbd gets -T, which keeps it from setting the watchdog's timeout. -R keeps sbd from asking for
+# real-time priority, which a container does not have.
 confine_sbd() {
 	on "$1" 'test ! -w /proc/sysrq-trigger; test ! -w /proc/sys/kernel/sysrq; test ! -c /dev/watchdog
 		echo "f /dev/watchdog" >/etc/tmpfiles.d/watchdog.conf; systemd-tmpfiles --create watchdog.conf

@@ -26,8 +26,9 @@ prepare() {
 }
 
 others() { printf '%s\n' "${nodes[@]}" | grep -vx "$1"; }
-# fencings NODE, recoveries: count the log lines, on all nodes, about fencing NODE and about replaying a GFS2 journal
+# fencings NODE: counts the log lines, on all nodes, that report the fencing of NODE. NODE may be a pattern.
 fencings() { cat "$logs/$scenario"-node?.journal | grep -ac "pacemaker-controld.*Peer $1 was terminated" || true; }
+# Counts the log lines, on all nodes, that report the replay of a GFS2 journal.
 recoveries() { cat "$logs/$scenario"-node?.console | grep -ac 'gfs2: .*Replaying journal' || true; }
 # exceeds NUMBER COMMAND...: succeeds if the command prints a larger number
 exceeds() { [ "$("${@:2}")" -gt "$1" ]; }
@@ -55,10 +56,11 @@ says() {
 	grep -qE "$3" "$scratch/report" || complain "evensong $2 on $1 lacks: $3"
 }
 
-# remembers NODE PATTERN: checks that `evensong history` has a matching entry from 30 s before the fault or later
+# remembers NODE PATTERN: checks that `evensong history` has a matching entry that is at most 30 s older than the fault
 remembers() { says "$1" "history --since $((SECONDS - began + 30))s" "$2"; }
 is_healthy() { [ "$daemon" = corosync ] || eventually on "$1" 'evensong status' || complain "$1 is not healthy"; }
 
+# fault TITLE: starts a step, and records its start as the time of the fault. It injects nothing.
 fault() {
 	step "$daemon: $1"
 	began=$SECONDS

@@ -7,7 +7,8 @@ use c_tests::lab::{Config, Lab};
 use crate::client::{group, Api, Client, CS_OK};
 use crate::{assert_undisturbed, bulk, defaults, limits, ring, status, MIB, NEVER};
 
-/// More data than fits into a backlog at the hard limit, the permitted overshoot and all ring buffers together.
+/// More data than a backlog and all ring buffers can hold together, even if the backlog exceeds the hard limit by the
+/// 16 MiB that the daemon tolerates.
 const VOLUME: u64 = 64 * MIB;
 
 fn config() -> Config {
@@ -64,6 +65,7 @@ fn case_r04_light_senders_pass_a_reader_that_blocks_their_group() {
         heavy.until("the light messages arrive", |state| state.received >= before + 200);
         assert!(heavy.is_refused().sent < 1024);
         reader.run("read 0");
+        // The heavy sender's 1024 messages, and 100 from each light sender.
         reader.receives(1224);
     }
     assert_undisturbed(&lab);

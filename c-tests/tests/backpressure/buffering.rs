@@ -63,7 +63,7 @@ fn case_p4_a_slow_reader_does_not_delay_other_groups() {
         sender.run("send 5000 10000 6000");
         light.pings(600, 100);
         let sent = sender.run("send 0 0 0").sent;
-        assert!(slow.run("read 0").received + 500 < sent, "the reader was not behind");
+        assert!(slow.run("read 0").received + 500 < sent, "the reader was at most 500 messages behind");
         slow.receives(sent);
         assert_undisturbed(&lab);
     }
@@ -95,10 +95,10 @@ fn memory_returns_when_a_backlog_drains_or_its_reader_exits() {
     sender.flood(1000, 60_000);
     until(&lab, "both backlogs are in memory", || grown_mib() > 90);
     sender.receives(1000);
-    assert!(grown_mib() < 150, "{} MiB for two backlogs of 60 MB", grown_mib());
+    assert!(grown_mib() < 150, "the daemon grew by {} MiB for two backlogs of 60 MB", grown_mib());
     drop(exiting);
     reader.run("read 0");
     reader.receives(1000);
-    // 14 MiB is below the size of the daemon's cache of free chunks, which an idle daemon must release too.
+    // An idle daemon must release its cache of free chunks too, so the bound of 14 MiB is below that cache's size.
     until(&lab, "the memory returns", || grown_mib() < 14);
 }

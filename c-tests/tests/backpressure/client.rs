@@ -32,6 +32,7 @@ pub struct State {
     pub result: u64,
     /// The error, other than `CS_ERR_TRY_AGAIN`, with which a send or a dispatch has failed, or 0.
     pub failure: u64,
+    /// Whether `cpg_flow_control_state_get` reports flow control as enabled. Always false for evs.
     pub flow_control: bool,
 }
 
@@ -91,7 +92,7 @@ impl<'a> Client<'a> {
         self.run(&format!("send {count} {size} 0"));
     }
 
-    /// Waits for a state. Panics if the client is disconnected first.
+    /// Waits for a state for which `holds` is true. Panics if a send or a dispatch fails first, or after `TIMEOUT`.
     #[track_caller]
     pub fn until(&mut self, what: &str, mut holds: impl FnMut(State) -> bool) -> State {
         let deadline = Instant::now() + TIMEOUT;
@@ -106,7 +107,8 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// Waits until it has received exactly `count` messages and is still connected. Any progress extends the wait.
+    /// Waits until the client has received `count` messages in total, and asserts that it got no more and is still
+    /// connected. Any progress extends the wait.
     #[track_caller]
     pub fn receives(&mut self, count: u64) {
         let mut state = self.state();

@@ -71,8 +71,8 @@ fn a_reader_is_disconnected_at_the_hard_limit() {
 /// A corosync node knows nothing of backpressure, so evensong nodes slow it down by delaying the token.
 #[test]
 fn the_token_is_held_for_a_corosync_sender_near_the_hard_limit() {
-    // Over knet, keep the default window. With the larger one and knet's large frames, corosync could send more in one
-    // token visit than fits between the soft and the hard limit.
+    // The rerun over knet keeps the default window. With the window of `bulk` and knet's large frames, corosync could
+    // send more in one token visit than fits between the soft and the hard limit.
     let window = if is_rerun() { defaults() } else { bulk(&[Corosync]) };
     let config = window.token(3000).section(&limits(2, 8, NEVER));
     let Some(lab) = ring(&[Corosync, Evensong, Evensong], config) else { return };
@@ -84,11 +84,12 @@ fn the_token_is_held_for_a_corosync_sender_near_the_hard_limit() {
     second.run("read 1000000");
     third.run("read 1000000");
     sender.flood(48 * per_mib, MIB / per_mib);
+    // A reader's ring buffer takes the first 8 MiB, and only the rest goes into its backlog.
     sender.until("the backlogs are near the limit", |state| state.received >= 13 * per_mib);
     let before = second.state().received;
     second.until("a token timeout has passed", |state| state.received >= before + 3);
     let ahead = sender.state().received - second.run("read 1000").received;
-    assert!(ahead <= 16 * per_mib, "{ahead} messages exceed the ring buffer and the hard limit");
+    assert!(ahead <= 16 * per_mib, "{ahead} unread messages are more than the ring buffer and a full backlog hold");
     third.run("read 0");
     second.receives(48 * per_mib);
     third.receives(48 * per_mib);
