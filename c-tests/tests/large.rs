@@ -111,6 +111,7 @@ fn an_incomplete_message_takes_memory_only_for_the_fragments_sent() {
     let mut claims = daemon.client(&program("hostile/half.c")).args(["huge", "2000000000", "1"]).spawn();
     claims.expect_line("1 pieces, then 1");
     assert!(daemon.resident_kib() < at_start + (16 << 10), "{} KiB", daemon.resident_kib());
+    // This client sends 60 fragments of a message of 200 MB, and then stops.
     let mut stops = daemon.client(&program("hostile/half.c")).args(["huge", "200000000", "60"]).spawn();
     stops.expect_line("60 pieces, then 1");
     let kept = daemon.resident_kib();

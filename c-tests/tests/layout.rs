@@ -1,8 +1,8 @@
 //! Checks that the generated C headers match the Rust types that they were generated from.
 //!
 //! bindgen parses the headers as a C compiler would. Each struct must have the size, alignment and field offsets of its
-//! Rust type, and each constant its value. Corosync's own headers must pass the same check if they are installed,
-//! because clients are compiled with them.
+//! Rust type. Each constant must have its Rust value, but those of the SA Forum headers are not compared. Corosync's
+//! own headers must pass the same check if they are installed, because clients are compiled with them.
 
 use std::collections::BTreeMap;
 use std::mem::{align_of, offset_of, size_of};

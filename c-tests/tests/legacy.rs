@@ -102,6 +102,7 @@ fn every_generation_on_three_nodes() {
             74 => "own 2=10.88.0.2, 3 members [1=10.88.0.1 2=10.88.0.2 3=10.88.0.3]",
             _ => "own 2, 3 members [1 2 3]",
         };
+        // A client prints `NOTHING COMES` if it waits in vain for a callback.
         assert!(seen.contains(nodes) && !seen.contains("NOTHING COMES"), "{generation:?}:\n{seen}");
     }
     for generation in &CPG {
@@ -145,6 +146,7 @@ fn members_links_and_votes_on_three_nodes() {
         node.wait_for_log(" 5000 Writes 300 bytes per write");
     }
     let seen = run_both_builds("connections", &CONFDB[1], |path| lab.node(2).client(path).arg("ring").run()).stdout;
+    // "told" means that the client was notified of a change of this token counter.
     assert_eq!(seen, "orf_token_rx: told\n");
     // confdb runs last, because it changes the configuration.
     for generation in &CONFDB {

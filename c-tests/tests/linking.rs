@@ -10,6 +10,7 @@ use c_tests::expected::{self, Kind};
 use c_tests::generation::{Generation, CFG, CONFDB, CPG, EVS, QUORUM, VOTEQUORUM};
 use c_tests::{corosync, stage, Daemon, Program};
 
+/// A family is one library with its generations.
 const FAMILIES: [(&str, &[Generation]); 6] = [
     ("evs", &EVS),
     ("cpg", &CPG),
@@ -85,13 +86,15 @@ fn case_d8_headers_link_only_with_a_library_of_their_abi() {
         let old = generations.iter().filter(|generation| generation.number != 241);
         let mut all: Vec<_> = old.map(|old| (directory(&stage::lib(), old), old.soname, old.number)).collect();
         if !matches!(family, "evs" | "cpg" | "confdb") {
+            // 300 labels the current generation, that of corosync 3.
             all.push((stage::lib(), "current", 300));
         }
         let flags: Vec<_> = all.iter().map(|(libdir, ..)| pkg_config(libdir, &format!("--libs lib{family}"))).collect();
         for (headers, own, number) in &all {
             let object = object(family, headers, scratch.path());
             for ((_, soname, _), flags) in all.iter().zip(&flags) {
-                // The evs headers of April 2009 and of 0.97 call `evs_initialize_2009_04`, which both sonames export.
+                // The evs headers of April 2009 and of 0.97 call `evs_initialize_2009_04`, which both libevs.so.3 and
+                // libevs.so.4 export.
                 let is_early_evs = matches!((number, *soname), (904 | 97, "libevs.so.3" | "libevs.so.4"));
                 let linked = link(&object, flags);
                 assert_eq!(

@@ -143,7 +143,7 @@ fn members_come_and_go_for_the_same_reasons() {
 }
 
 /// Crashes first the representative and then another node, while large messages are in flight and datagrams are lost.
-/// Finally crashes the representative while the ring is idle, when it holds the token.
+/// Finally crashes the representative of an idle ring, while that node holds the token.
 fn crash(engines: &[Engine]) {
     let Some((lab, mut group)) = ring("udpu", engines) else { return };
     let mut present = vec![0, 1, 2];

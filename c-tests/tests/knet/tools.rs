@@ -14,7 +14,8 @@ const COMMANDS: [&str; 6] = [
     "corosync-cmapctl -m stats stats.knet.",
 ];
 
-/// Removes the values of counters, and keeps their names and types. Other lines stay as they are.
+/// Removes the values of the `stats.` keys, and keeps their names and types. The keys for a link's state (`connected`,
+/// `enabled` and `mtu`) and all other lines stay as they are.
 fn without_counts(output: &str) -> String {
     let is_state = |line: &str| [".connected ", ".enabled ", ".mtu "].iter().any(|name| line.contains(name));
     let lines = output.lines().map(|line| match line.split_once(" = ") {

@@ -25,7 +25,8 @@ pub fn member(daemon: &Daemon, args: &[&str]) -> Running {
     running
 }
 
-/// Ends a member and asserts that it lost no message and saw no damaged one. Returns how many it sent.
+/// Ends a member. Asserts that it received all its own messages, and no message that was damaged or out of sequence.
+/// Returns how many it sent.
 pub fn finish(member: Running) -> u64 {
     let done = member.finish();
     done.expect_success();

@@ -31,8 +31,8 @@ fn install(program: &Path, copy: &Path, mode: &str) {
     }
 }
 
-/// Tries one connection, under `wrapper`. The client prints `initialize ERROR` if that fails, and then `open N` with
-/// the number of its connections.
+/// Tries one connection, under `wrapper`. If that fails, the client prints `initialize ERROR`. It always ends with
+/// `open N`, the number of its connections.
 fn connect(daemon: &Daemon, wrapper: &[&str]) -> Finished {
     daemon.client(&public(daemon)).under(wrapper).run()
 }
@@ -70,7 +70,7 @@ fn repeated_refusals_do_not_flood_the_log() {
     let limit = 5 * (began.elapsed().as_secs() as usize + 2);
     let logged_lines = daemon.log().matches("Denied connection attempt").count();
     assert!((1..=limit).contains(&logged_lines), "{logged_lines} lines, {limit} at most");
-    // The count of suppressed refusals is logged with the next refusal.
+    // The count of suppressed refusals is logged with the first refusal that the limit allows again.
     std::thread::sleep(Duration::from_secs(1));
     connect(&daemon, &NOBODY);
     logged(&daemon, "further connections were refused");
@@ -150,7 +150,7 @@ fn set_uid_programs_ignore_the_environment() {
     }
     let daemon = Setup::default().config(&format!("{}uidgid {{\n  uid: 65534\n}}\n", c_tests::daemon::CONFIG)).start();
     let program = public(&daemon);
-    assert_eq!(connect(&daemon, &NOBODY).stdout, "open 1\n", "without the set-uid bit, EVENSONG_RUN_DIR applies");
+    assert_eq!(connect(&daemon, &NOBODY).stdout, "open 1\n", "a normal client must use EVENSONG_RUN_DIR");
     let setuid = daemon.dir().join("setuid");
     install(&program, &setuid, "4755");
     let done = daemon.client(&setuid).under(&NOBODY).run();

@@ -78,7 +78,8 @@ fn case_b03_timed_calls_that_wait_for_a_frozen_daemon_fail_when_it_is_killed() {
         let killed = Instant::now();
         for program in &mut programs {
             let codes = program.expect_line("codes");
-            // `evs_initialize` returns `CS_ERR_TRY_AGAIN` if there is no daemon.
+            // The second call of a client that was not connected is `evs_initialize`, which returns `CS_ERR_TRY_AGAIN`
+            // if there is no daemon.
             assert!(codes.starts_with("codes 2 2") || codes == "codes 2 6", "{codes}");
             assert!(killed.elapsed() < DETECTION_LIMIT, "{:?}", killed.elapsed());
         }
@@ -117,7 +118,7 @@ fn timed_a_killed_client_is_reported_as_procdown_at_once() {
             assert_eq!(watcher.expect_line("member"), format!("member {pid}"));
             assert!(victim.signal(Signal::SIGKILL));
             let killed = Instant::now();
-            assert_eq!(watcher.expect_line("left"), format!("left {pid} 5"), "5 is CPG_REASON_PROCDOWN");
+            assert_eq!(watcher.expect_line("left"), format!("left {pid} 5"), "expected CPG_REASON_PROCDOWN (5)");
             assert!(killed.elapsed() < Duration::from_secs(1), "{:?}", killed.elapsed());
         }
         // A client that finalizes without `cpg_leave` is also reported with `CPG_REASON_PROCDOWN`, as in corosync. The

@@ -38,6 +38,7 @@ fn case_a14_state_directory_is_used_and_earlier_state_is_imported_once() {
     let mut daemon = setup.config(&config).prepare();
     let old = daemon.run_dir().join("state");
     fs::create_dir_all(&old).expect("mkdir");
+    // The earlier state is a ring sequence number of 5000, and 7 expected votes.
     fs::write(old.join("ringid_1"), 5000u64.to_ne_bytes()).expect("write");
     fs::write(old.join("ev_tracking"), 7u32.to_ne_bytes()).expect("write");
     let is_quorate_after_restart = |daemon: &mut Daemon| {

@@ -1,4 +1,4 @@
-//! One daemon per node: pid files, and starting beside corosync or another instance.
+//! One daemon per node: pid files, and starting while corosync or another instance runs.
 
 use std::fs;
 

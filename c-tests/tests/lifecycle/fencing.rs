@@ -27,6 +27,7 @@ fn with_watchdog(setup: Setup, config: &str) -> Daemon {
     daemon
 }
 
+/// The number of keepalives so far. Each adds one byte to the watchdog file.
 fn keepalives(daemon: &Daemon) -> u64 {
     fs::metadata(daemon.dir().join("watchdog")).expect("the file").len()
 }
@@ -92,6 +93,7 @@ fn case_a09_code_and_libraries_are_resident_and_locked() {
 
 #[test]
 fn case_a15_fatal_signals_leave_a_blackbox() {
+    // If `fault` is empty, the test sends the fatal signal itself. Otherwise SIGWINCH triggers the named fault.
     let sent = [SIGABRT, SIGSEGV, SIGBUS, SIGILL, SIGFPE].map(|signal| ("", signal));
     for (fault, signal) in sent.into_iter().chain([("abort", SIGABRT), ("null", SIGSEGV), ("overflow", SIGSEGV)]) {
         let mut daemon = faulty(fault).start();

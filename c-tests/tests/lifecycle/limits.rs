@@ -70,6 +70,7 @@ fn a_client_without_address_space_gets_no_memory_and_keeps_its_connections() {
 #[test]
 fn with_many_connections_each_may_queue_only_its_quota() {
     let mut daemon = Daemon::start();
+    // Returns how many messages a client can queue while `others` further connections are open.
     let mut took = |others: u32| {
         let mut client = daemon.client(&program("life/share.c")).arg(others.to_string()).spawn();
         client.expect_line("ready");

@@ -39,7 +39,7 @@ logging {
 
 /// A mistake: its name, the replacements in `GOOD`, the exit status of `-t`, and the expected messages. The parts of a
 /// message are separated by `|`, and must all appear on one line. Entries without messages are valid files, which must
-/// also pass `--strict`.
+/// also pass `--strict`; all other entries must fail it.
 type Mistake = (&'static str, &'static [(&'static str, &'static str)], i32, &'static [&'static str]);
 
 const MISTAKES: &[Mistake] = &[
@@ -139,7 +139,7 @@ fn huge_and_unusual_files_get_short_and_accurate_messages() {
         (format!("\u{feff}{GOOD}").replace("127.0.0.2", "127.0.0.2 # b"), 0, "byte order mark"),
     ] {
         let done = Setup::default().config(&text).prepare().program_line().arg("-t").run();
-        // The daemon lists at most 50 problems of each severity.
+        // The daemon lists at most 50 problems of each of the four severities, and one line that counts the rest.
         assert!(done.stderr.lines().count() <= 4 * 50 + 1, "{message}: {} bytes", done.stderr.len());
         assert!(done.stderr.contains(message) && !done.stderr.contains("empty"), "{message}: {}", done.stderr);
         assert_eq!(done.code(), Some(status), "{}", done.stderr);

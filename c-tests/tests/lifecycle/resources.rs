@@ -36,7 +36,8 @@ impl Device {
         bytes
     }
 
-    /// Whether the daemon has ever opened the write end.
+    /// Whether the daemon has ever opened the write end. Call it after the daemon has exited: a writer shows only by
+    /// unread bytes or by its hangup.
     fn was_opened(&self) -> bool {
         let mut fds = [PollFd::new(self.0.as_fd(), PollFlags::POLLIN)];
         poll(&mut fds, PollTimeout::ZERO).expect("a descriptor") > 0

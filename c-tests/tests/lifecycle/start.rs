@@ -1,5 +1,5 @@
-//! Starting the daemon: the readiness notification, the first join, the default configuration, log targets, running in
-//! the background, and the run directory.
+//! Starting the daemon: the readiness notification, the first cpg join, the default configuration, log targets, running
+//! in the background, and the run directory.
 
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;

@@ -91,7 +91,7 @@ fn case_b85_a_start_while_the_old_one_stops_is_refused_or_serves() {
     for _ in 0..5 {
         let _clients = clients_of_all_kinds(&daemon);
         daemon.signal(Signal::SIGTERM);
-        // The new daemon is refused, unless the old one has already exited. In that case it runs until it is stopped.
+        // The new daemon is refused while the old one runs. If the old one has already exited, the new one starts.
         let mut early = daemon.program_line().spawn();
         let began = Instant::now();
         let refused = loop {

@@ -1,6 +1,6 @@
 //! Paths that silently drop GSO batches, which must make the sender turn segmentation offload off.
 //!
-//! veth passes a batch on without segmenting it, so a size limit just above the MTU drops only batches.
+//! veth passes a batch on without segmenting it, so a size limit of 1514 bytes, just above the MTU, drops only batches.
 
 use c_tests::lab::Engine::{self, Corosync, Evensong};
 use c_tests::lab::{address, Config, Lab};
@@ -17,8 +17,8 @@ fn drop_batches(lab: &Lab, from: usize, to: usize) {
     lab.rules(to, &format!("add rule netdev lab loss ip saddr {} meta length gt 1514 drop\n", address(from)));
 }
 
-/// All nodes send bursts until the `faulty` ones have switched offload off, and then one more burst. No other node may
-/// switch it off.
+/// `faulty` lists the nodes whose batches are dropped. All nodes send bursts until those nodes have switched offload
+/// off, and then one more burst. No other node may switch it off.
 fn assert_fallback(cluster: &mut Cluster, faulty: &[usize]) {
     let nodes = cluster.nodes();
     let switched_off = |cluster: &Cluster| -> Vec<usize> {
@@ -74,8 +74,8 @@ fn case_c02_one_node_later_with_send_workers() {
     later(config().knet().crypto("aes256", "sha256").totem("threads: 2"), &[2, 3]);
 }
 
-/// Only node 2 loses batches. Node 3 serves its retransmit requests, so the sender, node 1, never finds them in the
-/// token.
+/// Only node 2 loses batches. Node 3 serves node 2's retransmit requests, so the sender, node 1, never finds them in
+/// the token.
 #[test]
 fn case_c02_one_path_later() {
     later(config(), &[2]);

@@ -46,6 +46,7 @@ fn case_p2_four_senders_on_slower_ports() {
     behind_a_switch(&[Evensong; 4], (30, SHALLOW_QUEUE), &[1, 2, 3, 4], 150, 8000);
 }
 
+/// Corosync, on node 1, is one of the senders.
 #[test]
 fn case_p2_with_corosync() {
     // Over knet, a few hundred packets are dropped until the window has adapted to the queue size. The burst is long
@@ -58,8 +59,8 @@ fn case_p2_with_corosync() {
         return assert_few_drops(&ports);
     }
     // Over knet, corosync sends eight times the queue size in one token visit. The drops at the ports that carry its
-    // data then depend on how much CPU it gets. So those ports are checked in a second ring, in which corosync sends
-    // less per visit.
+    // data then depend on how much CPU corosync gets. So only the port towards corosync is checked here. All ports are
+    // then checked in a second ring, in which corosync sends less per visit.
     assert_few_drops(&ports[..1]);
     let lab = Lab::new(3).expect("the same lab as before");
     lab.configure(config.clone());
@@ -68,6 +69,7 @@ fn case_p2_with_corosync() {
     assert_few_drops(&send(Cluster::join(lab)));
 }
 
+/// Corosync, on node 1, only receives.
 #[test]
 fn case_p2_beside_corosync() {
     behind_a_switch(&[Corosync, Evensong, Evensong], (100, SHALLOW_QUEUE), &[2, 3], 240, 60_000);

@@ -56,10 +56,12 @@ fn a_socket_pair_counts_as_one_connection_against_the_shared_limit() {
     let Some(lab) = cluster(1, "ipc_clients_max: 3") else { return };
     let node = lab.node(1);
     let _native = Group::join(&lab, "native", &[1]);
+    // This first socket opens below the limit. Its second socket attaches once the limit is reached.
     let (_late, cookie) = Socket::open(node, EVS);
     let pairs = [Pair::connect(node, EVS), Pair::connect(node, CPG)];
     // 18 is `CS_ERR_NO_RESOURCES`.
     assert_eq!(Socket::attach(node, EVS, cookie).1, 18);
+    // Sends the handshake of a first socket, and returns the status in the reply.
     let open = || Socket::connect(node).call(&frame(24, 0, &[]), 32);
     assert_eq!(open(), 18);
     drop(pairs);
@@ -72,6 +74,7 @@ fn requests_and_events_are_counted() {
     let mut pair = Pair::member(lab.node(1), 7000);
     (0..40).for_each(|len| pair.echo(len));
     let shown = statistics(lab.node(1));
+    // The two connections are the pair and corosync-cmapctl. The 41 are the join and the 40 messages.
     for expected in ["global.active (u64) = 2\n", ".requests (u64) = 41\n", ".dispatched (u64) = 41\n"] {
         assert!(shown.contains(expected), "no {expected} in\n{shown}");
     }

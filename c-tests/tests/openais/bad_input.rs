@@ -20,12 +20,18 @@ fn malformed_requests_close_the_pair_and_the_log_is_rate_limited() {
     let node = lab.node(1);
     let mut bystander = Pair::member(node, 7000);
     let cases = [
+        // An unknown request id.
         (EVS, frame(16, 99, &[])),
+        // Size fields of 0 and of one byte more than the limit.
         (EVS, frame(16, 4, &[(0, 0)])),
         (EVS, frame(16, 2, &[(0, (1 << 20) + 1)])),
+        // A join of so many groups that their total size overflows 32 bits.
         (EVS, frame(32, 0, &[(24, 1 << 27)])),
+        // The largest possible size field.
         (CPG, frame(16, 2, &[(0, u32::MAX)])),
+        // A join that is too short.
         (CPG, frame(24, 0, &[])),
+        // A multicast that announces 9 bytes but carries 8.
         (CPG, frame(48, 2, &[(32, 9)])),
     ];
     let start = Instant::now();
@@ -56,6 +62,7 @@ fn invalid_calls_get_error_replies_of_full_size() {
     assert_eq!(Pair::connect(node, CPG).mcast(1), ACCESS, "a multicast without a join must be refused");
     let mut pair = Pair::member(node, 7000);
     assert_eq!(pair.mcast(LARGEST + 1), 7);
+    // A join whose group name has 129 bytes, one more than the limit.
     assert_eq!(pair.calls.call(&frame(160, 0, &[(16, 129)]), 24), 13);
     pair.echo(LARGEST);
 }
@@ -71,6 +78,7 @@ fn a_cookie_works_once_and_only_for_its_process() {
     assert_eq!(node.program(other).env("COOKIE", cookie.to_string()).run().stdout, "gone initialize 11\n");
     let (_second, status) = Socket::attach(node, EVS, cookie);
     assert_eq!((status, Socket::attach(node, EVS, cookie).1), (OK, ACCESS));
+    // Request 4 is `evs_membership_get`; it shows that the pair still works.
     assert_eq!(first.call(&frame(16, 4, &[]), 1568), OK);
     node.wait_for_log("cookie");
 }
@@ -104,6 +112,7 @@ fn a_client_that_never_reads_events_is_disconnected() {
 fn a_client_that_never_reads_replies_is_disconnected() {
     let Some(lab) = cluster(1, "") else { return };
     let (mut bystander, mut pair) = (Pair::member(lab.node(1), 7000), Pair::connect(lab.node(1), CPG));
+    // Request 6 is `cpg_local_get`.
     assert!(pair.calls.0.write_all(&frame(16, 6, &[]).repeat(200_000)).is_err());
     pair.events.expect_closed();
     lab.node(1).wait_for_log("without reading the replies");
@@ -133,7 +142,7 @@ fn a_message_beyond_the_library_buffer_disconnects_instead_of_leaving_a_gap() {
         let send = |sizes: &[usize]| {
             lab.node(nodes).client(&sender).arg("g").args(sizes.iter().map(usize::to_string)).run().expect_success();
         };
-        // The native library fragments the second size.
+        // A message of the second size is so large that the sender's native library fragments it.
         for (pid, size) in [(7000, LARGEST + 1), (7001, 3_000_000)] {
             let mut pair = Pair::member(lab.node(1), pid);
             send(&[LARGEST]);

@@ -19,8 +19,8 @@ use c_tests::stage;
 /// `RELEASE` of `openais/transport.h` for July 2005.
 const JULY_2005: u32 = 0;
 
-/// Builds a static client with a word size of `bits`. If a 32-bit C library is needed but missing, it reports a skip
-/// and uses the host's word size.
+/// Builds a static client with a word size of `bits`. If a 32-bit C library is needed but missing, this function
+/// reports a skip and uses the host's word size.
 fn client(service: &str, release: u32, bits: u32) -> PathBuf {
     let narrow = bits == 32 && has_multilib();
     compile_as(&source(&format!("openais/{service}.c")), &format!("static-{release}-{bits}"), |command| {

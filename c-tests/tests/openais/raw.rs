@@ -11,8 +11,10 @@ use std::time::Duration;
 
 use c_tests::lab::Node;
 
+// The ids of openais's services.
 pub const EVS: u32 = 0;
 pub const CPG: u32 = 8;
+// The status codes `CS_OK` and `CS_ERR_TRY_AGAIN`.
 pub const OK: u32 = 1;
 pub const TRY_AGAIN: u32 = 6;
 
@@ -117,13 +119,16 @@ impl Pair {
     /// A member of the cpg group "g" whose join is complete.
     pub fn member(node: &Node, pid: u32) -> Pair {
         let mut pair = Pair::connect(node, CPG);
+        // The fields are the length of the group name, the name (only its first byte counts), and the pid.
         let join = frame(160, 0, &[(16, 1), (24, u32::from_ne_bytes(*b"gggg")), (152, pid)]);
         crate::eventually("the join succeeds", || pair.calls.call(&join, 24) == OK);
+        // Skip the first event, the configuration change that reports this join.
         let size = word(&pair.events.read(24), 0);
         pair.events.read(size as usize - 24);
         pair
     }
 
+    /// Sends a cpg message of `len` zero bytes with agreed ordering, and returns the status in the reply.
     pub fn mcast(&mut self, len: usize) -> u32 {
         self.calls.call(&frame(40 + len, 2, &[(24, 2), (32, len as u32)]), 32)
     }

@@ -83,7 +83,7 @@ fn a_faulty_client_loses_only_its_connection_and_leaves_nothing() {
             let done = scene(node, build, &line).run();
             assert_eq!(done.code(), Some(0), "{build:?} {line}: {}", done.stderr);
         }
-        // Service 3 is refused with `CS_ERR_NOT_SUPPORTED` (19) or `CS_ERR_NOT_EXIST` (12).
+        // Service 3 is refused: openais gets `CS_ERR_NOT_SUPPORTED` (19), and corosync 1 gets `CS_ERR_NOT_EXIST` (12).
         assert_eq!(scene(node, build, "connect 3").run().stdout, if build == OPENAIS { "19\n" } else { "12\n" });
     }
     eventually("nothing is left", || resources(node) == before);
@@ -106,6 +106,7 @@ fn unauthorized_users_and_clients_on_a_full_file_system_are_refused() {
     let node = lab.node(1);
     node.shell("mount -t tmpfs -o size=4m,mode=1777 small /dev/shm");
     let mut first = joined(node, COROSYNC, "receive 1");
+    // `/dev/shm` has no space for a second client of cpg (service 8).
     // 18 is `CS_ERR_NO_RESOURCES`; 11 below is `CS_ERR_ACCESS`.
     assert_eq!(scene(node, COROSYNC, "connect 8").run().stdout, "18\n");
     assert_eq!(node.shell("ls /dev/shm"), "");
@@ -163,7 +164,7 @@ fn a_message_beyond_the_event_buffer_disconnects_instead_of_leaving_a_gap() {
     let Some(lab) = cluster(1, "") else { return };
     let sender = compile(&source("openais/sender.c"), Against::Staged);
     let send = |size: usize| _ = lab.node(1).client(&sender).args(["g", &size.to_string()]).run().expect_success();
-    // The native library fragments the second size.
+    // Messages at corosync 1's limit are so large that the sender's native library fragments them.
     for (build, largest) in [(OPENAIS, 511_816), (COROSYNC, 1_048_384)] {
         let mut receiver = joined(lab.node(1), build, "receive 1");
         send(largest);

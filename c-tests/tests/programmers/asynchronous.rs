@@ -118,6 +118,7 @@ impl StateMachine for Gate {
 #[test]
 fn case_api_10_a_replica_whose_state_hangs_never_blocks_the_runtime() {
     let (_running, daemon) = single();
+    // `_key` is the channel's sender. Dropping it at the end of the test releases the state machine.
     let ((_key, gate), short) = (std::sync::mpsc::channel(), Duration::from_millis(100));
     block_on(async {
         let replica = AsyncReplica::join(&daemon, "j", Gate(gate), options()).await.expect("a replica");

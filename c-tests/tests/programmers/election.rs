@@ -19,7 +19,7 @@ struct Election<'a> {
     lab: &'a Lab,
     candidates: BTreeMap<usize, Running>,
     leaders: BTreeMap<(u64, u64), usize>,
-    /// The token that each node has reported last.
+    /// The token in each node's latest line. A node has no entry if that line names no leader.
     reported: BTreeMap<usize, (u64, u64)>,
 }
 
@@ -44,6 +44,7 @@ impl<'a> Election<'a> {
                 self.reported.remove(node);
                 let Some((prefix, token)) = line.split_once(" with token ") else { continue };
                 let number = |text: &str| text.parse::<u64>().expect("a number");
+                // The line starts with `I lead`, or with the leader's replica id, whose fifth word is its node id.
                 let leader = prefix.split(' ').nth(4).map_or(*node, |id| number(id) as usize);
                 let token = token.split_once('.').map(|(history, at)| (number(history), number(at))).expect("a token");
                 assert_eq!(

@@ -142,7 +142,8 @@ fn a_partition_shows_in_the_group_the_ring_and_the_quorum() {
     let [mut first, mut third] = [1, 3].map(|node| Group::join(&on(&lab, node), "g").expect("a group"));
     let mut quorum = on(&lab, 3).watch_quorum().expect("a watch");
     while !quorum.recv().expect("a daemon").quorate {}
-    // `join` returns before the ring has ordered the join, so a message from another node could precede it.
+    // `join` returns before the ring has ordered the join, so a message from another node could precede the join.
+    // Wait until both members are in the group.
     while !matches!(next(&mut first), Event::Membership(change) if change.members.len() == 2) {}
     third.send(b"both").expect("a daemon");
     assert_eq!([message(&mut first), message(&mut third)], [b"both"; 2]);

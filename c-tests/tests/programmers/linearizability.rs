@@ -26,7 +26,7 @@ struct Registers<const BROKEN: bool>([u8; REGISTERS]);
 impl<const BROKEN: bool> State for Registers<BROKEN> {
     type Output = u8;
 
-    /// Swaps a register's value.
+    /// Writes the value `update[1]` to the register `update[0]`, and returns the previous value.
     fn apply(&mut self, update: &[u8]) -> u8 {
         std::mem::replace(&mut self.0[usize::from(update[0])], update[1])
     }
@@ -68,7 +68,8 @@ impl Specification for Register {
 struct Run<const BROKEN: bool> {
     replicas: [Mutex<Option<Arc<Replica<Registers<BROKEN>>>>>; 3],
     clock: AtomicU64,
-    /// For each call: the register, the operation, and the values of `clock` at the call and at its return.
+    /// For each call: the register, the operation, and the values of `clock` at the call and at its return. The
+    /// time of return is `u64::MAX` if the outcome is unknown.
     records: Mutex<Vec<(u8, Operation, u64, u64)>>,
     is_over: AtomicBool,
 }
@@ -90,8 +91,8 @@ impl<const BROKEN: bool> Run<BROKEN> {
         lab.wait_until("its calls end", || Arc::strong_count(&replica) == 1);
     }
 
-    /// Writes `new` to a register, or reads the register if it is `None`, and records the operation. Returns whether
-    /// the call succeeded.
+    /// Writes `new` to a register, or reads the register if `new` is `None`. Records the operation if it succeeded or
+    /// its outcome is unknown. Returns whether the call succeeded.
     fn call(&self, node: usize, register: u8, new: Option<u8>) -> bool {
         let Some(replica) = self.replica(node) else { return false };
         let called = self.clock.fetch_add(1, Ordering::SeqCst);

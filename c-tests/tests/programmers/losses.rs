@@ -75,6 +75,7 @@ fn written(lab: &Lab, rule: fn(&Loss) -> OnLoss) -> [Service; 3] {
     services
 }
 
+/// Cuts a node off, waits for both rings, and returns the other nodes.
 fn isolate(lab: &Lab, node: usize) -> Vec<usize> {
     let others = Vec::from_iter(ALL.into_iter().filter(|other| *other != node));
     lab.split(&[&[node], &others]);
