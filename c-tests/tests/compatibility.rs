@@ -11,7 +11,8 @@ use c_tests::lab::{Config, Engine, Group, Lab, Node};
 use c_tests::{stage, Program, Setup};
 use serde_json::Value;
 
-/// Names a directory that receives the output and files of this build, as fixtures for later ones.
+/// If this environment variable names a directory, the test records this build's output and files there, as fixtures
+/// for later releases.
 const RECORD: &str = "EVENSONG_RECORD_FIXTURES";
 const TRACKING: &str = "provider: corosync_votequorum\n  expected_votes_tracking: 1";
 
@@ -120,7 +121,8 @@ fn tracked_change(node: &Node) -> String {
     change.expect("a tracked change") + "\n"
 }
 
-/// Names and types of cmap keys, without the ids of IPC connections and the record of scheduling pauses.
+/// The names and types of the cmap keys in `list`. The ids in the key of an IPC connection are replaced by `*`. The
+/// keys under `stats.schedmiss`, which record scheduling pauses, are left out.
 fn keys(list: &Value) -> BTreeSet<String> {
     let describe = |entry: &Value| match entry["key"].as_str()?.split('.').collect::<Vec<_>>()[..] {
         ["stats", "schedmiss", ..] => None,

@@ -2,7 +2,7 @@
 //!
 //! The daemon blocks the senders of such a member's group for a bounded time, and then disconnects the member. No other
 //! client loses a message, and other groups continue. The daemon's memory use stays bounded and returns to its earlier
-//! level.
+//! level. A deaf member that blocks only its own sending is not disconnected.
 //!
 //! Members print numbers: in `left PID 5`, 5 is `CPG_REASON_PROCDOWN`, and in `error 2`, 2 is `CS_ERR_LIBRARY`.
 
@@ -73,7 +73,7 @@ fn case_b09_timed_a_deaf_member_is_disconnected_and_the_others_get_every_message
             "the healthy reader did not get exactly the messages that process {sender_pid} sent"
         );
         assert!(finish(elsewhere) > 100);
-        assert!(deaf.ended().is_none(), "the disconnected process must keep running");
+        assert!(deaf.ended().is_none(), "the deaf process ended after it was disconnected");
         drop(deaf);
         until("the memory is released", || daemon.resident_kib() < at_start + LEFT_MAX);
     });
@@ -89,7 +89,7 @@ fn case_b09_a_member_that_pauses_too_long_gets_a_gapless_prefix_and_then_an_erro
     assert!(sleeper.signal(Signal::SIGCONT));
     let done = sleeper.finish();
     assert!(done.stdout.contains("error 2 dispatch"), "{}", done.stdout);
-    assert!(!done.stdout.contains("wrong"), "a gap before the end:\n{}", done.stdout);
+    assert!(!done.stdout.contains("wrong"), "a message was skipped or damaged before the error:\n{}", done.stdout);
     assert_eq!(finish(sender), 20_000);
 }
 
@@ -164,7 +164,7 @@ fn other_groups_continue_while_one_is_blocked() {
     let before = rate(1);
     let deaf = member(&daemon, &["held", "deaf=1"]);
     let sender = member(&daemon, &["held", "send=10000", "quiet=1"]);
-    // Long enough for the deaf member's ring buffer to fill.
+    // Wait long enough for the deaf member's ring buffer to fill.
     std::thread::sleep(Duration::from_millis(500));
     let during = rate(1);
     assert!(!daemon.log().contains("has not read"), "the deaf member was disconnected before the measurement ended");

@@ -1,4 +1,4 @@
-//! Rings in which a node of another architecture, emulated by qemu-user, runs beside x86-64 nodes.
+//! Rings in which a node of another architecture, emulated by qemu-user, runs together with x86-64 nodes.
 //! `c-tests/emulated/run.sh` builds the emulated node.
 
 use std::path::PathBuf;

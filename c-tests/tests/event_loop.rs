@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 const QUORUM: &str = "quorum {\n provider: corosync_votequorum\n}";
 
 /// Asserts that the longest iteration since the last call took less than a tenth of the token timeout. Then resets that
-/// statistic, which is cleared together with `schedmiss`.
+/// statistic through `stats.clear.schedmiss`, which clears it too. `during` names the workload in the output.
 #[track_caller]
 fn assert_responsive(node: &Node, during: &str) {
     let longest = node.stat("stats.loop.longest_iteration_us");
@@ -134,6 +134,7 @@ fn case_c01_interface_events_while_the_kernel_holds_its_lock(transport: &str) {
     add_interfaces(node, 100);
     node.shell("ip address flush dev eth0");
     node.resume();
+    // The daemon must answer a client while that request is blocked.
     node.tool("corosync-cmapctl -g totem.version");
     let fault = "is not on any interface that is up";
     assert!(!node.log().contains(fault) && !node.log().contains("interface is down"), "{}", node.log());

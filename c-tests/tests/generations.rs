@@ -79,6 +79,7 @@ fn round(members: &mut [Member], after: &str) {
 }
 
 /// Asserts that all members saw the same events between two markers, including `batches` times `COUNT` messages.
+/// A batch is the messages that one member sends in one round.
 fn assert_same_events(members: &[Member], from: &str, to: &str, batches: usize) {
     let first = members[0].between(from, to);
     let messages = first.lines().filter(|line| line.contains("-before-")).count();
@@ -115,7 +116,8 @@ fn cpg_on_one_node() {
     on_one_node("cpg", &CPG);
 }
 
-/// Members on nodes 1, 2, 3, 1, 2, ...; a partition cuts node 1 off for a while.
+/// Places one member for each generation on nodes 1, 2, 3, 1, 2, and so on. Runs three rounds: before, during and after
+/// a partition that cuts node 1 off.
 fn on_three_nodes(service: &str, generations: &[Generation]) {
     let Some(lab) = Lab::new(3) else { return };
     lab.start(&[1, 2, 3], Engine::Evensong);
@@ -171,6 +173,7 @@ fn plugins(service: &str, generations: &[Generation], argument_lists: &[&[&str]]
         let forwards = !arguments.is_empty() && expected.contains(".so.2");
         let expected = if forwards { expected.replace(".so.4", ".so.2") } else { expected.clone() };
         let done = daemon.client(&program).args(*arguments).args(&built).run();
+        // The program calls every plug-in twice.
         assert_eq!(done.expect_success().stdout, expected.repeat(2), "{arguments:?}");
     }
 }
@@ -182,7 +185,7 @@ fn plug_ins_of_different_generations_do_not_mix() {
     plugins("evs", &[EVS[0], EVS[3], EVS[4]], BOTH);
     plugins("cpg", &[CPG[1], CPG[2]], BOTH);
     plugins("cpg", &[CPG[2], CPG[0]], BOTH);
-    // These two libraries use the same symbol version names, so the dynamic linker can keep them apart only if the
-    // plug-ins are loaded with `RTLD_LOCAL`.
+    // libcpg.so.1 and libcpg.so.2 use the same symbol version names, so the dynamic linker can keep them apart only if
+    // the plug-ins are loaded with `RTLD_LOCAL`.
     plugins("cpg", &[CPG[0], CPG[1]], &[&[]]);
 }

@@ -72,6 +72,7 @@ fn case_a18_a_required_test_fails_instead_of_skipping() {
     if std::env::var_os(CHILD).is_some() {
         c_tests::skip!("as requested");
     }
+    // A test binary exits with 101 if a test fails.
     for (required, status) in [("0", 0), ("1", 101)] {
         let log = tempfile::NamedTempFile::new().expect("a temporary file");
         let child = Program::new(std::env::current_exe().expect("this test")).arg("case_a18").env(CHILD, "1");
@@ -117,6 +118,7 @@ fn a_measurement_is_repeated_only_after_a_stall_of_the_host() {
     if let Ok(plan) = std::env::var(CHILD) {
         return as_test("timed_plan", move || follow(&plan)).unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     }
+    // `timed` runs a test at most three times, so the last plan fails before it reaches `pass`.
     for (plan, runs, status) in [("fail pass", 1, 101), ("stall pass", 2, 0), ("stall stall stall pass", 3, 101)] {
         let child = Program::new(std::env::current_exe().expect("this test")).env(CHILD, plan);
         let done = child.args(["--nocapture", "a_measurement_is_repeated"]).run();

@@ -34,8 +34,8 @@ fn includes(names: &[String], dialect: &str, cpp: bool) {
     includes_from(&stage::include(), &names, dialect, cpp);
 }
 
-/// Compiles a source file that includes these headers from a library generation's directory. As in its pkg-config
-/// files, the current headers supply those that the directory lacks.
+/// Compiles a source file that includes these headers from `directory`. The directory of the current headers is
+/// searched next, as with the pkg-config files of an old library generation.
 fn includes_from(directory: &Path, names: &[String], dialect: &str, cpp: bool) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let source = dir.path().join(if cpp { "alone.cc" } else { "alone.c" });
@@ -80,7 +80,8 @@ fn sa_version_t_of_2005_has_both_field_names_without_macros() {
     Program::new(program).run().expect_success();
 }
 
-/// Every legacy header, as its include directory and its name in an `#include`.
+/// The SA Forum headers in `openais/` and the headers of all old library generations. Each is returned as its include
+/// directory and its name in an `#include`.
 fn old_headers() -> Vec<(PathBuf, String)> {
     let entries = |directory: &Path| {
         let entries = fs::read_dir(directory).unwrap_or_else(|e| panic!("{}: {e}", directory.display()));
@@ -177,6 +178,6 @@ fn the_staged_headers_equal_the_committed_ones() {
     for header in headers() {
         let name = header.file_name().unwrap_or_default();
         let committed = fs::read(stage::root().join("include/corosync").join(name)).expect("it is committed");
-        assert!(fs::read(&header).expect("it is staged") == committed, "{name:?}: run `make stage`");
+        assert!(fs::read(&header).expect("it is staged") == committed, "{name:?} differs: run `make stage`");
     }
 }

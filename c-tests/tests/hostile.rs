@@ -39,7 +39,8 @@ fn invalid_handshakes_are_refused_without_leaks() {
     assert_eq!(done.code(), Some(0), "seed {seed}\n{}{}", done.stdout, done.stderr);
     until("the descriptors are closed", || daemon.descriptors() <= descriptors);
     assert!(finish(witness) > 0);
-    // Each round makes five connections that the daemon would log. It logs only a few per second and counts the rest.
+    // Each of the 30 rounds makes five connections that merit a log line. The daemon logs only a few of those 150 per
+    // second, and counts the rest.
     assert!(lines_about_clients(&daemon) < 100, "{}", daemon.log());
     assert!(daemon.resident_kib() < RESIDENT_MAX);
 }
@@ -86,6 +87,7 @@ fn timed_a_flood_of_connections_does_not_starve_clients() {
 
 #[test]
 fn corrupting_shared_memory_costs_only_the_writers_connection() {
+    // Each round uses one connection. That makes six rounds for each of the 14 kinds of corruption in `scribble.c`.
     const ROUNDS: usize = 84;
     let mut daemon = start();
     let small = member(&daemon, &["good", "send=100", "gap_us=300", "quiet=1"]);

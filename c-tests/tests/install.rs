@@ -93,7 +93,7 @@ fn all_generations_or_only_the_current_one_are_installed() {
         assert!(build_old(dir.path(), program, package).contains(&format!("[{package}.so.4]")), "{package}");
     }
 
-    // Installing only the current generation removes the files of the older ones.
+    // Installing only the current generation removes the files of the older ones, and the SA Forum libraries.
     make("install", dir.path(), "current");
     for soname in &current {
         assert!(lib.join(soname).exists(), "{soname}");
@@ -141,8 +141,8 @@ fn an_installation_follows_prefix_and_libdir_and_can_be_removed() {
     ] {
         assert!(unit.lines().any(|found| found == line), "{line}: {unit}");
     }
-    // The unit must set none of these keys. The last two are ruled out because clients share System V IPC and the run
-    // directory with the daemon.
+    // The unit must set none of these keys. With `Restart`, a new daemon would feed the watchdog that a crash left
+    // armed. The last two are ruled out because clients share System V IPC and the run directory with the daemon.
     for key in ["Restart", "Alias", "PrivateIPC", "RuntimeDirectory"] {
         assert!(!unit.contains(&format!("\n{key}=")), "{key}: {unit}");
     }

@@ -1,7 +1,7 @@
 //! A test with a wrong search path fails instead of using the files of an installed corosync.
 //!
-//! The harness puts decoy files with corosync's names before the system's directories (`c_tests::decoys`). Using a
-//! decoy causes an error that contains `MARK`.
+//! The harness provides decoy files with corosync's names, which a search finds before the system's files
+//! (`c_tests::decoys`). Using a decoy causes an error that contains `MARK`.
 
 use std::path::{Path, PathBuf};
 

@@ -7,7 +7,7 @@ use c_tests::{stage, Running};
 
 use crate::same::Twins;
 
-/// The options that change nothing in these clusters.
+/// The options that change nothing in these clusters. That includes `-k 9`, because there is no node 9 to kill.
 const QUERIES: [&str; 9] = ["-s", "-sb", "-s -i 0", "-n", "--nodes", "-a 1", "-a 3", "-a 9", "-k 9"];
 
 fn compare_queries(twins: &mut Twins, when: &str, number: usize) {

@@ -8,8 +8,8 @@ use c_tests::{stage, Program};
 use crate::same::Twins;
 use crate::schema::Schema;
 
-/// Removes what differs between two clusters: the values of counters, the process id and address in the key of an IPC
-/// connection, and the statistics that only evensong has.
+/// Removes what differs between two clusters: the values of statistics and service counters, the process id and address
+/// in the key of an IPC connection, and the keys of the statistics that only evensong has.
 pub fn normalize(shown: &str) -> String {
     let mut out = String::new();
     for line in shown.lines() {
@@ -18,7 +18,7 @@ pub fn normalize(shown: &str) -> String {
         let line = line.split(" = ").next().filter(|_| is_counter).unwrap_or(line);
         let parts = line.split('.').enumerate();
         let connection = line.starts_with("stats.ipcs.service");
-        // corosync lacks these keys.
+        // Corosync has no keys with these prefixes under `stats.`.
         let evensong_only = ["api.", "token.", "window.", "health.", "loop.", "membership.", "sentinel."];
         if line
             .strip_prefix("stats.")

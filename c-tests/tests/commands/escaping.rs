@@ -50,6 +50,7 @@ fn case_a16_text_of_users_is_escaped() {
         let done = command(line).run();
         assert_escaped(line, &(done.stdout + &done.stderr), expected);
     }
+    // notifyd prints a client's name after a dot, and `TEXT` begins with `a`.
     lab.wait_until("notifyd reports the client", || {
         node.program(&link).run().expect_success();
         notifyd.stderr_text().contains(".a")

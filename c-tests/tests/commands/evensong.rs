@@ -1,4 +1,7 @@
 //! Tests `evensong status`, `evensong report` and `evensong top`.
+//!
+//! In these tests, `evensong status` exits with 0 for a healthy cluster, 1 if it cannot reach the daemon, 2 without
+//! quorum, and 3 for a degraded cluster.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -104,6 +107,7 @@ fn top_restores_the_terminal() {
     let top = stage::usr().join("bin/evensong").display().to_string() + " top";
     let done = evensong(&lab, "top").run();
     assert!(done.code() == Some(1) && done.stderr.contains("needs a terminal"), "{done:?}");
+    // `timeout` exits with 124 if it had to send its signal.
     for (line, keys, status) in [
         (top.clone(), "gsq", 0),
         (format!("timeout --foreground -s TERM 1 {top}"), "", 124),
@@ -244,6 +248,7 @@ fn status_explains_why_a_second_instance_is_isolated() {
 #[test]
 fn case_f19_a_path_mtu_below_the_packet_size_is_reported() {
     let Some(lab) = Lab::new(2) else { return };
+    // `fits` is the `netmtu` that the status must recommend for this route.
     for (config, route, fits) in [
         (Config::default(), "ip route replace 10.88.0.2/32 dev eth0 mtu 1400", 1400),
         (Config::default().ipv6(), "ip -6 route replace fd88::2/128 dev eth0 mtu 1400", 1397),
@@ -318,5 +323,5 @@ fn case_vm_3_status_needs_few_calls() {
     let before = requests(1);
     assert!(node.shell("evensong status || :").contains("node3"));
     let calls = requests(2) - before;
-    assert!((1..250).contains(&calls), "{calls}");
+    assert!((1..250).contains(&calls), "evensong status made {calls} IPC calls");
 }

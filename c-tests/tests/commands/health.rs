@@ -52,8 +52,8 @@ fn await_recovery(lab: &Lab) {
     });
 }
 
-/// Node 3 drops all unicast packets. With corosync's membership algorithm (`fast_membership: no`), no ring can form
-/// while it runs.
+/// Node 3 drops all incoming unicast packets, so it receives join messages but no token. With corosync's membership
+/// algorithm (`fast_membership: no`), no ring can form until the test removes that rule with `loss(3, 0)`.
 #[test]
 fn a_stall_shows_in_the_status_and_the_log() {
     let Some(lab) = Lab::new(3) else { return };
@@ -108,6 +108,7 @@ fn stuck_synchronization_names_what_it_waits_for() {
         lab.node(node).wait_for_log(cause);
         await_problem(&lab, node, cause);
     }
+    // Each run of the program polls once, and synchronization is waiting for such a poll.
     device.run().expect_success();
     lab.node(2).wait_for_log("Message delivery resumed");
 }
@@ -119,6 +120,7 @@ fn case_s1_a_stray_node_does_not_disturb_a_cluster() {
     let open = || udp().totem("block_unlisted_ips: no");
     let second_pair = |config: Config| config.members(&[3, 4]).id(3, 1).id(4, 2);
     let udpu = || udp().transport("udpu").members(&[1, 2, 3]);
+    // Each case is the configuration of nodes 1 and 2, the configuration of the stray nodes, and their numbers.
     for (cluster, stray, strays) in [
         (udp().members(&[1, 2]), udp().members(&[1, 2, 3]), &[3][..]),
         (udp().members(&[1, 2]), second_pair(udp()), &[3, 4]),

@@ -27,6 +27,7 @@ fn writes_the_same_key_as_corosync_from_the_same_random_source() {
     }
     for (n, options) in [&[][..], &["-s", "1024", "-l"], &["--size", "127"], &["-s", "x"], &["-X"]].iter().enumerate() {
         let got = make(&evensong, &format!("evensong{n}"), options);
+        // Only the first two option lists are valid.
         if n < 2 {
             assert_eq!((got.1, got.2, got.3.len()), (Some(0), Some(0o400), [256, 1024][n]));
         }

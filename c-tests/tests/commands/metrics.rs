@@ -136,6 +136,7 @@ fn a_frozen_daemon_is_reported_and_blocks_one_thread() {
     assert_down(&once.stdout);
     assert!(once.code() == Some(1) && once.stderr.contains("is not responding"), "{once:?}");
     [SCRAPE; 20].map(|request| exporter.send(request)).into_iter().for_each(|stream| assert_down(&body(stream)));
+    // The exporter has its main thread, and one thread that waits for the daemon on behalf of all scrapes.
     assert_eq!(exporter.count("task"), 2);
     daemon.signal(Signal::SIGCONT);
     await_up();
@@ -156,6 +157,7 @@ fn idle_and_invalid_requests_do_not_block_scrapes() {
         let response = response(exporter.send(request));
         assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{status}: {response}");
     }
+    // The exporter keeps at most 64 connections. It closes the oldest idle ones to make room, but not `pending`.
     let mut idle: Vec<TcpStream> = (0..120).map(|index| exporter.send(&SCRAPE[..index % 20])).collect();
     assert_eq!(response(idle.remove(0)), "");
     daemon.signal(Signal::SIGCONT);

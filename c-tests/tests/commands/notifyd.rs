@@ -161,8 +161,8 @@ fn runs_in_the_background_and_writes_to_the_system_log() {
     lab.node(1).shell("[ ! -e /dev/log ] || mount --bind /dev/null /dev/log");
     let log = lab.node(1).within(|| UnixDatagram::bind("/run/syslog")).expect("a system log");
     log.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
-    // Start it in its own session. The harness kills the process group when the parent exits, which may happen before
-    // the background process has left that group.
+    // Start notifyd in its own session. The harness kills the process group when notifyd's parent process exits, which
+    // may happen before the background process has left that group.
     let started = notifyd(&lab, "-l").under(&["setsid", "--wait"]).run();
     assert_eq!((started.code(), started.stderr.as_str()), (Some(0), ""));
     let mut line = [0; 1024];

@@ -73,8 +73,8 @@ impl Twins {
         [&self.corosync, &self.evensong].map(act)
     }
 
-    /// Runs a command line on one node of each lab, and records any difference from Debian's build on corosync. On
-    /// evensong it runs both Debian's build and evensong's.
+    /// Runs a command line on node `number` of each lab, and records any difference from Debian's build on corosync. On
+    /// evensong it runs both Debian's build and evensong's. `when` names the cluster's state in the failure report.
     ///
     /// `normalize` removes the parts of the output that vary from run to run. Nodes learn of a change at different
     /// times, so a comparison that fails is repeated until `SETTLE_TIMEOUT`.

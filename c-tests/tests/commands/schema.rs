@@ -9,7 +9,8 @@ use serde_json::{json, Value};
 /// The output of `evensong schema`.
 pub struct Schema(Value);
 
-/// Pairs of a definition in the schema and a command whose output must match it.
+/// Pairs of a definition in the schema and a command whose output must match it. The commands run in this order, so the
+/// second `evensong status` follows the kill of node 2.
 const COMMANDS: [(&str, &str); 20] = [
     ("history", "evensong history"),
     ("status", "evensong status"),

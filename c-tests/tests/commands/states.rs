@@ -1,8 +1,8 @@
 //! Compares the commands with corosync's in random cluster states.
 //!
 //! A seed chooses ten events, such as crashes, partitions and reloads. After each event every command must print the
-//! same on both clusters, including all keys of the configuration and statistics maps. Set `EVENSONG_SEED` to try other
-//! events.
+//! same on both clusters. That includes the configuration and statistics maps, except for the keys and values that
+//! `normalize` removes. Set `EVENSONG_SEED` to try other events.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -3,7 +3,9 @@
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::stage;
 
-/// Valid configurations: the number of nodes, and the lines of the `totem` section. The value 0 selects the default.
+/// Valid configurations: the number of nodes, and the lines of the `totem` section. The value 0 selects the default,
+/// except that `token_coefficient` and `token_warning` take it literally.
+///
 /// The lines follow the lab's own settings and override them, because the last value of a repeated key applies.
 const GOOD: [(usize, &[&str]); 18] = [
     (1, &["token: 0"]),
@@ -26,8 +28,8 @@ const GOOD: [(usize, &[&str]); 18] = [
     (2, &["token_warning: 0", "cancel_token_hold_on_retransmit: yes", "block_unlisted_ips: no"]),
 ];
 
-/// Lines of the `totem` section at or near a bound, and whether they are accepted. For a refused line, `-t` exits with
-/// status 8.
+/// Lines of the `totem` section at or near a bound, and whether they are accepted. For a refused line, the daemon's
+/// configuration check (`-t`) exits with status 8.
 const BOUNDS: [(&str, bool); 37] = [
     ("token: 29", false),
     ("token: 125", false),

@@ -14,8 +14,8 @@ use crate::cluster::{config, lab, link_stat, Cluster};
 const GROWTH_KIB: u64 = 16 << 10;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Starts a ring under load, of evensong on node 1, which is the receiver under test, and corosync on node 2. Node 3
-/// runs no daemon and is not in the nodelist.
+/// Starts a ring of two nodes and puts it under load. Node 1 runs evensong and is the receiver under test. Node 2 runs
+/// corosync. Node 3 runs no daemon and is not in the nodelist.
 fn pair(config: Config) -> Option<Cluster> {
     let mut cluster = Cluster::start(lab(3, config.members(&[1, 2]))?, &[Evensong, Corosync]);
     cluster.lab.disable_gso();
@@ -56,6 +56,7 @@ impl Sender {
 }
 
 /// A knet data packet that claims to be from node 2: fragment `number` of `count`, with `len` bytes of payload.
+/// Fragments are numbered from 1, but an unfragmented packet has `number` 0 and `count` 1.
 fn data(seq: u16, number: u8, count: u8, len: usize) -> Vec<u8> {
     [&[1, 0, 0, 2][..], &[0, 0], &seq.to_be_bytes(), &[0, 0, 1, count, number, 0], &vec![0; len]].concat()
 }
@@ -83,6 +84,7 @@ fn receive(socket: &UdpSocket) -> Vec<u8> {
 #[test]
 fn a_peer_with_other_crypto_is_dropped_counted_and_named() {
     let encrypted = || config(&[0]);
+    // Each case is evensong's configuration, corosync's configuration, and a word that evensong's log must contain.
     let cases = [
         (encrypted(), encrypted().key(1), "key"),
         (encrypted(), encrypted().crypto("aes256", "sha1"), "hash"),
@@ -182,6 +184,7 @@ fn case_b77_impossible_and_unfinished_fragments() {
     for (seq, fragments) in (41_000..).zip(inconsistent) {
         fragments.into_iter().for_each(|(number, count, len)| sender.send(&data(seq, number, count, len)));
     }
+    // Send one fragment each of 10,000 packets, which are never completed.
     (42_000..52_000).for_each(|seq| sender.send(&data(seq, 45, 46, 1400)));
     cluster.progress(20);
     let grown = cluster.node(1).private_kib();
@@ -196,6 +199,7 @@ fn truncation(config: Config, cause: &str) {
     let sender = Sender::on(cluster.node(2));
     let headers: Vec<Vec<u8>> = (1..14).map(|len| data(40_000, 0, 1, 0)[..len].to_vec()).collect();
     sender.assert_dropped(&cluster, cause, &headers);
+    // With the header of 14 bytes, the first three sizes are around a full Ethernet frame. The last is UDP's maximum.
     (40_000..).zip([1457, 1458, 1459, 65_493]).for_each(|(seq, len)| sender.send(&data(seq, 0, 1, len)));
     cluster.group.settle(&[0, 1]);
     cluster.group.talk(&[0, 1], 200, 2000);

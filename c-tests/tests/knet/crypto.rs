@@ -180,6 +180,7 @@ fn keys_stay_out_of_logs_reports_and_the_blackbox() {
         ("blackbox file", node.shell("cat /var/lib/*/fdata | tr -cd '[:print:]'")),
         ("log", node.log()),
     ];
+    // A client that asks cmap for `totem.key` still gets the key, on evensong as on corosync.
     for node in cluster.lab.nodes() {
         assert_eq!(node.tool("corosync-cmapctl -g totem.key"), format!("totem.key (str) = {}\n", SECRET.repeat(13)));
     }
@@ -227,7 +228,7 @@ fn case_key_3_a_core_dump_has_neither_the_key_nor_its_predecessor() {
     cluster.rotate(config(&[0]).totem(&format!("key: {}", secrets[1].repeat(10))));
     cluster.progress(10);
     cluster.lab.wait_until("no copy of either key", || secrets.map(|secret| count(&cluster, secret)) == [0; 2]);
-    assert!(count(&cluster, "runtime.config.totem.token") > 0, "the search must find a string that is in memory");
+    assert!(count(&cluster, "runtime.config.totem.token") > 0, "the search missed a string that is in memory");
 }
 
 fn wait_for_session_keys(cluster: &Cluster, nodes: &[usize], used: bool) {
@@ -250,6 +251,8 @@ fn session_keys_follow_the_members_and_the_settings() {
     }
     cluster.assert_undisturbed();
     let without = base.clone().crypto("aes256", "sha256").section("evensong {\n  aes_gcm: no\n}");
+    // Node 3 rejoins as corosync, and then as evensong with `aes_gcm: no`. Both times, nodes 1 and 2 must stop using
+    // session keys.
     for (engine, config) in [(Corosync, None), (Evensong, Some(&without))] {
         cluster.node(3).stop();
         cluster.left(3);

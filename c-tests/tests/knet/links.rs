@@ -1,7 +1,7 @@
 //! Redundant links: failover, policies, reloads and the path MTU.
 //!
-//! The statistic `mtu` is the payload that fits into one encrypted packet: 1093 bytes at a path MTU of 1200, 1397 at
-//! 1500, and 8885 at 9000.
+//! The statistic `mtu` is the payload that fits into one packet. With aes256 and sha256, that is 1093 bytes at a path
+//! MTU of 1200, 1397 at 1500, and 8885 at 9000.
 
 use std::net::UdpSocket;
 use std::sync::mpsc::RecvTimeoutError;
@@ -57,7 +57,7 @@ fn wait_for_shares(cluster: &mut Cluster, expected: [u64; 3]) {
         cluster.group.settle(&[0, 1]);
         let (after, sent) = (received(cluster), (cluster.group.stream(1).count_of(sender) - first) * SIZE);
         let shares = [0, 1, 2].map(|link| (after[link] - before[link]) * 100 / sent);
-        // Tokens and headers add to the payload.
+        // The tolerance is wide, because the byte counters include tokens and headers, while `sent` is only payload.
         if shares.iter().zip(expected).all(|(share, expected)| (expected * 2 / 3..=expected * 3 / 2).contains(share)) {
             return;
         }
@@ -206,8 +206,8 @@ fn case_f04_data_leaves_a_congested_link() {
     let config = config(&[0, 1]).interface(0, "knet_ping_interval: 250");
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config) else { return };
     cluster.group.talk(&[0, 1], 10, 1000);
-    // Limit link 0 of node 2 to 2 Mbit/s, with a queue of 100 kB or 0.4 s. The thread below sends 2.8 Mbit/s of other
-    // traffic, which fills that queue gradually.
+    // Limit link 0 towards node 2 to 2 Mbit/s, with a queue of 100 kB (0.4 s at that rate). The thread below sends
+    // 2.8 Mbit/s of other traffic, which fills that queue gradually.
     cluster.lab.switch_port(2).shape(2, 100);
     let socket = cluster.node(1).within(|| UdpSocket::bind((link_address(1, 0), 0))).expect("a socket");
     let (running, stopped) = std::sync::mpsc::channel::<()>();
