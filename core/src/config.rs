@@ -30,8 +30,8 @@ pub struct NodeConfig {
     pub cluster_name: String,
     /// All configured nodes, including this one, sorted.
     pub nodes: Vec<NodeId>,
-    /// Whether peers are discovered, because there is no nodelist. Other nodes may then join although `nodes` lists
-    /// none.
+    /// Whether peers are discovered, because there is no nodelist. Other nodes may then join although they are not in
+    /// `nodes`.
     pub discovery: bool,
     /// Sequence number of the last ring that this node was in (0: none).
     pub last_ring_seq: u64,
@@ -79,7 +79,8 @@ impl Default for SafConfig {
 
 /// Timers and limits of the ring protocol, as in `corosync.conf(5)` under `totem`.
 ///
-/// All but `failure` are local to a node: nothing on the wire carries them.
+/// Most are local to a node. The other members learn only the timeouts in `failure`, `relay`, and a receive window that
+/// `adaptive_max` limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TotemConfig {
     /// The token timeout, including `token_coefficient`.

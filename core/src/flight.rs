@@ -9,8 +9,8 @@
 //! | 32 | 4, 4 | version 1, and the sum of the four preceding numbers |
 //! | 40 | | the ring buffer |
 //!
-//! Each entry starts at a word boundary, with its length in bytes and 0xa1a1a1a1. It may wrap around to the start of
-//! the ring buffer. Its content is:
+//! Each entry starts at a word boundary, with two words: the length of its content in bytes, and 0xa1a1a1a1. It may
+//! wrap around to the start of the ring buffer. Its content is:
 //!
 //! | width | field |
 //! |---|---|
@@ -89,7 +89,7 @@ pub fn encode(entries: &[Entry]) -> Vec<u8> {
 fn put(ring: &mut Vec<u8>, entry: &Entry, text: &str) {
     let mut body = Vec::new();
     let mut writer = Writer::new(&mut body, Order::NATIVE);
-    // A NUL would end a text early.
+    // NULs are removed, because they would end a text early.
     let clean = |text: &str, most: usize| text.bytes().filter(|byte| *byte != 0).take(most).collect::<Vec<u8>>();
     let (place, text) = (clean(&entry.place, PLACE_MAX), clean(text, TEXT_MAX));
     writer.u32(entry.line);

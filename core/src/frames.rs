@@ -20,7 +20,7 @@ pub enum Found<'a> {
     Joined(&'a Chain),
 }
 
-/// A range of the buffer with the index `memory`.
+/// A range of one buffer. `memory` is that buffer's index in `Frames::memory`.
 #[derive(Clone, Copy, Debug)]
 struct Part {
     memory: u32,
@@ -30,11 +30,13 @@ struct Part {
 
 #[derive(Debug)]
 struct Slot {
-    /// The index of the message's first entry in `Frames::parts`, and their number.
+    /// The index of the message's first entry in `Frames::parts`.
     first: u32,
+    /// The number of its entries there.
     count: u32,
-    /// The offset and length of the payload within those parts.
+    /// The bytes of those parts that precede the payload.
     skip: u32,
+    /// The length of the payload.
     len: u32,
     /// A contiguous copy of a fragmented payload, made on first use.
     joined: OnceCell<Box<[u8]>>,
@@ -51,7 +53,7 @@ pub struct Frames {
 }
 
 impl Frames {
-    /// Holds a received message, and returns its key.
+    /// Holds a received message, and returns the `Payload` that refers to it.
     #[inline(always)]
     pub fn hold(&mut self, found: Found<'_>) -> Payload {
         let first = self.parts.len();
@@ -149,7 +151,8 @@ impl Frames {
         all
     }
 
-    /// Makes a payload contiguous, copying it if it is fragmented, and returns its bytes.
+    /// Makes a payload contiguous, copying it if it is fragmented, and returns its bytes. They are empty if it is a
+    /// `Payload::Caller` or has been released.
     pub fn join(&mut self, payload: Payload) -> Bytes {
         let Some(index) = self.index(payload) else { return Bytes::new() };
         let (skip, len) = (self.slots[index].skip as usize, payload.len() as usize);

@@ -109,7 +109,8 @@ pub enum Input {
 /// The state of a client's unread events, as the caller of the node measures it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReaderLevel {
-    /// Whether the client is behind: its unread events no longer fit into the CPU cache or into its event queue.
+    /// Whether the client is behind: its unread events have outgrown its event queue or, with several nodes, the CPU
+    /// cache.
     pub behind: bool,
     /// Bytes that the client has read since it connected.
     pub read: u64,

@@ -175,6 +175,7 @@ fn table(cluster: &Cluster, listed: &[Member], style: Style) -> String {
         let _infallible =
             writeln!(text, "{}{}", printable(&member.name), if member.node == cluster.own { " (local)" } else { "" });
     }
+    // The last row is the quorum device, with the node id 0.
     if let Some(info) = listed.first().and_then(|first| first.info.as_ref()).filter(|_| any_device) {
         let votes = listed.iter().any(|member| member.node == cluster.own && member.has(flag::DEVICE_VOTES));
         // A device that does not vote for the local node is shown with 0 votes, so that the column adds up to the

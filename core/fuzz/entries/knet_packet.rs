@@ -47,7 +47,8 @@ pub fn connected(node: u8, settings: Settings) -> (Engine, Instant) {
     (engine, now)
 }
 
-/// Answers an engine's pings and probes as its peers would. Returns all control packets.
+/// Answers an engine's pings and probes as its peers would. A probe above 1500 bytes is reported as too big instead, as
+/// the kernel would do. Returns all other control packets.
 pub fn answer(engine: &mut Engine, now: Instant) -> Vec<Control> {
     let mut sent = Vec::new();
     while let Some(control) = engine.poll_control() {
@@ -140,7 +141,7 @@ impl Harness<'_> {
             }
             4 => {
                 let mut bytes = self.recent[frame].packets[packet].clone();
-                // Byte 3 is the low byte of the sender's id, and the first 15 bytes are the header and one of payload.
+                // Byte 3 is the low byte of the sender's id. The first 15 bytes are the header and one payload byte.
                 bytes[3] = self.pick(&[VALID, FAULTY]);
                 bytes[self.below(15)] = self.byte();
                 self.inject(&bytes);

@@ -52,7 +52,8 @@ fn fuzz_frame(data: &[u8]) -> bool {
         FrameType::CommitToken => {
             let Ok(token) = CommitToken::decode(data, order) else { return false };
             token.encode(NodeId(1), NodeId(2), order, &mut again);
-            // An entry that its member has not filled in yet has no defined byte order (see `CommitToken`).
+            // An entry that its member has not filled in yet has no defined byte order (see `CommitToken`), so the
+            // round trip is checked only in the native order.
             if order == Order::NATIVE {
                 assert_eq!(CommitToken::decode(&again, order), Ok(token));
             }
@@ -78,7 +79,8 @@ fn fuzz_message(data: &[u8], order: Order) -> bool {
     as_cpg.is_ok() || as_evs.is_ok()
 }
 
-/// Splits `data` at the offset given by its first byte, and reassembles the parts as frames of one sender.
+/// Splits `data` at the offset given by its first byte, and reassembles three frames of one sender: the first part, the
+/// second part, and the first part again.
 fn fuzz_reassembly(data: &[u8], order: Order) -> bool {
     let Some((cut, rest)) = data.split_first() else { return false };
     let (first, second) = rest.split_at(usize::from(*cut).min(rest.len()));

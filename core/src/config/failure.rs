@@ -12,7 +12,7 @@ const STALL_BUDGET_MS: u64 = 20_000;
 /// The time after which the arbiter, corosync-qnetd, drops a silent client.
 const ARBITER_TIMEOUT: Span = Span::from_millis(12_000);
 
-/// One node's timeouts. A ring uses the highest values among its members.
+/// One node's timeouts. A ring uses the highest `timeout` and the highest `stall_limit` among its members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailureConfig {
     /// The failure timeout: the time from the last contact with a member to its removal.
@@ -28,7 +28,8 @@ pub struct FailureConfig {
 
 impl FailureConfig {
     /// `setting_ms` is `evensong.failure_timeout_ms`. `classic_ms` is how long corosync takes to remove a silent node,
-    /// and `unscaled_ms` is that time without `token_coefficient`.
+    /// and `unscaled_ms` is that time without `token_coefficient`. `token_ms` is `totem.token`, also without the
+    /// coefficient.
     pub(super) fn derive(setting_ms: Option<u32>, classic_ms: u32, unscaled_ms: u32, token_ms: u32) -> FailureConfig {
         let default = classic_ms.min(unscaled_ms.max(COEFFICIENT_CAP_MS));
         let ms = |ms: u32| Span::from_millis(ms.max(*FAILURE_TIMEOUT_MS.start()).into());
@@ -52,6 +53,7 @@ impl FailureConfig {
 mod tests {
     use crate::config::{TotemConfig, TotemOptions};
 
+    /// The failure timeout and the stall limit, in milliseconds.
     fn ms(options: TotemOptions, nodes: usize) -> Option<[u64; 2]> {
         let failure = TotemConfig::derive(&options, nodes).failure?;
         Some([failure.timeout, failure.stall_limit].map(|span| span.0 / 1_000_000))
@@ -65,8 +67,8 @@ mod tests {
         assert_eq!(ms(TotemOptions { token: Some(100), ..default }, 2), Some([500; 2]));
     }
 
-    /// The failure timeout and the device's `sync_timeout` must add up to 12 s. With two nodes, corosync takes 6.6 s to
-    /// remove one, which is the upper limit.
+    /// The failure timeout and the device's `sync_timeout` must add up to at least 12 s. But the failure timeout is not
+    /// raised above 6.6 s, the time that corosync takes to remove one of two nodes.
     #[test]
     fn a_quorum_device_gets_time_for_its_arbiter_but_no_more_than_with_corosync() {
         let options = TotemOptions { failure_timeout: Some(1000), ..TotemOptions::default() };

@@ -27,7 +27,7 @@ coded_struct! {
 }
 
 coded_struct! {
-    /// The section `quorum`; 0 and `None` both mean that a number is not set.
+    /// The section `quorum`. `None` means that an option is not set.
     pub struct QuorumOptions {
         /// Whether `provider` is `corosync_votequorum`. Otherwise there is no provider, and every partition is quorate.
         pub votequorum: bool,
@@ -35,7 +35,7 @@ coded_struct! {
         pub nodes: Vec<NodeVotes>,
         /// `votes`: the votes of this node if there is no nodelist.
         pub votes: Option<u32>,
-        /// `expected_votes`.
+        /// `expected_votes`; 0 counts as not set.
         pub expected_votes: Option<u32>,
         /// `two_node`.
         pub two_node: bool,

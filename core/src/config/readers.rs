@@ -4,13 +4,14 @@ use evensong_proto::DEFAULT_RING;
 
 use crate::time::Span;
 
-/// The limits of each client, in bytes beyond its event queue. Fixed while the node runs.
+/// The limits of each client. Sizes are bytes of its backlog: the unread events beyond its event queue. The limits are
+/// fixed while the node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReaderLimits {
     /// `reader_backlog_soft`: above it the heavy senders of the client's groups are blocked.
     pub soft: u64,
-    /// `reader_backlog_max`: a client whose backlog from other senders exceeds it is disconnected. A client that
-    /// reaches it with its own messages is blocked from sending instead.
+    /// `reader_backlog_max`: a client whose backlog from other senders exceeds it by more than `slack` is disconnected.
+    /// A client that reaches it with its own messages is blocked from sending instead.
     pub hard: u64,
     /// The bytes by which a backlog may exceed `hard`. They cover the messages that the client libraries and the ring
     /// had already accepted when their senders were blocked.

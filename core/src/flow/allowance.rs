@@ -9,14 +9,14 @@ use crate::time::{Instant, Span};
 
 /// The allowance grows by 100 kB/s.
 const NS_PER_BYTE: u64 = 10_000;
-/// The allowance of a new client, and the minimum capacity.
+/// The allowance of a new client, unless it connects during a hold. This is also the minimum capacity.
 const INITIAL: u64 = 256 * 1024;
 /// The most bytes that a client which connects during a hold may take from the shared allowance, which the node keeps
 /// for all such clients together.
 const CREDIT: u64 = 16 * 1024;
 /// This many full allowances fit between the soft and the hard limit of a backlog.
 const SENDERS: u64 = 64;
-/// A sender that is stopped again within this time is assumed to have been waiting in between.
+/// A stopped sender that tries again within this time is assumed to have been waiting in between.
 const RETRY_GAP_MAX: Span = Span::from_millis(500);
 
 /// The bytes that one sender may send in spite of blocking holds.
@@ -24,7 +24,7 @@ const RETRY_GAP_MAX: Span = Span::from_millis(500);
 pub struct Allowance {
     bytes: u64,
     capacity: u64,
-    /// The rest of this sender's [`CREDIT`].
+    /// The rest of this sender's [`CREDIT`]; 0 if it did not connect during a hold.
     credit: u64,
     /// When `bytes` was last computed.
     updated: Option<Instant>,
@@ -44,8 +44,8 @@ impl Allowance {
         Allowance { bytes: 0, credit: CREDIT, ..Allowance::new(limits) }
     }
 
-    /// Whether the allowance covers a message of `bytes`, topped up from `shared` as far as the credit permits. If not,
-    /// the sender counts as waiting.
+    /// Whether the allowance covers a message of `bytes`. A shortfall is taken from `shared` if both `shared` and the
+    /// credit suffice for all of it. If the message is not covered, the sender counts as waiting.
     pub fn covers(&mut self, bytes: u64, shared: &mut Allowance, now: Instant) -> bool {
         self.refill(now);
         shared.refill(now);

@@ -9,7 +9,7 @@ use evensong_proto::ids::{EvsGroup, GroupName, NodeId};
 
 use super::reader::Pressure;
 
-/// Most holds of one node.
+/// The maximum number of holds of one node. Further ones are ignored.
 pub const HOLDS_MAX: usize = 4096;
 /// A reader in more evs groups than this places one hold on all evs groups instead.
 pub const EVS_GROUPS_MAX: usize = 64;
@@ -46,15 +46,17 @@ pub struct Hold {
     pub group: GroupKey,
     /// What senders must do.
     pub pressure: Pressure,
-    /// The reader's process, for the log.
+    /// The reader's process, for the log; 0 in a pacing hold.
     pub pid: u32,
     /// A counter that changes each time the reader starts to block again. It tells senders that the hold was released
-    /// in between, which they may not have seen if the release was short. It also changes when `Reader::is_outrun` is
-    /// true.
+    /// in between, which they may not have seen if the release was short. It also changes when senders that ignore
+    /// holds keep the backlog from draining (`Reader::is_outrun`), which lets the waiting senders send a little. It is
+    /// 0 in a pacing hold.
     pub episode: u32,
 }
 
-/// A hold together with its origin, as seen by a sender. The strongest sorts first, and among equals the oldest.
+/// A hold together with its origin, as seen by a sender. The strongest sorts first: blocking holds before pacing ones,
+/// and among equals the oldest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Blocker {
     /// What senders must do.

@@ -3,9 +3,10 @@
 
 use crate::time::{Instant, Span};
 
-/// A stream must be this far ahead of the rate to exceed it, so that a single read or message does not.
+/// A stream exceeds the rate only if the bucket needs longer than this to run empty, so that a single read or message
+/// does not count.
 const LEAD: Span = Span::from_millis(5);
-/// A stream still counts as fast for this long after it stops, which covers a process that is waiting for a CPU.
+/// A stream still counts as fast for up to this long after it stops, which covers a process that is waiting for a CPU.
 const MEMORY: Span = Span::from_millis(20);
 
 /// A rate to compare with.

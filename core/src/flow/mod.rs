@@ -7,7 +7,8 @@
 //! - `reader` turns the backlog of a receiving client (a *reader*) into *holds*, which ask the senders of its groups to
 //!   wait. A hold either *blocks* heavy senders, or briefly *paces* flooding ones while a fast reader catches up.
 //! - `announcer` and `wire` carry the holds to the other nodes.
-//! - `sender` applies holds to the clients that have used up their `allowance`. Light senders thus keep sending.
+//! - `sender` applies blocking holds only to the clients that have used up their `allowance`. Light senders thus keep
+//!   sending.
 //! - `scheduler` shares the ring fairly among the senders that remain.
 //!
 //! corosync ignores holds. Its senders can be slowed only by delaying (*throttling*) the token. A *call* is a request
@@ -93,7 +94,7 @@ pub(crate) struct Flow {
     wants_pass: bool,
     /// The allowance that clients share if they connect during a hold.
     shared: Allowance,
-    /// Until when some client counts as a heavy sender.
+    /// Until when some client counts as a heavy sender by its `Weight`, which is independent of its allowance.
     heavy_until: Instant,
     /// The holds of local readers.
     local: BTreeMap<ClientId, Vec<Hold>>,
@@ -105,7 +106,7 @@ pub(crate) struct Flow {
     /// The reader that last asked the ring to throttle the token.
     token_for: Option<ClientId>,
     /// The factor by which competition for the CPUs scales the rates and times of pacing: half the number of active
-    /// clients, and at least 1.
+    /// clients, between 1 and `CONTENTION_MAX`.
     contention: u64,
     logged: Option<Instant>,
 }
@@ -186,7 +187,7 @@ impl Flow {
         let grant = (self.limits.slack / 8).max(1);
         let mut exempt = false;
         for &holder in self.local.keys() {
-            // All processes outside the daemon's pid namespace have the id 0.
+            // Pid 0 does not identify a process, because all processes outside the daemon's pid namespace have it.
             if let Some(own) = self.clients.get_mut(holder).filter(|own| holder == id || (pid != 0 && own.pid == pid)) {
                 exempt |= own.reader.claim_exemption(grant.max(bytes), &self.limits, now);
             }
@@ -266,7 +267,8 @@ impl Flow {
         Decision::Accept
     }
 
-    /// Handles a message that a blocking hold has stopped.
+    /// Handles a message that a blocking hold has stopped. The messages that pass in order to reach a call (see
+    /// `obstructed`) are limited to about `slack` bytes per hold, for all local senders together.
     #[cold]
     fn held(
         &mut self,
@@ -296,7 +298,8 @@ impl Flow {
         self.wants_pass = self.scheduler.end_pass(ring.has_room(), quantum);
     }
 
-    /// Whether the latest pass has ended with a new turn for waiting clients, so that another pass is needed.
+    /// Whether another pass is needed, because the scheduler made clients wait in the latest one and the send queue has
+    /// free space.
     #[inline]
     pub fn wants_pass(&self) -> bool {
         self.wants_pass
@@ -331,6 +334,7 @@ impl Flow {
         }
         let holds_token = self.token_for == Some(id) && node.ring.is_token_throttled();
         let must_read = client.reader.must_read(&self.limits);
+        // The second condition is never true outside the simulator.
         if client.reader.overflows(&self.limits) || (blocks && !node.ring.obeys(Mutation::ReaderLimits)) {
             let limit = self.limits.hard;
             self.disconnect(id, format!("its unread events exceed {limit} bytes (evensong.reader_backlog_max)"), node);
@@ -343,6 +347,7 @@ impl Flow {
             // Log it here: the client library refuses further messages itself, so the daemon may never see one wait.
             self.on_blocked(id, None, node);
         }
+        // The throttled token makes senders wait for this reader, which counts towards its timeout.
         if holds_token {
             self.demand(id, node);
         }
@@ -376,9 +381,9 @@ impl Flow {
     }
 
     /// Decides on a request that must `wait`. A call is refused once it has waited too long, whereas corosync refuses
-    /// it at once. Messages queued ahead of a call cannot be refused, because the library has already accepted them. So
-    /// if `in_call` says that a call is queued behind this request, a bounded amount of them is let through, in order
-    /// to reach the call.
+    /// it at once. A fragment is refused like a call. Messages queued ahead of a call cannot be refused, because the
+    /// library has already accepted them. So if `in_call` says that a call is queued behind this request, a bounded
+    /// amount of them is let through, in order to reach the call.
     #[cold]
     fn obstructed(
         &mut self,
@@ -443,7 +448,8 @@ impl Flow {
         }
     }
 
-    /// Records that a sender is waiting for this reader, and disconnects the reader if it has not read for too long.
+    /// Records that a sender is waiting for this reader, and disconnects the reader if senders have waited too long
+    /// since it last read.
     fn demand(&mut self, id: ClientId, node: &mut Environment<'_>) {
         let stalled = self.clients.get_mut(id).map(|client| client.reader.demand(node.now));
         let (timeout, source) = match node.cpg.is_expendable(id) {
@@ -490,6 +496,7 @@ impl Flow {
             let pressure = self.clients.get(*id).expect("holds end with their reader").reader.pressure();
             assert!(!holds.is_empty() && holds.iter().all(|hold| Some(hold.pressure) == pressure), "stale holds");
         }
+        // This node's entry in the table, which is what it announces, must equal the holds of the local readers.
         let local: Vec<Hold> = self.local.values().flatten().copied().take(HOLDS_MAX).collect();
         assert_eq!(BTreeSet::from_iter(local), BTreeSet::from_iter(self.holds.of(self.me)), "the announced holds");
     }

@@ -14,7 +14,7 @@ use crate::config::ReaderLimits;
 use crate::input::ReaderLevel;
 use crate::time::{Instant, Span};
 
-/// A reader counts as fast if it reads at least 50 MB/s.
+/// A reader counts as fast if it reads at least 50 MB/s, divided by `Rate::contention`.
 const FAST_NS_PER_BYTE: u64 = 20;
 /// Senders resume when the backlog has fallen a sixteenth below the limit at which they were blocked. This caps that
 /// distance, in bytes.
@@ -48,8 +48,9 @@ pub struct Reader {
     pressure: Option<Pressure>,
     /// Bytes that the client's process was allowed to send in spite of holds since the client last read.
     exempted: u64,
-    /// How long senders have waited since the client last read, and when they last reported that.
+    /// How long senders have waited since the client last read.
     stalled: Span,
+    /// When a sender last reported that it is waiting.
     demanded: Option<Instant>,
     /// While the client blocks senders: its total of bytes read at the start of the current interval of
     /// [`Reader::is_outrun`] and, except in the first interval, its backlog at that time.
@@ -83,8 +84,9 @@ impl Reader {
     /// A hold has stopped a message of this client's process. Returns true if `bytes` must be let through anyway.
     ///
     /// A process that sends from a callback cannot read until the send succeeds. It would wait for its own hold until
-    /// the timeout, or two processes would wait for each other's holds. The exempted bytes count towards the hard
-    /// limit, because the sender may be another thread, which no backlog of its own would stop.
+    /// the timeout, or two processes would wait for each other's holds. The exemption ends when the exempted bytes and
+    /// the backlog together reach the hard limit. It needs that bound because the sender may be another thread, with no
+    /// backlog of its own that would stop it.
     pub fn claim_exemption(&mut self, bytes: u64, limits: &ReaderLimits, now: Instant) -> bool {
         let unable = now.since(self.progressed) >= UNABLE_AFTER.min(Span(limits.timeout.0 / 16));
         let exempt = unable && self.pressure == Some(Pressure::Block) && self.foreign() + self.exempted < limits.hard;
@@ -132,7 +134,8 @@ impl Reader {
         self.foreign() > limits.hard.min(self.budget()) / 4 * 3
     }
 
-    /// Whether the backlog exceeds the hard limit by more than can have been in flight when senders were blocked.
+    /// Whether the backlog exceeds the hard limit by more than can have been in flight when senders were blocked. The
+    /// client's own messages and fragmented messages do not count.
     pub fn overflows(&self, limits: &ReaderLimits) -> bool {
         self.foreign().saturating_sub(self.level.fragmented) > limits.hard.saturating_add(limits.slack)
     }

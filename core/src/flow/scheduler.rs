@@ -31,7 +31,7 @@ impl Default for Scheduler {
 }
 
 impl Scheduler {
-    /// Whether a client may queue `bytes` now; if so, they are charged. `space`: the queue is below its target.
+    /// Whether a client may queue `bytes` now; if so, they are charged. `space` is true if the queue is not full.
     #[inline]
     pub fn admit(&mut self, account: &mut Account, bytes: u64, space: bool) -> bool {
         // Unused credit does not accumulate.
@@ -49,8 +49,8 @@ impl Scheduler {
         true
     }
 
-    /// Ends a pass over all clients, and starts a round of `quantum` bytes if the current one is used up. Returns
-    /// whether another pass is needed.
+    /// Ends a pass over all clients, and starts a round of `quantum` bytes if the current one is used up and the queue
+    /// has `space`. Returns whether another pass is needed.
     pub fn end_pass(&mut self, space: bool, quantum: u64) -> bool {
         let (next, unserved) = (self.next.take(), std::mem::take(&mut self.unserved));
         if let Some(next) = next.filter(|_| space && !unserved) {

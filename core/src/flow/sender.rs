@@ -1,7 +1,8 @@
 //! The flow-control state of one sending client: whether a hold stops it, and how long its requests have waited.
 //!
-//! A *hold* is a slow receiver's request that the senders of a group wait (see the parent module). An *obstacle* is any
-//! reason for which a request cannot be executed: a hold, service synchronization, or a missing token.
+//! A *hold* is a slow receiver's request that the senders of a group wait (see the parent module). An *obstacle* is one
+//! of these reasons for which a request cannot be executed: a blocking hold, the client's own backlog, service
+//! synchronization, or a missing token. Pacing and the scheduler's turns are not obstacles.
 
 use super::allowance::Allowance;
 use super::holds::Blocker;
@@ -16,7 +17,7 @@ use crate::time::{Instant, Span};
 const CALL_WAIT: Span = Span::from_millis(100);
 /// The token counts as missing after this long, which is more than a rotation takes on a saturated slow link.
 const TOKEN_WAIT: Span = Span::from_millis(500);
-/// A sender counts as flooding if it sends at least 10 MB/s.
+/// A sender counts as flooding if it sends at least 10 MB/s, divided by `Rate::contention`.
 const FLOOD_NS_PER_BYTE: u64 = 100;
 /// Bytes that each waiting sender may send when a reader releases its hold, even if it blocks again at once.
 const GRANT: u64 = 64 * 1024;
@@ -41,7 +42,7 @@ pub struct Sender {
     blocked_by: Option<u64>,
     /// Bytes that the client may still send in spite of blocking holds; see [`GRANT`].
     grant: u64,
-    /// Bytes accepted in spite of the current obstacle.
+    /// Bytes accepted in spite of obstacles. Bytes that are accepted later without an obstacle reduce it.
     overdraft: u64,
     logged: Option<Instant>,
     demanded: Option<Instant>,

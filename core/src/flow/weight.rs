@@ -1,5 +1,6 @@
 //! Classifies local senders as light or heavy by the bytes that they queue between two visits of the token. While both
-//! kinds are active, the ring shortens its rotations to keep the latency of the light ones low.
+//! kinds are active, the ring shortens its rotations to keep the latency of the light ones low. This classification is
+//! separate from that of `allowance`, which decides which senders a hold blocks.
 
 use super::scheduler::LIGHT;
 use crate::seq::Seq;

@@ -11,7 +11,7 @@ const UNSTABLE: u32 = 3;
 /// A series ends after a quiet period of this many times `token` + `consensus`.
 const QUIET: u64 = 10;
 
-/// The latest series of disruptions: new rings that lost a member, or that re-formed with the same members.
+/// The latest series of disruptions: new rings that lost a failed member, or that re-formed with the same members.
 #[derive(Debug, Default)]
 pub struct Disruptions {
     count: u32,
@@ -33,7 +33,7 @@ impl Disruptions {
         }
     }
 
-    /// Whether a long series is in progress.
+    /// Whether a series of at least `UNSTABLE` disruptions is in progress.
     #[inline]
     pub fn is_unstable(&self, now: Instant) -> bool {
         self.count >= UNSTABLE && now < self.until

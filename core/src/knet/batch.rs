@@ -13,6 +13,7 @@ pub struct Batch {
     pub(super) frames: Run,
     /// The header of the first frame, without fragment numbers.
     pub(super) first: Data,
+    /// The most bytes of a frame that one packet carries.
     pub(super) fragment: usize,
 }
 

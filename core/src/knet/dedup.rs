@@ -5,7 +5,8 @@ use super::wire::Data;
 /// The number of sequence numbers that the filter remembers.
 const WINDOW: u16 = 4096;
 
-/// The sequence number of [`Data::DETACHED`]. Such packets are sent repeatedly, so the filter ignores this number.
+/// The sequence number of [`Data::DETACHED`]. The sentinel process sends the same packets with that header repeatedly,
+/// so the filter ignores this number.
 const EXEMPT: u16 = Data::DETACHED.seq;
 
 /// A sliding window of delivered sequence numbers. A frame outside the window counts as new, which is safe because

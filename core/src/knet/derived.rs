@@ -9,7 +9,8 @@
 use super::keyring::Role;
 use crate::time::{Instant, Span};
 
-/// Packets of distant phases that are tried per [`PERIOD`]. Deriving their keys takes about 3 % of that time.
+/// Packets of distant phases (more than one ahead) that are tried per [`PERIOD`]. Deriving their keys takes about 3 %
+/// of that time.
 const TRIES: u32 = 16;
 const PERIOD: Span = Span::from_millis(10);
 
@@ -130,6 +131,7 @@ mod tests {
         // Only the keys of phases 2 and 3 are new.
         assert_eq!(receiver.offer(&[0, 1, 2, 3], true), (4, 2));
         assert_eq!(receiver.offer(&[50; 100], false), (0, 0), "an authentic packet must not refill the rate limit");
+        // The sender has reached phase 3, so even authentic packets of phase 0 are rejected.
         assert_eq!(receiver.offer(&[0; 100], true), (0, 0));
     }
 

@@ -55,6 +55,7 @@ pub struct Engine {
     data_mtu: u32,
     /// The lowest data MTU among the links in use whose MTU is measured or configured; `None` until there is one.
     measured_mtu: Option<u32>,
+    /// The destination and bytes of the last unicast frame that may have been a token.
     last_unicast: (NodeId, Vec<u8>),
     reassembled: Vec<u8>,
     /// The size of the last probe that [`Engine::poll_control`] returned, in bytes.
@@ -175,6 +176,7 @@ impl Engine {
                 link.on_data_sent(packets, bytes, &mut self.local);
                 link.sent_large |= batch.frames.stride() > SMALL;
                 paths.push(link.path);
+                // A status frame shows that the token is late.
                 if status && !(skips_early_pings && link.heartbeat.is_up()) {
                     link.heartbeat.on_late_token(now);
                     self.deadline = self.deadline.min(Some(link.deadline(&self.local.settings).max(now)));
@@ -217,7 +219,7 @@ impl Engine {
         }
     }
 
-    /// Whether `frame` equals the previous unicast frame and has the same destination. Remembers it for the next call.
+    /// Whether `to` and `frame` are the same as in the previous call. Remembers them for the next call.
     fn repeats(&mut self, to: NodeId, frame: &[u8]) -> bool {
         let (node, last) = &mut self.last_unicast;
         let same = std::mem::replace(node, to) == to && last == frame;
@@ -242,7 +244,8 @@ impl Engine {
         self.receive_opened(link, from, OpenedPacket::new(packet), now)
     }
 
-    /// Handles a packet that arrived from the address `from` on the socket of `link`.
+    /// Handles an opened (decrypted) packet that arrived from the address `from` on the socket of `link`. Returns the
+    /// frame that it contains or completes, if any.
     pub fn receive_opened<'a>(
         &'a mut self,
         link: LinkId,
@@ -259,6 +262,7 @@ impl Engine {
             }
         };
         let handled = Packet::decode(packet).and_then(|decoded| {
+            // A session key may seal only data packets, and only those of the node that it belongs to.
             if serial.is_some_and(|serial| serial.sender != decoded.node || !matches!(decoded.body, Body::Data(..))) {
                 return Err(Rejected::Format);
             }
@@ -309,7 +313,7 @@ impl Engine {
         }
         host.advance(&mut self.local, now);
         // `summarize` visits every peer, so calling it for each ping and pong would have quadratic cost. It is skipped
-        // if the packet changed neither the earliest deadline nor an MTU.
+        // if the packet changed neither the earliest deadline nor an MTU, unless that deadline has passed.
         let (all, earliest) = (&self.local.settings, self.deadline);
         let unaffected = before.is_some_and(|(was_due, mtus)| {
             let due = host.deadline(all);
@@ -478,7 +482,8 @@ fn is_classic_join(frame: &[u8]) -> bool {
         && Mark::decode(frame).is_none()
 }
 
-/// Whether a unicast frame may be a token, rather than relayed data. A compressed frame cannot be inspected.
+/// Whether a unicast frame may be a token, rather than relayed data: a multicast frame, or a bundle of them, which has
+/// the type of a hold cancel. A compressed frame cannot be inspected, so it counts as a possible token.
 #[inline]
 fn is_token(frame: &[u8], compression: u8) -> bool {
     compression != 0

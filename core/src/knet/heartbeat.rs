@@ -9,7 +9,8 @@ use crate::time::{Instant, Span};
 
 /// [`Heartbeat::on_late_token`] calls that are closer together than this belong to the same delay of the token.
 const SAME_TOKEN_DELAY: Span = Span::from_millis(500);
-/// The longest interval between the pings to an unreachable peer in a small cluster.
+/// The longest interval between pings on a link that is down while its peer has no good link. In a large cluster,
+/// `PingThrottle::early` is added to it.
 const SEARCH_INTERVAL: Span = Span::from_millis(1000);
 /// The shortest interval between pings.
 const SPACING: Span = Span::from_millis(10);
@@ -77,8 +78,8 @@ pub(super) struct Heartbeat {
     up: bool,
     /// Timely pongs since the last timeout.
     pongs: u32,
-    /// Whether the link is down while the peer has no good link. The `knet_pong_count` pongs that bring the link up are
-    /// then collected without waiting for the ping interval.
+    /// Whether the peer has lacked a good link at some time since this one went down; false once it is up again. The
+    /// `knet_pong_count` pongs that bring the link up are then collected without waiting for the ping interval.
     needed: bool,
     /// Whether an early ping is pending.
     early_ping: bool,
@@ -96,6 +97,7 @@ pub(super) struct Heartbeat {
     round_trip: Span,
     /// The number of the last ping that was sent.
     last_number: u64,
+    /// The number of the newest answered ping.
     answered_number: u64,
     loss_score: u32,
     /// Whether the link is down because it loses most pings.
@@ -123,7 +125,7 @@ impl Heartbeat {
         self.failing
     }
 
-    /// Starts or stops the repeated pings that measure the link's quality.
+    /// Starts or stops the repeated pings that measure the link's quality, and sets the throttle for all extra pings.
     pub fn watch(&mut self, watched: bool, throttle: PingThrottle) {
         (self.watched, self.throttle) = (watched, throttle);
     }
@@ -189,6 +191,7 @@ impl Heartbeat {
             // With a long token timeout, the configured interval would delay the peer's return by many seconds.
             interval = interval.min(SEARCH_INTERVAL + self.throttle.early);
         }
+        // A failing link that still answers is pinged at the same rate as one whose quality is being measured.
         if self.watched || (self.failing && self.pongs > 0) {
             interval = interval.min(shortest.max(Span(settings.ping_interval.0 / WATCH_RATE)));
         }
@@ -205,7 +208,8 @@ impl Heartbeat {
         Stamp { number: self.last_number, sent: now }
     }
 
-    /// Handles the pong to `ping`. Returns `None` if it is replayed, or older than a pong that has already arrived.
+    /// Handles the pong to `ping`. Returns `None` if it is replayed, is older than a pong that has already arrived, or
+    /// answers a ping that was never sent.
     pub fn on_pong(&mut self, ping: Stamp, loaded: bool, settings: &LinkSettings, now: Instant) -> Option<Answer> {
         let Stamp { number, sent } = ping;
         // An equal send time does not mean a replay, because path MTU discovery sends several pings at one instant.
@@ -218,6 +222,7 @@ impl Heartbeat {
         let answer = Answer { round_trip: now.since(sent), lost: skipped.min(GAP_MAX.into()) as u32, loaded };
         (self.answered, self.answered_number, self.last_pong) = (Some(sent), number, now);
         self.waiting = (self.answered < self.last_ping).then_some(now);
+        // Loss that the ring's own data can explain does not count against a link that is up.
         self.update_loss_score(if loaded && self.up { 0 } else { answer.lost });
         if answer.round_trip <= settings.ping_timeout {
             (self.round_trip, self.overdue) = (answer.round_trip, false);
@@ -250,7 +255,8 @@ impl Heartbeat {
         self.waiting = self.waiting.map(|since| since.after(pause).min(now));
     }
 
-    /// When the outstanding pong is overdue, and when the link times out.
+    /// When the outstanding pong is overdue, and when the link times out. `None` if no pong is outstanding, or if no
+    /// timely pong has arrived since the link was created or last timed out.
     fn limits(&self, settings: &LinkSettings) -> Option<(Instant, Instant)> {
         let since = self.waiting.filter(|_| self.pongs > 0)?;
         let timeout = self.last_pong.after(settings.ping_timeout).after(self.round_trip).after(self.round_trip);
