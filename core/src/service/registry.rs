@@ -41,7 +41,7 @@ pub struct Entry {
     pub listed: u32,
     /// Whether clients may use it in this configuration.
     pub enabled: fn(&NodeConfig) -> bool,
-    /// `None` if the registry holds no instance for this entry.
+    /// Creates the service; `None` if the registry holds no instance for this entry.
     create: Option<Constructor>,
 }
 
@@ -125,7 +125,8 @@ fn position(service: Service) -> Option<usize> {
 pub struct Registry {
     /// Parallel to [`ENTRIES`].
     instances: Vec<Option<Box<dyn ControlService>>>,
-    /// Cached by [`Registry::settle`], because the event loop asks in every iteration.
+    /// The earliest deadline of all services. [`Registry::settle`] caches it, because the event loop reads it in every
+    /// iteration.
     deadline: Option<Instant>,
     demand: Demand,
 }

@@ -125,7 +125,7 @@ impl Cpg {
         self.clients.insert(client, Client::default());
     }
 
-    /// The client through which a local process has joined a group.
+    /// The client through which a local process is in a group, or is joining or leaving it.
     pub fn client_in(&self, group: &GroupName, pid: u32) -> Option<ClientId> {
         let is_same = |other: &Client| other.joined.is_some_and(|joined| joined.pid == pid);
         let attached = &self.groups.get(self.groups.find(group.bytes())?).attached;
@@ -138,8 +138,8 @@ impl Cpg {
         self.clients.get(client).is_some_and(|state| state.is_expendable)
     }
 
-    /// Removes a client, and returns the leave message for its process. Unlike corosync, this also works for a group
-    /// with an empty name, where corosync keeps the process as a member forever.
+    /// Removes a client, and returns the leave message for its process if one must still be sent. It does so even for a
+    /// group with an empty name, in which corosync keeps the process as a member forever.
     pub fn disconnect(&mut self, client: ClientId) -> Option<Message> {
         let state = self.clients.remove(client)?;
         self.initial_due -= usize::from(state.initial_due);
@@ -264,7 +264,8 @@ impl Cpg {
         &self.groups.get(group).listeners
     }
 
-    /// Whether a process of this node is in the group. Otherwise messages from this node to it are dropped.
+    /// Whether a process of this node is in the group. If none is, the receivers drop this node's messages to the
+    /// group.
     pub fn has_local_member(&self, group: GroupIndex) -> bool {
         self.groups.get(group).has_node(self.me)
     }
@@ -279,7 +280,7 @@ impl Cpg {
         &self.groups.get(group).name
     }
 
-    /// cpg_membership_get.
+    /// cpg_membership_get. It returns at most `CPG_MEMBERS_MAX` members.
     pub fn membership(&mut self, client: ClientId, group: &GroupName) -> Result<Vec<CpgMember>, Status> {
         self.client(client)?;
         let members = self.groups.find(group.bytes()).map_or(&[][..], |index| &self.groups.get(index).members);

@@ -27,7 +27,7 @@ pub const SERVICE: u32 = evensong_proto::Service::Cpg as u32;
 const PROCJOIN: u32 = 0;
 const PROCLEAVE: u32 = 1;
 const JOINLIST: u32 = 2;
-/// Function of an ordinary message.
+/// The function id of a mcast, which carries a complete, unfragmented client message.
 pub const MCAST: u32 = 3;
 const OLD_DOWNLIST: u32 = 4;
 const DOWNLIST: u32 = 5;
@@ -229,9 +229,9 @@ pub fn decode(function: u32, bytes: &[u8], order: Order) -> Result<Option<Exec>,
     Ok(Some(exec))
 }
 
-/// Decodes a mcast of `total` bytes from its first bytes, which include the group header. Returns the group, the
-/// sending process and the position of the payload. For any other or invalid message it returns `None`, and the caller
-/// must decode the complete message.
+/// Decodes a mcast of `total` bytes from its first bytes, which start with the header that names the Totem process
+/// group "a". Returns the name of the cpg group, the sending process and the position of the payload. For any other or
+/// invalid message it returns `None`, and the caller must decode the complete message.
 #[inline]
 pub fn decode_mcast_head(head: &[u8], total: usize, order: Order) -> Option<(&[u8], u32, Range<usize>)> {
     let mut reader = message_for(b"a", head, order).ok()??;

@@ -152,7 +152,7 @@ impl Evs {
         Ok((self.me, self.config.members.clone()))
     }
 
-    /// Adds the clients that a message to `groups` reaches.
+    /// Appends to `into` the local clients that a message to `groups` reaches.
     pub fn receivers(&self, groups: &[EvsGroup], into: &mut Vec<ClientId>) {
         if self.last_groups.as_deref().is_some_and(|last| is_same(last, groups)) {
             into.extend_from_slice(&self.last_receivers);

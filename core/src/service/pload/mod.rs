@@ -1,5 +1,5 @@
-//! The pload service, a load test: every node multicasts a given number of messages, and logs how long it took to
-//! receive that many.
+//! The pload service, a load test: every node multicasts a given number of messages. Each node logs how long it took to
+//! receive that many, counting the messages of all senders together.
 //!
 //! corosync's pload messages make a corosync daemon exit at the end of the test, so evensong uses messages of its own.
 //! corosync ignores those, so the test starts only on a ring of evensong nodes.
@@ -46,7 +46,7 @@ struct LoadTest {
     in_flight: u32,
     /// Messages received from all nodes.
     received: u32,
-    /// When the first load message arrived.
+    /// When the first load message arrived. Before that, it holds the start of the test.
     since: Instant,
     /// When to send more messages.
     due: Option<Instant>,
@@ -68,6 +68,7 @@ impl Pload {
 }
 
 impl LoadTest {
+    /// The number of messages that this node may send now.
     fn sendable(&self) -> u32 {
         let at_once = (IN_FLIGHT_BYTES_MAX / self.size.max(1)).clamp(1, IN_FLIGHT_MAX);
         at_once.saturating_sub(self.in_flight).min(self.left)

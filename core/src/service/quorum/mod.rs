@@ -31,11 +31,14 @@ struct Client {
     tracks: bool,
 }
 
-/// The membership that was last reported to clients, and the one that will be reported after synchronization.
+/// The memberships from which node list events are computed.
 #[derive(Debug, Default)]
 struct Members {
+    /// The ring of the latest regular configuration.
     ring: RingId,
+    /// The members that the tracking clients were last notified of.
     reported: Vec<NodeId>,
+    /// The members of the latest regular configuration. Tracking clients are notified of them after synchronization.
     next: Vec<NodeId>,
     /// The nodes that were in every transitional configuration since clients were last notified; `None` if no
     /// transitional configuration has been delivered since then.

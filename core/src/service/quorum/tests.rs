@@ -129,6 +129,7 @@ fn b53_joined_and_left_lists() {
 fn tracking_starts_with_the_current_state() {
     let mut fixture = Fixture::new(true);
     let ring = fixture.change(&[], &[1]);
+    // `starts` is true if these flags make the client receive the current state at once.
     for (flags, starts) in [(1, true), (2, true), (4, false), (0, false)] {
         fixture.outputs.clear();
         assert_eq!(fixture.ask(NEW, Request::TrackStop), Ok(None));
@@ -137,6 +138,7 @@ fn tracking_starts_with_the_current_state() {
         let first = Event::Nodes { ring, members, joined: vec![], left: vec![] };
         let second = Event::Quorum { quorate: false, ring: RingId::default(), members: vec![] };
         assert_eq!(fixture.events(NEW), if starts { vec![first, second] } else { vec![] }, "flags {flags}");
+        // Flags 2 and 4 have started tracking, so a second start fails. Flags 0 and 1 have not.
         let again = fixture.ask(NEW, Request::TrackStart { flags: 4 });
         assert_eq!(again, if flags > 1 { Err(Status::Exist) } else { Ok(None) });
     }

@@ -21,7 +21,8 @@ use monitor::Monitor;
 use watch::Watch;
 
 const PREFIX: &str = "resources.";
-/// The key with the seconds after which the watchdog resets the machine unless it gets a keepalive.
+/// The cmap key of the watchdog timeout, in seconds. The watchdog resets the machine if it gets no keepalive for that
+/// long.
 const TIMEOUT: &str = "resources.watchdog_timeout";
 const TIMEOUT_DEFAULT: u32 = 6;
 const TIMEOUT_MIN: u32 = 2;
@@ -39,7 +40,8 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// Reads the watchdog timeout from the map. A missing or invalid value is overwritten with the last valid one.
+    /// Reads the watchdog timeout from the map. A missing or invalid value is overwritten with the last valid one,
+    /// which at startup is the default.
     fn read_timeout(&mut self, context: &mut Context<'_>) {
         let set = context.maps.config.get(TIMEOUT).and_then(Value::as_u64);
         let good = set.and_then(|set| u32::try_from(set).ok()).filter(|set| (TIMEOUT_MIN..=TIMEOUT_MAX).contains(set));

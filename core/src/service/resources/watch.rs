@@ -26,7 +26,8 @@ struct Resource {
     period: Span,
     /// When to check the resource next; `None` after a failed check, until the resource is reconfigured.
     due: Option<Instant>,
-    /// When its monitor last wrote `last_updated`.
+    /// When the resource's monitor last wrote `last_updated`. Before the first write, it is the time at which watching
+    /// began.
     updated: Instant,
 }
 
@@ -112,6 +113,7 @@ impl Resource {
     }
 }
 
+/// Logs the failure of a resource, and asks the daemon for its `recovery` action. An unknown action is only logged.
 fn recover(prefix: &str, why: &str, context: &mut Context<'_>) {
     let recovery = context.maps.config.get(&format!("{prefix}recovery")).and_then(Value::as_text).unwrap_or_default();
     let done = match recovery {

@@ -50,7 +50,9 @@ impl Backlog {
         self.bytes == 0 && self.lost.is_empty()
     }
 
-    /// Queues an event. To stay within `limit` bytes, it drops the newest events of lower priorities, or else this one.
+    /// Queues an event. To stay within `limit` bytes, it drops whole segments of lower priorities, the lowest priority
+    /// and newest segment first. If that is not enough, it drops this event. Each affected handle gets a loss
+    /// notification.
     pub fn push(&mut self, priority: u8, delivery: Delivery<'_>, limit: usize) {
         let priority = usize::from(priority);
         while self.bytes + delivery.size() > limit {
@@ -76,8 +78,8 @@ impl Backlog {
         self.lost.insert(handle, subscription);
     }
 
-    /// Takes up to `count` encoded events of the highest queued priority. If a loss notification is pending, it is
-    /// returned instead.
+    /// Takes up to `count` encoded events from the oldest segment of the highest queued priority. If a loss
+    /// notification is pending, it is returned instead.
     pub fn take(&mut self, count: usize) -> Vec<u8> {
         if let Some((handle, subscription)) = self.lost.pop_first() {
             let (mut patterns, mut event, mut record) = (Vec::new(), Vec::new(), Vec::new());
@@ -103,8 +105,8 @@ impl Backlog {
         records
     }
 
-    /// Lets `fate` decide on each queued event of a handle, after its subscriptions have changed. Any loss is reported
-    /// to the subscription `fallback`.
+    /// Lets `fate` decide on each queued event of a handle, after the handle's subscriptions have changed. A new or
+    /// still pending loss is reported to the subscription `fallback`, or not at all if that is `None`.
     pub fn reassign(&mut self, handle: u64, fallback: Option<u32>, fate: &mut dyn FnMut(&Delivery<'_>) -> Fate) {
         let mut lost = self.lost.remove(&handle).is_some();
         self.bytes = 0;

@@ -18,14 +18,15 @@ pub enum Recipient {
     Reply(ClientId),
     /// As an event with this tag, for an asynchronous call.
     Event(u64),
-    /// An asynchronous call that is expected to fail, so the client waits for it. An error is returned as the reply,
-    /// and only success also produces the event.
+    /// For an asynchronous call that the local replica expects to fail: the client waits for the result, and gets it as
+    /// the reply. If the call succeeds after all, the client also gets the event with `tag`, if there is a tag.
     Checked {
         client: ClientId,
         tag: Option<u64>,
     },
-    /// The call is a status query that confirms, in ring order, that a checkpoint has no active replica (see
-    /// `collocated`).
+    /// The call is a status query that stands in for a client's call on a checkpoint without an active replica (see
+    /// `collocated`). The client gets `SA_AIS_ERR_NOT_EXIST` if the checkpoint still has none when the query is
+    /// delivered, and otherwise `SA_AIS_ERR_TRY_AGAIN`.
     Inactive {
         client: ClientId,
         handle: u64,

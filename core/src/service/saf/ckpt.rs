@@ -81,6 +81,7 @@ struct Checkpoint<'a> {
 impl Checkpoint<'_> {
     fn apply(&mut self, call: Id, op: Op, local: &Local) -> Applied {
         let flags = self.attributes.flags;
+        // `asynchronous` is true if the creation flags ask for asynchronous updates of the replicas.
         let asynchronous = flags & (ckpt::ACTIVE_REPLICA | ckpt::ACTIVE_REPLICA_WEAK) != 0;
         match op {
             Op::Open { .. } => return Err(Status::BadOperation),
@@ -138,6 +139,7 @@ impl Checkpoint<'_> {
     }
 
     fn remove(&mut self, id: &Blob) -> Result<(u64, Entry), Status> {
+        // The default section, whose id is empty, can neither be deleted nor given an expiry time.
         require(!id.is_empty(), Status::InvalidParam)?;
         let (position, _) = self.find(id)?;
         Ok((position, self.sections.remove(position).ok_or(Status::NotExist)?))

@@ -22,8 +22,9 @@ pub struct Inactive(BTreeSet<Id>);
 
 /// Applies a checkpoint call, and updates the set of checkpoints without an active replica.
 pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applied {
-    // The flags must match exactly. That exempts the checkpoints of `libSaCkpt.so.1`, which carry an additional flag,
-    // because that library reads and writes a checkpoint while it opens it.
+    // The flags must be exactly `COLLOCATED` and one of the two `ACTIVE_REPLICA` flags. That exempts the checkpoints of
+    // `libSaCkpt.so.1`, which carry an additional flag. They must be exempt because that library reads and writes a
+    // checkpoint while it opens it.
     let is_collocated = matches!(&op, Op::Open { create: Some(attributes), .. }
         if matches!(attributes.flags ^ COLLOCATED, ACTIVE_REPLICA | ACTIVE_REPLICA_WEAK));
     let activated = if let Op::SetActiveReplica { handle } = op { Some(call.handle(handle)) } else { None };
@@ -34,6 +35,7 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
     } else if is_collocated && store.get(call.id).is_some() {
         // A checkpoint has the id of the call that created it, so this call has created a new one.
         inactive.insert(call.id);
+        // Deleting a checkpoint leaves its id in the set, so remove such ids when the set has grown too large.
         if inactive.len() > 2 * store.usage(Kind::Checkpoint).objects {
             inactive.retain(|id| store.get(*id).is_some());
         }

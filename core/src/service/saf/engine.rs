@@ -2,8 +2,9 @@
 //! replicas on each new ring.
 //!
 //! The *participants* are the members that announced the SA Forum capability. After service synchronization they
-//! compare the versions of their replicas, transfer the replicas that differ, and merge them (see [`Phase`]). This uses
-//! ordinary messages, so cpg and quorum wait only for the merge.
+//! compare the versions of their replicas, transfer the replicas that differ, and merge them (see [`Phase`]). The
+//! comparison and the transfer use ordinary messages, so cpg and quorum continue meanwhile. They wait only during the
+//! merge, which holds back the ring's deliveries.
 //!
 //! Each node's records form a byte stream that is valid on one ring only. If a node has sent a record completely, it
 //! also delivers that record itself. A record that its own sender has not delivered was therefore applied nowhere, and
@@ -68,9 +69,11 @@ struct Epoch {
     unsent: Records,
     /// Whether the transitional configuration that ends this ring has been delivered.
     ending: bool,
-    /// The quorum state, pause and memory share that this node last reported to the participants.
+    /// The quorum state that this node last reported to the participants; `None` before its first report on this ring.
     reported_quorum: Option<Option<bool>>,
+    /// Whether this node has asked the participants to pause their publishers.
     reported_pause: bool,
+    /// The memory share that this node last reported to the participants.
     reported_share: Option<Share>,
     /// Whether a [`Record::Expire`] of this node is in flight.
     expiring: bool,
@@ -140,8 +143,8 @@ impl Engine {
         self.epoch.shares.values().copied().fold(self.guard.share(), Share::min)
     }
 
-    /// Whether every participant has announced a memory share. Only then do all apply the lowest share; otherwise all
-    /// apply the full limits.
+    /// Whether every participant has announced a memory share. If so, the lowest share scales the limits on all of
+    /// them. Otherwise they all apply the full limits.
     fn agrees_on_shares(&self) -> bool {
         self.epoch.shares.len() == self.epoch.participants.len()
     }
@@ -164,6 +167,7 @@ impl Engine {
         self.epoch.participants.len() == 1
     }
 
+    /// Enters `Phase::Serving`, and sends this node's undelivered records on the new ring.
     fn serve(&mut self) {
         self.epoch.phase = Phase::Serving;
         self.apply_shares();

@@ -68,7 +68,7 @@ impl Seen {
     }
 }
 
-/// Extends a hash chain. The result is never 0.
+/// Extends a hash chain. The result is never 0, which is the history hash of an unused replica.
 pub fn chain(hash: u64, values: &[u64]) -> u64 {
     let step = |hash: u64, value: &u64| {
         let mixed = (hash ^ value).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);

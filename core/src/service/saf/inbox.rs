@@ -31,10 +31,12 @@ const REPLAY_MAX: usize = 80 << 20;
 /// The limit of one backlog while all backlogs together have reached [`TOTAL_MAX`].
 const SCARCE_MAX: usize = 256 << 10;
 const TOTAL_MAX: usize = 256 << 20;
-/// These three limit the number of subscriptions and their total [`Subscription::cost`], and thereby the time that
-/// matching one event takes.
+/// The maximum number of subscriptions of one handle. This limit and the next two bound the time that matching one
+/// event takes.
 const PER_HANDLE_MAX: usize = 256;
+/// The maximum number of subscriptions on this node.
 const PER_NODE_MAX: usize = 4096;
+/// The maximum total [`Subscription::cost`] on this node.
 const COST_MAX: usize = 1 << 20;
 /// Limits the work of one subscribe or unsubscribe: the number of stored events times the cost of the subscriptions
 /// that they are compared with.
@@ -83,9 +85,11 @@ impl Inbox {
 #[derive(Debug, Default)]
 pub struct Inboxes {
     sessions: BTreeMap<u64, Inbox>,
-    /// The bytes of all backlogs, and the number and cost of all subscriptions.
+    /// The bytes of all backlogs.
     total: usize,
+    /// The number of subscriptions on this node.
     subscriptions: usize,
+    /// The total cost of those subscriptions.
     cost: usize,
     /// Sessions whose backlog has changed.
     changed: Vec<u64>,
@@ -146,8 +150,8 @@ impl Inboxes {
         Ok(())
     }
 
-    /// Removes a subscription. Each of its unread events passes to the first remaining subscription that matches.
-    /// Events that cannot be compared within [`COMPARED_MAX`] are reported as lost.
+    /// Removes a subscription. Each of its unread events passes to the first remaining subscription that matches, or is
+    /// dropped if none does. Events that cannot be compared within [`COMPARED_MAX`] are reported as lost.
     pub fn unsubscribe(&mut self, handle: Handle, id: u32) -> Result<(), Status> {
         let inbox = self.sessions.get_mut(&handle.session).ok_or(Status::NotExist)?;
         let subscriptions = inbox.subscriptions.get_mut(&handle.number).ok_or(Status::NotExist)?;
@@ -218,7 +222,8 @@ impl Inboxes {
         self.audiences.clear();
     }
 
-    /// Queues the events for each handle that has a matching subscription, now or in a later iteration.
+    /// Queues the events for each handle that has a matching subscription, now or in a later iteration. If too many
+    /// events already await matching, it reports a loss to each handle instead.
     pub fn offer<'a, I: Iterator<Item = &'a [u8]>>(&mut self, audience: &Audience, events: impl Fn() -> I) {
         if audience.is_empty() {
             return;

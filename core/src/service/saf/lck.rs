@@ -41,7 +41,8 @@ coded_struct! {
 }
 
 impl Lock {
-    /// Detaches the lock from its handle, which is closing. Returns true if the lock stays as an orphan.
+    /// Detaches the lock from its handle, which is closing. A request that still waits fails. Returns true if the lock
+    /// stays as an orphan.
     pub fn abandon(&mut self, local: &mut Local) -> bool {
         if !self.granted {
             local.complete(self.id, Err(Status::BadHandle));
@@ -110,7 +111,8 @@ fn request(locks: &mut Vec<Lock>, new: Lock, local: &mut Local) -> Applied {
     Ok(Progress::Blocked)
 }
 
-/// Appends a lock. If it must wait, the holders that block it are notified.
+/// Appends a lock or a request. Unless it is already granted or has `no_queue` set, the holders that block it are
+/// notified.
 pub fn enqueue(locks: &mut Vec<Lock>, new: Lock, local: &mut Local) {
     if !new.granted && !new.no_queue {
         locks.iter().filter(|holder| holder.blocks(&new)).for_each(|holder| holder.notify(&new, local));

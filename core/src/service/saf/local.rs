@@ -77,14 +77,16 @@ pub enum Effect {
 pub struct Local {
     pub node: NodeId,
     pub now: Instant,
-    /// The stamp for new timers: the replica's current history hash.
+    /// The replica's current history hash, which is the same on all nodes. It stamps new timers and seeds generated
+    /// section ids.
     pub stamp: u64,
     pub effects: Vec<Effect>,
     pub inboxes: Inboxes,
     pub trackers: Trackers,
     pub inactive: Inactive,
     pub garbage: Garbage,
-    /// For each queue handle, how many of the messages that were queued at its opening still need a notification.
+    /// For each queue handle, the number of messages that it has yet to be notified of. They were already in the queue
+    /// when the handle was opened.
     pub unannounced: BTreeMap<Handle, usize>,
     pub rule_off: Option<Rule>,
     /// The results of the calls that are being withdrawn, by call number.

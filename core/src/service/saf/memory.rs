@@ -69,9 +69,9 @@ impl Share {
 pub struct Guard {
     /// The bytes that the daemon may use; `None` if unknown.
     pub memory: Option<u64>,
-    /// The memory use at the last trial allocation.
+    /// The memory use at the last trial allocation, or the lowest use since then if that is less.
     probed: u64,
-    /// The bytes that checkpoint writes may have allocated since their last trial allocation.
+    /// The bytes that checkpoint writes may have allocated since `can_fill` last made a trial allocation.
     filled: u64,
 }
 
@@ -85,7 +85,8 @@ impl Guard {
         self.memory.is_none_or(|memory| held <= memory / 4 * 3)
     }
 
-    /// Whether the allocator can supply `more` bytes beyond the `held` ones.
+    /// Whether the allocator can supply `more` bytes beyond the `held` ones. It returns true without a trial allocation
+    /// until their sum has grown by a quarter of `RESERVE`.
     pub fn can_allocate(&mut self, held: u64, more: u64) -> bool {
         self.probed = self.probed.min(held + more);
         if held + more < self.probed + RESERVE / 4 {

@@ -2,7 +2,7 @@
 //!
 //! A *side* is a set of members with equal replicas. Sides are ranked, and the higher side wins a conflict. The handles
 //! and locks of a node are taken only from that node's own side, so the merge also releases those of nodes that have
-//! left or restarted.
+//! left or restarted. Only a lock that may become an orphan outlives its node.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -90,8 +90,9 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> (Replica, Merge)
         for mut object in store.into_objects() {
             object.detach_if(&|handle| !nodes.contains(&handle.node), &mut Local::default());
             if let Body::Resource { locks } = &mut object.header.body {
-                // A lock of a node outside this side is an orphan. If that node has rejoined, its own side knows
-                // whether it still holds the lock, so this copy is dropped.
+                // The handles of nodes outside this side were just detached, so any lock that such a node still has
+                // here is an orphan. If the node has rejoined, its own side knows whether it still holds the lock, so
+                // this copy is dropped.
                 let is_back = |lock: &Lock| known.iter().any(|side| side.has_requested(lock));
                 locks.retain(|lock| nodes.contains(&lock.id.node) || !is_back(lock));
                 let held = merged.store.counterpart(&object).map_or(&[][..], Object::locks);
@@ -104,8 +105,8 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> (Replica, Merge)
     (merged, rest)
 }
 
-/// Removes the locks that a higher side has released, or that conflict with one of its locks, and closes their handles.
-/// `held` are the locks that the higher sides have on this resource.
+/// Removes each granted lock that a higher side has released, already has, or blocks with another lock, and closes its
+/// handle. `held` are the locks that the higher sides have on this resource.
 fn revoke(resource: &mut Object, held: &[Lock], higher: &[SideState], local: &mut Local) {
     let Body::Resource { locks } = &mut resource.header.body else { return };
     let mut losers = Vec::new();
@@ -178,8 +179,8 @@ fn plan_messages(
         loser.detach_if(&|_| true, local);
     }
     let emptied = if let Body::Queue { queue } = &loser.header.body { queue.emptied } else { None };
-    // Messages are removed from the winner only if the loser lacks them because it has read them, and not because it
-    // has emptied the queue during the partition.
+    // A message that the loser has seen but no longer has counts as read, and is removed from the winner. That does not
+    // hold if the loser has emptied the queue during the partition, so the winner then keeps all its messages.
     let has_only_read = emptied.is_none_or(|call| winner_saw.contains(call));
     let unread = (has_only_read && winner.is_copy_of(loser) && local.obeys(Rule::MessagesOnce)).then(BTreeSet::new);
     (Content::Messages { unread }, [winner, loser].map(|side| side.readers(local.node).collect()))

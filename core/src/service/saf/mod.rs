@@ -96,7 +96,8 @@ struct Batch {
     events: Vec<u8>,
 }
 
-/// A call that is expensive to start or to apply. Such calls are queued, and one starts per event loop iteration.
+/// A call that is expensive to start or to apply. At most one queued call starts per event loop iteration. An upload is
+/// always queued, and a change of subscriptions only if it cannot start at once.
 #[derive(Debug)]
 enum Expensive {
     /// A large request that the connection has sent in parts.
@@ -126,7 +127,7 @@ pub struct Saf {
     next_event_id: u32,
     /// The expensive calls that have not started yet.
     waiting: VecDeque<(ClientId, Expensive)>,
-    /// The number of the subscribe or unsubscribe call that is in progress.
+    /// The call number of the subscribe or unsubscribe that is in progress, if any.
     subscribing: Option<u64>,
     participation: Participation,
     wants_new_ring: bool,

@@ -45,7 +45,7 @@ coded_struct! {
         pub sizes: Vec<u64>,
         pub thresholds: Thresholds,
         pub receivers: Vec<Waiter>,
-        /// The last open call that emptied the queue.
+        /// The last `saMsgQueueOpen` call that discarded messages because it had `SA_MSG_QUEUE_EMPTY` set.
         pub emptied: Option<Id>,
     }
 }
@@ -56,7 +56,8 @@ impl Queue {
         self.receivers.drain(..).for_each(|receiver| local.complete(receiver.call.id, Err(status)));
     }
 
-    /// Gives messages to blocked receivers.
+    /// Gives messages to blocked receivers. If the next message is too large for a receiver, that call ends with
+    /// `Answer::BufferTooSmall`, and the message stays queued.
     pub fn serve(&mut self, messages: &mut Entries, local: &mut Local) {
         self.receivers.retain(|receiver| {
             let Some(size) = messages.iter().next().map(|next| next.data.len() as u64) else { return true };
@@ -188,7 +189,7 @@ fn status(Object { header, entries, .. }: &Object, local: &Local) -> Applied {
     Ok(Progress::Answer(Answer::Queue { status }))
 }
 
-/// Notifies the queue's reader of `count` new messages.
+/// Notifies the queue's reader of `count` new messages, if it is on this node and has asked for notifications.
 fn announce(queue: &Object, count: usize, local: &mut Local) {
     queue.readers(local.node).for_each(|handle| announce_to(handle, count, local));
 }

@@ -17,8 +17,9 @@ use super::msg::Queue;
 pub const READ: u8 = 1;
 /// Access to write a checkpoint or publish on a channel.
 pub const WRITE: u8 = 2;
-/// The bytes that an object and a handle count against the memory limit.
+/// The bytes that an object counts against the memory limit, without its handles and entries.
 const OBJECT_COST: u64 = 4096;
+/// The bytes that an open handle counts against the memory limit.
 pub const HANDLE_COST: u64 = 256;
 
 /// The maximum length of `Header::aliases`.
@@ -127,7 +128,8 @@ impl Object {
         self.header.aliases.truncate(ALIASES_MAX);
     }
 
-    /// Whether both were created with the same attributes.
+    /// Whether both objects are of one kind and have the same attributes. A queue's retention time and a queue group's
+    /// policy are not compared.
     pub fn is_like(&self, other: &Object) -> bool {
         match (&self.header.body, &other.header.body) {
             (Body::Checkpoint { attributes: own }, Body::Checkpoint { attributes }) => own == attributes,

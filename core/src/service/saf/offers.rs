@@ -44,6 +44,7 @@ impl Offers {
     pub fn push<'a>(&mut self, offer: Offer, events: impl Iterator<Item = &'a [u8]>) {
         let mut items = Vec::new();
         events.for_each(|event| evt::push_item(&mut items, event));
+        // Consecutive offers that share one audience count its memory only once.
         let is_shared = self.queue.back().is_some_and(|(last, ..)| Arc::ptr_eq(&last.audience, &offer.audience));
         let cost = OVERHEAD + items.len() + if is_shared { 0 } else { size_of_val(&*offer.audience) };
         self.bytes += cost;

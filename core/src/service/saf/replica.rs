@@ -26,7 +26,7 @@ coded_struct! {
         pub history: u64,
         /// The sequence number of the last ring on which a quorum provider reported quorum.
         pub quorate_ring: u64,
-        /// The number of calls applied, without checkpoint reads.
+        /// The number of calls applied, not counting those that only read a checkpoint, its section list or its status.
         pub calls: u64,
     }
 }
@@ -68,8 +68,8 @@ impl Replica {
         }
     }
 
-    /// Whether the replica suggests that a send, reply or synchronize will fail. Only a hint: calls that are ordered
-    /// before it may not have arrived yet.
+    /// Whether the replica suggests that a message send, a message reply or a checkpoint synchronize call will fail.
+    /// This is only a hint, because calls that the ring orders before that call may not have arrived yet.
     pub fn expects_failure(&self, node: NodeId, session: u64, op: &Op) -> bool {
         match op {
             Op::Msg { op } => msg::expects_failure(&self.store, &self.senders, node, op),
@@ -122,7 +122,8 @@ impl Replica {
         }
         self.store.close_all(call, local);
         self.senders.retain(|_, sender| {
-            // Handles with the same number are equal if they belong to the same session on the same node.
+            // Comparing two handles with the same arbitrary number tests whether the calls have the same node and
+            // session.
             let ends = sender.call.handle(0) == call.handle(0);
             if ends {
                 local.complete(sender.call.id, Err(Status::BadHandle));
