@@ -11,7 +11,7 @@ use crate::time::{Instant, Span};
 
 /// Shortest interval between two logged retransmit lists. A lossy ring has thousands a second.
 const RETRANSMIT_INTERVAL: Span = Span::from_millis(1000);
-/// The bytes of UDP payload that every IPv4 path carries.
+/// The bytes of UDP payload that every IPv4 path carries: a datagram of 576 bytes, less the IP and UDP headers.
 const ALWAYS_FITS: usize = 548;
 
 /// The line for a new ring, whose id is hexadecimal as in corosync.
@@ -73,7 +73,7 @@ pub fn failed_to_receive(RingId { rep, seq }: RingId, frame: Seq, rotations: u32
 /// The line of a node that leaves because all others miss its frame.
 pub const FAILED_TO_SEND: &str = "FAILED TO SEND: no member receives a frame of this node; leaving the ring";
 
-/// The line for a rotation that exceeds `token_warning`.
+/// The line for a rotation that took more than `token_warning` percent of the token timeout. 0 disables the warning.
 pub fn late_token(took: Span, config: &TotemConfig) -> Option<String> {
     let percent = u64::from(config.token_warning.min(100));
     (percent > 0 && took.0 > config.token.0 / 100 * percent).then(|| {

@@ -44,7 +44,7 @@ mod tests {
     fn a_forged_number_advances_one_step_and_other_nodes_catch_up() {
         let led = follow(1000, MAX);
         assert_eq!(led, USUAL + LEAP);
-        assert!(may_be_stored(led + 1000 * STEP), "a restarted node continues from that number");
+        assert!(may_be_stored(led + 1000 * STEP), "a restarted node must accept the raised number from its file");
         let (mut other, next) = (9, led + STEP);
         for _ in 0..2 {
             other = follow(other, next);

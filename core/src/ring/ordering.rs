@@ -56,11 +56,13 @@ pub enum Event<M> {
     Config(Arc<TotemConfchg>),
 }
 
-/// How far this node has received and how far it can deliver. The two differ while a safe message is not yet stable.
+/// How far this node has received and how far it can deliver. The two differ while a received frame is neither
+/// delivered nor stable, for example because it holds a safe message.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Reach {
     /// This node has all frames up to here.
     pub received: Seq,
+    /// All frames up to here were delivered, or are stable and will be.
     pub deliverable: Seq,
 }
 
@@ -199,7 +201,7 @@ impl<M> Ordering<M> {
 
     /// Counts this visit for each missing frame up to `last`, and returns the newly lost frames. A frame counts as lost
     /// at the second visit, because at the first the token may merely have overtaken it. `took` is the duration of the
-    /// rotation; `None` for the first.
+    /// rotation, or `None` for a ring's first token.
     pub fn count_missing(&mut self, last: Seq, took: Option<Span>, env: &Env) -> Loss {
         self.request_after = request_after(took.filter(|_| env.is_pure()), env.config.miss_count_const);
         let (mut loss, mut burst, mut missing) = (Loss::default(), 0, Vec::new());
@@ -256,8 +258,8 @@ impl<M> Ordering<M> {
         last
     }
 
-    /// Lowers the token's aru to this node's. Once it is lowered, only the node that did so last (`aru_addr`) may raise
-    /// it.
+    /// Sets the token's aru to this node's, if this node may change it. Any node may lower it. While `aru_addr` names
+    /// the node that lowered it last, only that node may raise it.
     pub fn update_aru(&self, token: &mut Token, env: &Env) {
         let my_aru = self.live().my_aru();
         let lowers = my_aru.is_before(token.aru) && env.rules.on(Mutation::LowerAru);
@@ -313,7 +315,8 @@ impl<M> Ordering<M> {
         u32::try_from(frames).unwrap_or(u32::MAX)
     }
 
-    /// Sends new frames within `limit`, and at least one if it allows any. Unless `to` is `ALL`, that node relays them.
+    /// Sends new frames until `limit` is reached. The last batch may exceed `limit.bytes`, and the first is sent even
+    /// if `limit.bytes` is 0. Unless `to` is `ALL`, that node relays the frames.
     pub fn originate(
         &mut self,
         token: &mut Token,
@@ -351,7 +354,7 @@ impl<M> Ordering<M> {
         Mcast { encapsulated: ORDINARY, from: env.me, seq, sent: self.originated, ring, guarantee: 0 }
     }
 
-    /// Whether no member misses a frame or waits for a safe one to become stable.
+    /// Whether no member misses a frame, this visit has retransmitted none, and no safe frame awaits delivery here.
     pub fn is_settled(&self, token: &Token) -> bool {
         self.retransmitted.is_empty() && token.rtr.is_empty() && token.aru_addr == NodeId(0) && !self.awaits_safe()
     }

@@ -67,8 +67,8 @@ impl Outbox {
         self.regular.set_fills(all_evensong);
     }
 
-    /// Closes the partly filled payloads, so that they can be sent. That of the client queue stays open, and may still
-    /// fill up, if at least `beyond` payloads precede it.
+    /// Closes the partly filled payload of each queue, so that it can be sent. The client queue's payload stays open,
+    /// and may still fill up, if at least `beyond` payloads precede it.
     pub fn flush(&mut self, beyond: usize) {
         if self.regular.len() < beyond {
             self.regular.flush();

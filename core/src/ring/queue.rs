@@ -30,8 +30,9 @@ pub struct Queue {
     /// Whether the messages in the packer's unfinished payload are safe.
     staged_safe: bool,
     waiting: VecDeque<Waiting>,
-    /// The number of payloads in `waiting`, and how many make the queue full.
+    /// The number of payloads in `waiting`.
     count: usize,
+    /// The number of payloads at which the queue is full.
     target: usize,
     /// The frames already sent of a fragmented message whose last fragment is still queued. The message is the last
     /// piece of the first frame, and fills all the others.
@@ -79,9 +80,9 @@ impl Queue {
     /// not end within a message of up to `whole` bytes, and may exceed both limits to complete such a message if it is
     /// the visit's first.
     pub fn visit(&self, frames: u32, bytes: u64, whole: usize) -> u32 {
-        // The number of payloads within the limits, and of those before the current message.
+        // `fitting` counts the payloads within the limits. `before` counts those up to the last message boundary.
         let (mut fitting, mut before) = (0, 0);
-        // A message that is already partly sent counts as larger than `whole`.
+        // `message` counts the bytes since that boundary. A partly sent message counts as larger than `whole`.
         let (mut total, mut message) = (0, if self.begun.is_empty() { 0 } else { whole });
         for (count, payload) in (1..).zip(self.waiting.iter().flat_map(|waiting| waiting.batch.each())) {
             total += payload.len() as u64;
@@ -333,7 +334,7 @@ mod tests {
     }
 
     fn take(assembler: &mut Assembler, frame: &Bytes) -> Vec<usize> {
-        let messages = assembler.take(&frame.slice(MCAST_HEADER..), Order::NATIVE).expect("it was packed here");
+        let messages = assembler.take(&frame.slice(MCAST_HEADER..), Order::NATIVE).expect("malformed payload");
         messages.iter().map(Bytes::len).collect()
     }
 
@@ -352,7 +353,7 @@ mod tests {
             queue.set_fills(false);
             let (mut new, mut later) = (Assembler::default(), Vec::new());
             while let Some(frame) = send(&mut queue) {
-                let packed = Packed::decode(&frame[MCAST_HEADER..], Order::NATIVE).expect("it was packed here");
+                let packed = Packed::decode(&frame[MCAST_HEADER..], Order::NATIVE).expect("malformed payload");
                 assert!(packed.count() == 1 || packed.fragmented == 0 && packed.continuation == 0);
                 seen.extend(take(&mut old, &frame));
                 later.extend(take(&mut new, &frame));

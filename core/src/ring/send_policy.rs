@@ -31,7 +31,7 @@ const CONTENDED_FOR: Span = Span::from_millis(100);
 /// interval exceeds `SHARED_MAX`, only `SHARED_MIN` applies.
 const SHARED_MIN: Span = Span::from_millis(20);
 const SHARED_MAX: Span = Span::from_millis(500);
-/// Frames of a visit that heavy local senders leave to light ones.
+/// Heavy local senders leave this many frames of an extended visit to light ones, but at most a quarter of the visit.
 const LIGHT_RESERVE: u32 = 3;
 /// corosync's default `netmtu` on udpu.
 const UDPU_FRAME: u32 = 1500;
@@ -47,7 +47,7 @@ struct LightSenders {
     shared_until: Instant,
     /// Until when a light sender counts as sharing this node's send queue with a heavy sender.
     queue_shared_until: Instant,
-    /// Whether a local light sender has queued a message since the last visit.
+    /// Whether a local light sender has queued a message since the last visit, while a heavy sender was active.
     waiting: bool,
     /// Frames sent beyond this node's share in order to include such messages. The next visit is shorter by as many.
     debt: u32,
@@ -77,15 +77,17 @@ pub struct SendPolicy {
     relay: Relay,
     /// The bytes per rotation above which some member loses frames: the lowest overflow limit of any member.
     limit: u64,
-    /// The token's sequence number on its last arrival, and the load of the rotation that ended then.
+    /// The token's sequence number on its last arrival.
     arrived_seq: Seq,
+    /// The load of the rotation that ended then.
     load: RotationLoad,
     /// Whether that rotation lost nothing, and had small visits of many members.
     many_small_visits: bool,
     /// Until then, other nodes count as sending heavily.
     contended_until: Instant,
-    /// What the latest visit sent, and the backlog that it found: this node's part of the token's `fcc` and `backlog`.
+    /// What the latest visit sent. Its frames are this node's part of the token's `fcc`.
     sent: Sent,
+    /// The frames that were waiting when the latest visit began: this node's part of the token's `backlog`.
     backlog: u32,
     light: LightSenders,
     /// Whether a slow client on some node is blocking the senders of its groups.
@@ -152,7 +154,7 @@ impl SendPolicy {
         (self.bounds.frame as usize).saturating_sub(2 * MCAST_HEADER)
     }
 
-    /// The bytes per visit and the payload of new frames, if bytes are limited.
+    /// The bytes that a visit may send and the payload size for new frames, if the controller limits bytes.
     pub fn budget(&self, env: &Env) -> Option<(u64, usize)> {
         let (bytes, frame) = self.controller.budget(self.share(env))?;
         Some((bytes, frame.min(self.bounds.frame) as usize - 2 * MCAST_HEADER))
@@ -171,8 +173,8 @@ impl SendPolicy {
         outbox.regular.is_empty() && self.sent.frames < self.share(env)
     }
 
-    /// The most frames to which a visit may be extended if that empties the queue. The extension may exceed the
-    /// controller's `DELAY_TARGET`, but no other limit.
+    /// The most frames to which a visit may be extended if that empties the queue: at most twice its share. The
+    /// extension may exceed the controller's `DELAY_TARGET`, but no other limit.
     fn extended_share(&self) -> u32 {
         let senders = self.load.competitors + 1;
         let bound = self.bounds.visit_of(self.limit).min(self.bounds.window / senders);
@@ -273,7 +275,8 @@ impl SendPolicy {
         token.limit = lowest.filter(|_| env.is_adaptive());
     }
 
-    /// Frames that a visit with this `backlog` may send, retransmissions included.
+    /// The number of frames that a visit with this `backlog` may send, retransmissions included. It is 1 while the
+    /// members probe the rotation time without load (see `congestion::path`).
     pub fn allowance(&self, token: &Token, backlog: u32, view: View<'_>, env: &Env) -> u32 {
         if self.path.is_probing() && view.operational {
             return 1;
@@ -348,7 +351,8 @@ impl SendPolicy {
         target.min(extended - LIGHT_RESERVE.min(extended / 4))
     }
 
-    /// A light local sender has queued a message. `shared_queue`: a heavy local sender is active too.
+    /// A light local sender has queued a message. That has an effect only while a heavy sender is active on some node.
+    /// `shared_queue` is true if one is active on this node.
     #[inline]
     pub fn on_light_message(&mut self, shared_queue: bool, now: Instant) {
         if shared_queue || self.is_contended(now) {
@@ -366,6 +370,7 @@ impl SendPolicy {
         now < self.contended_until
     }
 
+    /// Whether all frames of the last rotation were this node's, and no light sender counts as active.
     pub fn is_only_sender(&self, now: Instant) -> bool {
         self.load.frames == self.load.own && now >= self.light.shared_until
     }

@@ -8,8 +8,8 @@ use crate::config::{FailureConfig, Inherited, NodeConfig};
 use crate::time::Span;
 
 const TICK_MAX: Span = Span::from_millis(200);
-/// An idle token is held for at least this long, or for two ticks if that is less. With a shorter hold, an idle daemon
-/// would use more CPU time than corosync.
+/// `Terms::hold` is at least this long, or two ticks if that is less. With a shorter hold, an idle daemon would use
+/// more CPU time than corosync.
 const HOLD_MIN: Span = Span::from_millis(80);
 const MARGIN_MIN: Span = Span::from_millis(100);
 /// The most by which a promise exceeds the failure timeout, so that a failure does not stop delivery for noticeably
@@ -53,13 +53,13 @@ impl Terms {
         self.ticks(2).min(HOLD_MIN).max(self.ticks(1))
     }
 
-    /// When the token's last renewal of the lease is this old, status frames take over. It covers two holds, because
-    /// the token proves promises only from the visit before the last.
+    /// When the token's last renewal of the lease is this old, status frames take over. This time covers two holds,
+    /// because the token proves promises only from the visit before the last.
     pub fn late(self) -> Span {
         self.hold() * 2 + self.ticks(1)
     }
 
-    /// Whether the failure timeout is configured below its default. The stall limit does not shrink with it.
+    /// Whether the failure timeout is configured below its default. The stall limit then equals that default.
     pub fn is_shortened(self) -> bool {
         self.timeout < self.stall_limit
     }

@@ -38,7 +38,7 @@ fn the_first_ring() {
     let mut outputs = VecDeque::new();
     ring.start(Instant(0), &mut outputs);
     ring.start(Instant(0), &mut outputs);
-    assert_eq!(outputs.len(), 2, "a second start does nothing");
+    assert_eq!(outputs.len(), 2, "a second start must produce no output");
     assert_eq!(outputs[0], Output::StoreRingSeq { seq: 5 });
     let Output::Log(line) = &outputs[1] else { panic!("a log line expected") };
     assert_eq!(line.text, "A new membership (7.5) was formed. Members joined: 7");
@@ -77,7 +77,7 @@ fn joins_do_not_multiply_with_the_number_of_peers() {
         let mut ring = started(&NodeConfig { node: NodeId(1), nodes: nodes.clone(), ..config(false) });
         let (mut now, mut outputs) = (Instant(0) + ring.env.config.join, VecDeque::new());
         for &from in &nodes[2..] {
-            // Peers share a link or a CPU, and each copy of a join takes 50 µs.
+            // The peers share a link or a CPU. Each sends its join to all `count` nodes, which takes 50 µs per node.
             now = Instant(now.0 + 50_000 * u64::from(count));
             let join = Join {
                 from,
@@ -117,7 +117,7 @@ fn a_node_with_peers_looks_for_them() {
     let mut config = config(false);
     config.nodes.push(NodeId(9));
     let mut ring = started(&config);
-    let due = ring.next_deadline().expect("merge detect is due");
+    let due = ring.next_deadline().expect("the merge detect timer must be running");
     let mut outputs = VecDeque::new();
     ring.tick(Instant(due.0 - 1), &mut outputs);
     assert!(outputs.is_empty());
@@ -131,8 +131,8 @@ fn a_node_with_peers_looks_for_them() {
 #[test]
 fn merges_back_off_and_resume_when_the_path_heals() {
     const HEALS_MS: u64 = 70_000;
-    // `victims`: which nodes lose large packets. Status frames test the path, so the nodes do not merge a second time
-    // until it heals.
+    // `victims` marks the nodes that receive no large packets. Status frames test the path, so the nodes do not merge a
+    // second time until it heals.
     for victims in [[true, true], [false, true]] {
         let nodes = [NodeId(7), NodeId(9)];
         let both = NodeConfig { nodes: nodes.to_vec(), ..config(false) };
@@ -185,7 +185,7 @@ proptest! {
             };
             prop_assert_eq!(&got, &message);
             let Some(Event::Delivery(delivery)) = framed.poll_event() else { panic!("delivery expected") };
-            let bytes = match framed.found(&delivery).expect("it was delivered just now") {
+            let bytes = match framed.found(&delivery).expect("the delivered message must be readable") {
                 Found::Inside(memory, range) => memory[range].to_vec(),
                 Found::Joined(chain) => chain.join(),
             };

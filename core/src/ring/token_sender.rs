@@ -47,8 +47,9 @@ impl Activity {
 /// The last token sent, and the rotation time from which its retransmission timeout follows.
 #[derive(Debug, Default)]
 pub struct TokenSender {
-    /// The sequence number and time of the last token that arrived.
+    /// The hop count (`token_seq`) of the last token that arrived.
     token_seq: Seq,
+    /// When that token arrived.
     arrived: Option<Instant>,
     /// The smoothed rotation time; zero if unknown.
     rotation: Span,
@@ -56,8 +57,9 @@ pub struct TokenSender {
     loaded: [Span; 3],
     last: Option<(NodeId, Bytes)>,
     timer: Timer,
-    /// The number of retransmissions of the last token, and of all tokens.
+    /// The number of retransmissions of the last token. `hasten` resets it.
     retries: u32,
+    /// The number of retransmissions of all tokens.
     total: u64,
     jitter: Jitter,
 }
@@ -159,14 +161,14 @@ impl TokenSender {
             0 => QUICK_START,
             rotation => Span(rotation.saturating_mul(QUICK_ROTATIONS)).max(QUICK_MIN),
         };
-        // On a slow link the token waits behind the data, and copies would only join that queue. So wait at least 1.5
-        // times as long as the fastest of the last loaded rotations took.
+        // On a slow link the token waits behind the data, and retransmissions would only join that queue. So wait at
+        // least 1.5 times as long as the fastest of the last loaded rotations took.
         let loaded = self.loaded.iter().min().filter(|_| activity == Activity::Loaded);
         let first = first.max(Span(loaded.map_or(0, |took| took.0.saturating_add(took.0 / 2))));
         Span(first.0.checked_shl(self.retries.min(20)).unwrap_or(u64::MAX)).min(configured)
     }
 
-    /// Whether the last token had to be retransmitted.
+    /// Whether the last token has been retransmitted. Retransmissions before a call of `hasten` do not count.
     #[inline]
     pub fn is_late(&self) -> bool {
         self.retries > 0
@@ -206,7 +208,7 @@ mod tests {
 
     const CONFIGURED: Span = Span::from_millis(1300);
 
-    /// Every second rotation waits for a lost token, as with 5 % loss on a ring of nine.
+    /// Every other rotation waits for a lost token, as with 5 % loss on a ring of nine.
     #[test]
     fn lost_tokens_do_not_inflate_the_estimate() {
         let (mut sender, mut now) = (TokenSender::default(), Instant(0));

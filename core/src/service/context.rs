@@ -283,7 +283,7 @@ pub trait ControlService: Any + Debug + Send {
     /// The daemon completed [`Output::Reload`]; `None` if the new configuration was rejected.
     fn reloaded(&mut self, _reload: Option<&Reload>, _context: &mut Context<'_>) {}
 
-    /// The daemon completed [`Output::ReopenLogs`].
+    /// The daemon completed [`Output::ReopenLogs`]. `done` is false if it failed.
     fn logs_reopened(&mut self, _ticket: u64, _done: bool, _context: &mut Context<'_>) {}
 
     /// The transport has reached a phase of a key rotation.

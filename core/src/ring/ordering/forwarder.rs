@@ -20,7 +20,8 @@ pub struct Forwarder {
 }
 
 impl Forwarder {
-    /// Sends or buffers frames. Their order is preserved.
+    /// Buffers a single frame that takes at most half of a bundle, and sends anything else at once. The order of the
+    /// frames is preserved.
     #[inline]
     pub fn push(&mut self, to: NodeId, run: Run, env: &Env, outputs: &mut Outputs) {
         let (len, room) = (PREFIX + run.bytes().len(), self.limit.min(u16::MAX.into()).saturating_sub(HEADER));

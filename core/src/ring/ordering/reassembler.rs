@@ -28,6 +28,7 @@ struct Open {
     origin: NodeId,
     order: Order,
     run: Run,
+    /// The index in `run` of the next frame to unpack.
     next: usize,
     /// Whether the frame before `next` belongs to service synchronization.
     sync: bool,
@@ -80,7 +81,7 @@ impl Reassembler {
                 self.bad_frames += u64::from(assembler.take_discarded());
             }
         }
-        // `syncing` changes only between two messages, so its value applies to all frames until a message is complete.
+        // `syncing` can change only after a message has been returned, so one assembler serves the whole loop below.
         open.sync = self.syncing;
         let assembler = self.assemblers[usize::from(open.sync)].entry(origin).or_default();
         while open.next < open.run.len() {

@@ -31,15 +31,17 @@ pub struct Recovery<M> {
     high_delivered: Seq,
     /// The frames of the new ring.
     pub window: Window<M>,
-    /// Old-ring frames that this node still has to copy, and those that another member has copied.
+    /// The old-ring frames that this node still has to copy.
     copies: VecDeque<(Seq, Bytes)>,
+    /// The sequence numbers of the old-ring frames that another member has copied.
     copied: BTreeSet<u32>,
     /// Whether this node has set the token's retransmit flag.
     set_flag: bool,
     /// The number of consecutive visits with the flag clear.
     flag_clear: u32,
-    /// The sequence number of the last copy, and the number of consecutive visits at which all members had it.
+    /// The token's sequence number at the second visit with the flag clear, when all copies have been sent.
     install_seq: Seq,
+    /// The number of consecutive later visits at which all members had the frames up to `install_seq`.
     complete: u32,
 }
 
@@ -105,7 +107,8 @@ impl<M> Recovery<M> {
     }
 
     /// Clears a corrupt retransmit flag if the number of visits without a new frame (`quiet`) exceeds `QUIET`. A member
-    /// with copies left would have sent some in every rotation.
+    /// with copies left would have sent some in every rotation. The flag stays set while the token has retransmit
+    /// requests or this node has copies left.
     pub fn correct_flag(&self, token: &mut Token, quiet: u32) {
         if quiet > QUIET && token.rtr.is_empty() && self.copies.is_empty() {
             token.retrans = 0;

@@ -187,7 +187,7 @@ impl Cfg {
             _ if number == CryptoPhase::Activated as u32 => (CryptoPhase::Activated, activated, loaded),
             _ => return,
         };
-        // A node is in one phase at a time, so that a late announcement does not count for the next rotation.
+        // A node is in one phase at a time, so that a late announcement does not count for the next key rotation.
         other.remove(&from);
         let is_new = nodes.insert(from);
         nodes.retain(|node| context.members.contains(node));

@@ -1,8 +1,8 @@
 //! The vote among local cfg clients on whether the node may shut down (`corosync_cfg_try_shutdown`).
 //!
 //! One client requests the shutdown, and all other clients that track cfg events are asked. The node stops only if all
-//! of them agree before the timeout. A client that disconnects counts as agreeing. With [`REGARDLESS`] the clients are
-//! still asked, but their answers do not affect the result.
+//! of them agree before the timeout. A client that disconnects or stops tracking counts as agreeing. With
+//! [`REGARDLESS`] the clients are still asked, but their answers do not affect the result.
 
 use evensong_proto::ids::ClientId;
 
@@ -33,7 +33,7 @@ pub struct Vote {
     pub flags: u32,
     /// The deadline, after which a client that has not answered counts as opposed.
     pub until: Instant,
-    /// The clients that were asked, with their answers. Clients that have disconnected are removed.
+    /// The clients that were asked, with their answers. Clients that have disconnected or stopped tracking are removed.
     voters: Vec<(ClientId, Option<bool>)>,
 }
 

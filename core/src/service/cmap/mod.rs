@@ -2,8 +2,8 @@
 //!
 //! Clients read, write, iterate over and track the keys of the map that their connection has selected.
 //!
-//! On the ring (service 0), nodes exchange their `totem.config_version`. A node that joins a cluster with a higher
-//! version than its own has an outdated file, and exits.
+//! On the ring (service 0), nodes exchange their `totem.config_version`. If the cluster's version is higher than that
+//! of a joining node, that node has an outdated file, and exits.
 
 mod clients;
 mod guarded;

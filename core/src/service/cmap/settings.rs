@@ -102,6 +102,7 @@ pub fn publish_runtime_keys(totem: &TotemConfig, context: &mut Context<'_>) {
     }
 }
 
+/// The value of a `u32` key. The texts `yes` and `no` count as 1 and 0.
 fn number(map: &Map, key: &str) -> Option<u32> {
     match map.get(key)? {
         Value::U32(number) => Some(*number),

@@ -33,6 +33,7 @@ const KEY_MAX: usize = 256;
 const TYPE_U64: u8 = 8;
 const FIXED: usize = SERVICE_HEADER + 4 * 8;
 const ITEM: usize = 8 + KEY_MAX + 2 * 8;
+/// The size of a message without a version.
 const SIZE_WITHOUT: usize = FIXED + ITEM;
 const SIZE: usize = SIZE_WITHOUT + 8;
 const _: () = assert!(SIZE_WITHOUT == 328 && SIZE == 336);

@@ -29,10 +29,10 @@ pub(super) struct Change {
     survivors: Option<Vec<NodeId>>,
     /// The latest regular configuration.
     config: Arc<TotemConfchg>,
-    /// The processes in the joinlists received so far.
+    /// The processes in the joinlists that other nodes have sent so far.
     pub(super) reported: Vec<(NodeId, u32, GroupName)>,
     /// Processes that left during synchronization. A corosync node sends such a leave at once, but may list the process
-    /// in a joinlist before or after it.
+    /// in a joinlist before or after the leave. Such joinlist entries are ignored.
     gone: BTreeSet<(NodeId, u32, GroupName)>,
 }
 
@@ -61,7 +61,7 @@ impl Cpg {
         }
     }
 
-    /// The members of the previous configuration that have left since, including those that have come back.
+    /// The members of the last synchronized configuration that have left since, including those that have come back.
     fn lost(&self) -> Vec<NodeId> {
         let Some(survivors) = &self.change.survivors else { return Vec::new() };
         self.config.members.iter().copied().filter(|node| !survivors.contains(node)).collect()
@@ -92,7 +92,7 @@ impl Cpg {
         joinlists.collect()
     }
 
-    /// Records a joinlist of node `origin`.
+    /// Records a joinlist of node `origin`, up to `PROCESSES_MAX` entries per node. This node's own list is ignored.
     pub fn on_joinlist(&mut self, origin: NodeId, list: Vec<(u32, GroupName)>) {
         if origin != self.me {
             let reported = self.change.reported.iter().filter(|(node, ..)| *node == origin).count();

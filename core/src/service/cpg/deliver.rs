@@ -24,7 +24,8 @@ pub struct Piece {
 }
 
 impl Cpg {
-    /// Handles a join message. Clients always see `CPG_REASON_JOIN`, regardless of the reason in the message.
+    /// Handles a join message. Clients always see `CPG_REASON_JOIN`, regardless of the reason in the message. The join
+    /// is ignored if it comes from another node that already has `PROCESSES_MAX` memberships.
     pub fn on_join(&mut self, origin: NodeId, join: &Membership, outputs: &mut VecDeque<Output>) {
         if origin != self.me && !self.groups.has_room(origin) {
             return;

@@ -156,7 +156,7 @@ impl Groups {
         self.get_mut(index).attached.push(client);
     }
 
-    /// Takes a local client out of a group.
+    /// Takes a local client out of a group, and frees the group's index if the group is then unused.
     pub fn detach(&mut self, index: GroupIndex, client: ClientId) {
         let group = self.get_mut(index);
         group.attached.retain(|other| *other != client);
