@@ -83,7 +83,7 @@ impl Node {
         }
     }
 
-    /// A new node without one rule of the protocol, for the simulator's self-test.
+    /// A new node in which the given protocol rule is switched off, for the simulator's self-test.
     #[cfg(feature = "mutation")]
     pub fn without_rule(mut self, rule: crate::ring::mutation::Mutation) -> Node {
         use crate::ring::mutation::Mutation;
@@ -335,7 +335,7 @@ impl Node {
                 self.shared.outputs.push_back(Output::ReadStat { key });
             }
         }
-        // Even an empty call propagates changes, and so notifies the clients that track those keys.
+        // Even an empty call propagates changes, and so notifies the clients that track the keys updated above.
         self.control.call(&mut self.shared, |_, _| ());
     }
 
@@ -526,7 +526,7 @@ impl Node {
         self.multicast.frames.bytes(payload).unwrap_or_default()
     }
 
-    /// The same bytes without reassembly: one part for each frame.
+    /// Like `payload`, but without reassembly: returns one part for each frame.
     #[inline]
     pub fn payload_pieces(&self, payload: Payload) -> impl Iterator<Item = &[u8]> {
         self.multicast.frames.pieces(payload)
@@ -591,7 +591,7 @@ impl Node {
         crate::links::addresses(&self.control.links)
     }
 
-    /// Whether a cpg client is a member of a group, joining or leaving.
+    /// Whether a cpg client is a member of a group, or is joining or leaving one.
     pub fn is_in_group(&self, client: ClientId) -> bool {
         self.multicast.cpg.is_in_group(client)
     }

@@ -80,7 +80,7 @@ impl Host {
         self.links.iter().map(|link| link.deadline(all)).min()
     }
 
-    /// The lowest data MTU among all links in use, and among the links in use whose MTU discovery has finished.
+    /// Returns two values: the lowest data MTU of all links in use, and the lowest of those that are measured.
     pub fn data_mtus(&self, all: &Settings) -> [Option<u32>; 2] {
         let measured = self.links_in_use().filter(|link| link.pmtu.is_measured());
         [self.links_in_use().map(|link| link.data_mtu(all)).min(), measured.map(|link| link.data_mtu(all)).min()]
@@ -144,7 +144,7 @@ impl Host {
             if lacks_good_link {
                 link.heartbeat.mark_needed();
             }
-            // During the grace period, only frequent pings can distinguish a lossy link from a long queue in time.
+            // Only frequent pings can distinguish a lossy link from a long queue before the grace period ends.
             let in_grace = unreachable && self.chosen.has(link);
             link.heartbeat.watch(in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()), local.throttle);
         }
@@ -159,7 +159,7 @@ impl Host {
     /// Called when this node sends a join message of corosync's membership protocol ("classic", without leases). As
     /// with libknet, an unreachable peer then gets no grace period, and lossy links are taken down early. Otherwise the
     /// few packets that cross a lossy link would restart the consensus timeout, which stalls the healthy nodes or keeps
-    /// the lossy node quorate beside them.
+    /// the lossy node quorate at the same time as they are.
     ///
     /// Returns whether anything changed.
     pub fn on_classic_gather(&mut self) -> bool {
@@ -195,7 +195,7 @@ impl Host {
         !self.grace_cancelled && self.last_received.is_some_and(|last_received| now.since(last_received) < link.grace())
     }
 
-    /// Chooses the links that carry data.
+    /// Chooses the links that carry data. An unreachable peer keeps its chosen links until their grace period ends.
     ///
     /// In passive mode, a second link is added at once if the best link is suspect (a pong is overdue, or MTU probes
     /// are lost), because waiting for the ping timeout would use up most of the token timeout. If all links are
@@ -259,7 +259,8 @@ impl Host {
     }
 
     /// Checks a packet's link and source address against the peer's configuration, and returns the link it arrived on.
-    /// `strict` is the option `block_unlisted_ips`.
+    /// `strict` is the option `block_unlisted_ips`. If it is off, control packets may come from any address, and data
+    /// from the peer's address on any link.
     pub fn admit(&mut self, on: LinkId, from: IpAddr, body: &Body<'_>, strict: bool) -> Result<&mut Link, Rejected> {
         let named = match body {
             Body::Data(..) => None,
@@ -335,6 +336,7 @@ impl Host {
         }
         self.dedup.slide(data.seq);
         self.reassembly.expire(now, |seq| self.dedup.covers(seq));
+        // Only channel 0 carries Totem frames.
         if data.channel != 0 {
             return Ok(Arrival::Nothing);
         }

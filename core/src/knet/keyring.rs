@@ -17,7 +17,7 @@ const LINGER: Span = Span::from_millis(250);
 /// Why the loaded key became active.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Activation {
-    /// All members have loaded it, or a peer sends with it.
+    /// All members have loaded the key, a peer sends with it, or a reload has returned to the key that is active.
     Confirmed,
     /// [`CONFIRM_TIMEOUT`] has passed, and some member may lack it.
     TimedOut,

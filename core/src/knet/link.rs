@@ -89,7 +89,8 @@ impl Link {
         self.heartbeat.is_overdue() || self.pmtu.is_in_doubt()
     }
 
-    /// How long the link still carries data after the peer's last data or pong, if no link is usable.
+    /// How long the link still carries data after the peer's last data or pong, if no link is usable. A link that
+    /// loses most pings gets no grace period.
     pub fn grace(&self) -> Span {
         Span(if self.heartbeat.is_failing() { 0 } else { self.settings.ping_timeout.0.saturating_mul(GRACE_TIMEOUTS) })
     }
@@ -119,8 +120,8 @@ impl Link {
         }
     }
 
-    /// Sends an extra ping that reports the current sequence number. Its pong is ignored, so that load does not bring a
-    /// link up sooner.
+    /// Sends an extra ping that reports the current sequence number. The more frames are sent, the more such pings
+    /// there are. Their pongs are ignored, so that load does not bring a link up sooner.
     pub fn announce(&mut self, local: &mut Local) {
         let ping = Ping { link: self.path.link, time: [0xff; 16], seq: local.seq, timed: false };
         self.send(Kind::Ping, Body::Ping(ping), local);

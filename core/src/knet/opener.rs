@@ -16,7 +16,8 @@ pub enum Protection {
     Envelope,
     /// It was sealed with a [session](super::session) key of the current ring.
     Session(Serial),
-    /// The datagram has the session format, but belongs to another ring or is forged. The packet is empty.
+    /// The datagram has the session format but did not open, usually because it belongs to another ring or is forged.
+    /// The packet is empty.
     Stale,
 }
 

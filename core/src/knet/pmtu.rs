@@ -22,13 +22,15 @@ struct Search {
     good: u32,
     /// The smallest size that is known to be too large.
     bad: u32,
-    /// The route's MTU, once known.
+    /// The MTU of the local route; `IP_MAX` until the kernel reveals it by rejecting a larger probe.
     route: u32,
     /// Whether this is only a check that the current MTU still works, rather than a full search.
     verifying: bool,
-    /// The size that is being probed, how many of its probes were lost, and when the latest one was sent.
+    /// The size that is being probed.
     size: u32,
+    /// The number of lost probes of that size.
     lost: u32,
+    /// When the latest probe of that size was sent.
     sent: Option<Instant>,
 }
 
@@ -98,7 +100,7 @@ impl Pmtu {
     }
 
     /// When to call [`Pmtu::advance`]. `answered` is the send time of the newest answered ping, and `wait` the time
-    /// allowed for a probe's reply.
+    /// allowed for a probe's reply. Returns `None` while a probe is outstanding and no later ping has been answered.
     pub fn deadline(&self, interval: Span, answered: Option<Instant>, wait: Span) -> Option<Instant> {
         match (self.search, self.searched) {
             (Some(Search { sent: Some(sent), .. }), _) => (answered >= Some(sent)).then(|| sent.after(wait)),
@@ -107,7 +109,7 @@ impl Pmtu {
         }
     }
 
-    /// Called at the deadline. Returns the size of the probe to send.
+    /// Called at the deadline. Returns the size of the probe to send, or `None` if the search has ended.
     pub fn advance(&mut self, now: Instant) -> Option<u32> {
         let search = self.search.get_or_insert(Search::new(self.mtu, false));
         search.lost += u32::from(search.sent.is_some());
@@ -160,6 +162,7 @@ impl Pmtu {
         } else if good < ETHERNET && ETHERNET < bad {
             ETHERNET
         } else if good == ETHERNET || (self.measured && good == self.mtu) {
+            // `good` is probably the result, so one failing size can end the search.
             good + 1
         } else {
             good.midpoint(bad)

@@ -123,7 +123,8 @@ impl Quality {
             (true, None, 1..) => Condition::Lossy,
             (true, None, 0) => Condition::Recovering,
         };
-        // Pings before the oldest loss may precede the fault, and would dilute the loss percentage.
+        // With three or more series of losses, only the pings since the oldest loss count. Earlier ones may precede the
+        // fault, and would dilute the loss percentage.
         let pings = if series(self.lost) > 2 { u64::BITS - self.lost.leading_zeros() } else { u64::BITS };
         LinkQuality {
             condition,

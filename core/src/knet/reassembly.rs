@@ -15,7 +15,7 @@ const TIMEOUT: Span = Span::from_millis(2000);
 /// Identifies the frame to which a fragment belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FrameId {
-    /// In libknet's format: the frame's sequence number. A replayed fragment can have the same one.
+    /// In libknet's format: the frame's sequence number. A replayed fragment of an old frame can have the same number.
     Envelope(u16),
     /// With session keys: the number of the session, and the packet counter of the first fragment.
     Session(u32, u64),

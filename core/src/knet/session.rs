@@ -9,10 +9,10 @@
 //! ```
 //!
 //! Integers are big-endian. The first 12 bytes are both the nonce and the associated data. A key is derived from the
-//! cluster key, the session's salt, the sender's id, and the counter's high bits, its *phase*. The counter only grows,
-//! also across key rotations, so no nonce repeats under a key. The salt is a hash of the ring id and of a random value
-//! from every member, so it is new even if one member's random generator repeats itself, as after a virtual machine is
-//! reverted to a snapshot.
+//! cluster key, the session's salt, the sender's id, and the counter's high bits, its *phase*. Within a session, the
+//! counter only grows, also across key rotations, so no nonce repeats under a key. The salt is a hash of the ring id
+//! and of a random value from every member, so it is new even if one member's random generator repeats itself, as after
+//! a virtual machine is reverted to a snapshot.
 
 use std::fmt::Debug;
 use std::ops::Range;

@@ -37,7 +37,7 @@ pub struct LinkSettings {
 }
 
 impl LinkSettings {
-    /// corosync's defaults for an effective token timeout.
+    /// corosync's defaults. `token` is the token timeout, including the part that `token_coefficient` adds.
     pub fn new(number: LinkId, token: Span) -> LinkSettings {
         let (ping_interval, ping_timeout) = (Span(token.0 / 4), Span(token.0 / 2));
         LinkSettings { number, priority: 1, ping_interval, ping_timeout, ping_precision: 2048, pong_count: 2 }

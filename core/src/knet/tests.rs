@@ -41,8 +41,9 @@ struct Pair {
     /// The largest IP packet that each link carries; the interfaces have an MTU of 1500. A value of 0 cuts the link.
     /// The data MTU is 54 bytes less than the path MTU: 28 for IP and UDP, and 26 for the largest knet header.
     path_mtu: [usize; 2],
-    /// The delay in nanoseconds, by link and sending side. `loss` is in percent, and indexed likewise.
+    /// The delay in nanoseconds, by link and sending side.
     delay: [[u64; 2]; 2],
+    /// The packet loss in percent, by link and sending side.
     loss: [[u32; 2]; 2],
     queues: [[Queue; 2]; 2],
     random: u32,

@@ -31,7 +31,7 @@ impl DeliveryBudget {
         DeliveryBudget { limit, left: limit, interval, resume_at: None }
     }
 
-    /// Counts a message of a control service.
+    /// Charges the budget for delivering a control service's message of this many `bytes`.
     pub fn charge(&mut self, bytes: usize) {
         self.left = self.left.saturating_sub(1 + bytes / BYTES_PER_OUTPUT);
     }

@@ -133,7 +133,7 @@ impl Control {
         self.undelivered.drain(..).for_each(|message| Control::queue(message, shared));
     }
 
-    /// Queues bulk traffic, which services produce only when the ring has space for it. Returns whether there was any.
+    /// Queues bulk traffic, which services produce only when the ring has space for it. Returns whether any was queued.
     /// A quarter of the send queue stays free for cpg and evs, but one bulk message per token visit may use that too.
     pub fn send_bulk(&mut self, shared: &mut Shared) -> bool {
         let Shared { ring, outputs, now, .. } = shared;

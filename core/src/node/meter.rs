@@ -19,13 +19,15 @@ pub struct Meter {
     received: [u64; TYPES],
     /// When the token last arrived, and whether it is still here.
     arrived: Option<(Instant, bool)>,
-    /// Moving averages: the rotation time, the time that the token stays here, and the payloads that are queued when it
-    /// arrives (multiplied by [`VISITS`]).
+    /// The moving average of the token's rotation time.
     rotation: Span,
+    /// The moving average of the time that the token stays at this node.
     hold: Span,
+    /// The moving average of the number of payloads that are queued when the token arrives, multiplied by [`VISITS`].
     waiting: u64,
 }
 
+/// Updates the moving average `before` with the new sample `now`.
 fn mean(before: u64, now: u64) -> u64 {
     before - before / VISITS + now / VISITS
 }

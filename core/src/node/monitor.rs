@@ -16,13 +16,15 @@ use crate::time::{Instant, Span};
 /// The state that is kept between checks.
 #[derive(Debug, Default)]
 pub struct MonitorState {
-    /// The latest result of `Ring::progress`; before there is one, the time of the first check.
+    /// The latest time that `Ring::progress` has returned; until it returns one, the time of the first check.
     progress: Option<Instant>,
     /// Whether the ring is still the same as at `progress`, with no membership change begun since.
     same_ring: bool,
-    /// The alarms for interrupted delivery, an unstable membership and a blocked group.
+    /// The alarm for interrupted delivery.
     interrupted: Alarm,
+    /// The alarm for an unstable membership.
     unstable: Alarm,
+    /// The alarm for a group that is blocked by backpressure.
     blocked: Alarm,
 }
 
@@ -92,7 +94,7 @@ impl Monitor<'_> {
         }
     }
 
-    /// Time since the ring last delivered.
+    /// Time since a token last showed that all members had every frame, or had received more than before.
     pub fn since_progress(&self) -> Span {
         self.now.since(self.state.progress.unwrap_or(self.now))
     }

@@ -159,7 +159,8 @@ impl ServiceSync {
         self.steps.extend(self.barriers.take(origin, message));
     }
 
-    /// Handles a service's message if it is of a kind that exists only during synchronization; false for any other.
+    /// Handles the service messages that exist only during synchronization: announcements, salts and cpg's lists.
+    /// Returns false for any other message, and for all messages while no synchronization is running.
     pub fn on_service_message(
         &self,
         origin: NodeId,

@@ -66,7 +66,7 @@ impl Statistics {
     }
 }
 
-/// The key that a request reads, or the prefix of those keys.
+/// The key that a request reads, or the prefix if it reads several keys.
 pub fn keys_read_by(request: &Request) -> Option<&str> {
     match request {
         Request::Get { key } | Request::IterationStart { prefix: key } | Request::TrackAdd { key, .. } => Some(key),

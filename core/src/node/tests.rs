@@ -49,8 +49,9 @@ impl Call {
 /// A node under test, together with the payload memory that the daemon would own.
 pub(crate) struct Bench {
     pub node: Node,
-    /// The payload of the next or latest request, and the recipients that the node has named for it.
+    /// The payload of the next or latest request.
     payload: Vec<u8>,
+    /// The local recipients that the node has named for the latest request.
     recipients: Option<Recipients>,
     /// Log lines so far.
     pub logs: Vec<String>,
@@ -70,6 +71,7 @@ impl Bench {
         bench
     }
 
+    /// A node that has not been started yet.
     fn stopped(always_frame: bool) -> Bench {
         let node = Node::new(NodeConfig {
             node: NodeId(1),
@@ -239,7 +241,7 @@ fn evs_behaves_as_in_openais() {
         assert_eq!(bench.ask(1, Request::EvsJoin { groups: groups(&[1, 2, 2]) }), [reply(1, Status::Ok)]);
         let payload = bench.message(b"one");
         let joined = Request::EvsMcastJoined { guarantee: Guarantee::Safe, payload };
-        assert_eq!(bench.ask(1, joined.clone()), [evs_deliver(1, b"one")], "one delivery for two joined groups");
+        assert_eq!(bench.ask(1, joined.clone()), [evs_deliver(1, b"one")], "must arrive once, not once per group");
         assert_eq!(bench.ask(2, Request::EvsJoin { groups: groups(&[2]) }), [reply(2, Status::Ok)]);
         let payload = bench.message(b"two");
         let joined = Request::EvsMcastJoined { guarantee: Guarantee::Safe, payload };

@@ -50,6 +50,7 @@ impl Pair {
 #[test]
 fn data_leaves_a_queue_that_fills_gradually_or_at_once_in_either_direction() {
     for policy in [Policy::Passive, Policy::RoundRobin] {
+        // The delay of the packets from `side` grows by `step` ms every 100 ms, until it reaches `full` ms.
         for (side, step, full) in [(0, 2, 200), (1, 2, 200), (0, 1200, 1200), (1, 1200, 1200), (0, 120, 120)] {
             let mut pair = Pair::new(policy);
             for delay in (step..=full).step_by(step as usize) {
@@ -345,9 +346,11 @@ fn pings_per_second(peers: u8, silent: bool) -> usize {
 fn extra_pings_do_not_add_to_an_overload_of_many_peers() {
     // With up to 16 peers, each silent peer gets a ping every 50 ms.
     assert_eq!([1, 16].map(|peers| pings_per_second(peers, true)), [20, 320]);
+    // Each of the 100 token retransmissions per second triggers a ping to all 16 peers.
     assert!(pings_per_second(16, false) >= 1500);
+    // With 63 silent peers, each gets only one or two pings per second.
     assert!((63..=126).contains(&pings_per_second(63, true)));
-    // Extra pings help to choose among links, and here each of the many peers has only one.
+    // Extra pings help to choose among links, and here each of the many peers has only one link.
     assert!(pings_per_second(63, false) <= 63, "a late token must cause no extra pings");
 }
 

@@ -9,6 +9,7 @@ use crate::input::ReaderLevel;
 const SENDER: ClientId = ClientId(1);
 const READER: ClientId = ClientId(2);
 
+/// A node on which the clients `SENDER` and `READER` have joined the same cpg group.
 fn two_members(always_frame: bool) -> Bench {
     let mut bench = Bench::new(always_frame);
     for client in [SENDER.0, READER.0] {
@@ -54,6 +55,7 @@ fn a_burst_behind_a_queued_message_goes_into_frames() {
 #[test]
 fn a_burst_ends_with_the_senders_turn_and_continues_after_the_pass() {
     let mut bench = two_members(false);
+    // The scheduler's first round allows a client 2048 bytes. The second message, with its headers, exceeds that.
     assert_eq!(burst(&mut bench, &[1000; 5], &[]), Admission { executed: 2, decision: Decision::Wait(Wait::Turn) });
     bench.feed(Input::EndOfPass { active: 1 });
     assert!(bench.node.wants_pass());

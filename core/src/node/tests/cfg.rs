@@ -34,6 +34,7 @@ enum Seen {
     Reply(u32, u32),
     /// A shutdown request for a client to vote on: the client and the flags.
     Asked(u32, u32),
+    /// The daemon must exit with this status.
     Shutdown(u8),
     Reload,
     Reopen(u64),
@@ -124,6 +125,7 @@ fn links_and_addresses() {
         destination: destination.into(),
     };
     let about = |reachable, status| Answer::NodeStatus { reachable, versions: vec![0; 3], links: vec![status] };
+    // A link without a measured MTU reports the payload limit of a frame, which is 1410 bytes by default.
     let first = about(true, status("10.1.0.1", "", true, 1410));
     assert_eq!(bench.answer(Request::NodeStatus { node: NodeId(1) }), first);
     let second = about(false, status("10.1.0.1", "fd00::2", false, 1300));
@@ -151,6 +153,7 @@ fn all_must_agree_in_time() {
         assert_eq!(seen, [Seen::Reply(1, OK)], "a repeated vote counts once");
     }
     assert_eq!(bench.feed(Input::Disconnect { client: ClientId(2) }), [], "a disconnect counts as agreement");
+    // Client 3 does not answer, and the vote times out after 5 s.
     assert_eq!(bench.wait(4999), []);
     assert_eq!(bench.wait(1), [Seen::Reply(0, BUSY)], "a missing answer counts as a refusal");
 
@@ -167,7 +170,7 @@ fn flags_of_a_shutdown() {
     let timeout = MapEdit::Set { key: "cfg.shutdown_timeout".into(), value: Value::U32(100) };
     bench.feed(Input::Map(vec![timeout]));
     assert_eq!(bench.ask(0, Request::TryShutdown { flags: REGARDLESS }), [Seen::Asked(1, REGARDLESS)]);
-    assert_eq!(bench.wait(100), [Seen::Reply(0, OK), Seen::Shutdown(0)], "the shutdown proceeds without agreement");
+    assert_eq!(bench.wait(100), [Seen::Reply(0, OK), Seen::Shutdown(0)], "REGARDLESS must not need agreement");
     let seen = bench.ask(0, Request::TryShutdown { flags: IMMEDIATE });
     assert_eq!(seen, [Seen::Reply(0, OK), Seen::Shutdown(0)]);
 }
@@ -179,7 +182,7 @@ fn the_vote_ends_when_the_requesting_client_disconnects() {
     bench.ask(0, STOP);
     assert_eq!(bench.feed(Input::Disconnect { client: ClientId(0) }), []);
     let seen = bench.ask(1, Request::ReplyShutdown { yes: true });
-    assert_eq!(seen, [Seen::Reply(1, Status::Access as u32)], "there is no vote any more");
+    assert_eq!(seen, [Seen::Reply(1, Status::Access as u32)], "the vote must have ended with the disconnect");
     assert_eq!(bench.wait(9000), []);
 }
 

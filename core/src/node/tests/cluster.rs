@@ -260,11 +260,11 @@ fn a_node_knows_whether_the_token_comes_soon() {
     cluster.join(2);
     cluster.run(500);
     let waiting = |cluster: &Cluster| cluster.nodes.values().filter(|node| node.awaits_token()).count();
-    assert_eq!(waiting(&cluster), 0, "an idle ring's token may stay away for long");
+    assert_eq!(waiting(&cluster), 0, "no node may await the token of an idle ring, which can stay away for long");
     cluster.mcast(2, &vec![7; 20_000], Guarantee::Agreed);
     assert!(cluster.nodes[&2].has_room());
     cluster.run(1);
-    assert!(waiting(&cluster) >= 2, "at most one node has the token");
+    assert!(waiting(&cluster) >= 2, "every node but the token holder must await the token");
     for _ in 0..2000 {
         cluster.mcast(2, &vec![7; 1000], Guarantee::Agreed);
     }
