@@ -20,7 +20,8 @@ pub enum Observation {
     Stall {
         /// For how long it had stopped.
         duration: Span,
-        /// The members that did not answer meanwhile, the worst first.
+        /// The members that caused the stall by not answering, the worst first. Only a ring with fast membership names
+        /// any.
         charged: Vec<NodeId>,
     },
     /// A regular configuration was delivered.
@@ -31,7 +32,7 @@ pub enum Observation {
         members: Vec<NodeId>,
         /// The members that do not come from this node's previous ring.
         joined: Vec<NodeId>,
-        /// Time since the previous ring last delivered.
+        /// Time since the previous ring last made progress: the token's aru advanced, or all members had every frame.
         interruption: Span,
     },
     /// Services are synchronized. Lists the members that announced capabilities, with their flags.

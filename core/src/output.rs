@@ -41,8 +41,8 @@ pub enum Output {
         /// The message.
         payload: Payload,
     },
-    /// All executed messages of the latest burst (see `submit::Burst`), for one local recipient. The caller has just
-    /// submitted that burst, so it still has the payloads.
+    /// All messages that the node accepted from the latest burst (see `submit::Burst`), for one local recipient. The
+    /// caller has just submitted that burst, so it still has the payloads.
     BurstDeliver {
         /// The recipient.
         to: ClientId,
@@ -271,7 +271,7 @@ impl Reading {
 /// What happens when a resource fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recovery {
-    /// Stop the watchdog keepalives.
+    /// The watchdog keepalives stop, so that the watchdog expires.
     Watchdog,
     /// The machine restarts at once.
     Reboot,

@@ -33,7 +33,7 @@ impl Counts {
     }
 }
 
-/// The counts.
+/// The numbers of sent and received messages.
 #[derive(Debug, Default)]
 pub struct Traffic {
     sent: Counts,
@@ -53,14 +53,14 @@ impl Traffic {
         self.received.add(route, 1);
     }
 
-    /// This node has sent `count` messages and delivered them at once.
+    /// This node has sent `count` messages and immediately delivered them to itself.
     #[inline]
     pub fn looped_back(&mut self, route: Option<Route>, count: u64) {
         self.sent.add(route, count);
         self.received.add(route, count);
     }
 
-    /// Creates all keys in the map.
+    /// Creates the keys of each enabled service, under `runtime.services` and `internal_configuration.service`.
     pub fn begin(config: &NodeConfig, map: &mut Map) {
         let mut set = |key: String, value: Value| {
             // Fails only when the map is full.
@@ -102,7 +102,8 @@ impl Traffic {
     }
 }
 
-/// The route under which a message is counted. The numbers are the function ids of `cpg::wire`.
+/// The route under which a message is counted; `None` for evs messages, which are not counted. The numbers are the
+/// function ids of `cpg::wire`.
 #[inline]
 pub fn route_of(message: &Message) -> Option<Route> {
     match message {

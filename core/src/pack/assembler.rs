@@ -48,9 +48,11 @@ pub enum Piece {
 #[derive(Debug)]
 struct Rest {
     order: Order,
-    /// The offset of the next length field, the number of pieces left, and the offset of the next piece.
+    /// The offset of the next length field.
     lengths: usize,
+    /// The number of pieces left.
     count: usize,
+    /// The offset of the next piece.
     at: usize,
     /// Whether the next piece continues a message from the previous frame.
     continues: bool,
@@ -61,8 +63,9 @@ struct Rest {
 /// Reassembles the messages of one sender.
 #[derive(Debug, Default)]
 pub struct Assembler {
-    /// The fragments of an incomplete message. `holds` is true if there is one and none of its fragments was missed.
+    /// The fragments of an incomplete message.
     held: Chain,
+    /// Whether `held` contains a message, with none of its fragments missing so far.
     holds: bool,
     /// The message that was completed last.
     joined: Chain,
@@ -160,7 +163,7 @@ impl Assembler {
         &self.joined
     }
 
-    /// Whether a fragment in the last frame was discarded, because its message is too long or lacks an earlier
+    /// Whether a fragment in the latest frame was discarded, because its message is too long or lacks an earlier
     /// fragment. The call resets this flag.
     pub fn take_discarded(&mut self) -> bool {
         std::mem::take(&mut self.discarded)

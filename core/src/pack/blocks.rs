@@ -29,8 +29,8 @@ impl Blocks {
         self.current.capacity() - self.current.len() >= len
     }
 
-    /// Returns the frames that are being written, with space for `len` more bytes. If the current block lacks that
-    /// space, they are first copied to another block.
+    /// Returns the frames that are being written (all since the last `take`), with space for `len` more bytes. If the
+    /// current block lacks that space, they are first copied to another block.
     #[inline]
     pub fn with_room(&mut self, len: usize) -> &mut BytesMut {
         if !self.has_room(len) {

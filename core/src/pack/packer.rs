@@ -12,8 +12,9 @@ use super::batch::Batch;
 use super::blocks::Blocks;
 use super::{PACK_HEADER, PAYLOAD_MAX, PAYLOAD_MIN, PIECE_COST};
 
-/// The most bytes and frames of a batch: the kernel's limits for one send call with segmentation offload.
+/// The most bytes of a batch: the kernel's limit for one send call with segmentation offload.
 const BATCH_BYTES: usize = 65_487;
+/// The most frames of a batch: the kernel's limit on the segments of such a call.
 const BATCH_FRAMES: usize = 64;
 
 /// How many frames a message of `len` bytes takes with payloads of `limit` bytes, if nothing else is staged. The result
@@ -196,6 +197,7 @@ impl Packer {
                 self.close(next_step(self.continuation), &mut emit);
             }
         }
+        // Unless frames are filled, the last fragment must not share its frame with the next message.
         if !self.fills && self.continuation != 0 {
             self.close(0, &mut emit);
         }

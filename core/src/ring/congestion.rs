@@ -52,14 +52,15 @@ pub trait Controller: Debug + Send {
         bounds.visit_of(self.window()).min(bounds.frames(self.window()) / senders).max(1)
     }
 
-    /// The bytes per visit and the size of new frames, if the controller counts bytes.
+    /// The bytes per visit and the size of new frames, if the controller counts bytes. `share` is the number of frames
+    /// that this node may send per visit.
     fn budget(&self, _share: u32) -> Option<(u64, u64)> {
         None
     }
 
     /// Frames that this node may send per visit even if nodes without congestion control, such as corosync, have used
-    /// up the window. Those nodes take only its unused part, so if all n members flood, each averages 1 / (n + 1) of
-    /// it.
+    /// up the window. Those nodes take only the unused part of the window, so if all n members flood, each member
+    /// averages 1 / (n + 1) of the window.
     fn guaranteed(&self, window_size: u32, members: u32) -> u32 {
         (window_size / (members + 1)).max(1)
     }

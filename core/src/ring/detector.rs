@@ -22,7 +22,7 @@ const FUTILE_ROTATIONS: u32 = 48;
 /// both have passed. After this many extra rotations the frame's sender may leave the ring (`FailedToSend`). The
 /// lagging member leaves only after twice as many (`FailedToReceive`).
 const LAST_CHANCES: u32 = 3;
-/// A frame may be this late on a healthy network.
+/// A frame may be this late on a healthy network, so a shorter lag is no stall unless the member is about to leave.
 const STALL_AFTER: Span = Span::from_millis(20);
 /// A stall is confirmed after this time, or earlier if the member would leave first.
 const CONFIRM_AFTER: Span = Span::from_millis(500);
@@ -50,8 +50,9 @@ pub struct FailureDetector {
     /// Since when the token is awaited; cleared once the `token_warning` has been logged.
     awaited: Option<Instant>,
     heartbeat: Timer,
-    /// The last visit at which the token's aru had advanced or equalled its seq, and the number of visits since.
+    /// The time of the last visit at which the token's aru had advanced or equalled its seq.
     progress_at: Instant,
+    /// The number of visits since `progress_at`.
     aru_count: u32,
     /// The time of the first visit without progress.
     lagging_since: Instant,
@@ -63,13 +64,14 @@ pub struct FailureDetector {
     unpaced: Option<Span>,
     /// The lagging member, once the stall has been reported.
     confirmed: Option<NodeId>,
-    /// The time of the last input, and of the last input that followed a pause.
+    /// The time of the last input.
     last_input: Instant,
+    /// The time of the last input that followed a *pause*: more than half of the token timeout without any input.
     resumed_at: Option<Instant>,
 }
 
 impl FailureDetector {
-    /// Resets the state for a new ring.
+    /// Resets the state for a new ring, except for pause detection.
     pub fn stop(&mut self) {
         *self = FailureDetector { last_input: self.last_input, resumed_at: self.resumed_at, ..Self::default() };
     }
@@ -156,7 +158,7 @@ impl FailureDetector {
     }
 
     /// Whether the lagging member has used up this many sixteenths of both limits, `fail_recv_const` and
-    /// `fail_recv_time`. With fast membership, a stall of 7/8 of the stall limit also counts as `fail_recv_const`
+    /// `fail_recv_time`. With fast membership, a stall of 7/8 of `Terms::stall_limit` also counts as `fail_recv_const`
     /// rotations. Otherwise, if rotations are slow, a new ring would form at the stall limit and restart the count.
     fn has_lagged(&self, sixteenths: u64, env: &Env) -> bool {
         let (lasted, part) = (env.now.since(self.lagging_since), |limit: u64| limit.saturating_mul(sixteenths) / 16);
@@ -249,8 +251,8 @@ mod tests {
         assert_eq!(rotate(PEER, 1000, 40, Span::from_millis(100)), []);
     }
 
-    /// The stall is confirmed after `CONFIRM_AFTER`, and the node fails to receive after the default token timeout of
-    /// 3 s. By then it has had 201 rotations of 0.1 ms and 745 paced ones of 4 ms.
+    /// The stall is confirmed after `CONFIRM_AFTER`, and the node fails to receive after the default `fail_recv_time`
+    /// of 3 s. By then it has had 201 rotations of 0.1 ms and 745 paced ones of 4 ms.
     #[test]
     fn a_stall_is_reported_once_and_pacing_does_not_delay_the_failure_to_receive() {
         let me = at(0).me;
@@ -274,7 +276,7 @@ mod tests {
         env.config.heartbeat = Some(Span::from_millis(800));
         detector.on_visit(None, &env);
         assert_eq!([799, 800].map(|ms| detector.poll(at(ms).now)), [None, Some(Suspicion::HeartbeatTimeout)]);
-        // A gap of more than half the token timeout, 1500 ms, between two inputs is a pause.
+        // A gap between two inputs is a pause if it exceeds 1500 ms, which is half of the token timeout.
         for (ms, resumed) in [(1500, false), (3001, true), (3002, false)] {
             detector.on_input(&at(ms));
             assert_eq!(detector.has_resumed(at(ms).now), resumed);

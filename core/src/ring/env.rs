@@ -48,9 +48,12 @@ pub struct Env {
     /// Whether other nodes are configured.
     pub has_peers: bool,
     pub data_path: DataPath,
+    /// Whether safe messages wait until all members have them, instead of being treated as agreed.
     pub honour_safe: bool,
+    /// Whether frames are built even on a ring of one.
     pub always_frame: bool,
     pub features: RingFeatures,
+    /// The protocol rules that are disabled, and where sequence numbers start (see `mutation`).
     pub(super) rules: Rules,
     pub now: Instant,
 }
@@ -111,7 +114,7 @@ impl Env {
     }
 
     /// The time allowed for every node of the nodelist to send a join to every other. It grows with the number of
-    /// pairs, so that the total rate of joins stays constant.
+    /// pairs, so that the total rate of joins stays constant. It is zero for up to 16 nodes.
     pub fn join_round(&self) -> Span {
         Span(self.config.join.0 * ((self.nodes * self.nodes.saturating_sub(1)) as u64 / PAIRS_PER_JOIN))
     }
@@ -137,12 +140,13 @@ impl Env {
         self.config.failure.map(Terms::from)
     }
 
-    /// For how long one member may stall the ring.
+    /// The total time for which one member may stall the ring before it is removed; unlimited without fast membership.
     pub fn stall_budget(&self) -> Span {
         self.config.failure.map_or(Span(u64::MAX), |failure| failure.stall_budget)
     }
 
-    /// Whether the cluster is too large for all-to-all traffic, and the ring is leased, so that all members can relay.
+    /// Whether all-to-all traffic is avoided. The nodelist must exceed `LARGE_RING`, and the ring must be leased, which
+    /// shows that all members can relay frames.
     pub fn is_large(&self) -> bool {
         self.nodes > LARGE_RING && self.terms.is_some()
     }

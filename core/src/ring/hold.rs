@@ -66,8 +66,9 @@ pub struct TokenHold {
     throttle: bool,
     /// Whether the deferred token is being throttled.
     throttled: bool,
-    /// The highest sequence number seen in the token, and the visits since it last grew.
+    /// The highest sequence number seen in the token.
     seq: Seq,
+    /// The *idle count*: the visits since `seq` last grew.
     seq_unchanged: u32,
     /// Whether the ring is idle, so that the representative may be holding the token.
     idle: bool,
@@ -152,8 +153,8 @@ impl TokenHold {
         }
     }
 
-    /// Starts a visit. Returns the number of frames that other members have sent since the last visit, and the number
-    /// of consecutive earlier visits that also brought none.
+    /// Starts a visit. Returns two numbers. The first counts the frames that other members have sent since the last
+    /// visit. If there are none, the second counts the consecutive earlier visits without new frames; else it is 0.
     pub fn on_token(&mut self, seq: Seq) -> (u32, u32) {
         let (new, unchanged) = (seq.distance_from(self.seq), self.seq_unchanged);
         (self.seq, self.seq_unchanged) = (seq, if new == 0 { unchanged.saturating_add(1) } else { 0 });
@@ -222,7 +223,8 @@ impl TokenHold {
         self.hold_timer.expire(due)
     }
 
-    /// A message was queued. Returns true if the token is here and must be released now.
+    /// A message was queued. Returns true if the token is here and must be released now. A resting token stays only if
+    /// the send queue still `has_room`.
     #[inline]
     pub fn on_message(&mut self, has_room: impl FnOnce() -> bool, now: Instant) -> bool {
         self.rest.on_message();
@@ -245,9 +247,9 @@ impl TokenHold {
         self.held.is_none() && (may_rest || !self.requested && self.may_be_held(token_late, env))
     }
 
-    /// Whether the representative may hold the token before it returns here. This is assumed one visit early, since the
-    /// nodes' idle counts differ. corosync also counts duplicate tokens and may be ahead by any number, so on a ring
-    /// with corosync any late token may be a held one.
+    /// Whether the token might be held by the representative before its next visit here. This is assumed one visit
+    /// early, since the nodes' idle counts differ. corosync also counts duplicate tokens, so its count may be ahead by
+    /// any number. On a ring with corosync, any late token may therefore be a held one.
     #[inline]
     fn may_be_held(&self, token_late: bool, env: &Env) -> bool {
         token_late && !env.features.all_evensong
@@ -305,7 +307,7 @@ impl TokenHold {
 
     /// The longest time for which the representative may have held the token in the last rotation.
     pub fn possible_hold(&self, env: &Env) -> Span {
-        // Its timer may fire a little late.
+        // The representative's hold timer may fire a little late.
         Span(if self.was_idle { env.config.hold.0 + env.config.hold.0 / 128 } else { 0 })
     }
 

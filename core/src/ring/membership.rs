@@ -106,8 +106,9 @@ pub struct Membership {
     ring: RingId,
     /// The highest ring sequence number known.
     ring_seq_max: u64,
-    /// The last regular configuration; its members are sorted.
+    /// The id of the last regular configuration.
     installed: RingId,
+    /// The members of `installed`, sorted.
     members: Vec<NodeId>,
     /// Until when the installed ring may ignore foreign classic nodes (see `is_settling`).
     settles_by: Instant,
@@ -276,6 +277,8 @@ impl Membership {
         if self.negotiation.agreement.is_some() {
             self.watch(env);
         }
+        // A visit is productive if this node has all frames and no safe message is stuck, or if it can deliver more
+        // frames after a rotation that was not late.
         let is_productive = self.monitor.leases.on_visit(token, reach, env);
         let progress = progress && is_productive;
         self.monitor.on_visit(terms, progress && self.state == State::Settled, sent, env.now);

@@ -133,6 +133,7 @@ fn votes_follow_keys_that_a_client_sets() {
 fn a_tracker_is_notified_of_a_derived_key() {
     let mut bench = Bench::new(&[]);
     let key = "runtime.config.totem.token".to_owned();
+    // `events: 7` tracks additions, modifications and deletions. `mark` identifies the tracker in notifications.
     assert_eq!(bench.ask(Request::TrackAdd { key: key.clone(), events: 7, mark: 1 }).0, 1);
     assert_eq!(bench.set("totem.token", Value::U32(5000)), (1, vec![key]));
 }
@@ -214,7 +215,7 @@ fn notifications_of_many_trackers_are_sent_in_batches() {
         bench.ask(Request::TrackAdd { key: "large".to_owned(), events: 7, mark });
     }
     let (code, first) = bench.set("large", Value::text("x".repeat(16_000)));
-    assert!(code == Status::Ok as u32 && (1..100).contains(&first.len()), "{}", first.len());
+    assert!(code == Status::Ok as u32 && (1..100).contains(&first.len()), "{} notifications", first.len());
     assert_eq!(bench.set("large", Value::U8(1)).0, Status::TryAgain as u32);
     assert_eq!(bench.set("untracked", Value::U8(1)).0, Status::Ok as u32);
     let mut marks = Vec::new();

@@ -48,7 +48,7 @@ fn items(bench: &mut Bench, kind: IterationKind, group: &str) -> Vec<(String, u3
         out.push((String::from_utf8_lossy(group.bytes()).into_owned(), *pid));
     }
     let again = bench.ask(5, Request::CpgIterationNext { iteration });
-    assert_eq!(again == [reply(5, Status::NoSections)], out.is_empty(), "a finished iteration starts again");
+    assert_eq!(again == [reply(5, Status::NoSections)], out.is_empty(), "a finished iteration must start again");
     assert_eq!(bench.ask(5, Request::CpgIterationEnd { iteration }), [reply(5, Status::Ok)]);
     assert_eq!(bench.ask(5, Request::CpgIterationNext { iteration }), [reply(5, Status::Library)]);
     out
@@ -59,6 +59,7 @@ fn the_join_reply_precedes_the_confchg() {
     both(|bench| {
         assert_eq!(bench.leave(1, 10, "A"), [reply(1, Status::NotExist)]);
         assert_eq!(bench.mcast(1, b"x"), []);
+        // With `flags: 1`, the join also asks for the current ring membership.
         let initial = Output::CpgTotemConfchg { to: ClientId(1), change: first_config() };
         assert_eq!(
             bench.ask(1, Request::CpgJoin { pid: 10, group: name("A"), flags: 1 }),
@@ -90,12 +91,12 @@ fn a_client_that_left_gets_no_events_and_can_join_again() {
         assert_eq!(
             bench.join(3, 10, "A"),
             [reply(3, Status::Ok), confchg(2, "A", &[10, 20], &[], &[10]), confchg(3, "A", &[10, 20], &[], &[10])],
-            "the process may join again through another handle"
+            "the process must be able to join again through another handle"
         );
         assert_eq!(
             bench.join(1, 10, "A"),
             [reply(1, Status::Exist)],
-            "the process is a member through its other handle"
+            "the join must fail, because the process is a member through its other handle"
         );
         assert_eq!(bench.join(1, 10, "B"), [reply(1, Status::Ok), confchg(1, "B", &[10], &[], &[10])]);
         assert_eq!(bench.leave(1, 10, "B"), [reply(1, Status::Ok), confchg(1, "B", &[], &[(10, 2)], &[])]);

@@ -19,6 +19,7 @@ pub const FRAME_MIN: u64 = 4096;
 /// The budget is split into at least this many frames (before rounding), so that single frames still pass a queue that
 /// the whole visit overflows.
 const PARTS_MIN: u32 = 4;
+/// The smallest budget.
 const BYTES_MIN: u64 = PARTS_MIN as u64 * FRAME_MIN;
 /// The budget of the first visit of a burst.
 const BYTES_INITIAL: u64 = 17 * FRAME_MIN;
@@ -30,8 +31,9 @@ const HISTORY: usize = 32;
 struct Visit {
     first: Seq,
     frames: u32,
-    /// Bytes of the retransmissions, and of the new frames that followed them.
+    /// Bytes of the retransmissions, which preceded the new frames.
     retransmitted: u64,
+    /// Bytes of the new frames.
     bytes: u64,
     /// One bit for each of the first 128 frames, set if it was lost.
     lost: u128,
@@ -43,8 +45,8 @@ impl Visit {
         (self.lost.count_ones(), self.frames.min(u128::BITS).saturating_sub(self.lost.trailing_zeros()))
     }
 
-    /// The bytes that passed before a queue overflowed, if one did. A full queue damages nearly every frame that
-    /// follows.
+    /// The bytes that passed before a queue overflowed, but at least half of `bytes`; `None` if no queue did. An
+    /// overflow is recognized by its lost tail: a full queue damages nearly every frame that follows.
     fn before_overflow(&self) -> Option<u64> {
         let (lost, tail) = self.losses();
         let passed = self.retransmitted + scale(self.bytes, self.lost.trailing_zeros().into(), self.frames.into());
@@ -70,7 +72,7 @@ pub struct Budget {
     buffered: u64,
     /// The budgets that would have met the delay target in the last loaded rotations.
     fitting: [u64; 3],
-    /// When the load last came close to the budget.
+    /// When the largest visit of a rotation last reached an eighth of the budget, which then counts as used.
     validated: Instant,
     visits: VecDeque<Visit>,
 }
@@ -95,7 +97,7 @@ impl Budget {
 }
 
 impl Controller for Budget {
-    /// The frame size moves in powers of two, since a change repacks the queue.
+    /// The frame size is a power of two so that it rarely changes, because each change repacks the send queue.
     fn budget(&self, share: u32) -> Option<(u64, u64)> {
         Some((self.bytes(), (self.bytes() / u64::from(share.max(PARTS_MIN))).next_power_of_two().max(FRAME_MIN)))
     }
@@ -157,8 +159,8 @@ impl Controller for Budget {
             false => 16,
         };
         let grown = |bytes: u64| bytes + bytes / step;
-        // Stay below the largest visit of any other node, so that two evensong nodes do not keep each other's budget
-        // up. Also keep the delay of a rotation within a third of the timeout.
+        // Match only three quarters of the largest visit among the other nodes, so that two evensong nodes do not keep
+        // each other's budget up. Also keep the delay of a rotation within a third of the timeout.
         let matching = (other / 4 * 3).min(scale(largest, (timeout / 3).saturating_sub(delay), delay));
         self.matching = matching.min(grown(self.bytes()));
         if largest == 0 {
@@ -184,6 +186,7 @@ impl Controller for Budget {
         let bytes = if fitting >= self.bytes {
             fitting.min(grown(self.bytes))
         } else if least_delay > (timeout / 4).min(8 * DELAY_TARGET.0.max(base.0)) {
+            // The delay is far above the target, or puts the token timeout at risk, so shrink at once.
             fitting
         } else {
             // Shrink only if all recent rotations agree: a slow link delays every rotation, a busy CPU only some.

@@ -12,10 +12,11 @@ const BURST: u32 = 3;
 const SCORE_MAX: u32 = 6;
 /// Bytes that one random drop can take when packets are merged by segmentation offload.
 const MERGED_MAX: u64 = 64 << 10;
-/// Rotations that run at the limit before a higher limit is tried.
+/// The number of clean rotations that must use at least half of the limit before a higher limit is tried.
 const HOLD: u32 = 384;
 /// Replaces `HOLD` for a limit below corosync's window on a high-latency path, where 384 rotations can take a minute.
-/// Lost GSO batches look like an overflow, but stop when their sender switches offload off.
+/// The limit may be obsolete much sooner: lost GSO batches look like an overflow, but that loss stops when their sender
+/// switches offload off.
 const HOLD_LONG_PATH: u32 = 16;
 
 /// The frames that a node lost in one rotation.
@@ -28,7 +29,7 @@ pub struct Loss {
 
 #[derive(Debug, Default)]
 pub struct Overflow {
-    /// The window used, and the frames that other nodes sent, in the previous rotation.
+    /// The arguments `used` and `expected` of the previous call of `on_rotation`.
     previous: (u64, u32),
     score: u32,
     /// The bytes of the window that arrived in the last suspicious rotation.
@@ -55,7 +56,7 @@ impl Overflow {
     /// `loss` describes the one before, because a frame counts as lost only after a further rotation.
     pub fn on_rotation(&mut self, used: u64, expected: u32, loss: Loss, bounds: &Bounds) {
         if used == 0 && self.previous.0 == 0 {
-            // A limit below corosync's window lasts only as long as the load.
+            // The ring has been idle for two rotations. A limit below corosync's window ends with the load.
             self.limit = self.limit.map(|limit| limit.max(bounds.initial()));
         }
         let (used, expected) = std::mem::replace(&mut self.previous, (used, expected));

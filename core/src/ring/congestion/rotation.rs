@@ -28,15 +28,19 @@ pub struct Rotation {
 /// The new frames of one rotation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RotationLoad {
-    /// Frames of all nodes, of this node, and of the largest visit.
+    /// Frames of all nodes, including lost ones.
     pub frames: u32,
+    /// Frames of this node.
     pub own: u32,
+    /// Frames of the largest visit, including an estimate of its lost ones.
     pub largest: u32,
     /// The number of other nodes that compete for the window: each has sent more than a quarter of a share.
     pub competitors: u32,
-    /// Bytes that arrived: of all visits, of this node's, and of the largest other one.
+    /// Bytes that arrived, of all visits.
     pub bytes: u64,
+    /// Bytes of this node's visit.
     pub own_bytes: u64,
+    /// Bytes that arrived of the largest visit among the other nodes.
     pub other_bytes: u64,
 }
 

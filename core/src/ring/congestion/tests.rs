@@ -21,6 +21,7 @@ struct Link {
     congestion: AdaptiveWindow,
     bounds: Bounds,
     path: Path,
+    /// Whether a light sender shares the ring with the flooding one.
     shared: bool,
     now: Instant,
     base: Span,
@@ -61,6 +62,7 @@ impl Link {
         Link::new(BOUNDS, mbit, Span(100_000))
     }
 
+    /// Frames per token visit that the window allows, regardless of probes.
     fn visit(&self) -> u32 {
         self.congestion.share(1, &self.bounds)
     }
@@ -103,7 +105,8 @@ impl Link {
         self.rotations - before
     }
 
-    /// Runs idle rotations, in which the representative holds the token. It also holds it in the next rotation.
+    /// Runs idle rotations, in which the representative holds the token. If a `burst` follows, the token is also held
+    /// in its first rotation.
     fn idle(&mut self, rotations: u32) {
         self.hold = Span::from_millis(685);
         for _ in 0..rotations {

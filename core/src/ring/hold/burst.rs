@@ -3,8 +3,8 @@
 //! While the token rests at this node (see `rest`), the node waits for that many messages and sends them together. A
 //! client that waits for the daemon's reply to each message, or that the daemon preempts, never has several messages
 //! queued, so its true burst length would stay unknown. Occasionally the node therefore *probes*: it keeps waiting
-//! until the client falls silent. Probes delay a client that awaits each delivery, so they become rarer while they find
-//! no longer burst.
+//! until the client falls silent. Probes delay a client that awaits each delivery, so they become rarer as long as they
+//! do not raise the estimate.
 
 /// The most messages that the node waits for.
 const EXPECTED_MAX: u32 = 64;
@@ -19,11 +19,13 @@ const PROBE_MAX: u32 = 4096;
 pub(super) struct BurstLength {
     /// Messages since the last send.
     queued: u32,
+    /// The estimated burst length.
     expected: u32,
     /// The number of consecutive bursts that were shorter than expected, and the longest of them.
     short: (u32, u32),
-    /// The number of bursts since the last probe, and the number after which the next probe starts.
+    /// The number of bursts since the last probe.
     unprobed: u32,
+    /// The next probe starts when `unprobed` has reached both this value and `PROBE_MIN`.
     backoff: u32,
 }
 
@@ -47,7 +49,7 @@ impl BurstLength {
         self.unprobed >= self.backoff.max(PROBE_MIN)
     }
 
-    /// Records that the queued messages were sent. `waited`: the node had waited for more, and none came.
+    /// Records that the queued messages were sent. `waited` is true if the node had waited for more, and none came.
     pub fn on_sent(&mut self, waited: bool) {
         let burst = std::mem::take(&mut self.queued);
         if self.probes() && (waited || burst == EXPECTED_MAX) {
@@ -70,8 +72,8 @@ impl BurstLength {
 mod tests {
     use super::*;
 
-    /// A client sends up to `window` messages, one at a time. Returns the burst length, and whether the node waited for
-    /// more.
+    /// A client sends up to `window` messages, one at a time. Returns how many the node sent together, and whether it
+    /// waited in vain for more.
     fn burst(length: &mut BurstLength, window: u32) -> (u32, bool) {
         let complete = (1..=window).find(|_| {
             length.on_message();

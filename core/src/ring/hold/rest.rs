@@ -18,11 +18,12 @@ const WAIT_PER_MESSAGE: Span = Span(15_000);
 /// An incomplete burst is sent after this long without a message. The client may have lost its CPU to this daemon,
 /// or be waiting for a reply.
 const LINGER: Span = Span(100_000);
-/// The longest first rest. Other nodes retransmit a token that stays away much longer than it has lately.
+/// The limit of a rest without extensions. The limit grows only gradually, because other nodes retransmit a token that
+/// stays away much longer than it has lately.
 const LONGEST: Span = Span::from_millis(1);
 /// Each rest that lasts to its limit extends the next by a quarter of [`LONGEST`], up to this many times.
 const EXTENSIONS_MAX: u64 = 8;
-/// Most frames sent at once that still count as a burst. More are batched better by a rotating token.
+/// The most frames sent at once that still count as a burst. For larger amounts, a rotating token batches better.
 const BURST: u32 = 16;
 /// How long a node counts as a bulk sender after it exceeded [`BURST`].
 const BULK_FOR: Span = Span::from_millis(10);
@@ -61,7 +62,8 @@ impl Rest {
 
     /// Starts a rest if one is useful after a visit that sent this number of `frames`, and returns until when to wait
     /// for a message. `undisturbed` is true if no other node has sent lately, and all members know that the token may
-    /// rest after any visit.
+    /// rest after any visit. A visit of exactly one frame always starts a rest, even if another node has sent lately or
+    /// has asked for the token.
     pub fn begin(&mut self, frames: u32, undisturbed: bool, now: Instant) -> Option<Instant> {
         let bulk = now < self.bulk_until;
         let wait = match frames {

@@ -103,7 +103,8 @@ impl Peers {
             .or(apart.map(Fault::NotAdmitted))
     }
 
-    /// Whether a candidate can share a ring with these other `guests`: each is on its ring or in contact with it.
+    /// Whether a candidate can share a ring with these other `guests`. Each guest must be on the candidate's ring, or
+    /// in two-way contact with the candidate.
     fn fits(&self, node: NodeId, guests: &[NodeId], now: Instant) -> bool {
         let hears = |one: NodeId, other: NodeId| self[one].candidacy.hears_all(&[other], now);
         guests
@@ -132,7 +133,8 @@ impl Peers {
         let rings = BTreeSet::from_iter(accepted.map(|it| &it.members));
         let mut guests: Vec<NodeId> = Vec::new();
         for group in rings.into_iter().filter_map(|ring| self.accepted_of(ring, hosts, now)) {
-            // A ring that had a probation is admitted alone, so that a failed merge is not charged to other guests.
+            // A majority with quorum (`is_strict`) admits a ring that had a probation without any other guests, so that
+            // a failed merge is not charged to them.
             if self.is_strict && group.iter().any(|node| self.wait(*node) > Span::ZERO) {
                 return group;
             } else if group.iter().all(|node| self.fits(*node, &guests, now)) {

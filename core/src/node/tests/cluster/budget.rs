@@ -69,7 +69,7 @@ fn a_node_that_is_left_alone_delivers_its_queue_over_several_ticks() {
             assert_eq!(cluster.take(1), Vec::<String>::new(), "the new message must wait for the earlier ones");
         }
     }
-    assert!(batches.len() == 4 && batches.iter().all(|seen| seen.len() < 33_000), "{}", batches.len());
+    assert!(batches.len() == 4 && batches.iter().all(|seen| seen.len() < 33_000), "{} batches", batches.len());
     let sent = messages.iter().map(String::as_str).chain(["later"]);
     let expected = sent.flat_map(|message| std::iter::repeat_n(format!("1:{message}"), READERS + 1));
     assert!(batches.into_iter().flatten().filter(|seen| seen.starts_with("1:")).eq(expected));

@@ -63,14 +63,15 @@ fn a_process_can_rejoin_only_after_its_leave_is_delivered() {
     cluster.feed(2, Input::Disconnect { client: ClientId(1) });
     join(&mut cluster, 2);
     cluster.run(100);
-    assert_eq!(cluster.take(2), [""; 0], "the early join is refused and causes no event");
+    assert_eq!(cluster.take(2), [""; 0], "the early join must be refused and cause no event");
     join(&mut cluster, 2);
     cluster.run(100);
+    // The event reads "[members] -left +joined", with each process as "node/reason". Reason 1 is `CPG_REASON_JOIN`.
     assert_eq!(cluster.take(2), ["[2/0] - +2/1"]);
 }
 
-/// A service synchronization never completes, because another node dies during it. A client's request that was sent as
-/// part of it must still take effect.
+/// A service synchronization never completes, because another node dies during it. A client's request that was made
+/// during that synchronization must still take effect.
 #[test]
 fn a_request_survives_an_aborted_synchronization() {
     let ids = [1, 2];
@@ -89,7 +90,7 @@ fn a_request_survives_an_aborted_synchronization() {
         let request = votequorum::Request::Register { name: b"QDEV".to_vec() };
         let request = Request::Control(Box::new(request.into()));
         cluster.feed(1, Call::Request { client: ClientId(1), request });
-        assert_eq!(cluster.answered, [], "the reply waits until the request is delivered");
+        assert_eq!(cluster.answered, [], "the reply must wait until the request is delivered");
         cluster.run(12_000);
         assert_eq!(cluster.members(1), [1]);
         assert_eq!(cluster.answered, [(1, ClientId(1))], "after {wait} ms");

@@ -137,7 +137,8 @@ fn a_forged_frame_does_not_displace_the_real_one() {
     assert!(seen[0].contains(&"2:second".to_owned()), "{seen:?}");
 }
 
-/// The commit token has the highest ring sequence number, so that no further ring could form if it were adopted.
+/// The forged commit token has the highest ring sequence number that nodes accept (`ring::number::MAX`). If they
+/// adopted that number, no further ring could form.
 #[test]
 fn a_commit_token_cannot_exhaust_the_ring_sequence_numbers() {
     let mut cluster = Cluster::new(&[1, 2, 3]);

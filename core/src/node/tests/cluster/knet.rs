@@ -28,7 +28,8 @@ fn new_frames_follow_the_datagram_size() {
     assert_eq!(cluster.seen[&2].iter().filter(|seen| *seen == "1:300000 bytes").count(), 3);
 }
 
-/// Announces a key rotation phase on one of three nodes, and checks which phase all of them report to their transports.
+/// Announces a key rotation phase on node `id`. Checks that all three nodes report the `expected` phase to their
+/// transports, or report nothing if it is `None`.
 #[track_caller]
 fn announce(cluster: &mut Cluster, id: u32, phase: CryptoPhase, expected: Option<CryptoPhase>) {
     cluster.feed(id, Input::Crypto(phase));

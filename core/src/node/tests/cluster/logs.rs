@@ -26,7 +26,7 @@ fn only_nodes_that_sent_no_leave_message_are_reported_failed() {
     assert_eq!(cluster.members(1), [1]);
     assert_eq!(take(&mut cluster, "Failed"), ["Failed to receive the leave message. failed: 3"]);
 
-    // A leave message does not excuse a crash after the next start.
+    // Node 2 restarts and crashes. The leave message of its previous run must not suppress the report.
     cluster.start(2, &[1, 2, 3]);
     cluster.run(5000);
     cluster.nodes.remove(&2);

@@ -28,7 +28,7 @@ fn a_registered_service_replicates_and_transfers_its_state() {
     // In these keys, function 0 adds to the counter, and function 1 transfers its state.
     let count =
         |cluster: &Cluster, key| cluster.nodes[&1].shared.traffic.value(&format!("runtime.services.counter.{key}"));
-    assert_eq!(count(&cluster, "1.rx"), Some(Value::U64(0)), "an unused service is not synchronized");
+    assert_eq!(count(&cluster, "1.rx"), Some(Value::U64(0)), "an unused service must not transfer its state");
     cluster.feed(1, request(counter::Request::Add { amount: 5 }));
     cluster.feed(2, request(counter::Request::Add { amount: 7 }));
     cluster.run(500);

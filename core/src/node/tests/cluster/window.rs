@@ -39,7 +39,8 @@ fn the_announced_window_is_not_taken_for_a_fixed_one() {
 
 #[test]
 fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
-    // The feedback claims to come from node 2, a member, or from node 9, which is not one.
+    // The feedback consists of the token's fields `limit` and `light`. It claims to come from node 2, a member, or from
+    // node 9, which is not one.
     for node in [2, 9].map(NodeId) {
         let mut cluster = Cluster::new(&[1, 2]);
         flood(&mut cluster);
@@ -65,7 +66,7 @@ fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
             &mut bytes,
         );
         cluster.feed(1, Input::Packet { bytes: bytes.into() });
-        assert_eq!(cluster.nodes[&1].stats().window.bytes == 30_000, node == NodeId(2), "only members set limits");
+        assert_eq!(cluster.nodes[&1].stats().window.bytes == 30_000, node == NodeId(2), "only members may set a limit");
         cluster.run(2);
         cluster.mcast(1, &vec![7; 100_000], Guarantee::Agreed);
         cluster.run_for(Span(110_000));
