@@ -255,7 +255,8 @@ impl<M> Ring<M> {
         self.detector.on_heartbeat(&self.env);
         let view = self.membership.view();
         if mcast.from == self.env.me || mcast.from == NodeId(0) {
-            // This node's own frame: another member has retransmitted it, so some member had lost it.
+            // This node's own frame: another member has retransmitted it, so some member had lost it. A frame from node
+            // id 0 is treated in the same way.
             if mcast.ring == view.ring {
                 self.policy.on_lost(mcast.seq);
                 self.ordering.on_repaired(mcast.seq);
@@ -545,6 +546,7 @@ impl<M> Ring<M> {
         self.is_operational() && !self.outbox.syncing
     }
 
+    /// Whether the ring is operational and has other members.
     fn has_peers(&self) -> bool {
         self.is_operational() && self.members().len() > 1
     }
@@ -646,7 +648,8 @@ impl<M> Ring<M> {
     }
 
     /// Asks to postpone the remaining events (`on`), or reports that none remain. Returns whether delivery is paused. A
-    /// ring of one cannot pause its own messages, because they may still be in the sending client's shared memory.
+    /// ring of one cannot pause its own messages, because they may still be in the sending client's shared memory. The
+    /// exception is a new ring of one that still synchronizes, or delivers the messages queued before it formed.
     pub fn pause_delivery(&mut self, on: bool, now: Instant) -> bool {
         let paused = on && (self.members().len() > 1 || self.outbox.draining);
         self.hold.set_delivered(paused.then(|| self.ordering.delivered()), now);
@@ -760,7 +763,7 @@ impl<M> Ring<M> {
         self.policy.stats(self.members().len() < 2, &self.env)
     }
 
-    /// The last token visit at which all members had every frame, or more frames than before.
+    /// The last token visit at which all members had every frame, or more frames than before; `now` on a ring of one.
     /// `None` during a membership change.
     #[inline]
     pub fn progress(&self, now: Instant) -> Option<Instant> {

@@ -3,7 +3,8 @@
 //! A *stall* is a period in which the ring cannot deliver. The budget is a leaky bucket. Each stall that a node causes
 //! adds its duration, including a stall that ends in the node's removal and a failed merge. A node is removed when its
 //! bucket reaches the size of the budget, unless the ring needs it for a majority. To be readmitted, a removed node
-//! must stay in unbroken two-way contact for a while: its *probation*. Restarting the daemon empties the bucket.
+//! must stay in unbroken two-way contact for a while: its *probation*. A restart of the node's daemon empties its
+//! bucket.
 
 use crate::time::{Instant, Span};
 
@@ -20,13 +21,15 @@ const REST_DIVISOR: u64 = 10;
 /// The stalls charged to one run of another node's daemon.
 #[derive(Debug, Default)]
 pub struct Budget {
-    /// The level of the bucket after the last stall, when that stall ended, and the number of stalls since the bucket
-    /// was last empty.
+    /// The level of the bucket after the last stall.
     level: Span,
+    /// When the last stall ended.
     charged_at: Instant,
+    /// The number of stalls since the bucket was last empty.
     stalls: u32,
-    /// The two longest of those stalls, and the sum of the others.
+    /// The two longest of those stalls.
     longest: [Span; 2],
+    /// The sum of the other stalls.
     rest: Span,
     is_exhausted: bool,
     /// The node's probation; zero while it is a member.
@@ -94,7 +97,7 @@ mod tests {
     #[test]
     fn a_node_that_stalls_the_ring_half_of_the_time_is_out_in_a_minute() {
         for ms in [900, 4000, 7000] {
-            assert!((40_000..60_000).contains(&exhausted_at(&[(ms, ms); 100]).expect("it is used up")), "{ms}");
+            assert!((40_000..60_000).contains(&exhausted_at(&[(ms, ms); 100]).expect("budget not used up")), "{ms}");
         }
         assert!(exhausted_at(&[(100, 4000); 6]).is_some());
     }

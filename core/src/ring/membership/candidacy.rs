@@ -18,8 +18,8 @@ pub const PERIOD: Span = Span::from_millis(200);
 pub const GAP: Span = Span(3 * PERIOD.0);
 /// A foreign node is polled for this long after the last sign of it.
 pub const INTEREST: Span = Span::from_millis(3000);
-/// A running node that stays outside the ring for this long is reported as a fault. A merge also gets this much time
-/// beyond the token timeout.
+/// A running node that stays outside the ring for this long is reported as a fault. In a merge, the nodes other than
+/// the proposer also wait for agreement this much longer than the token timeout.
 pub const OUTSIDE_TIMEOUT: Span = Span::from_millis(2000);
 
 /// Orders rings for merging: the lower ring joins the higher one. The fields are compared in order.
@@ -52,8 +52,9 @@ impl Rank {
 pub struct Candidacy {
     /// When the current unbroken two-way contact began, and when it was last confirmed.
     contact: Option<(Instant, Instant)>,
-    /// The first and last sign that the node is running, and whether its lack of contact has been logged.
+    /// The first and last sign that the node is running.
     running: Option<(Instant, Instant)>,
+    /// Whether the node has been logged as unreachable.
     reported: bool,
     /// Since when the node has answered every request.
     steady_since: Instant,
@@ -63,8 +64,9 @@ pub struct Candidacy {
     /// Extra time on the timeouts in this module, for large clusters that poll less often than every `PERIOD`.
     slack: Span,
     flags: u16,
-    /// The members of the node's ring, and (`hears`) the nodes outside that ring with which it has contact.
+    /// The members of the node's ring.
     pub members: Vec<NodeId>,
+    /// The nodes outside that ring with which the node has contact.
     hears: Vec<NodeId>,
 }
 

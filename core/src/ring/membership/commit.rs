@@ -82,8 +82,8 @@ impl Membership {
                 Some(self.shift_to_recovery(token, call))
             }
             // The token is back at the representative after its second rotation. `token_seq` counts the hops, and so
-            // tells it from a retransmitted token of the first rotation. Such a token is ignored: it means that the
-            // second rotation was lost, so this node must keep retransmitting.
+            // distinguishes this token from a retransmitted one of the first rotation. The retransmitted token is
+            // ignored: it means that the second rotation was lost, so this node must keep retransmitting.
             State::Recovery { started: started @ false, .. }
                 if self.ring.rep == me && token.ring == self.ring && token.token_seq.0 as usize > nodes =>
             {
@@ -251,7 +251,8 @@ impl Membership {
             let extra = if env.data_path == DataPath::Multicast { INTEREST } else { Span::ZERO };
             self.poll(node, terms.timeout + extra, env.now);
             let budget = &mut self.peers.meet(node, member.incarnation).budget;
-            // A ring without a majority cannot tell which side caused the stall.
+            // A ring without a majority charges nothing, because it cannot tell which side caused the stall. A member
+            // that was merely omitted from the ring is not charged either.
             if self.admission.is_protected && member.rejected != Some(Cause::Omitted) {
                 budget.charge(stall, env.stall_budget(), env.now);
             }

@@ -1,10 +1,11 @@
 //! Proves two-way contact between two nodes without a common clock, by timestamps that the receiver echoes.
 //!
 //! Every status frame carries a *stamp*, which is the sender's clock plus a random offset, and echoes the latest stamp
-//! received from its addressee. A status is *fresh* if its stamp is newer than that of every earlier fresh status, and
-//! the echoed stamp is recent, or young enough that the promise in the status has not expired. (A promise is a time for
-//! which the sender will not be quorate without the addressee.) Only a fresh status shows that its sender is alive, so
-//! replayed and forged frames do not count as contact.
+//! received from its addressee. A status is *fresh* if its stamp is newer than that of every earlier fresh status from
+//! the same run of the daemon, and it echoes a valid stamp. An echoed stamp is valid while it is recent, or while the
+//! promise in the status has not expired. (A promise is a time for which the sender will not be quorate without the
+//! addressee.) Only a fresh status shows that its sender is alive, so replayed and forged frames do not count as
+//! contact.
 
 use crate::ring::terms::Terms;
 use crate::time::{Instant, Span};
@@ -38,15 +39,17 @@ pub struct Echo {
 /// The exchange with one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Contact {
-    /// The incarnation and stamp of the last fresh status, and its arrival.
+    /// The incarnation and stamp of the last fresh status.
     incarnation: Incarnation,
     newest: u64,
+    /// When that status arrived.
     pub heard: Option<Instant>,
     pub echo: Echo,
     /// When this node sent the latest stamp that was echoed.
     pub answered: Instant,
-    /// When this node sent the latest stamp that was echoed in a direct reply, and that reply's round-trip time.
+    /// When this node sent the latest stamp that was echoed in a direct reply.
     pub replied: Instant,
+    /// The round-trip time of that reply.
     pub round_trip: Span,
     /// When this node last sent a status to the other node.
     pub sent: Option<Instant>,

@@ -20,9 +20,9 @@ use crate::wire::commit::CommitToken;
 use crate::wire::join::Join;
 use crate::wire::status::Mark;
 
-/// How long a node avoids merging after a classic ring has stalled. Such a ring cannot test a path before a merge.
-/// Without this pause, a path that drops large packets would break it every second, several times as often as among
-/// corosync nodes.
+/// How long a node avoids merging after a classic ring has ended because it carried the token but not the data. A
+/// classic ring cannot test a path before a merge. Without this pause, a path that drops large packets would break the
+/// ring every second, several times as often as among corosync nodes.
 const BACKOFF: Span = Span::from_millis(8000);
 
 impl Membership {
@@ -124,7 +124,8 @@ impl Membership {
     /// Sends this node's join. Joins from all nodes to all others have a quadratic cost, so a closed gather broadcasts
     /// only two: the representative's, which starts the gather, and that of a merge's proposer, which invites the
     /// guests. Any other join goes to the representative, and to its sender's successor in case that node has received
-    /// neither broadcast. Once the gather is late, every join is broadcast.
+    /// neither broadcast. In a classic gather, and in a closed one that has lasted `Env::gather_timeout`, every join is
+    /// broadcast.
     pub(super) fn send_join(&mut self, call: &mut Call<'_>) {
         let env @ &Env { me, .. } = call.env;
         let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers).map(Lists::into_parts) else {

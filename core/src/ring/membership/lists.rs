@@ -53,7 +53,9 @@ impl Lists {
         grow(&mut self.failed, &known)
     }
 
-    /// Merges the lists of a join that the node `from` has sent. `members` is the ring that this node comes from.
+    /// Merges the lists of a join that the node `from` has sent. `members` is the ring that this node comes from. A
+    /// sender that is already marked failed is ignored. A sender that marks this node failed is itself marked failed,
+    /// and none of its marks is adopted.
     pub fn merge(&mut self, from: NodeId, theirs: &Lists, me: NodeId, members: &[NodeId]) -> News {
         if self.failed.contains(&from) {
             return News::None;
@@ -71,7 +73,7 @@ impl Lists {
     }
 }
 
-/// Adds nodes to a sorted list, as far as a join has room for them. Returns whether any was new.
+/// Adds nodes to a sorted list, as far as a join has room for them. Node id 0 is skipped. Returns whether any was new.
 fn grow(list: &mut Vec<NodeId>, nodes: &[NodeId]) -> bool {
     let before = list.len();
     for node in nodes.iter().filter(|node| **node != NodeId(0)) {

@@ -52,7 +52,8 @@ pub struct Admission {
     pub is_guest: bool,
     /// Whether this daemon has been on a ring with other nodes.
     has_merged: bool,
-    /// The `config_version` of the first ring that this daemon tried to join, if it is higher than the daemon's own.
+    /// The `config_version` that a foreign ring with a majority has reported, if it is higher than this daemon's own.
+    /// It is recorded only while `has_merged` is false.
     pub newer_config: Option<u64>,
 }
 
@@ -141,7 +142,8 @@ impl Membership {
     }
 
     /// Records which of the two nodes has an outdated `config_version`, if either has. As in corosync, a daemon that
-    /// has not yet been on a ring with others must not join one with a newer configuration.
+    /// has not yet been on a ring with others must not join one with a newer configuration. Only a leased ring with a
+    /// majority counts for that rule.
     fn compare_config(&mut self, node: NodeId, status: &Status, call: &mut Call<'_>) {
         let (own, theirs) = (call.env.config_version, status.config_version);
         if status.flags & flag::PROTECTED != 0 && !self.admission.has_merged && (1..theirs).contains(&own) {
@@ -170,7 +172,8 @@ impl Membership {
 
     /// As a candidate, promises not to be quorate in a ring without `host`. If the host ring loses a member, that ring
     /// can then keep its quorum until this node has replaced that member. Where the quorum threshold has been lowered,
-    /// the promise also prevents a second quorate ring.
+    /// the promise also prevents a second quorate ring. No promise is made if this node's own ring could be quorate, or
+    /// during a membership change other than a merge with `host`.
     fn vouch_for(&mut self, host: NodeId, now: Instant) {
         let is_free = self.state == State::Settled || self.admission.is_merging(host);
         if is_free && !self.rule.could_be_quorate(&self.members) {
@@ -194,7 +197,7 @@ impl Membership {
     /// At the representative, proposes a merge with the accepted candidates. See `Peers::select` for `waited`.
     fn admit(&mut self, waited: bool, env: &Env) -> Option<Demand> {
         // No merge starts during synchronization, because other members may still be in recovery. The exception is a
-        // synchronization that only waits for the quorum device.
+        // synchronization that only waits for the quorum device. A stalled ring starts no merge either.
         let is_stable = match self.state {
             State::Settled => self.members.len() == 1 || !self.monitor.stalls.is_stalled(env.now),
             _ => self.state == State::Synchronizing && self.monitor.sync.device,
@@ -247,9 +250,9 @@ impl Membership {
         let is_guest = |node: &&NodeId| !remaining.contains(node);
         let is_welcome = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);
         match &self.admission.merge {
-            // A join of the proposer that lists other members aborts the merge. Such a join of any other node aborts it
-            // only at the proposer, and not in a rescue: there the other members propose a ring without guests until
-            // they get the proposer's join.
+            // If the proposer's join lists a different ring than the merged one, the merge is aborted. Such a join from
+            // any other node aborts the merge only at the proposer, and not in a rescue: there the other members
+            // propose a ring without guests until they get the proposer's join.
             Some(merge) if merge.proposer != join.from && (merge.proposer != env.me || is_rescue) => {}
             Some(merge) if merge.members != join.proc => self.abort_merge(env),
             // Follow a merge that another member has begun. In a rescue only the join of the lowest remaining member
@@ -288,8 +291,8 @@ impl Membership {
         }
     }
 
-    /// Abandons a merge. The host ring charges the lost time to the guests' stall budgets, unless the rejection of a
-    /// member or a classic daemon has interfered.
+    /// Abandons a merge. The host ring charges the lost time to the guests' stall budgets, unless a member has been
+    /// rejected or a classic daemon has turned the gather into a classic one.
     pub(super) fn abort_merge(&mut self, env: &Env) {
         let Some(Merge { members, began, .. }) = self.admission.merge.take() else { return };
         let blames = !self.admission.is_guest && self.round.is_closed() && !self.monitor.leases.has_rejected();

@@ -53,6 +53,7 @@ const READING_MAX: Span = Span::from_millis(1000);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Poll {
     None,
+    /// The members that `Leases::ask` finds due for a request.
     Due,
     All,
 }
@@ -101,9 +102,9 @@ pub struct Monitor {
     streamed: Instant,
     /// When the last round of status requests was due.
     polled: Instant,
-    /// When `on_visit` last scheduled status requests to give all members a new timestamp, and whether those requests
-    /// have yet to be sent.
+    /// When `on_visit` last scheduled status requests to give all members a new timestamp.
     stamped: Instant,
+    /// Whether those requests have yet to be sent.
     stamps_due: bool,
     /// Whether frames of a long visit are still arriving here.
     receiving: bool,
@@ -197,8 +198,8 @@ impl Monitor {
     pub fn notice_pause(&mut self, peers: &Peers, now: Instant) {
         let Some(terms) = self.leases.terms.filter(|terms| self.pacer.was_paused(terms.margin(), now)) else { return };
         let round_trip = self.leases.all().map(|(node, _)| peers[node].contact.round_trip).min().unwrap_or_default();
-        // Frames have queued up during the pause. Extra time to read them is granted only if the lease has lapsed
-        // anyway.
+        // Frames have queued up during the pause. Extra time to read them is granted only if all members' promises to
+        // this node have lapsed anyway. It grows with the time since the last of them lapsed.
         self.leases.update();
         let lapsed = self.leases.all().map(|(_, member)| now.since(Leases::lapses_at(member, terms))).min();
         let reading = (lapsed.unwrap_or_default() / READING_SPEEDUP).min(READING_MAX);
@@ -244,8 +245,8 @@ impl Monitor {
         (if poll == Poll::Due && self.needs_round(terms, scene) { Poll::All } else { poll }, demand)
     }
 
-    /// Whether a large ring must poll all members without its usual pause, because this node's lease is about to
-    /// expire.
+    /// Whether a large ring must poll all members without its usual pause between rounds (`Leases::slack`), because
+    /// this node's lease is about to expire.
     fn needs_round(&self, terms: Terms, scene: &Scene<'_>) -> bool {
         let is_near = |expiry: Instant| scene.env.now < expiry && expiry <= scene.env.now.after(terms.late());
         self.leases.slack() > Span::ZERO && self.leases.expiry(scene.env.me, scene.rule).is_some_and(is_near)
@@ -328,8 +329,9 @@ impl Monitor {
     }
 
     /// If this node's lease has expired, rejects the members whose promises have lapsed, so that it can form a ring
-    /// with the remaining members. If that ring is not ready by the hard deadline, quorum is suspended. Without a
-    /// quorum provider, the node forms a ring of one instead, because nothing else would tell its clients.
+    /// with the remaining members. A member that has just missed a request is also rejected if its promise is about to
+    /// lapse. If the new ring is not ready by the hard deadline, quorum is suspended. Without a quorum provider, the
+    /// node forms a ring of one instead, because nothing else would tell its clients.
     fn step_down(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
         let (now, obeys) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
         let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;

@@ -41,7 +41,7 @@ pub struct Negotiation {
     offered: Option<Terms>,
     /// The terms from a configuration reload since that offer.
     reloaded: Option<Terms>,
-    /// The terms of the last ring that reached recovery.
+    /// The terms of the last ring that reached recovery; `None` if that ring is classic, and on a ring of one.
     pub terms: Option<Terms>,
     /// How long that ring must withhold quorum, because its members have made promises to nodes outside it.
     pub owed: Span,
@@ -100,7 +100,8 @@ impl Negotiation {
         Negotiation { offered: own, is_leased: own.is_some(), ..Negotiation::default() }
     }
 
-    /// Schedules a new ring if the reloaded settings (`own`) would change the terms of the current one.
+    /// Schedules a new ring if the reloaded settings (`own`) would change the terms of the current one. A lower stall
+    /// limit alone schedules none.
     pub fn reconfigure(&mut self, own: Option<Terms>, now: Instant) {
         let exceeds = |own: Terms, terms: Terms| own.timeout > terms.timeout || own.stall_limit > terms.stall_limit;
         self.reloaded = own;

@@ -52,8 +52,8 @@ impl Peers {
         self.known.entry(node).or_default()
     }
 
-    /// The record of a node whose daemon has the incarnation `run`. A restarted daemon gets an empty stall budget and
-    /// needs no padded statuses, since it may have a lower `netmtu`.
+    /// The record of a node whose daemon has the incarnation `run`. A restarted daemon starts with no stalls charged to
+    /// it. It also needs no padded statuses, since it may have a lower `netmtu`.
     pub fn meet(&mut self, node: NodeId, run: Incarnation) -> &mut Peer {
         let peer = self.entry(node);
         if peer.run.replace(run).is_some_and(|before| before != run) {

@@ -226,7 +226,8 @@ impl Promises {
         let (made, candidate) = (self.made_until(members, rivals, rule), self.as_candidate_until(members, rule));
         let could_be_quorate = rule.could_be_quorate(members);
         // A merging node without quorum waits only for the short promises that it made as a candidate. The ring that it
-        // joins may still have quorum, and would lose it if the merged ring had to withhold quorum for them.
+        // joins may still have quorum, and would lose it if the merged ring had to withhold quorum until those short
+        // promises expire.
         let from = match is_merge && rule.lacks_quorum() {
             true => Some(candidate).filter(|_| could_be_quorate).unwrap_or_default(),
             false => candidate.max(made),
@@ -314,7 +315,7 @@ mod tests {
     #[test]
     fn no_promise_is_made_that_the_adopted_ring_breaks() {
         let mut promises = after_visit();
-        let permit = promises.permit(&ids(&[1, 2]), &[], false, &three(), at(9)).expect("the promise has expired");
+        let permit = promises.permit(&ids(&[1, 2]), &[], false, &three(), at(9)).expect("the permit was refused");
         promises.adopt(&permit);
         promises.make(NodeId(3), RUN, 8, at(20));
         promises.promise_as_candidate(NodeId(3), at(20), at(9));

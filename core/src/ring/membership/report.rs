@@ -35,7 +35,8 @@ impl Membership {
         self.is_closed() && self.members.len() > 2 && self.rule.is_majority(others)
     }
 
-    /// The `config_version` of the first ring that this node has tried to join, if it is higher than this node's.
+    /// The `config_version` that a foreign ring with a majority has reported, if it is higher than this node's. Only
+    /// reports from before this daemon's first ring with other nodes count.
     #[inline]
     pub fn newer_config(&self) -> Option<u64> {
         self.admission.newer_config
@@ -60,7 +61,7 @@ impl Membership {
         self.peers.exclusion(now).or(remaining.map(|remaining| Fault::Probation { nodes, remaining }))
     }
 
-    /// The nodes with recent stalls or on probation.
+    /// The active members with recent stalls. A leased ring with a majority also lists the nodes on probation.
     pub fn standings(&self, now: Instant) -> Vec<Standing> {
         let charged = self.monitor.leases.active().filter_map(|(node, _)| {
             let (stalls, stalled) = self.peers[node].budget.charges(now);

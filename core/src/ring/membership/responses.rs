@@ -16,9 +16,11 @@ const EVIDENT: u32 = 5 * ONE_MISS;
 pub struct Responses {
     /// When this node sent the latest frame that the member is known to have received.
     answered: Instant,
-    /// The times of the last request, of the first since the last answer, and of the oldest whose outcome is open.
+    /// When the last request was sent.
     asked: Instant,
+    /// When the first request after `answered` was sent.
     first_asked: Instant,
+    /// When the oldest request was sent that `judge` has yet to count as answered or missed.
     awaited: Option<Instant>,
     /// When the last miss was noticed.
     missed_at: Instant,

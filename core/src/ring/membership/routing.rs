@@ -61,6 +61,7 @@ impl Membership {
         if join.leaves && self.is_closed() {
             return self.on_demand(demand?, call);
         }
+        // A join that is read right after a pause may be old. Ignore it, unless it has removed a leaving member.
         if call.resumed && demand != Some(Demand::Gather) {
             return None;
         }
@@ -164,8 +165,8 @@ impl Membership {
     }
 
     /// Whether to ignore foreign classic nodes for the moment: the ring is so new that other members may still be in
-    /// recovery, or this node is backing off after a stall. Nothing is lost, because foreign nodes repeat their
-    /// messages.
+    /// recovery, it is a new ring of one (see `singleton_time`), or this node is backing off after a stall. Nothing is
+    /// lost, because foreign nodes repeat their messages.
     fn is_settling(&self, call: &Call<'_>) -> bool {
         let is_young = self.members.len() == 1 || call.syncing && call.env.rules.on(Mutation::CalmGather);
         is_young && call.env.now < self.settles_by || call.env.now < self.backs_off_until

@@ -170,8 +170,8 @@ impl Membership {
         self.report_news(call)
     }
 
-    /// If members were rejected, aborts any merge, tries to replace lost votes, informs the others and requests a
-    /// gather.
+    /// If members were rejected, aborts any merge, tries to replace lost votes, and requests a gather. The other
+    /// members get a status at once, unless all the rejected ones have exited or sent a leave message.
     pub(super) fn report_news(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (is_urgent, env) = (self.monitor.take_news()?, call.env);
         self.abort_merge(env);

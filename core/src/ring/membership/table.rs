@@ -56,9 +56,11 @@ pub struct Member {
     pub released: bool,
     /// Whether the member was rejected, but a classic gather has included it in the ring that is being formed.
     pub reinstated: bool,
-    /// The flags of the member's last status, the nodes that it has rejected, and since when it has rejected any.
+    /// The flags of the member's last status.
     pub flags: u16,
+    /// The nodes that the member has rejected.
     pub rejects: Vec<NodeId>,
+    /// Since when `rejects` has been non-empty.
     pub rejects_since: Instant,
 }
 
@@ -72,8 +74,9 @@ impl Member {
 /// The leases of one node.
 #[derive(Debug, Default)]
 pub struct Leases {
-    /// The last leased ring whose regular token has arrived, and when it first did.
+    /// The last leased ring whose regular token has arrived.
     pub ring: RingId,
+    /// When that token first arrived.
     pub since: Instant,
     pub terms: Option<Terms>,
     members: BTreeMap<NodeId, Member>,
@@ -207,7 +210,8 @@ impl Leases {
         self.all().any(|(_, member)| member.rejected.is_some())
     }
 
-    /// Whether any of `nodes` was rejected for a failure, as opposed to an orderly departure.
+    /// Whether any of `nodes` was rejected for a failure, and not because it left, was omitted from the next ring, or
+    /// this node resigned.
     pub fn has_failed(&self, nodes: &[NodeId]) -> bool {
         let is_planned = |cause: Cause| matches!(cause, Cause::Left | Cause::Omitted | Cause::Resigned);
         self.all().any(|(node, it)| nodes.contains(&node) && it.rejected.is_some_and(|cause| !is_planned(cause)))
@@ -238,8 +242,8 @@ impl Leases {
     /// never polled. Unless `all` is set, two kinds of members are polled less often than a short tick would allow: one
     /// that has just answered, and a hung daemon, which must read every request when it resumes.
     ///
-    /// Between its rounds, a large ring polls only a few members that have missed requests. If rounds are rare, a round
-    /// is delayed until the ring has `stalled`, so that its statuses report the stall.
+    /// Between its rounds, a large ring polls only a few members that have missed requests. If rounds are more than
+    /// `STALL` apart, a round is delayed until the ring has `stalled`, so that its statuses report the stall.
     pub fn ask(&mut self, all: bool, stalled: bool, now: Instant) -> Vec<NodeId> {
         let (rest, slack) = (self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX), self.slack());
         let is_round = all || self.round.is_none_or(|round| now.since(round) >= slack) && (stalled || slack <= STALL);

@@ -4,7 +4,8 @@
 //! answer to a status request extends that promise. If every answer earned a full promise, a link that fails
 //! intermittently could stop the ring for much longer than the failure timeout. So during a *stall*, a period without
 //! delivery, an answer earns less. The member that causes the stall must be out about one failure timeout after the
-//! stall began, however often it answers meanwhile. Any other member gets as much time as corosync would give it.
+//! stall began, however often it answers meanwhile. A member that is not suspected gets as much time as corosync would
+//! give it.
 //!
 //! The second decision settles a *conflict*: one member has rejected another, and only one of them can stay. A *margin*
 //! is the time `Terms::margin`.
@@ -37,8 +38,9 @@ pub enum Trust {
 /// What this node knows of a member during a stall.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Evidence {
-    /// How long the member has kept this node waiting, and the longest such time of any member.
+    /// How long the member has kept this node waiting.
     pub waited: Span,
+    /// The longest such time of any member.
     pub worst: Span,
     pub has_missed_lately: bool,
     /// Whether the member reports that it is itself waiting for another member.
@@ -61,8 +63,9 @@ pub fn trust(evidence: Evidence) -> Trust {
 /// The times on which the promise for an answer depends.
 #[derive(Clone, Copy, Debug)]
 pub struct Answer {
-    /// When this node sent the request that the member has answered, and when the answer arrived.
+    /// When this node sent the request that the member has answered.
     pub proof: Instant,
+    /// When the answer arrived.
     pub now: Instant,
     pub stall_began: Instant,
     /// The expiry of the last promise that the member got while it was `Trust::Clear`.
@@ -98,7 +101,8 @@ pub fn outliers(mut measures: Vec<(Span, NodeId)>, factor: u64) -> Vec<NodeId> {
     measures.into_iter().rev().take_while(|(measure, _)| *measure > median * factor).map(|(_, node)| node).collect()
 }
 
-/// The evidence against one party of a conflict. Records compare by their fields, the most important first.
+/// The evidence against one party of a conflict. Records compare by their fields, the most important first. The greater
+/// record is the worse one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Record {
     pub is_guest: bool,
@@ -114,7 +118,7 @@ pub struct Record {
     /// True if the party has not rejected any node for stalls. A faulty node spreads its blame over all peers, so it is
     /// rarely the first to reject one.
     pub is_no_accuser: bool,
-    /// The level of its stall budget.
+    /// The stall time charged to the party, which is the level of its bucket in `budget`.
     pub stalled: Span,
     /// How much later than the oldest member the party joined, in units of the monitor's `SAME_AGE`. A newer member
     /// runs fewer resources, so removing it costs less.
@@ -125,8 +129,9 @@ pub struct Record {
 pub type Conflicts = BTreeSet<(NodeId, NodeId)>;
 
 /// The parties that lose at once, each with its opponent: nodes that are only being admitted (guests), and members that
-/// this node also finds silent or stalling. A conflict with a stalling node arises because the members charge its
-/// stalls slightly differently, so that one of them rejects it before the others do.
+/// this node also finds silent or stalling. If both parties have such evidence against them, the order of the fields in
+/// `Record` decides; with equal evidence, neither loses at once. A conflict with a stalling node arises because the
+/// members charge its stalls slightly differently, so that one of them rejects it before the others do.
 pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> Vec<(NodeId, NodeId)> {
     let evidence = |node: &NodeId| (records[node].is_guest, records[node].is_silent, records[node].is_convicted);
     let both_ways = pairs.iter().flat_map(|&(by, node)| [(node, by), (by, node)]);
@@ -135,7 +140,8 @@ pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> 
 
 /// How many margins to wait before the remaining conflicts are settled. Members may judge a single pair differently, so
 /// they decide in turn, and the status of the first breaks the tie for the others. A member that finds a party faulty
-/// goes first, then the uninvolved member with the lowest id (`is_lowest`).
+/// goes first, then the uninvolved member with the lowest id (`is_lowest`), then the rest. With more than two parties,
+/// all members wait equally long.
 pub fn margins_to_wait(records: &BTreeMap<NodeId, Record>, is_lowest: bool) -> u64 {
     match records.len() {
         2 if records.values().any(|record| record.is_faulty) => 1,

@@ -5,8 +5,9 @@
 //! since the previous visit.
 //!
 //! However, a token that gets through only occasionally must not keep a stalled ring alive. So a node that has not been
-//! able to deliver for a while *marks* the token, by writing its id into `Token::withholder`. A marked token proves no
-//! promises, and no node makes a promise that counts from its arrival.
+//! able to deliver for a while *marks* the token, by writing its id into `Token::withholder`. That node clears the mark
+//! when it delivers promptly again. A marked token proves no promises, and a visit that leaves the token marked makes
+//! no promise that counts from the time of that visit.
 
 use evensong_proto::ids::NodeId;
 
@@ -21,8 +22,9 @@ const PROMPT: Span = Span::from_millis(1000);
 #[derive(Clone, Copy, Debug)]
 struct Visit {
     at: Instant,
-    /// The token's sequence number, and up to which frame this node could deliver.
+    /// The token's sequence number: the newest frame that any member had sent.
     sent: Seq,
+    /// Up to which frame this node could deliver.
     deliverable: Seq,
     /// Whether the token was unmarked when it left this node.
     has_promised: bool,

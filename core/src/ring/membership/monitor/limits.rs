@@ -20,7 +20,8 @@ use crate::ring::terms::Terms;
 use crate::time::Span;
 use crate::wire::status::flag;
 
-/// Added to the stall limit. The limit counts from the ring's last progress, which precedes a member's last frame.
+/// Added to the stall limit. The limit counts from the ring's last progress, which precedes a member's last frame, so
+/// without this margin the member would get less than the whole limit.
 const LIMIT_MARGIN: Span = Span::from_millis(1000);
 
 impl Monitor {
