@@ -33,13 +33,14 @@ pub struct Fragment {
     pub part: Part,
     /// Length of the complete message.
     pub total: u32,
-    /// Its length, and its identity while it is being delivered.
+    /// The handle of its bytes. It gives their length, and identifies the fragment while that is being delivered.
     pub payload: Payload,
 }
 
 #[derive(Debug)]
 struct Message {
     total: u32,
+    /// The bytes that have arrived so far, including dropped ones.
     len: u64,
     /// `None` once fragments have been dropped.
     fragments: Option<Vec<Stored>>,
@@ -95,7 +96,8 @@ impl Reassembly {
         self.messages.remove(&from).and_then(|message| message.fragments).map_or(Outcome::Lost, Outcome::Complete)
     }
 
-    /// Follows a change of the client's group. If the client leaves (`stays` is false), all its incomplete messages are
+    /// Follows a change of the client's group. The incomplete messages of senders that have left are dropped, and the
+    /// others are marked as interrupted. If the client has joined another group, or leaves (`stays` is false), all are
     /// dropped: after a rejoin, the end of a later message could otherwise complete an earlier one.
     pub fn on_confchg(&mut self, change: &CpgConfchg, stays: bool, now: Instant) {
         if self.group.replace(change.group) != Some(change.group) || !stays {
@@ -132,7 +134,9 @@ impl Reassembly {
 pub struct Reservations(BTreeMap<ClientId, (u64, Instant)>);
 
 impl Reservations {
-    /// Bytes that must be free for `client` to send `fragment`.
+    /// Bytes that must be free for `client` to send `fragment`. A first fragment needs the length of its whole message
+    /// plus the reservations of other clients. It also ends the client's earlier reservation, and all that have stalled
+    /// for `RESERVED`.
     pub fn needed(&mut self, client: ClientId, fragment: Fragment, now: Instant) -> u64 {
         if fragment.part != Part::First {
             return fragment.payload.len().into();
@@ -141,7 +145,7 @@ impl Reservations {
         self.0.values().map(|(bytes, _)| bytes).sum::<u64>() + u64::from(fragment.total)
     }
 
-    /// Records that `fragment` was accepted.
+    /// Records that `fragment` was accepted, and reserves memory for the rest of its message.
     pub fn accept(&mut self, client: ClientId, fragment: Fragment, now: Instant) {
         let before = match (self.0.remove(&client), fragment.part) {
             (_, Part::First) => fragment.total.into(),

@@ -24,19 +24,20 @@ use super::server::Server;
 /// A batch ends with the request or burst that reaches this many requests. Without the limits of a batch, busy clients
 /// would delay the token until it counts as lost.
 const BATCH_REQUESTS: u32 = 128;
-/// A batch ends with the request that reaches this many bytes.
+/// A batch ends with the request or burst that reaches this many bytes.
 const BATCH_BYTES: u32 = 128 * 1024;
-/// A client whose call was refused under backpressure stays in flow control for this long, which spans its retries.
+/// A client whose call was refused with `Wait::Blocked` stays in flow control for this long, so that flow control does
+/// not end between its retries.
 const REFUSED_FOR: Span = Span::from_millis(50);
 
 /// The result of a batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Served {
-    /// Requests executed.
+    /// Requests executed or refused.
     pub requests: u32,
     /// Their bytes.
     pub bytes: u32,
-    /// What the next request waits for.
+    /// What the next request waits for. It is also `Wait::Blocked` during `REFUSED_FOR`, even without a request.
     pub wait: Option<Wait>,
 }
 
@@ -244,12 +245,13 @@ impl Source for RequestSource<'_> {
         }
         let Some(payload) = payload else { return true };
         let mut len = Some(payload.len());
-        // The node refuses the fragments of a sender that is in no group.
+        // A sender that is in no group has no `pid`. Its fragments need no memory, because the node refuses them.
         if let Some(((part, total), pid)) = part.zip(recipients.pid) {
             if let Err(status) = server.admit_fragment(id, Fragment { from: (origin, pid), part, total, payload }) {
                 server.reply(id, &Reply::from(Err(status)));
                 return false;
             }
+            // A fragmented message counts as sent once, with its full length, at its last fragment.
             len = (part == Part::Last).then_some(total);
         }
         if let Some((client, len)) = server.clients.get(id).zip(len).filter(|_| recipients.sender) {

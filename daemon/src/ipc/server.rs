@@ -144,8 +144,8 @@ impl Server {
     /// call returns.
     pub fn reply(&mut self, id: ClientId, reply: &Reply) {
         if self.clients.get(id).is_some_and(|client| !matches!(client.service, Service::Cpg | Service::Evs)) {
-            // The events of all other connections are published first too, because those connections may track a key
-            // that this call has set.
+            // For services other than cpg and evs, the events of all other connections are published first too, because
+            // those connections may track a key that this call has set.
             self.clients.flush();
         }
         let Some(client) = self.clients.get(id) else { return };
@@ -164,7 +164,8 @@ impl Server {
         self.budget.is_spent()
     }
 
-    /// Delivers the event for a message. Once the budget is spent, its recipients share one copy in their backlogs.
+    /// Delivers the event for a message. Once the copy budget is spent, the remaining recipients share one copy in
+    /// their backlogs, provided that this saves memory and fits below `pool_target`.
     #[inline(always)]
     pub fn deliver_message(&mut self, to: ClientId, payload: Payload, event: &Event<'_>) {
         if self.budget.is_spent() && self.budget.is_worth_sharing(payload) {
@@ -235,6 +236,8 @@ impl Server {
             }
             Ok(true)
         });
+        // `None` means that the client is gone or being closed. Only for `Some(false)` are the messages delivered one
+        // by one below.
         if pushed != Some(false) {
             self.clients.stats.events += count;
             return self.clients.mark_dirty(to);
@@ -320,7 +323,8 @@ impl Server {
         self.monitor.is_due()
     }
 
-    /// If a client is behind, schedules it to have its backlog drained and its level reported after the next outputs.
+    /// If a client is behind or has a backlog, schedules it to have its backlog drained and its level reported after
+    /// the next outputs.
     pub fn poll_reader(&mut self, id: ClientId) {
         if self.clients.get(id).is_some_and(|client| client.lag.is_behind() || !client.backlog.is_empty()) {
             self.monitor.schedule(id, false);
@@ -338,7 +342,8 @@ impl Server {
         Some(Rc::new(chunk))
     }
 
-    /// Checks that there is memory for a fragment of a local sender.
+    /// Checks that there is memory for a fragment of a local sender, and reserves memory for the rest of its message.
+    /// Fails with `CS_ERR_INTERRUPT` if earlier fragments of that message have been dropped.
     pub(super) fn admit_fragment(&mut self, id: ClientId, fragment: Fragment) -> Result<(), Status> {
         let first = fragment.part == Part::First;
         if first && u64::from(fragment.total) > self.pool_target() {
@@ -355,6 +360,7 @@ impl Server {
         Ok(())
     }
 
+    /// Whether `len` more bytes fit below `pool_target`. If they do not fit at first, stalled messages are expired.
     fn has_fragment_memory(&mut self, len: u64) -> bool {
         if self.pool.used() + len > self.pool_target() {
             self.clients.iter_mut().for_each(|client| client.reassembly.expire(self.now.system, true));

@@ -2,7 +2,7 @@
 
 use evensong_proto::Service;
 
-/// Totals since the daemon started.
+/// Counters over all connections. Except for `active` and `closed`, they are totals since the daemon started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
     /// Open connections.

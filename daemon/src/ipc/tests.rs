@@ -28,8 +28,9 @@ const QUEUE: u32 = 1 << 20;
 #[derive(Debug, Default)]
 struct ClientSide {
     requests: VecDeque<(Request, Rc<Vec<u8>>)>,
+    /// The status code of each reply.
     replies: Vec<u32>,
-    /// The first byte of each unread message.
+    /// The first byte of each message or fragment that has entered the event queue, whether it was read or not.
     events: Vec<u8>,
     level: QueueLevel,
     blocked: bool,
@@ -211,7 +212,7 @@ impl Rig {
         std::iter::from_fn(|| self.server.clients.next_closing()).map(|(id, fault)| (id.0, fault.kind())).collect()
     }
 
-    /// Another node sends messages of 2 MB to clients 0 and 1; only 1 reads.
+    /// Another node sends `count` messages of 2 MB, in two fragments each, to clients 0 and 1. Only client 1 reads.
     fn receive_large(&mut self, count: u32) {
         let bytes = vec![0; 1_000_000];
         for part in (0..count).flat_map(|_| [Part::First, Part::Last]) {
@@ -356,6 +357,7 @@ fn large_messages_count_against_a_stalled_reader() {
 #[test]
 fn a_new_large_message_leaves_memory_for_those_in_progress() {
     let mut rig = Rig::new(Limits { backlog_max: 64 << 20, ..Limits::default() }, &["a", "a"]);
+    // Fragments may use three quarters of the limit, or 48 MiB. One and a half such messages fit, but two do not.
     let total = 30_000_000;
     let admit = |rig: &mut Rig, id, part, total| rig.server.admit_fragment(ClientId(id), fragment(part, total));
     assert_eq!(admit(&mut rig, 0, Part::First, total), Ok(()));

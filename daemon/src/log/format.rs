@@ -29,7 +29,7 @@ pub struct Record {
     pub source: (&'static str, &'static str, u32),
 }
 
-/// The parts of a line that stay the same.
+/// The options for the format of a line, and the parts that are the same in every line.
 #[derive(Clone, Debug)]
 pub struct Format {
     timestamp: Timestamp,

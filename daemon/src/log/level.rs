@@ -43,7 +43,7 @@ impl Level {
         }
     }
 
-    /// Parses the name of a level, ignoring case.
+    /// Parses the name of a level, ignoring case. `trace` is not accepted; only the `debug` setting enables that level.
     pub fn from_word(word: &str) -> Option<Level> {
         Some(match word.to_ascii_lowercase().as_str() {
             "emerg" => Level::Emerg,
@@ -162,7 +162,7 @@ pub enum Timestamp {
 /// The `debug` setting, which enables debug messages regardless of the configured priorities.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Debug {
-    /// No.
+    /// The configured priorities apply.
     #[default]
     Off,
     /// Debug messages.
@@ -177,13 +177,13 @@ pub const FACILITY_DAEMON: u8 = 3;
 /// The destinations of a subsystem's messages, and the minimum level for each.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// To standard error.
+    /// Whether messages go to standard error.
     pub to_stderr: bool,
-    /// To the system log.
+    /// Whether messages go to the system log.
     pub to_syslog: bool,
-    /// To the file.
+    /// Whether messages go to `logfile`.
     pub to_logfile: bool,
-    /// The file.
+    /// The path of the log file.
     pub logfile: Option<PathBuf>,
     /// Facility number in the system log.
     pub syslog_facility: u8,
@@ -191,7 +191,7 @@ pub struct Target {
     pub syslog_priority: Level,
     /// Least important level for the file and standard error.
     pub logfile_priority: Level,
-    /// Overrides both priorities.
+    /// Unless it is `Off`, this overrides `syslog_priority` and `logfile_priority`.
     pub debug: Debug,
 }
 

@@ -100,7 +100,7 @@ impl Queue {
         }
     }
 
-    /// Queues a message, waiting for free space until `deadline`.
+    /// Queues a message, waiting for free space until `deadline`. Returns whether it was queued.
     fn put_by(&self, mut message: Message, deadline: Instant) -> bool {
         loop {
             match self.sender.try_send(message) {
@@ -159,6 +159,7 @@ pub fn init(config: &LogConfig) -> Result<Logger, StartError> {
     Ok(logger)
 }
 
+/// Sets the levels that `enabled` checks, and turns the flight recorder on or off.
 fn set_levels(config: &LogConfig) {
     flight::switch(config.blackbox);
     for subsystem in Subsystem::ALL {
@@ -322,8 +323,8 @@ pub fn contain_panic<T>(work: impl FnOnce() -> T) -> Option<T> {
     result.ok()
 }
 
-/// Logs panics, waits for the log and the flight recorder to be written, and aborts: a daemon whose state is
-/// unknown must not go on.
+/// Installs a hook that logs a panic, waits for the log and the flight recorder to be written, and aborts: a daemon
+/// whose state is unknown must not go on. A panic inside `contain_panic` is only logged, at debug level.
 pub fn abort_on_panic() {
     std::panic::set_hook(Box::new(|panic| {
         if CONTAINED.get() {

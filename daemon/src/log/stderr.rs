@@ -23,7 +23,8 @@ pub fn write_stderr_with_timeout(text: String) {
     }
 }
 
-/// Writes to standard error, with control characters escaped. Errors are ignored, because the descriptor may be closed.
+/// Writes to standard error, escaping all control characters but newlines. Errors are ignored, because the descriptor
+/// may be closed.
 pub fn write_stderr(text: &str) {
     let text = text.split('\n').map(printable).collect::<Vec<_>>().join("\n");
     let _ignored = std::io::stderr().write_all(text.as_bytes());

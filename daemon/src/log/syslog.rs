@@ -26,11 +26,13 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 pub struct Syslog {
     path: PathBuf,
     socket: Option<(Socket, Type)>,
-    /// The remaining budget for waiting, and the time from which it is next refilled.
+    /// The remaining budget for waiting.
     budget: Duration,
+    /// When the last send ended. The next refill of `budget` counts from then.
     since: Instant,
-    /// The number of dropped lines not reported yet, and the time of the last report.
+    /// The number of dropped lines not reported yet.
     lost: u64,
+    /// When dropped lines were last reported.
     reported: Option<Instant>,
 }
 
@@ -64,6 +66,7 @@ impl Syslog {
     fn put(&mut self, line: &str, timeout: Duration) -> bool {
         let deadline = Instant::now() + timeout;
         let terminated = [line.as_bytes(), b"\0"].concat();
+        // `is_fresh` is true once this call has tried to connect.
         let (mut is_fresh, mut sent) = (false, 0);
         loop {
             if self.socket.is_none() && !is_fresh {

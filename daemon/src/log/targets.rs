@@ -122,7 +122,8 @@ impl Targets {
         }
     }
 
-    /// Reports a failing log file to standard error and syslog.
+    /// Reports a failing log file to standard error and syslog, if the general settings enable them. The report takes
+    /// its time and source from `because`, the record that could not be written.
     fn report_file_error(&mut self, text: String, because: &Record) {
         let record = Record { level: Level::Error, subsystem: Subsystem::Main, text, ..because.clone() };
         if self.config.general.to_stderr {

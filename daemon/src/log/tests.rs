@@ -4,6 +4,7 @@ use std::os::fd::AsRawFd;
 
 use super::*;
 
+/// Settings that log only to the file `path`, without timestamps.
 fn quiet(path: &std::path::Path) -> LogConfig {
     let general = Target {
         to_stderr: false,

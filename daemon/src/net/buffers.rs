@@ -1,8 +1,8 @@
 //! The buffers into which the kernel receives datagrams.
 //!
 //! With GRO, one buffer holds many frames. Copying them out would cost a pass over the data, so the frames of a
-//! well-filled buffer become slices of it, and a new buffer takes its place. The frames of a nearly empty buffer are
-//! copied, because each would otherwise keep 64 KiB allocated until the ring discards it.
+//! well-filled buffer become slices of it, and a new buffer takes its place. The frames of any other buffer are copied,
+//! because a few frames would otherwise keep 64 KiB allocated until the ring discards them.
 
 use std::io::IoSliceMut;
 

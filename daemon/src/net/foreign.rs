@@ -3,11 +3,13 @@
 
 /// The first bytes of a corosync 3 Totem frame: the magic number in either byte order, and the version.
 const TOTEM_PREFIXES: [[u8; 3]; 2] = [[0x70, 0xc0, 3], [0xc0, 0x70, 3]];
-/// Version and types of knet's packets.
+/// The version in the first byte of a knet packet.
 const KNET: u8 = 1;
+/// The types that the second byte of a knet packet can name.
 const KNET_TYPES: [u8; 6] = [0x00, 0x01, 0x81, 0x82, 0x83, 0x84];
-/// The endian detector in frames of corosync 1 and 2, and its possible offsets: a frame may have a four-byte prefix.
+/// The endian detector in frames of corosync 1 and 2, in either byte order.
 const ENDIAN: [[u8; 2]; 2] = [[0x22, 0xff], [0xff, 0x22]];
+/// The possible offsets of the endian detector: a frame may have a four-byte prefix.
 const ENDIAN_AT: [usize; 2] = [2, 6];
 const UNKNOWN: &str = "something unknown, or encrypted";
 
@@ -29,7 +31,8 @@ pub fn foreign(frame: &[u8]) -> Option<&'static str> {
     })
 }
 
-/// The protocol of a datagram that knet rejected, if it is a known one.
+/// The protocol of a datagram that knet rejected; `None` if it is unknown or is knet itself. A bare Totem frame comes
+/// from the udp or udpu transport.
 pub fn foreign_to_knet(datagram: &[u8]) -> Option<&'static str> {
     match foreign(datagram) {
         None if datagram.len() >= TOTEM_PREFIXES[0].len() => Some("udp or udpu"),

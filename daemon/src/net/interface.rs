@@ -18,9 +18,9 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 
 use crate::sys::netlink::{self, Address, LinkState, Subscription, Update};
 
-/// Most notifications read in one loop iteration.
+/// The maximum number of notifications read in one loop iteration.
 const READS_MAX: usize = 256;
-/// Time between two attempts to list the interfaces.
+/// Time between two attempts to list the interfaces. It is also the polling interval without a subscription.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// The tables, and the subscription to their changes unless a sandbox refuses one.
@@ -70,8 +70,8 @@ impl Table {
 pub struct Interfaces {
     /// An error until the first listing has succeeded.
     table: nix::Result<Table>,
-    /// `None` while the thread is asked for a new listing. If subscriptions are refused, that repeats, and the thread
-    /// polls.
+    /// `None` while a new listing from the thread is awaited. If a sandbox refuses subscriptions, each listing leads to
+    /// a request for the next, so the thread polls.
     subscription: Option<Subscription>,
     /// The addresses that [`Interfaces::find`] was asked for.
     watched: BTreeSet<IpAddr>,

@@ -17,10 +17,10 @@ pub struct EventQueue {
     pub ring: Producer,
     /// Size of the buffer into which the library copies an event.
     event_max: u32,
-    /// The group of the latest configuration change, and (`ring_group`) that of the latest change that has entered the
-    /// event ring buffer. They differ while a change is in the backlog. Fragments need the second, because they are
-    /// encoded only when they leave the backlog.
+    /// The group of the latest configuration change, which may still be in the backlog.
     latest_group: cpg::Group,
+    /// The group of the latest configuration change that has entered the event ring buffer. Fragments use this group,
+    /// because they are encoded only when they leave the backlog.
     ring_group: cpg::Group,
     message: Message,
 }
@@ -31,6 +31,7 @@ impl EventQueue {
         EventQueue { ring, event_max, latest_group: group, ring_group: group, message: Message::default() }
     }
 
+    /// Encodes an event into the ring buffer or, if that is full or `backlog` is not empty, into `backlog`.
     /// `quorum_model` selects the format of quorum events.
     #[inline]
     pub fn push(&mut self, event: &Event<'_>, quorum_model: u32, backlog: &mut Backlog) -> Result<(), Fault> {

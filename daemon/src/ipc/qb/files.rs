@@ -50,7 +50,7 @@ impl Directory {
         Ok(directory)
     }
 
-    /// The path of a name in it.
+    /// The path of the file `name` in this directory.
     pub fn path(&self, name: &str) -> String {
         format!("{}/{name}", self.path)
     }

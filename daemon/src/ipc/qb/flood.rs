@@ -1,9 +1,9 @@
 //! Distinguishes a libqb client that floods the daemon with messages from one that waits for each delivery. The daemon
 //! serves a flooding client by polling at intervals, instead of waking up for each message.
 //!
-//! While a real-time daemon preempts the client at every message, both kinds show one request per wake-up. So the
-//! daemon probes: it polls for a few intervals and continues if one of them yields a batch. Failed probes back off
-//! exponentially.
+//! A real-time daemon may preempt the client at every message, and both kinds of client then show one request per
+//! wake-up. So the daemon probes: it polls for a few intervals and continues if one of them yields a batch. Failed
+//! probes back off exponentially.
 
 /// Requests per interval that make a batch.
 const BATCH: usize = 16;
@@ -12,16 +12,17 @@ const PROBE: u32 = 2;
 /// A flood ends after this many intervals without a batch. A shorter gap may only mean that the sender has lost its
 /// CPU.
 const GRACE: u32 = 16;
-/// Most requests between two probes.
+/// The upper limit of `FloodDetector::backoff`.
 const BACKOFF_MAX: usize = 4096;
 
 /// The state of one client.
 #[derive(Debug, Default)]
 pub struct FloodDetector {
-    /// Intervals for which polling continues unless another batch arrives.
+    /// The remaining polling intervals. A batch resets this to `GRACE`.
     intervals: u32,
-    /// Requests since the last probe. The next probe starts when they reach `backoff`.
+    /// Requests since polling last ended.
     requests: usize,
+    /// The next probe starts when `requests` has reached both this and `BATCH`.
     backoff: usize,
 }
 

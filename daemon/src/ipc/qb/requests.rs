@@ -15,7 +15,7 @@ use crate::ipc::connection::Incoming;
 use crate::ipc::fault::Fault;
 use crate::ipc::shared::{intact, ZeroCopyBuffers};
 
-/// Most unanswered calls of one client.
+/// The maximum number of unanswered calls of one client.
 const CALLS_MAX: usize = 64;
 /// A zero-copy send is a call, during which the client may be unable to read. If flow control blocks it for this long,
 /// it returns `CS_ERR_TRY_AGAIN`.
@@ -53,7 +53,8 @@ impl RequestQueue {
         RequestQueue { ring, codec, responses, uid, buffers, current: None, calls, answered: false, arguments }
     }
 
-    /// Decodes the oldest request. One that does not concern the node is answered here and yields `None`.
+    /// Decodes the oldest request. One that does not concern the node is answered here and yields `None`, as is a
+    /// zero-copy send that is invalid or has waited for `ZERO_COPY_WAIT`.
     #[inline]
     pub fn peek(&mut self) -> Result<Option<Incoming>, Fault> {
         let Some(chunk) = self.ring.peek()? else { return Ok(None) };
@@ -153,7 +154,8 @@ impl RequestQueue {
         self.responses.publish();
     }
 
-    /// Whether the client waits in a call that backpressure could delay indefinitely.
+    /// Whether the client waits in a call that backpressure could delay indefinitely. A blocked zero-copy send does not
+    /// count, because it ends after `ZERO_COPY_WAIT`.
     pub fn in_call(&mut self) -> Result<bool, Fault> {
         match self.current {
             // The oldest request is blocked, so look for a call among the unread requests.

@@ -1,7 +1,7 @@
 //! libqb's ring buffer: a header file, and a data file of chunks that may wrap around its end.
 //!
-//! A chunk is its length, a magic word and its bytes, padded to four. A semaphore counts the chunks. The daemon keeps
-//! its own positions privately, in bytes, and updates the header once per batch.
+//! A chunk is its length, a magic word and its bytes, padded to a multiple of four bytes. A semaphore counts the
+//! chunks. The daemon keeps its own positions privately, in bytes, and updates the header once per batch.
 
 use std::io;
 use std::rc::Rc;
@@ -135,6 +135,7 @@ impl Consumer {
     #[inline]
     fn chunk(&self, position: u32) -> Result<Chunk, Fault> {
         let [len, magic] = [0, 4].map(|at| self.ring.data.word(position + at).load(Relaxed));
+        // The client controls the count of chunks, which must not exceed what the data file can hold.
         let plausible = self.known <= DATA_SIZE / chunk_size(REQUEST_HEADER);
         self.ring.check(plausible && magic == COMMITTED && (REQUEST_HEADER..=MESSAGE_MAX).contains(&len))?;
         Ok(Chunk { at: position + CHUNK_HEADER, len })
@@ -190,6 +191,7 @@ pub struct Producer {
     unread: u32,
     /// Bytes ever written.
     written: u64,
+    /// The number of chunks that have been written but not yet published.
     unpublished: u32,
 }
 

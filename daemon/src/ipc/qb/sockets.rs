@@ -14,7 +14,7 @@ use crate::log::{self, Subsystem};
 
 /// If this file exists, libqb connects to socket files instead of abstract names.
 const FORCE_FILES: &str = "/etc/libqb/force-filesystem-sockets";
-/// Their directory is compiled into libqb: its default, and Debian's.
+/// The directory of the socket files is compiled into libqb. These are libqb's default and Debian's choice.
 const SOCKET_DIRECTORIES: [&str; 2] = ["/run", "/tmp"];
 
 /// Removes what a killed daemon left behind, and opens the sockets that are available.

@@ -12,7 +12,7 @@ use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFl
 
 use super::{send, INPUT};
 
-/// Most bytes per `send`, so that space is reported before the event ring buffer runs empty.
+/// The maximum number of bytes per `send`, so that space is reported before the event ring buffer runs empty.
 const SEND_MAX: usize = 512;
 
 /// The socket, its epoll set, and a timer that is created on first use.

@@ -11,7 +11,7 @@ use super::{intact, ClientFile};
 use crate::ipc::fault::Fault;
 use crate::sys::mapping::Mapping;
 
-/// Most buffers of one connection.
+/// The maximum number of buffers of one connection.
 const BUFFERS_MAX: usize = 1024;
 /// At most this many bytes of a buffer are mapped, because no request reaches further.
 const MAPPED_MAX: u64 = 1 << 20;
@@ -30,7 +30,7 @@ impl ZeroCopyBuffers {
         ZeroCopyBuffers { shortfall, ..ZeroCopyBuffers::default() }
     }
 
-    /// Maps a file of `size` bytes and stores its key at offset `key_at`.
+    /// Maps a file of `size` bytes, and writes the new buffer's key into the file at offset `key_at`.
     pub fn add(&mut self, path: &[u8], uid: u32, size: u64, key_at: u32) -> Result<Status, Fault> {
         let size = size.max(u64::from(key_at) + 8);
         let file = ClientFile::claim(path, "corosync_zerocopy-", uid, size.saturating_sub(self.shortfall))

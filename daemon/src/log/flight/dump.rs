@@ -12,8 +12,9 @@ use evensong_core::flight;
 use super::entries;
 use crate::sys::clock::local_time;
 
-/// The name of the symlink to the latest dump, and the prefix of the dumps' names.
+/// The name of the symlink to the latest dump.
 const LINK: &str = "fdata";
+/// The prefix of the dumps' names.
 const PREFIX: &str = "fdata-";
 /// The number of dumps that are kept.
 const FILES_MAX: usize = 10;
@@ -117,7 +118,7 @@ mod tests {
             let there = format!("{name}T{hour:02}:{minute:02}:{second:02}-{}", std::process::id());
             fs::create_dir_all(there).expect("the directory is writable");
         }
-        dump(dir.path()).expect_err("a directory is in the way");
+        dump(dir.path()).expect_err("the dump must fail, because a directory has its name");
         let left = fs::read_dir(dir.path()).expect("a directory").flatten().map(|entry| entry.file_name());
         assert_eq!(left.filter(|name| name.to_string_lossy().starts_with('.')).count(), 0);
     }

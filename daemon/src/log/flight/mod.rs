@@ -24,11 +24,13 @@ use crate::log::{Level, Subsystem};
 pub use dump::dump;
 use frames::Token;
 
-/// The maximum number of log records, and the maximum total size of their texts in bytes.
+/// The maximum number of log records.
 const RECORDS_MAX: usize = 4096;
+/// The maximum total size of the log records' texts, in bytes.
 const TEXTS_MAX: usize = 1 << 20;
-/// The maximum numbers of membership frames and of tokens.
+/// The maximum number of membership frames.
 const CHANGES_MAX: usize = 2048;
+/// The maximum number of tokens.
 const TOKENS_MAX: usize = 2048;
 
 static FLIGHT: Mutex<Flight> = Mutex::new(Flight::new());

@@ -21,9 +21,11 @@ struct Part {
     batch: Batch,
     /// The session key, or `None` to use knet's standard encryption.
     sealer: Option<Sealer<GcmKey>>,
+    /// The indexes of its packets in `batch`.
     packets: Range<usize>,
+    /// The sealed size of each packet.
     size: usize,
-    /// Its range of [`Burst::paths`].
+    /// The range of [`Burst::paths`] that holds the paths on which its packets are sent.
     paths: Range<usize>,
 }
 
@@ -79,8 +81,9 @@ impl Burst {
         }
     }
 
-    /// Passes each path (a link to a peer) its datagrams. Paths are served in the order of their last packet in the
-    /// burst, so the token leaves after the data for all other peers.
+    /// Calls `send` once for each path (a link to a peer), with the datagrams for that path. Paths are served in the
+    /// order of their last packet in the burst, so a token at the end of the burst leaves after the data for all other
+    /// peers.
     pub fn distribute(&self, mut datagrams: Bytes, mut send: impl FnMut(Path, &[&Run])) {
         let run = |part: &Part| Run::new(datagrams.split_to(part.packets.len() * part.size), part.size);
         let all: Vec<Run> = self.parts.iter().map(run).collect();

@@ -125,7 +125,7 @@ impl Semaphores {
         }
     }
 
-    /// Publishes the flow-control state, for releases that keep it beside the semaphores.
+    /// Publishes the flow-control state in the control file. Does nothing for releases without a wake semaphore.
     pub fn set_flow_control(&self, blocked: bool) {
         if let Semaphores::Posix(Posix { control, wake: Some(_), .. }) = self {
             control.word(FLOW_CONTROL).store(blocked.into(), SeqCst);

@@ -71,7 +71,7 @@ impl Waiter {
         Ok(Waiter { state, thread })
     }
 
-    /// Makes the descriptor ready as soon as there is a request.
+    /// Makes the descriptor ready as soon as there is a request. It may also become ready without one.
     pub fn arm(&self) {
         if !self.state.armed.swap(true, SeqCst) {
             self.thread.thread().unpark();

@@ -13,7 +13,7 @@ const AF_INET: u32 = 2;
 const AF_INET6: u32 = 10;
 
 pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malformed> {
-    // The argument is the id of the response.
+    // The argument of this closure is the id of the response.
     let unsupported = |id| Ok(Action::Refuse(Status::NotSupported).answered(id, STATUS));
     // Each request id maps to the request, and to the id and size of its response.
     let (request, id, size) = match id {

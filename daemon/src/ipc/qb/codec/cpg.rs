@@ -34,6 +34,7 @@ pub(super) fn decode(id: u32, fields: Fields<'_>, len: u32, joined: bool) -> Res
     Ok(match id {
         MCAST => (Action::Node { request: mcast(fields, len)?, payload_at: MCAST_PAYLOAD }, None),
         JOIN => {
+            // Only native clients may set `JOIN_EXPENDABLE`.
             let (pid, flags) = (fields.u32(152)?, fields.u32(160)? & !JOIN_EXPENDABLE);
             with_group(fields, |group| Request::CpgJoin { pid, group, flags })?.answered(JOIN, STATUS)
         }
@@ -100,6 +101,7 @@ fn fragment(fields: Fields<'_>, size: u32) -> Result<Request, Malformed> {
     Ok(Request::CpgPartialMcast { guarantee: Guarantee::from_c(fields.u32(24)?), part, total, payload })
 }
 
+/// Checks that a payload of `len` bytes at offset `at` fits into a request of `size` bytes and into `MAX_ATOMIC`.
 fn payload(at: u32, len: u32, size: u32) -> Result<Payload, Malformed> {
     let valid = len <= MAX_ATOMIC && at + len <= size;
     valid.then_some(Payload::Caller { key: 0, len }).ok_or(Malformed::Field("message length"))

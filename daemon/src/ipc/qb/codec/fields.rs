@@ -53,7 +53,7 @@ impl<'a> Fields<'a> {
 pub struct Message(Vec<u8>);
 
 impl Message {
-    /// Starts over with a successful message of `size` bytes.
+    /// Replaces the contents with a message of `size` bytes whose status is `CS_OK`.
     #[inline]
     pub fn start(&mut self, id: u32, size: usize) -> &mut Message {
         self.0.clear();
