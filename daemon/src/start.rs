@@ -1,5 +1,5 @@
-//! Daemon startup, from the parsed command line to the running event loop. The daemon detaches from the terminal last,
-//! so that every startup error is still visible there.
+//! Daemon startup, from the parsed command line to the running event loop. The daemon redirects its standard streams
+//! last, so that every startup error is still visible on the terminal.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -59,7 +59,8 @@ pub fn test(args: &Args) -> ExitCode {
 /// Runs the daemon until it shuts down, and returns its exit status.
 pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
     crate::sys::memory::limit_arenas();
-    // Forks while there is only one thread. Loading the configuration starts resolver threads, which may outlive it.
+    // The fork comes first, while there is only one thread. Loading the configuration starts resolver threads, which
+    // may still run when the load has finished.
     let background = if args.foreground { None } else { Some(process::into_background()?) };
     let source = Source::locate(args.config.as_deref());
     let mut config = config::load(source.clone(), &ident()).for_start()?;
@@ -112,6 +113,8 @@ pub fn run(args: &Args, version: &str) -> Result<u8, Error> {
 
 /// Claims the pid file given with `-l` or else, in the default run directory, corosync's pid file. An unprivileged
 /// daemon cannot create corosync's file and runs without it; the second value is then the error.
+///
+/// In the default run directory, a lock on corosync's file prevents the start even if `-l` names another file.
 fn claim_pid_file(named: Option<&Path>, run_dir: &Path) -> Result<(Option<PidFile>, Option<Error>), Error> {
     let default = (run_dir == Path::new(DEFAULT_RUN_DIR)).then_some(Path::new(PidFile::DEFAULT));
     default.map_or(Ok(()), PidFile::check_unlocked)?;
@@ -155,7 +158,8 @@ fn serve(
         .map_err(system("run the event loop"))
 }
 
-/// Publishes the path of the active configuration file in cmap, unless it is the default path.
+/// The cmap edit that publishes the path of the active configuration file; `None` for the default path or the built-in
+/// configuration.
 fn unusual_file(source: &Source) -> Option<MapEdit> {
     let Source::File(path) = source else { return None };
     let value = Value::text(path.to_string_lossy().into_owned());
@@ -188,6 +192,7 @@ struct Process {
     source: Source,
     background: Option<Background>,
     run_dir: Arc<RunDir>,
+    /// The state directory, which also becomes the working directory.
     work_dir: PathBuf,
     writer: Writer,
     promises: PromiseRecord,

@@ -155,7 +155,7 @@ mod tests {
         let tasks = Tasks::new().expect("a descriptor");
         tasks.begin(Task::Read(Source::File("/no/such/file".into()), Keys::new()));
         let mut fds = [PollFd::new(tasks.as_fd(), PollFlags::POLLIN)];
-        assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "the task finishes");
+        assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "timed out waiting for the task");
         assert!(matches!(tasks.take()[..], [TaskResult::Read(Err(_))]));
     }
 }

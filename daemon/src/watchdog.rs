@@ -23,14 +23,16 @@ use nix::sys::reboot::{reboot, RebootMode};
 use crate::log::{self, Subsystem};
 use crate::sys::{scheduling, watchdog};
 
-/// The cmap keys for the device's path and its timeout in seconds.
+/// The cmap key for the device's path.
 const DEVICE: &str = "resources.watchdog_device";
+/// The cmap key for the device's timeout in seconds.
 const TIMEOUT: &str = "resources.watchdog_timeout";
 /// A keepalive: any byte other than the magic character.
 const KEEPALIVE: &[u8] = b"\0";
 /// The magic character, which makes closing the device disarm it.
 const MAGIC: &[u8] = b"V";
-/// Probes per timeout. The host survives any stall shorter than the timeout minus one probe interval.
+/// How many times the event loop is probed within one timeout of the device. The host survives any stall shorter than
+/// the timeout minus one probe interval.
 const PROBES: u32 = 4;
 
 /// Carries out the recovery action for a monitored resource that has failed.
@@ -230,8 +232,8 @@ mod tests {
     use nix::sys::eventfd::EfdFlags;
     use std::os::fd::AsFd;
 
-    /// Returns the bytes written to a mock device after `probes` probes, which the loop `answers` or ignores. `last` is
-    /// a command to send after the probes.
+    /// Returns the bytes written to a mock device after `probes` probes. `answers` says whether the event loop answers
+    /// them. `last` is a command to send after the probes.
     fn written(answers: bool, probes: u32, last: Option<Order>) -> Vec<u8> {
         let file = tempfile::NamedTempFile::new().expect("a file");
         let mut device = Device::open(file.path(), 60).expect("the file exists");
@@ -244,7 +246,7 @@ mod tests {
         let watchdog = Watchdog { orders, answered, thread };
         for _ in 0..probes {
             let mut fds = [PollFd::new(wakeup_fd.as_fd(), PollFlags::POLLIN)];
-            assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "a probe arrives");
+            assert_eq!(poll(&mut fds, PollTimeout::from(30_000u16)), Ok(1), "timed out waiting for a probe");
             wakeup_fd.read().expect("the eventfd is readable");
             if answers {
                 watchdog.answer();

@@ -40,6 +40,7 @@ fn wait(mut ready_pipe: File, child: Pid) -> u8 {
     if ready_pipe.read_exact(&mut byte).is_ok() {
         return byte[0];
     }
+    // The child closed the pipe without reporting readiness, so the start has failed even if its status is 0.
     match waitpid(child, None) {
         Ok(WaitStatus::Exited(_, status)) => u8::try_from(status).unwrap_or(exit::FATAL).max(1),
         _ => exit::FATAL,

@@ -55,7 +55,7 @@ impl Instance {
         }
     }
 
-    /// Whether the locked file is still the one that another daemon would find.
+    /// Whether the pid file's path still leads to the locked file, which it does not after a deletion or rename.
     pub fn is_in_place(&self) -> bool {
         let identity = |data: std::fs::Metadata| (data.dev(), data.ino());
         self.path.symlink_metadata().is_ok_and(|found| self.file.metadata().map(identity).ok() == Some(identity(found)))
@@ -93,6 +93,7 @@ fn trusted(dir: &Path) -> Result<(), String> {
     if data.uid() != me && data.uid() != 0 {
         return Err(format!("is owned by uid {}, which could replace the socket in it", data.uid()));
     }
+    // A world-writable directory is accepted if it has the sticky bit (0o1000).
     if data.mode() & 0o002 != 0 && data.mode() & 0o1000 == 0 {
         return Err("is world-writable: remove that permission (chmod o-w)".to_owned());
     }

@@ -49,6 +49,7 @@ impl PidFile {
         Err(Error::AlreadyRunning { pid: None, path: path.to_owned() })
     }
 
+    /// Returns `None` if another process holds the lock, or has just removed the file.
     fn try_claim(path: &Path) -> io::Result<Option<PidFile>> {
         // `drop` needs an absolute path, because the working directory changes later.
         let path = std::path::absolute(path)?;
@@ -77,6 +78,7 @@ impl PidFile {
         Ok(Some(claimed))
     }
 
+    /// Whether `path` still leads to the open file.
     fn is_linked(&self) -> bool {
         let id = |data: io::Result<fs::Metadata>| data.ok().map(|data| (data.dev(), data.ino()));
         id(self.file.metadata()) == id(fs::symlink_metadata(&self.path))

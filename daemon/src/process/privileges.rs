@@ -17,7 +17,7 @@ const OWN_DESCRIPTORS: u64 = 64 + NODES_MAX as u64;
 /// Descriptors per client: an openais client has two sockets and an epoll set; a libqb client has a socket, an epoll
 /// set, and its directory or a timer.
 const CLIENT_DESCRIPTORS: u64 = 3;
-/// Descriptors of pending connections: up to 256, with two each.
+/// Descriptors of pending connections: up to 256 connections, with two descriptors each.
 const PENDING_DESCRIPTORS: u64 = 512;
 
 /// Applies the configured process settings. Call it in the event loop's thread after the log thread has started, so

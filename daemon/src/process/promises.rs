@@ -48,6 +48,9 @@ impl PromiseRecord {
     }
 
     /// Reads and empties the record. `has_state` says whether the state directory shows that a daemon has run here.
+    ///
+    /// Returns the recorded promises, or no promises if neither directory shows an earlier daemon. A crash is assumed
+    /// in every other case, and always if the record cannot be emptied.
     pub fn take(&self, config: &NodeConfig, has_state: bool) -> Inherited {
         let (now, has_record) = (boot_time(), self.path.symlink_metadata().is_ok());
         let record = std::fs::read(&self.path).ok().and_then(|bytes| serde_json::from_slice::<Record>(&bytes).ok());

@@ -5,8 +5,8 @@
 //! file instead of corosync's `ev_tracking`: corosync lets that file's value replace the nodelist's total and never
 //! updates it, so a stale value can make a minority quorate.
 //!
-//! A missing, short or unreadable file counts as no value, and never prevents a start. Once the event loop runs, a
-//! thread does the writing (see `writer`), because a disk can stall.
+//! A file that is missing, unreadable or of the wrong size counts as no value, and never prevents a start. Once the
+//! event loop runs, a thread does the writing (see `writer`), because a disk can stall.
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Write};
@@ -43,7 +43,7 @@ impl State {
         &self.dir
     }
 
-    /// The last ring sequence number, or 0 if there is none.
+    /// The last ring sequence number, or 0 if none is stored or the stored one is too high to be valid.
     pub fn ring_seq(&self) -> u64 {
         match read(&self.ring).map(u64::from_ne_bytes) {
             Some(seq) if number::may_be_stored(seq) => seq,
@@ -66,7 +66,7 @@ impl State {
         self.store(&self.ring, &seq.to_ne_bytes(), "after a restart ring ids may repeat")
     }
 
-    /// The highest expected votes seen so far, or 0 if unknown.
+    /// The highest expected votes seen so far, or 0 if unknown. A value that is still in `ev_tracking` counts too.
     pub fn expected_votes(&self) -> u32 {
         read_votes(&self.votes).max(read_votes(&self.dir.join(LEGACY_VOTES)))
     }

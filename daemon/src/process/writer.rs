@@ -1,8 +1,8 @@
 //! Writes the persistent [`State`] on a separate thread, because a disk may stall for seconds and the token must not.
 //!
 //! No other node may learn of a ring sequence number that could repeat after a restart, so numbers are reserved on disk
-//! before they are used. The stored value is [`AHEAD`] above the current one, and is raised again when half of that
-//! reserve is used up.
+//! before they are used. Each write stores the current number plus [`AHEAD`], and the next write starts when half of
+//! that reserve is used up.
 //!
 //! If a new ring's number is above the stored value, the event loop keeps running but holds back its outgoing frames,
 //! for at most [`WAIT_MAX`]. After that, an error is logged and the ring continues, as after a failed write. No frames
@@ -17,7 +17,7 @@ use crate::log::{self, Subsystem};
 
 /// How long frames wait for the disk: less than the default token timeout.
 const WAIT_MAX: Duration = Duration::from_millis(500);
-/// How far the stored ring sequence number is ahead of the one in use. Each new ring adds 4, so this covers 64 rings.
+/// How many ring sequence numbers a write reserves beyond the current one. Each ring adds 4, so this covers 64 rings.
 const AHEAD: u64 = 256;
 
 /// The event loop's handle of the writer thread.
@@ -43,7 +43,8 @@ struct Shared {
 struct WriteQueue {
     ring_seq: Option<u64>,
     votes: Option<u32>,
-    /// The ring sequence number on disk. After a restart, new rings have higher numbers.
+    /// The ring sequence number that the thread last wrote, or 0 before its first write. After a restart, new rings
+    /// have higher numbers.
     stored: u64,
     /// Whether the thread has taken values and is writing them.
     writing: bool,
@@ -71,7 +72,8 @@ impl Writer {
         writer
     }
 
-    /// Makes sure that `seq` is reserved on disk, without blocking; see [`Writer::is_pending`].
+    /// Starts to reserve `seq` on disk if necessary, without blocking. [`Writer::is_pending`] says whether frames must
+    /// wait for the write.
     pub fn store_ring_seq(&mut self, seq: u64) {
         let stored = self.shared.queue().stored;
         if stored < seq + AHEAD / 2 {
@@ -98,7 +100,7 @@ impl Writer {
         false
     }
 
-    /// The ring sequence number that is on the disk.
+    /// The ring sequence number that this writer last stored on disk, or 0 before its first write.
     pub fn stored_ring_seq(&self) -> u64 {
         self.shared.queue().stored
     }
@@ -163,6 +165,7 @@ impl Shared {
         }
     }
 
+    /// Waits for queued values and takes them. Returns `None` once the `Writer` is dropped and the queue is empty.
     fn next(&self, state: &State) -> Option<(Option<u64>, Option<u32>)> {
         let mut queue = self.queue();
         queue.writing = false;
@@ -230,7 +233,7 @@ mod tests {
             }
             writer.store_expected_votes(5);
             drop(writer);
-            assert_eq!(state.expected_votes(), 5, "dropping the writer completes pending writes");
+            assert_eq!(state.expected_votes(), 5, "dropping the writer must complete pending writes");
         }
     }
 
@@ -264,7 +267,7 @@ mod tests {
             (state.ring_seq(), state.expected_votes()) == (1000 + AHEAD, 1000)
         });
         store(&mut writer, 5000);
-        assert_eq!(state.ring_seq(), 5000 + AHEAD, "after the recovery, a store waits for the disk again");
+        assert_eq!(state.ring_seq(), 5000 + AHEAD, "after the recovery, a store must wait for the disk again");
     }
 
     /// After a start, the first write may still be in progress with another queued behind it. A ring waits only for the

@@ -71,6 +71,7 @@ mod tests {
             assert_eq!(Briefing::decode(&briefing.encode()), Some(briefing));
         }
         let bytes = full.encode();
+        // The tick and the two datagrams with their lengths take 20 bytes, so each shorter prefix is invalid.
         assert!((0..20).all(|len| Briefing::decode(&bytes[..len]).is_none()));
     }
 }

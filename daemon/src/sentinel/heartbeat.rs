@@ -70,6 +70,7 @@ mod tests {
         let (daemon, file) = Heartbeat::create().expect("shared memory");
         let (sentinel, hour) = (Heartbeat::open(&file).expect("a mapping"), Duration::from_secs(3600));
         assert!(sentinel.age() < hour);
+        // The stored time wraps at 2^32 ms, so this beat is equivalent to one an hour ago.
         daemon.beat(boot_time() + Duration::from_millis(1 << 32) - hour);
         assert!((hour..2 * hour).contains(&sentinel.age()));
     }

@@ -25,12 +25,14 @@ pub use self::watch::main;
 use crate::net::Transport;
 use crate::sys::scheduling::share_class_with_process;
 
-/// The program's file, beside the daemon's.
+/// The file name of the sentinel's executable, which is in the same directory as the daemon's.
 const PROGRAM: &str = "evensong-sentinel";
 /// The sentinel's command-line option for locking its memory.
 const LOCK_MEMORY: &str = "--lock-memory";
-/// The environment variables that select the history (the node's event journal) in which the sentinel records a crash.
+/// The environment variable with the state directory. The sentinel records a crash in the history (the node's event
+/// journal) there.
 const STATE_DIR: &str = "STATE_DIR";
+/// The environment variable with the node id, for the crash record.
 const NODE: &str = "NODE";
 /// How often a sentinel that has closed its socket is checked until it can be reaped.
 const REAP_POLL: Duration = Duration::from_millis(10);
@@ -45,6 +47,7 @@ pub struct Sentinel {
     orders: SentinelOrders,
     /// Whether the orders (frames and recipients), the key or the addresses have changed since the last briefing.
     outdated: bool,
+    /// Whether the sentinel has closed its socket, and so is about to end or has ended.
     hung_up: bool,
 }
 
@@ -71,7 +74,8 @@ impl Sentinel {
         self.heartbeat.beat(now);
     }
 
-    /// How long the event loop may sleep without being taken for stalled or, after a hang-up, before it calls `reap`.
+    /// How long the event loop may sleep before it must call `beat`, so that the sentinel does not report a stall.
+    /// `None` means no limit, because there are no peers. After a hang-up, it is the interval for calling `reap`.
     pub fn longest_sleep(&self) -> Option<Duration> {
         // Half of the eight ticks after which the sentinel reports a stall.
         let watched = (!self.orders.peers.is_empty()).then(|| 4 * Duration::from_nanos(self.orders.tick.0));

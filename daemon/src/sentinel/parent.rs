@@ -1,7 +1,7 @@
 //! Lets the sentinel process determine for certain that its parent, the daemon, has exited.
 //!
-//! A hang-up of the daemon's socket is no proof: the kernel closes descriptors one by one, and clients may still be
-//! connected.
+//! A hang-up of the daemon's socket is no proof: the kernel closes an exiting process's descriptors one by one, so the
+//! daemon's clients may still be connected.
 
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 

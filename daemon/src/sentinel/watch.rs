@@ -39,8 +39,9 @@ const ENDED_PAUSES_MS: [u64; 3] = [2, 6, 12];
 /// How long writing the crash record may take. The limit is generous, because the host is busy after a crash, and the
 /// fencing that follows loses anything that is not on disk. A hung disk delays the next daemon by this much.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
-/// Without a pidfd: how often, and how long after the hangup, the daemon's exit is polled for.
+/// Without a pidfd, the sentinel checks at this interval after the hang-up whether the daemon has exited.
 const EXIT_POLL: Duration = Duration::from_millis(2);
+/// Without a pidfd, the sentinel gives up and ends if the daemon has not exited this long after the hang-up.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs the sentinel and returns its exit status.
@@ -55,6 +56,7 @@ pub fn main() -> ExitCode {
 struct Watch {
     parent: Parent,
     socket: Stdin,
+    /// When the sentinel saw that the daemon had closed its end of `socket`.
     hung_up: Option<Instant>,
     heartbeat: Heartbeat,
     briefing: Briefing,
@@ -64,12 +66,12 @@ struct Watch {
 
 impl Watch {
     fn new(daemon: Pid) -> io::Result<Watch> {
-        // Signals for the daemon's process group or unit must not end its sentinel first.
+        // Signals for the daemon's process group or unit must not end the sentinel before the daemon.
         SigSet::all().thread_block()?;
         close_inherited();
         let heartbeat = Heartbeat::open(&File::from(stdout().as_fd().try_clone_to_owned()?))?;
         if std::env::args_os().any(|arg| arg == LOCK_MEMORY) {
-            // The daemon reports when memory cannot be locked.
+            // Failures are ignored, because the daemon already logs it if memory cannot be locked.
             let how = MlockAllFlags::MCL_CURRENT | MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
             let _locked = (lock_program(), mlockall(how));
         }
@@ -80,7 +82,7 @@ impl Watch {
     fn run(mut self) -> io::Result<()> {
         let mut check_at = Instant::now();
         loop {
-            // In this order, the last briefing is read before the exit is announced.
+            // The exit is checked before the socket is read, so that an exit is announced with the last briefing.
             let exited = self.parent.has_exited();
             let now = Instant::now();
             if self.read_briefings()? {
@@ -153,7 +155,8 @@ impl Watch {
     }
 }
 
-/// Records the daemon's exit with its time. If the node is fenced next, nothing else would show which came first.
+/// Records the daemon's crash with its time. If the node is fenced next, nothing else would show that the crash came
+/// before the fencing.
 fn record_crash() -> Option<History> {
     let node = std::env::var(NODE).ok()?.parse().ok()?;
     // The history creates its directory if that is missing. But a directory that is being removed together with the

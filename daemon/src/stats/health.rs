@@ -27,7 +27,7 @@ impl HealthKeys {
         [PROBLEMS, NODES].iter().any(|own| own.starts_with(prefix) || prefix.starts_with(own))
     }
 
-    /// Edits that make the map show the last review.
+    /// Edits that make the map show the last diagnosis run; none if the map shows that run already.
     pub fn refresh(&mut self, health: &Health, now: Instant) -> Vec<MapEdit> {
         if std::mem::replace(&mut self.review, health.reviewed()) == health.reviewed() {
             return Vec::new();

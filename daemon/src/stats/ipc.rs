@@ -65,7 +65,7 @@ fn totals(stats: Stats) -> Values {
 fn values(stats: &ClientStats, process: &str) -> Values {
     let counters = &stats.counters;
     vec![
-        // First, so that a tracker learns which process a new connection belongs to.
+        // This key comes first, so that a tracker learns which process a new connection belongs to.
         ("procname", Value::text(process)),
         ("queueing", Value::I32((stats.queued > 0).into())),
         ("queued", Value::U32(stats.queued as u32)),

@@ -1,7 +1,7 @@
 //! Shared mappings of files that another process can truncate.
 //!
-//! Access beyond the end of such a file raises SIGBUS, and so does a missing page on a full file system. The handler
-//! replaces the whole mapping with private zero pages and marks it as lost; the access then completes.
+//! Access beyond the end of such a file raises SIGBUS, and so does a missing page on a full file system. The signal
+//! handler replaces the whole mapping with private zero pages and marks it as lost; the access then completes.
 
 use std::fs::File;
 use std::io;
@@ -19,7 +19,8 @@ pub const MAPPINGS_MAX: usize = 30_000;
 const READ_WRITE: libc::c_int = libc::PROT_READ | libc::PROT_WRITE;
 const ANONYMOUS: libc::c_int = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE;
 
-/// An entry of the list that the signal handler searches. Entries are reused and never freed, so it needs no lock.
+/// An entry of the list that the signal handler searches. Entries are reused and never freed, so the handler needs no
+/// lock.
 #[derive(Debug, Default)]
 struct Entry {
     /// Null while the entry is unused.
@@ -115,7 +116,7 @@ impl Mapping {
         Ok(mapping)
     }
 
-    /// Accessible bytes.
+    /// The number of accessible bytes. For a circular mapping, that is twice the length given to `circular`.
     pub fn size(&self) -> u32 {
         self.len
     }

@@ -14,7 +14,8 @@ pub fn usable() -> Option<u64> {
     machine.into_iter().chain(groups).chain(address_space()).min()
 }
 
-/// The address space that `RLIMIT_AS` leaves after subtracting the mappings at startup and the inaccessible ones.
+/// The address space that `RLIMIT_AS` leaves after subtracting the mappings at startup and the inaccessible ones;
+/// `None` if there is no such limit.
 fn address_space() -> Option<u64> {
     static AT_START: LazyLock<Option<u64>> =
         LazyLock::new(|| kibibytes(&read_to_string("/proc/self/status").ok()?, "VmSize:"));

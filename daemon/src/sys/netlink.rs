@@ -1,4 +1,4 @@
-//! Lists and follows interfaces and addresses through rtnetlink(7).
+//! Lists network interfaces and their addresses, and monitors changes to them, through rtnetlink(7).
 //!
 //! getifaddrs(3) does not say which interface has an IPv4 address: it reports the address label, which may be any text.
 
@@ -10,10 +10,13 @@ use nix::sys::socket::{
     bind, recv, send, socket, AddressFamily, MsgFlags, NetlinkAddr, SockFlag, SockProtocol, SockType,
 };
 
-/// Sizes of `nlmsghdr`, `ifinfomsg`, `ifaddrmsg` and `rtattr`.
+/// The size of `nlmsghdr`.
 const HEADER: usize = 16;
+/// The size of `ifinfomsg`.
 const LINK_HEADER: usize = 16;
+/// The size of `ifaddrmsg`.
 const ADDRESS_HEADER: usize = 8;
+/// The size of `rtattr`.
 const ATTRIBUTE_HEADER: usize = 4;
 const DATAGRAM_MAX: usize = 64 << 10;
 /// The maximum number of attempts to read a table that keeps changing.
@@ -23,9 +26,9 @@ const GROUPS: u32 = (libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP
 /// The properties of an interface that affect its traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkState {
-    /// `IFF_UP`.
+    /// Whether the interface is administratively up (`IFF_UP`).
     pub up: bool,
-    /// `IFF_RUNNING`: it has a carrier.
+    /// Whether it has a carrier (`IFF_RUNNING`).
     pub running: bool,
     /// Its MTU.
     pub mtu: u32,

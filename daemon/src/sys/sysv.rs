@@ -29,7 +29,8 @@ impl Segment {
         }
     }
 
-    /// Releases the key. The kernel frees the memory when the last process detaches.
+    /// Marks the segment for removal, which releases its key. The kernel frees the memory when the last process
+    /// detaches.
     pub fn remove(self) -> Result<()> {
         // SAFETY: this command ignores the pointer.
         Errno::result(unsafe { libc::shmctl(self.0, libc::IPC_RMID, null_mut()) }).map(drop)
@@ -67,6 +68,7 @@ impl SemaphoreSet {
 
     /// Blocks until a semaphore is positive, and leaves it unchanged.
     pub fn wait(self, index: u16) -> Result<()> {
+        // The kernel applies both operations atomically, once the decrement is possible.
         self.apply(&mut [-1, 1].map(|sem_op| libc::sembuf { sem_num: index, sem_op, sem_flg: 0 }))
     }
 

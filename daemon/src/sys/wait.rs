@@ -25,6 +25,7 @@ pub fn epoll_wait(epoll: &Epoll, events: &mut [EpollEvent], timeout: Option<Dura
     }
 }
 
+/// The timeout for plain epoll_wait(2): rounded up to whole milliseconds, and limited to one minute.
 fn rounded(timeout: Option<Duration>) -> EpollTimeout {
     let Some(timeout) = timeout else { return EpollTimeout::NONE };
     let ms = timeout.as_nanos().div_ceil(1_000_000).min(60_000);

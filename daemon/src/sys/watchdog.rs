@@ -11,6 +11,7 @@ nix::ioctl_read!(wdioc_gettimeout, b'W', 7, c_int);
 /// Requests a timeout of `seconds`, and returns the device's actual timeout; `None` if the device does not report it.
 pub fn set_timeout(device: &File, seconds: u32) -> Option<u32> {
     let mut wanted = c_int::try_from(seconds).ok()?;
+    // A failure is ignored, because the device may have a fixed timeout. The actual value is read below.
     // SAFETY: the descriptor is open, and the argument is an `int`, as `linux/watchdog.h` specifies.
     let _fixed = unsafe { wdioc_settimeout(device.as_raw_fd(), &mut wanted) };
     let mut set: c_int = 0;

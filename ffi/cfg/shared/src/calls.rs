@@ -127,7 +127,7 @@ pub unsafe fn local_get(handle: u64, node: *mut c_uint) -> Status {
     status(|| unsafe { output(node, local) })
 }
 
-/// Stores up to `capacity` addresses of a node in `list`, and the number that the node has in `count`.
+/// Stores up to `capacity` addresses of a node in `list`. `count` receives the node's total number of addresses.
 pub unsafe fn node_addresses(
     handle: u64,
     node: c_uint,

@@ -85,7 +85,7 @@ pub unsafe extern "C" fn corosync_cfg_local_get(
 ///
 /// Stores the number of links in `interface_count` and allocates two arrays with one string per
 /// link: `interface_names` with its address, and `status` with its state. The caller must `free`
-/// both arrays and every string in them.
+/// both arrays and every string in them. In libcfg.so.7, the link number precedes the address.
 ///
 /// # Errors
 ///

@@ -62,6 +62,7 @@ fn rings(links: &[LinkText]) -> Vec<LinkText> {
 /// is down, which is not a fault of the link.
 fn has_fault(link: &LinkText, links: &[LinkText]) -> bool {
     // The status has one digit per peer, in which the bit with value 2 means "connected". The local node has an `n`.
+    // A `?` means that the state is unknown, and counts as connected here.
     let disconnected =
         |link: &LinkText, node: usize| matches!(link.status.as_bytes().get(node), Some(b'0' | b'1' | b'4' | b'5'));
     (0..link.status.len()).any(|node| disconnected(link, node) && links.iter().any(|other| !disconnected(other, node)))

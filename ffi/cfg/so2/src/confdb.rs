@@ -80,7 +80,7 @@ pub unsafe extern "C" fn confdb_key_get(
     value: *mut c_void,
     value_len: *mut c_int,
 ) -> confdb_error_t {
-    // SAFETY: the client passes a valid name, and a buffer of 256 bytes, and `small` rejects longer values.
+    // SAFETY: the client passes a valid name and a buffer of 256 bytes; `small()` below rejects longer values.
     outcome(|| unsafe {
         let name = evensong_confdb::bytes(key_name, length(key_name_len))?;
         let (value, value_len) = (arguments::required(value)?, arguments::required(value_len)?);
@@ -100,7 +100,8 @@ pub extern "C" fn confdb_object_find_start(handle: confdb_handle_t, parent_objec
     })
 }
 
-/// Gets the next child with the given name, newest first. The search restarts after the last match.
+/// Gets the next child with the given name, newest first. After the last match, one call fails, and the
+/// following call restarts the search.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_find(
     handle: confdb_handle_t,
