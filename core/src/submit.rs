@@ -1,8 +1,8 @@
 //! Client requests as `Node::submit` takes them, and its answer.
 //!
 //! Payloads stay in the memory of the *caller* (the daemon), which is usually shared with the client. If the node
-//! builds frames, it copies each payload from a [`Source`] straight into them. A ring of one builds no frames and never
-//! reads the payloads: it delivers them as [`Payload::Caller`] or
+//! builds frames, it copies each payload from a [`Source`] straight into them. A ring of one normally builds no frames.
+//! The node then does not read the payloads: it delivers them as [`Payload::Caller`] or
 //! [`Output::BurstDeliver`](crate::output::Output::BurstDeliver), and the caller copies them to the recipients before
 //! the next submission.
 
@@ -66,7 +66,8 @@ pub trait Source {
     /// with the next part of the payload.
     fn next_payload(&mut self, len: u32) -> impl FnMut(&mut [u8]);
 
-    /// False bypasses flow control. This is for tests, and for the simulator's model of daemons without flow control.
+    /// Whether flow control applies to the submission. Only tests, and the simulator's model of daemons without flow
+    /// control, return false.
     fn obeys_flow_control(&self) -> bool {
         true
     }
@@ -116,7 +117,8 @@ pub enum Decision {
 pub struct Admission {
     /// How many requests were executed, counted from the first.
     pub executed: usize,
-    /// The decision on the first request that was not accepted, or [`Decision::Accept`].
+    /// The decision on the first request that was not accepted. It is [`Decision::Accept`] if there is no such request,
+    /// even if `Source::commit` has withdrawn the submission.
     pub decision: Decision,
 }
 

@@ -115,6 +115,7 @@ impl Sync {
         }
     }
 
+    /// Starts to synchronize `service`, or ends the synchronization if it is `None`.
     fn go_to(&mut self, service: Option<u32>) -> Vec<Step> {
         let Some(round) = &mut self.round else { return Vec::new() };
         round.heard.clear();

@@ -7,15 +7,16 @@ use std::collections::BTreeMap;
 
 use evensong_proto::ids::NodeId;
 
-/// The quorum rule. It errs on the safe side: in doubt, a set of nodes could be quorate, but is not certain to be. With
-/// the default rule, every set could be quorate.
+/// The quorum rule. It errs on the safe side: if it lacks information about a set of nodes, `could_be_quorate` is true
+/// and `is_majority` is false. With the default rule, every set could be quorate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumRule {
     /// The votes of the known nodes.
     pub votes: BTreeMap<NodeId, u32>,
     /// Whether a nodelist makes all nodes known.
     pub is_listed: bool,
-    /// The votes of all nodes, known or not, without a quorum device; 0 if that is unknown.
+    /// The expected total of the nodes' votes, including those of unknown nodes but not those of a quorum device; 0 if
+    /// that total is unknown.
     pub total: u32,
     /// The fewest votes that are quorate with the help of a quorum device, a tie-breaker or `two_node`.
     pub with_help: u32,
@@ -43,7 +44,7 @@ impl QuorumRule {
         }
     }
 
-    /// The votes that a node is known to have.
+    /// The votes of a node; 0 if the node is unknown.
     pub(crate) fn votes_of(&self, node: NodeId) -> u64 {
         self.votes.get(&node).map_or(0, |votes| u64::from(*votes))
     }
@@ -57,6 +58,7 @@ impl QuorumRule {
         has_unknown || self.could_suffice(self.sum(nodes.iter().copied()), |node| nodes.contains(&node))
     }
 
+    /// Whether `votes` could give quorum to the set of nodes for which `has` is true.
     fn could_suffice(&self, votes: u64, has: impl Fn(NodeId) -> bool) -> bool {
         let may_have_holder = |holders: &Vec<NodeId>| holders.is_empty() || holders.iter().any(|node| has(*node));
         votes >= self.unaided.into()
@@ -88,8 +90,8 @@ impl QuorumRule {
         has_rest && (self.is_outvoted(rest, is_outside) || !self.could_be_quorate(members))
     }
 
-    /// Whether `total` includes the votes of nodes outside the ring. This is false after the threshold has been
-    /// lowered.
+    /// Whether `total` covers the votes of all known nodes, including those outside the ring. This is false after the
+    /// quorum threshold has been lowered.
     pub(crate) fn counts_absent_nodes(&self) -> bool {
         self.sum(self.votes.keys().copied()) <= self.total.into()
     }
@@ -104,7 +106,7 @@ impl QuorumRule {
         self.quorate_ring.as_ref().is_some_and(Vec::is_empty)
     }
 
-    /// Whether these sorted `members` include the ring in which this node is quorate.
+    /// Whether this node is quorate, and these sorted `members` include all members of its ring.
     pub(crate) fn extends_quorum(&self, members: &[NodeId]) -> bool {
         let is_included = |ring: &Vec<NodeId>| ring.iter().all(|node| members.binary_search(node).is_ok());
         self.quorate_ring.as_ref().is_some_and(|ring| !ring.is_empty() && is_included(ring))

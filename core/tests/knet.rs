@@ -136,7 +136,8 @@ fn b81_truncated_packets_are_dropped() {
     }
     // Each length below the shortest valid one has counted once: 15 + 26 + 26 + 9 + 9.
     assert_eq!(node.engine.stats().dropped.malformed, 85);
-    // Packets have no length field, so only Totem can notice a short last fragment.
+    // Packets have no length field, so only Totem can notice a short last fragment. Here, fragment number `short` loses
+    // its last `cut` bytes.
     for (short, cut) in (1..=3).flat_map(|short| [1, 16, 100].map(|cut| (short, cut))) {
         let mut node = Node::new(2);
         for number in 1..=3 {
@@ -175,6 +176,8 @@ fn b77_impossible_fragment_numbers_are_dropped() {
     let mut node = Node::new(2);
     for seq in 0..=u16::MAX {
         let [count, number] = seq.to_be_bytes();
+        // An unfragmented frame may have the number 0. Otherwise, fragments are numbered from 1, and there are at most
+        // 254 of them.
         let possible = (count, number) == (1, 0) || (count < 255 && (1..=count).contains(&number));
         assert_eq!(node.receive(&fragment(seq, count, number, b"x")).is_ok(), possible, "{number} of {count}");
     }
@@ -200,10 +203,10 @@ fn a_fragment_does_not_join_the_next_frame_with_its_number() {
     (2..=u16::MAX)
         .step_by(100)
         .for_each(|seq| assert_eq!(node.receive(&fragment(seq, 1, 0, b"x")), Ok(Some(vec![b'x']))));
-    assert_eq!(node.receive(&fragment(1, 2, 1, b"new")), Ok(None), "joined a fragment from before the wraparound");
+    assert_eq!(node.receive(&fragment(1, 2, 1, b"new")), Ok(None), "a fragment survived the wraparound");
     // The captured ping has the sequence number 0, which shows that the peer has restarted.
     assert_eq!(node.receive(&golden("ping")), Ok(None));
-    assert_eq!(node.receive(&fragment(1, 2, 2, b"end")), Ok(None), "joined a fragment from before the restart");
+    assert_eq!(node.receive(&fragment(1, 2, 2, b"end")), Ok(None), "a fragment survived the peer's restart");
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Measures the cost of a udpu frame on the loopback: `cargo run --release --example udpu_speed [SECONDS]`.
 //!
-//! One thread sends batches of 1455-byte frames. Another receives them and answers each batch with a token, as a ring
-//! would. The test runs with and without segmentation offload, and prints frames per second and the CPU time of both
-//! threads per frame.
+//! One thread sends batches of 1455-byte frames, each batch followed by a token. Another receives them and returns the
+//! token, as a ring would. The test runs with and without segmentation offload, and prints frames per second and the
+//! CPU time of both threads per frame.
 
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};

@@ -10,7 +10,7 @@ pub const PREFIX: &str = "stats.health.";
 pub const DELIVERY: &str = "stats.health.delivery";
 /// Milliseconds since a token last showed that all members had every frame, or had received more than before.
 pub const SINCE_PROGRESS: &str = "stats.health.since_progress_ms";
-/// The subjects of diagnoses.
+/// The subjects of diagnoses. Each is named after the field of `Report` that holds its diagnosis.
 pub const SUBJECTS: [&str; 4] = ["ring", "membership", "exclusion", "group"];
 
 /// The keys of a subject's observation and advice. Both are empty while it has no fault.

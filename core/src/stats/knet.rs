@@ -34,7 +34,7 @@ pub struct LinkCounters {
     pub latency_samples: u32,
     /// Times that the link came up.
     pub up_count: u32,
-    /// Times that it went down. The initial state counts, as in libknet.
+    /// Times that it went down. A new link starts as down, which counts once, as in libknet.
     pub down_count: u32,
     /// Times that it became slow or lossy.
     pub impaired_count: u32,

@@ -99,12 +99,12 @@ fn quality_prefix(node: NodeId, link: LinkId) -> String {
     format!("{QUALITY}node{}.link{}.", node.0, link.0)
 }
 
-/// The [`prefix`] of a link's key.
+/// The [`prefix`] with which a link's key starts; `None` for a key of no link.
 fn link_prefix(key: &str) -> Option<&str> {
     key.rfind('.').filter(|_| key.starts_with(LINKS)).map(|dot| &key[..=dot])
 }
 
-/// The node that a key or prefix selects, if it selects only one.
+/// The node that a key or prefix under `stats.knet.node` selects; `None` unless it has the dot after the node id.
 fn node_of(key: &str) -> Option<NodeId> {
     key.strip_prefix(LINKS)?.split_once('.')?.0.parse().ok().map(NodeId)
 }

@@ -35,7 +35,7 @@ pub struct Stats {
     pub window: WindowStats,
 }
 
-/// The congestion window in use.
+/// The congestion window in use. A ring of one uses none, and reports the configured values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WindowStats {
     /// Bytes per token rotation.
@@ -70,7 +70,7 @@ pub struct FrameCounts {
 pub struct RingCounters {
     /// Invalid frames.
     pub bad_frames: u64,
-    /// Frames of rings that this node is not on.
+    /// Multicasts of rings that this node is not on, counted while it is operational or in gather.
     pub foreign: u64,
     /// Frames that this node retransmitted.
     pub resent: u64,

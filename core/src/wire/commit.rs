@@ -57,11 +57,12 @@ pub struct CommitToken {
     pub ring: RingId,
     /// Not used.
     pub retrans: u32,
-    /// How many entries are filled in.
+    /// How many members have had their turn to fill in an entry.
     pub memb_index: u32,
     /// Members, 1 to [`NODES_MAX`] of them.
     pub addrs: Vec<NodeId>,
-    /// One for each member.
+    /// One entry for each member. In a compact token, members from the same previous ring share a summary of their
+    /// states, and a member that is the only one from its previous ring leaves its entry empty.
     pub entries: Vec<CommitEntry>,
     /// The offer of fast membership. It is present while every member that has forwarded the token uses fast
     /// membership.
@@ -77,7 +78,7 @@ pub struct LeaseOffer {
     pub timeout_ms: u32,
     /// How long a single member may stop the ring from delivering.
     pub stall_limit_ms: u32,
-    /// How long the ring must withhold quorum, because a member, or the daemon before its restart, has promised an
+    /// How long the ring must withhold quorum, because a member, or an earlier run of its daemon, has promised an
     /// absent node not to be quorate without it.
     pub owed_ms: u32,
     /// Whether the new ring includes all members of a quorate ring, so that no absent node can be quorate.

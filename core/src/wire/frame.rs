@@ -7,11 +7,11 @@
 //! | 0 | 2 | magic 0xC070, which also shows the sender's byte order |
 //! | 2 | 1 | version, 3 |
 //! | 3 | 1 | type |
-//! | 4 | 1 | encapsulated: 2 = ordinary, 1 = recovery copy, 3 = relayed (evensong); tokens have other values |
+//! | 4 | 1 | encapsulated; in a multicast: 2 = ordinary, 1 = recovery copy, 3 = relayed (evensong) |
 //! | 5 | 4 | node id: the originator of a multicast, otherwise the sender |
 //! | 9 | 4 | target node id, 0 = all |
 //!
-//! These fields follow, with their offsets:
+//! Tokens give `encapsulated` other meanings; see their modules. These fields follow the header (`@` marks an offset):
 //!
 //! - Multicast (type 1): `system_from` u32 @13, seq u32 @17, the originator's total of sent frames u32 @21, ring id
 //!   (u32 representative, u64 sequence number) @25, a zero u32 @37, guarantee u32 @41, payload @45.
@@ -148,7 +148,8 @@ pub const RELAYED: u8 = 3;
 /// The guarantee of a safe frame; that of an agreed one is 0.
 pub const SAFE: u32 = 3;
 
-/// Prepares a multicast frame for retransmission: clears [`RELAYED`], so that its receivers do not forward it.
+/// Prepares a multicast frame for retransmission: replaces [`RELAYED`] with `ORDINARY`, so that its receivers do not
+/// forward it.
 pub fn direct(frame: Bytes) -> Bytes {
     if frame.get(ENCAPSULATED_AT) != Some(&RELAYED) {
         return frame;
@@ -161,7 +162,7 @@ pub fn direct(frame: Bytes) -> Bytes {
 /// The fields of a multicast frame's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mcast {
-    /// [`ORDINARY`], [`RECOVERY`] or [`RELAYED`]. corosync treats any value but 1 as ordinary.
+    /// [`ORDINARY`], [`RECOVERY`] or [`RELAYED`]. corosync treats any value but `RECOVERY` as ordinary.
     pub encapsulated: u8,
     /// Originator.
     pub from: NodeId,

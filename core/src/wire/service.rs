@@ -24,7 +24,7 @@ pub const GROUP_HEADER: [u8; 5] = match Order::NATIVE {
 };
 /// Size of the service header.
 pub const SERVICE_HEADER: usize = 16;
-/// Size of a cpg group name: length u32, padding up to 8, 128 bytes.
+/// Size of a cpg group name: a u32 length, 4 bytes of padding, and 128 bytes for the name.
 pub const NAME: usize = 8 + GROUP_NAME_MAX;
 /// The services whose messages are rejected if their size field is invalid.
 const KNOWN: [Service; 5] = [Service::Cmap, Service::Cfg, Service::Cpg, Service::Votequorum, Service::Evs];

@@ -5,9 +5,9 @@
 //! reports when its daemon exits or hangs. `ring::membership` explains the protocol and its other terms.
 //!
 //! Status and sentinel frames are hold cancel frames whose ring id is all zeros. No such ring exists, so corosync and
-//! earlier releases ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect. The magic
-//! tags of release 0.3.0 end in 1 instead of 2, so that release and this one treat each other as daemons without fast
-//! membership.
+//! earlier evensong releases ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect.
+//! The magic tags of release 0.3.0 end in 1 instead of 2. Daemons of that release and of this one therefore treat each
+//! other as daemons without fast membership.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
@@ -26,15 +26,15 @@ pub mod flag {
     pub const SETTLED: u16 = 1 << 1;
     /// The sender's ring is stalled: it cannot deliver messages.
     pub const STALLED: u16 = 1 << 2;
-    /// The token is late, but the sender is still receiving the frames that its holder has sent.
+    /// The token is late, but the sender is still receiving the frames that the token's holder has sent.
     pub const RECEIVING: u16 = 1 << 3;
     /// The sender's synchronization waits for its quorum device.
     pub const DEVICE: u16 = 1 << 4;
     /// The addressee has passed the sender's admission check.
     pub const READY: u16 = 1 << 5;
-    /// The sender wants to join the addressee's ring, and has passed the check of every member.
+    /// The sender wants to join the addressee's ring, and has passed the admission check of all its members.
     pub const ACCEPTED: u16 = 1 << 6;
-    /// Only frames of full size prove contact with the sender.
+    /// Only statuses of full size, which is that of a full data frame, prove contact with the sender.
     pub const FULL_SIZE: u16 = 1 << 7;
     /// This frame is padded to full size.
     pub const PADDED: u16 = 1 << 8;
@@ -76,8 +76,8 @@ pub struct Status {
     pub released: Vec<NodeId>,
     /// The members of the sender's ring; empty if the addressee is one of them.
     pub members: Vec<NodeId>,
-    /// The nodes outside that ring with which the sender has two-way contact. They are listed only for members, and for
-    /// nodes of a higher-ranked ring.
+    /// The nodes outside that ring with which the sender has two-way contact. The list is empty unless the addressee is
+    /// on the sender's ring or on a higher-ranked one.
     pub hears: Vec<NodeId>,
 }
 
@@ -188,6 +188,7 @@ impl StatusFrame {
     }
 }
 
+/// Reads a list of nodes, preceded by its length. A list that is not strictly ascending is an error.
 fn sorted_nodes(reader: &mut Reader<'_>, field: &'static str) -> Result<Vec<NodeId>, DecodeError> {
     let start = reader.clone();
     let count = reader.count(4, NODES_MAX, field)?;

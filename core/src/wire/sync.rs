@@ -1,15 +1,15 @@
 //! The messages of service synchronization. They start with the header of the totempg group "sync", which has 8 bytes:
-//! the number of names (u16, 1), the name's length (u16, 4) and the name. The offsets count from the end of that
-//! header:
+//! the number of names (1) and the name's length (4), each as a u16, and then the name. The offsets count from the end
+//! of that header:
 //!
 //! | offset | width | field |
 //! |---|---|---|
-//! | 0 | 4 | 0 barrier, 1 service build |
+//! | 0 | 4 | type: 0 = barrier, 1 = service build |
 //! | 4 | 4 | padding |
 //! | 8 | 4 | size of the message: 32 or 552 |
 //! | 12 | 4 | padding |
-//! | 16 | 12 | ring id, packed; padding up to 32 |
-//! | 32 | 4 | build: number of services; padding up to 40 |
+//! | 16 | 12 | ring id, packed; padding up to offset 32 |
+//! | 32 | 4 | build: number of services; padding up to offset 40 |
 //! | 40 | 512 | build: their ids u32 × 128, ascending, the rest 0 |
 //!
 //! A barrier ends at offset 32. corosync does not convert these messages between byte orders, but this decoder does.

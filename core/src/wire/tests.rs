@@ -73,7 +73,7 @@ fn node() -> impl Strategy<Value = NodeId> {
     any::<u32>().prop_map(NodeId)
 }
 
-/// A ring with a representative.
+/// A ring id whose representative is not 0.
 fn ring() -> impl Strategy<Value = RingId> {
     (1..=u32::MAX, any::<u64>()).prop_map(|(rep, seq)| RingId { rep: NodeId(rep), seq })
 }
@@ -154,7 +154,7 @@ proptest! {
                 prop_assert!(Frame::decode(&bytes[..len]).is_err(), "accepted {} of {} bytes", len, bytes.len());
             }
             bytes.extend([0xa5; 7]);
-            prop_assert_eq!(Frame::decode(&bytes), Ok(frame.clone()), "trailing bytes are ignored");
+            prop_assert_eq!(Frame::decode(&bytes), Ok(frame.clone()), "trailing bytes must be ignored");
         }
     }
 
@@ -323,6 +323,7 @@ fn a_truncated_frame_loses_neither_its_lease_offer_nor_its_mark() {
         assert_eq!(fault(&bytes), None);
         Vec::from_iter((HEADER..bytes.len()).filter(|length| fault(&bytes[..*length]).is_none()))
     };
+    // No prefix of these two frames is accepted.
     assert_eq!([commit(true), marked].map(accepted_prefixes), [[0; 0]; 2]);
     // The one accepted prefix is the token without its offer, which is how corosync forwards it.
     assert_eq!(accepted_prefixes(commit(false)), [COMMIT + 2 * (4 + COMMIT_ENTRY)]);

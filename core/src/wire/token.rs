@@ -16,9 +16,9 @@
 //!
 //! If all members support it, evensong appends these extensions, in 32-bit words:
 //!
-//! - Congestion feedback: the tag 0x45564c31, the node (0: none) and the bytes of a [`Limit`], and a node with a light
-//!   sender (0: none), which is a client that sends little and needs low latency.
-//! - Optional flags: 1 while frames are relayed from member to member, and 2 if the next word is present.
+//! - Congestion feedback, in four words: the tag 0x45564c31; the `node` of a [`Limit`] (0: no limit); its `bytes`; and
+//!   a node with a light sender (0: none). A light sender is a client that sends little and needs low latency.
+//! - An optional word of flags: 1 while frames are relayed from member to member, and 2 if the next word is present.
 //! - The [`Token::withholder`]. With fast membership, forwarding the token is a promise not to remove any member for a
 //!   while, and this word names a member that has not made that promise. Such a token also has 1 in the header's
 //!   `encapsulated` field, so that truncation cannot turn it into a promise.
@@ -55,6 +55,7 @@ pub struct Limit {
     pub bytes: u32,
 }
 
+/// Reads the extensions, as the token's fields `limit`, `light`, `relay` and `withholder`.
 fn read_feedback(reader: &mut Reader<'_>) -> Option<(Option<Limit>, NodeId, bool, NodeId)> {
     let mut field = || reader.u32("feedback").ok();
     field().filter(|tag| *tag == FEEDBACK_TAG)?;
@@ -96,7 +97,7 @@ pub struct Token {
 }
 
 impl Token {
-    /// The token that the representative creates for a ring whose sequence numbers follow `start`.
+    /// The token that the representative creates for a new ring. Its first multicast gets the number after `start`.
     pub fn first(ring: RingId, start: Seq) -> Token {
         Token {
             seq: start,

@@ -30,12 +30,13 @@ pub struct Golden {
     pub name: String,
     pub bytes: Vec<u8>,
     /// The fields of the frame and of the complete messages in it. Fields with undefined contents, and those of
-    /// services that this build does not decode, are left out.
+    /// services that these tests do not decode, are left out.
     pub fields: Vec<Line>,
     /// The fields of the reassembled message that ends in this frame and began in an earlier one.
     pub joined: Vec<Line>,
-    /// Which bytes of the frame are compared. `joined_covered` is the same for the reassembled message.
+    /// Which bytes of the frame are compared.
     pub covered: Vec<bool>,
+    /// Which bytes of the reassembled message are compared.
     pub joined_covered: Vec<bool>,
 }
 
@@ -111,7 +112,7 @@ impl Golden {
         }
         let value = Value::parse(field, value.trim());
         if field == "header.id" {
-            let Value::Number(id) = value else { panic!("an id is a number") };
+            let Value::Number(id) = value else { panic!("header.id is not a number") };
             // The decoded services are cmap (0), cfg (1), cpg (2) and votequorum (5).
             place.unknown = ![0, 1, 2, 5].contains(&(id >> 16));
         }
@@ -125,9 +126,9 @@ impl Golden {
 struct Position {
     /// Whether the parser is in a message that is reassembled from several frames.
     joined: bool,
-    /// Whether it is in a fragment of a message, whose fields are not listed.
+    /// Whether it is in a fragment of a message, whose fields are not collected.
     skip: bool,
-    /// Whether it is in a message of a service that this build does not decode.
+    /// Whether it is in a message of a service that these tests do not decode.
     unknown: bool,
 }
 

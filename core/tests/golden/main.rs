@@ -80,6 +80,7 @@ fn mcasts(all: &BTreeMap<String, Golden>) -> Vec<(&Golden, FrameHeader, Mcast, &
 fn messages_in_several_frames() {
     let all = annotation::all();
     let mcasts = mcasts(&all);
+    // Index the payloads by originator, ring, and the originator's count of sent frames.
     let by_number: BTreeMap<(NodeId, RingId, u32), &[u8]> =
         mcasts.iter().map(|(_, _, mcast, payload)| ((mcast.from, mcast.ring, mcast.sent), *payload)).collect();
     let mut seen = Vec::new();
@@ -108,7 +109,7 @@ fn messages_in_several_frames() {
     for name in ["seq_cpg5000-4_of_4", "seq_downlist-2_of_2"] {
         assert!(seen.contains(&name), "{name} was not reassembled");
     }
-    assert!(seen.len() >= 8, "only {seen:?}");
+    assert!(seen.len() >= 8, "too few messages were reassembled: {seen:?}");
 }
 
 /// If this frame ends a fragmented message, the payloads of all its frames; `None` unless all were captured.
@@ -190,7 +191,7 @@ fn b79_every_truncation_of_every_frame() {
     for golden in annotation::all().values() {
         for len in 0..golden.bytes.len() {
             let cut = &golden.bytes[..len];
-            assert!(Described::frame(cut).is_err(), "{} cut to {len}", golden.name);
+            assert!(Described::frame(cut).is_err(), "{} was accepted when cut to {len} bytes", golden.name);
             assert!(check_mcast(cut).is_err());
         }
         let is_mcast = golden.bytes[3] == FrameType::Mcast as u8;
@@ -224,7 +225,7 @@ fn b79_commit_tokens_of_every_length() {
     let all = annotation::all();
     for golden in all.values().filter(|golden| golden.bytes[3] == FrameType::CommitToken as u8) {
         let members = golden.fields.iter().find(|line| line.field == "addr_entries").map(|line| &line.value);
-        let Some(&Value::Number(members)) = members else { panic!("a commit token has members") };
+        let Some(&Value::Number(members)) = members else { panic!("the annotation has no member count") };
         for (count, index) in [(0, 0), (1, 2), (385, 0), (u32::MAX, 0), (members as u32, members as u32 + 1)] {
             let mut bytes = golden.bytes.clone();
             bytes[33..37].copy_from_slice(&index.to_le_bytes());

@@ -9,7 +9,8 @@ use super::fuzz::ops::*;
 use super::fuzz::rig::{Rig, CLIENT};
 use super::{ask, call, data, locked, received, succeed};
 
-/// Three nodes with the resource open. Node 0 holds a lock that may become an orphan.
+/// Three nodes with the resource open. Node 0 holds a lock, which becomes an orphan if its client disconnects or the
+/// node leaves the ring.
 fn with_holder(exclusive: bool) -> Rig {
     let mut rig = Rig::new(3);
     (0..3).for_each(|at| succeed(&mut rig, at, &[open_resource()]));

@@ -51,7 +51,7 @@ fn stalled_subscribers_share_256_mib_and_one_that_reads_loses_nothing() {
     let (mut rig, stalled) = (Rig::new(1), Vec::from_iter((2..22).map(ClientId)));
     succeed(&mut rig, 0, &[open_channel(), subscribe()]);
     stalled.iter().for_each(|client| assert_eq!(join(&mut rig, *client, subscribe()), Ok(None)));
-    // Queue 15 MiB for each subscriber, which is below the limit for a single one.
+    // Queue 15 MiB for each subscriber, which is below the limit of 16 MiB per subscriber.
     for id in 2000..2240 {
         publish(&mut rig, id..id + 1, &[0; evt::DATA_MAX]);
         rig.run(0);
@@ -68,7 +68,7 @@ fn stalled_subscribers_share_256_mib_and_one_that_reads_loses_nothing() {
 
     publish(&mut rig, 3000..3010, &[0; evt::DATA_MAX]);
     rig.run(0);
-    assert_eq!(unread(&mut rig, stalled[0]), Vec::from_iter(3000..3010), "the memory is free again");
+    assert_eq!(unread(&mut rig, stalled[0]), Vec::from_iter(3000..3010), "reading must have freed the memory");
 }
 
 #[test]
@@ -90,7 +90,8 @@ fn subscribing_compares_a_bounded_amount_of_retained_events() {
     let mut rig = Rig::new(1);
     let retain = |id| evt::Op::Publish { handle: CHANNEL, event: event(id, 0, FOREVER, b"") }.into();
     succeed(&mut rig, 0, &[open_channel()]);
-    // 4096 retained events times two subscriptions of 64 KiB reach the limit of 512 MiB.
+    // The number of retained events times the size of a handle's subscriptions is limited to 512 MiB. 4096 events and
+    // two subscriptions of 64 KiB reach that limit.
     (2000..2000 + 4096).for_each(|id| succeed(&mut rig, 0, &[retain(id)]));
     succeed(&mut rig, 0, &[costly(2, 1 << 16), costly(3, 1 << 16)]);
     assert_eq!(call(&mut rig, 0, subscribe()), Err(Status::NoResources));
@@ -105,7 +106,8 @@ fn unsubscribing_passes_on_a_bounded_amount_of_events_and_reports_the_rest_as_lo
     publish(&mut rig, 2000..11_000, b"");
     rig.run(0);
     succeed(&mut rig, 0, &[evt::Op::Unsubscribe { handle: CHANNEL, subscription: 1 }.into()]);
-    // The remaining subscriptions count as 64 KiB, so the limit of 512 MiB allows 8192 events.
+    // The unread events are matched again with the remaining subscriptions, which count as 64 KiB. The limit of 512 MiB
+    // on such comparisons therefore allows 8192 events.
     assert_eq!(take_events(&mut rig, 0), Vec::from_iter([evt::LOST_ID].into_iter().chain(2000..2000 + 8192)));
 }
 

@@ -71,14 +71,15 @@ fn take_events(rig: &mut Rig, at: usize) -> Vec<u64> {
     ids
 }
 
-/// Partitions node 0 from the others. `quorum` is `None` without a quorum provider, and otherwise says whether node 0
-/// keeps quorum, in which case the others lose it.
+/// Partitions node 0 from the others. `quorum` is `None` without a quorum provider, `Some(true)` if only node 0 is
+/// quorate, and `Some(false)` if only the others are.
 fn partition(rig: &mut Rig, quorum: Option<bool>) {
     rig.form(&[1, 2], quorum.map(|lone| !lone));
     rig.form(&[0], quorum);
     rig.run(0);
 }
 
+/// Merges the three nodes. `quorum` is the value that `partition` got: the merged ring is quorate with any `Some`.
 fn heal(rig: &mut Rig, quorum: Option<bool>) {
     rig.form(&[0, 1, 2], quorum.map(|_| true));
     rig.run(0);
@@ -250,6 +251,7 @@ fn a_receiver_that_disconnects_consumes_nothing() {
     let (mut rig, side) = (Rig::new(2), ClientId(2));
     succeed(&mut rig, 0, &[open_queue()]);
     let Ok(Some(Answer::Session { session })) = ask(&mut rig, 0, &Request::Session) else { panic!("no session") };
+    // `side` is a second connection of the same session. It waits for a message, and then disconnects.
     rig.with(0, |saf, context| saf.connect(side, context));
     rig.request(0, side, Request::Attach { session });
     rig.request(0, side, Request::Call { op: get(FOREVER) });
@@ -331,6 +333,8 @@ fn version_1_has_a_fixed_layout_and_others_are_ignored() {
     let mut rig = Rig::new(2);
     rig.request(0, CLIENT, Request::Call { op: Op::Close { handle: 9 } });
     assert!(rig.rotate(&mut |message| {
+        // The first line has the group header, the service header, the version and the ring id. Each further line is a
+        // record that starts with its length.
         let expected = "0100010061 00001500 00000000 53000000 00000000 01000000 01000000 0400000000000000 \
             03000000 0300 00 \
             28000000 0400 01000000 0000000004000000 0200000000000000 0100000000000000 0100 0900000000000000";

@@ -57,6 +57,7 @@ fn a_reload_changes_the_limit_without_a_new_ring() {
 #[test]
 fn beside_an_older_daemon_the_full_limits_apply_and_a_small_node_withdraws() {
     let mut rig = Rig::with_memory(&[SMALL, None, None]);
+    // Node 1 imitates the older daemon.
     rig.nodes[1].hidden_flags = SAF_SHARE;
     rig.form(&[0, 1, 2], None);
     prepare(&mut rig, &[0, 1, 2]);
@@ -65,6 +66,7 @@ fn beside_an_older_daemon_the_full_limits_apply_and_a_small_node_withdraws() {
     (0..3).for_each(|at| assert_eq!(grow(&mut rig, at, 3 + at as u64), Ok(None)));
     assert!(!rig.nodes[0].saf.take_new_ring_request());
 
+    // The replica now outgrows node 0, which withdraws and asks once for a new ring.
     assert_eq!(grow(&mut rig, 1, 13), Ok(None));
     assert!(rig.nodes[0].saf.take_new_ring_request() && !rig.nodes[0].saf.take_new_ring_request());
     rig.form(&[0, 1, 2], None);

@@ -7,6 +7,7 @@ pub const CHECKPOINT: u64 = 1;
 pub const CHANNEL: u64 = 2;
 pub const RESOURCE: u64 = 3;
 pub const QUEUE: u64 = 4;
+/// One second in nanoseconds.
 pub const SECOND: u64 = 1_000_000_000;
 
 pub fn blob(text: &str) -> Blob {
@@ -28,6 +29,7 @@ pub fn create(id: &str, data: Blob, after: u64) -> Op {
         .into()
 }
 
+/// Writes to the checkpoint. Each element is (section id, offset, data).
 pub fn write(elements: &[(&str, u64, &str)]) -> Op {
     let elements = elements.iter().map(|&(id, offset, data)| ckpt::Write { id: blob(id), offset, data: blob(data) });
     ckpt::Op::Write { handle: CHECKPOINT, time: 0, elements: elements.collect() }.into()

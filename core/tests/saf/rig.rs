@@ -31,6 +31,7 @@ pub struct Member {
 pub struct Rig {
     pub nodes: Vec<Member>,
     now: Instant,
+    /// The sequence number of the ring that was formed last.
     seq: u64,
     /// The maximum size of a ring message.
     pub message_size: usize,
@@ -109,8 +110,8 @@ impl Rig {
         }
     }
 
-    /// Simulates a token rotation: delivers one message of each node, after `tamper` has had a chance to change it.
-    /// Returns false if no node had a message.
+    /// Simulates a token rotation: each node runs its expired timers and sends at most one message, which `tamper` may
+    /// change before it is delivered. Returns false if no node had a message.
     pub fn rotate(&mut self, tamper: &mut dyn FnMut(&mut Outgoing)) -> bool {
         let (before, size) = (self.traffic, self.message_size);
         for from in 0..self.nodes.len() {

@@ -75,6 +75,7 @@ proptest! {
         let (token, mut bytes) = (CommitToken { token_seq: Seq(1), ring, retrans: 0, memb_index: 1, addrs, entries, lease, compact: false }, Vec::new());
         token.encode(NodeId(1), NodeId(2), Order::Big, &mut bytes);
         let offer = |len: usize| CommitToken::decode(&bytes[..len], Order::Big).map(|token| token.lease);
+        // An offer is valid if its failure timeout is at least 500 ms and at most its stall limit.
         prop_assert_eq!(offer(bytes.len()), Ok(token.lease.filter(|_| (500..=stall_limit_ms).contains(&timeout_ms))));
         // The offer has 25 bytes, so each of these prefixes ends inside it.
         prop_assert!((bytes.len() - 20..bytes.len()).all(|len| offer(len).is_err()));

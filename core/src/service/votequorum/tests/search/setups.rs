@@ -109,12 +109,14 @@ impl Setup {
         }
     }
 
-    /// Whether this ring must be quorate regardless of the preceding steps.
+    /// Whether this ring must be quorate regardless of the preceding rings. The search requires that only while
+    /// `Host::is_ordinary` holds for all nodes.
     pub fn must_be_quorate(&self, ring: Set) -> bool {
         let file = &self.files[0];
         let votes = |set| indexes(set).map(|at| file.nodes.get(at).map_or(1, |node| node.votes)).sum::<u32>();
         let may_wait = file.wait_for_all.unwrap_or(file.two_node && file.nodes.len() <= 2);
-        // `wait_for_all` also waits for the device.
+        // The ring of all nodes must be quorate, unless `wait_for_all` may still be waiting for the device. So must a
+        // majority, in a setup that has neither `wait_for_all` nor a device.
         ring == self.all() && !(may_wait && file.device.is_some())
             || !may_wait && file.device.is_none() && 2 * votes(ring) > votes(self.all())
     }
