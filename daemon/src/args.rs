@@ -1,7 +1,7 @@
 //! Command-line parsing: the options of corosync 3.1, plus `--strict` for the configuration test.
 //!
-//! As in corosync, an unknown option exits with status 1, `-v` prints the version and exits regardless of other
-//! options, and an option may be repeated (the last `-c` wins). Unlike in corosync, positional arguments are rejected
+//! As in corosync, an unknown option exits with status 1, `-v` prints the version and exits even if other valid options
+//! are given, and an option may be repeated (the last `-c` wins). Unlike in corosync, positional arguments are rejected
 //! instead of ignored, and `--help` is not an error.
 
 use std::ffi::OsString;

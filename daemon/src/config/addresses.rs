@@ -1,7 +1,7 @@
 //! Checks that the addresses of the nodelist are unique, resolvable and reachable by the other nodes.
 //!
-//! These checks resolve names only in the configuration test (`-t`). A running daemon leaves that to the transport, so
-//! that with a slow resolver they delay neither the start nor a reload.
+//! These checks resolve names only in the configuration test (`-t`). A running daemon leaves name resolution to the
+//! transport, so that a slow resolver does not make these checks delay a start or a reload.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -78,6 +78,8 @@ pub fn check(root: &Section, nodes: &[Node], local: usize, host: &Host, problems
 /// is a node that was not chosen with `evensong.local_node` (`is_guessed`): if the host has none of its addresses but
 /// has one of another node, the host name is probably wrong.
 fn check_local(local: &Node, is_guessed: bool, endpoints: &[Endpoint<'_>], host: &Host, problems: &mut Problems) {
+    // With `here` true, this tests that the host has the endpoint's address; with `here` false, that the host lacks it.
+    // Both tests fail for a loopback address and for an unresolved name.
     let has_address =
         |it: &Endpoint<'_>, here: bool| it.address.is_some_and(|at| !at.is_loopback() && host.has(at) == here);
     let (own, others): (Vec<_>, Vec<_>) = endpoints.iter().partition(|endpoint| endpoint.node.at == local.at);
@@ -118,6 +120,7 @@ fn resolve(root: &Section, endpoints: &mut [Endpoint<'_>], host: &Host, problems
 fn check_unique(endpoints: &[Endpoint<'_>], problems: &mut Problems) {
     let mut seen = BTreeMap::new();
     for endpoint in endpoints {
+        // Endpoints are compared by address (`Ok`), or by name (`Err`) if the name is unresolved.
         let identity =
             endpoint.address.map(|address| address.to_canonical()).ok_or_else(|| endpoint.host.to_lowercase());
         let first = *seen.entry(identity).or_insert(endpoint);
@@ -131,6 +134,8 @@ fn check_unique(endpoints: &[Endpoint<'_>], problems: &mut Problems) {
     }
 }
 
+/// Reports an address that peers cannot use: one that is not unicast, is in another family than the link's first
+/// address, or is loopback while the link has other addresses that are not. No packet is sent.
 fn check_reachable(endpoint: &Endpoint<'_>, address: IpAddr, all: &[Endpoint<'_>], problems: &mut Problems) {
     let on_link =
         || all.iter().filter(|other| other.link == endpoint.link).filter_map(|other| Some((other, other.address?)));

@@ -206,7 +206,8 @@ fn is_quoted(value: &str) -> bool {
 /// Warns about single-valued keys that are set twice. The last value applies, as in corosync.
 fn repeated(root: &Section, problems: &mut Problems) {
     for rule in RULES {
-        // `is_list` is true if each section describes another node or link, and so may set the same keys again.
+        // The sections in the first arm are not checked. For the others, `is_list` is true if each section describes
+        // another node or link, and so may set the same keys again.
         let is_list = match rule.path {
             "uidgid" | "totem.interface.member" | "logging.logger_subsys" | "logging.logging_daemon" => continue,
             path => matches!(path, "nodelist.node" | "totem.interface"),

@@ -103,7 +103,7 @@ impl Host {
         &self.name
     }
 
-    /// Whether `name` is the host name, with or without a domain.
+    /// Whether `name` is the host name, ignoring case. Domains are compared only if both names have one.
     pub fn is_called(&self, name: &str) -> bool {
         let short = |name: &str| name.split('.').next().unwrap_or_default().to_ascii_lowercase();
         !name.is_empty()
@@ -174,7 +174,8 @@ impl Host {
         for first in 0..names.len().min(THREADS_MAX) {
             let batch: Vec<String> = names[first..].iter().step_by(THREADS_MAX).cloned().collect();
             let sender = sender.clone();
-            // A lookup cannot be cancelled; the thread ends after it if the receiver has stopped waiting.
+            // A lookup cannot be cancelled. If the receiver has stopped waiting, the thread ends after its current
+            // lookup.
             let started = std::thread::Builder::new()
                 .name("lookup".to_owned())
                 .spawn(move || batch.iter().all(|name| sender.send((name.clone(), look_up(name).ok())).is_ok()));

@@ -22,7 +22,8 @@ pub enum Kind {
     Choice(&'static [&'static str]),
     /// Like `Choice`, but case-insensitive.
     AnyCase(&'static [&'static str]),
-    /// One of these words; others count as the default and give a warning.
+    /// One of these words; others count as the default and give a warning. A value of `totem.secauth` that is unknown
+    /// and does not look like "off" also fails `-t`.
     Word(&'static [&'static str]),
     /// An address or a host name.
     Address,

@@ -44,7 +44,7 @@ pub fn ring_number(section: &Section) -> u8 {
     entry.and_then(|entry| entry.value.parse().ok()).unwrap_or(0)
 }
 
-/// Whether the file leaves `secauth` at its old default, which was on.
+/// Whether the file sets neither `secauth` nor `crypto_hash`, which enabled encryption before corosync 3.
 pub fn implies_secauth(root: &Section) -> bool {
     ["secauth", "crypto_hash"].iter().all(|key| root.last("totem", key).is_none())
 }
@@ -65,8 +65,9 @@ pub fn add_defaults(root: &mut Section) {
     }
 }
 
-/// Reports redundant rings over udp and udpu, which prevent the start only if the file has no nodelist. Returns whether
-/// the file has such rings.
+/// Reports redundant rings over udp and udpu, and returns whether the file has any. In a legacy file, an `interface`
+/// section for a ring other than 0 prevents the start. In any other file, such a section counts only together with an
+/// `rrp_mode` other than `none`, and fails only `-t`.
 pub fn check_redundancy(root: &Section, problems: &mut Problems) -> bool {
     let second = root.all("totem.interface").into_iter().find(|section| ring_number(section) != 0);
     let mode = root.last("totem", "rrp_mode").filter(|entry| entry.value != "none");

@@ -8,7 +8,7 @@ use super::{DaemonConfig, Host};
 use crate::net::links::one;
 
 /// The links of a node that runs without a network: one for each address in its nodelist entry, or one loopback link if
-/// it has none.
+/// it has no address. For a node with a network, the list is empty.
 pub fn standalone_links(config: &DaemonConfig) -> Vec<Link> {
     if config.net.is_some() {
         return Vec::new();

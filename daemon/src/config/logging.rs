@@ -13,7 +13,8 @@ use super::problem::{Place, Problem, Problems, Severity};
 use super::settings::from_start;
 use crate::log::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
 
-/// Builds the settings. The `check` module has already reported invalid values, which count as unset here.
+/// Builds the settings. Invalid values in `logging_daemon` sections for corosync are reported here; the `check` module
+/// has already reported those in `logging` and `logger_subsys`.
 pub fn build(root: &Section, ident: &str, problems: &mut Problems) -> LogConfig {
     let mut config = LogConfig { ident: ident.to_owned(), ..LogConfig::default() };
     // A `logging_daemon` section with `name: corosync` applies to this daemon. It acts like `logging`, or like
@@ -95,6 +96,7 @@ fn subsystem(config: &mut LogConfig, section: &Section, problems: &mut Problems)
         problems.error(&section.at, "logging.logger_subsys.subsys", "missing: name the subsystem to configure");
         return;
     };
+    // `known` is the name under which the logger looks up the subsystem. It is not yet checked to exist.
     let known = name.value.to_ascii_uppercase();
     let mut target = config.subsystems.get(&known).unwrap_or(&config.general).clone();
     // If a key is repeated in this section, the first value applies, as in corosync.

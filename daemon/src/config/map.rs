@@ -36,7 +36,7 @@ pub struct Facts<'a> {
     pub access: &'a Access,
 }
 
-/// Builds all keys. The values have already been checked; an invalid one counts as unset.
+/// Builds all keys. The values have already been checked; a number that cannot be parsed counts as unset.
 pub fn keys(root: &Section, facts: &Facts<'_>, problems: &mut Problems) -> Keys {
     let mut writer = Writer { keys: Keys::new(), problems };
     writer.section(root);
@@ -92,7 +92,7 @@ impl Writer<'_> {
             path => path.to_owned(),
         };
         for entry in &section.entries {
-            // In an `interface` section, only known keys get the link number in their path.
+            // In an `interface` section, unknown and obsolete keys do not get the link number in their path.
             let known = kind(&section.path, &entry.key).filter(|kind| !matches!(kind, Kind::Obsolete(_)));
             let path = if known.is_some() { prefix.as_str() } else { section.path.as_str() };
             let key = if path.is_empty() { entry.key.clone() } else { format!("{path}.{}", entry.key) };
@@ -172,8 +172,8 @@ fn last<'a>(section: &'a Section, key: &str) -> Option<&'a Entry> {
     section.entries.iter().rfind(|entry| entry.key == key && !entry.value.is_empty())
 }
 
-/// The cmap value of an entry in the section `path`, with the type of its key; `None` if it is invalid, unset or
-/// secret.
+/// The cmap value of an entry in the section `path`, with the type of its key. Returns `None` for the cluster key, for
+/// empty free text, and if a numeric key's value is not a number of that type.
 pub fn value(path: &str, entry: &Entry) -> Option<Value> {
     let text = || Some(Value::text(entry.value.clone()));
     let number = parse_int(&entry.value);

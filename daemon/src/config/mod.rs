@@ -6,8 +6,9 @@
 //! reload and the configuration test (`-t`).
 //!
 //! The file is the one given by `-c`, else the one in `COROSYNC_MAIN_CONFIG_FILE` (as in corosync 1 and 2), else
-//! `/etc/corosync/corosync.conf`. An explicitly named file must exist. If none is named and the default file is
-//! missing, the daemon runs a single node with built-in defaults.
+//! `/etc/corosync/corosync.conf`. A daemon that is started as `aisexec` also tries the variable and the default file of
+//! openais. An explicitly named file must exist. If none is named and no default file exists, the daemon runs a single
+//! node with built-in defaults.
 
 mod addresses;
 mod check;
@@ -67,15 +68,16 @@ use crate::net::{NetConfig, TransportKind};
 pub const DEFAULT_FILE: &str = "/etc/corosync/corosync.conf";
 /// Environment variable that names the file.
 pub const FILE_ENV: &str = "COROSYNC_MAIN_CONFIG_FILE";
-/// The file and the variable that are also tried when the daemon is started as `aisexec`.
+/// The file that a daemon started as `aisexec` tries if `DEFAULT_FILE` is missing.
 const OPENAIS_FILE: &str = "/etc/ais/openais.conf";
+/// The environment variable that a daemon started as `aisexec` tries if `FILE_ENV` is unset.
 const OPENAIS_FILE_ENV: &str = "OPENAIS_MAIN_CONFIG_FILE";
 /// Name of the cluster when none is set.
 const CLUSTER_NAME: &str = "evensong";
 /// The default `netmtu`: (for udp and udpu, for knet). knet's default is also the maximum for every transport.
 const MTU: (u32, u32) = (1500, 65_536);
-/// The default `netmtu` for udp and udpu over IPv6. With the longer IPv6 header, a full frame at `netmtu: 1500` would
-/// exceed an MTU of 1500 by three bytes.
+/// The default `netmtu` for udp and udpu over IPv6. Outside recovery, a full frame is 45 bytes shorter than `netmtu`.
+/// The IPv6 and UDP headers add 48 bytes, so `netmtu: 1500` would exceed an MTU of 1500 by three bytes.
 const MTU_V6: u32 = 1497;
 /// The minimum `netmtu`.
 const MTU_MIN: u32 = 576;
@@ -127,7 +129,7 @@ pub struct DaemonConfig {
     pub node: NodeConfig,
     /// The settings as cmap keys.
     pub keys: Keys,
-    /// The network settings; `None` for a node without peers.
+    /// The network settings; `None` if the node has no peers and does not discover any, as it does with a legacy file.
     pub net: Option<NetConfig>,
     /// The configured transport, even if the node has no peers.
     pub transport: TransportKind,

@@ -92,7 +92,7 @@ pub fn read(root: &Section, problems: &mut Problems) -> Vec<Node> {
     if nodes.len() > NODES_MAX {
         let text = format!("lists {} nodes; a ring has at most {NODES_MAX}", nodes.len());
         problems.error(&nodes[NODES_MAX].at.clone(), "nodelist", text);
-        // Later checks compare all pairs of nodes.
+        // Drop the excess nodes, because later checks compare all pairs of nodes and would take quadratic time.
         nodes.truncate(NODES_MAX);
     }
     nodes
@@ -200,8 +200,9 @@ fn links(nodes: &[Node], problems: &mut Problems) {
     }
 }
 
-/// Finds the local node. It tries the exact host name, then the host name without its domain, then the host's
-/// addresses, and finally resolves the names in the nodelist.
+/// Finds the local node by the first of these tests that a node passes: its `name` or `ring0_addr` is the exact host
+/// name; its `name` is the host name apart from the domain; one of its `ringN_addr` values is an address or the name of
+/// this host; its `name` or one of those values resolves to an address of this host.
 fn local(nodes: &[Node], host: &Host, problems: &mut Problems) -> Option<usize> {
     let is_host_name = |name: Option<&String>| name.is_some_and(|name| name.eq_ignore_ascii_case(host.name()));
     let exact_name = |node: &Node| {

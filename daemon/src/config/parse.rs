@@ -19,7 +19,7 @@ pub const PATH_MAX: usize = 254;
 /// Largest file in bytes.
 pub const FILE_MAX: usize = 1024 * 1024;
 
-/// Maximum length of a text that a message quotes. A cluster key is longer, so it is never quoted.
+/// Maximum length of a text that a message quotes. A valid cluster key is longer, so it is never quoted.
 pub const QUOTED_MAX: usize = 120;
 
 /// A key and its value.
@@ -46,6 +46,7 @@ pub struct Section {
     pub entries: Vec<Entry>,
     /// Sections directly in it.
     pub sections: Vec<Section>,
+    /// The number of blanks before the section's name. It helps to locate a missing closing brace.
     indent: usize,
 }
 
@@ -213,6 +214,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn take(&mut self, raw: &[u8], at: Place) {
+        // Skip an empty line, a comment line, or a line with only a form feed.
         if let comment @ ([] | [b'#', ..] | b"\x0c") = trim_bytes(raw) {
             if comment.contains(&b'\r') {
                 self.problems.warning(&at, "", "mixed line ends: the text after the CR is part of the comment");
@@ -275,6 +277,7 @@ impl Reader<'_> {
             match kind(&self.top().path, key) {
                 None | Some(Kind::Secret) => return line,
                 Some(Kind::Text | Kind::Word(_)) if !self.cuts_text => return line,
+                // These comments are removed but not recorded in `first_comment`, so they cause no second parse.
                 Some(Kind::Obsolete(_) | Kind::Dscp) => return code,
                 Some(_) => {}
             }
@@ -374,6 +377,7 @@ impl Reader<'_> {
                 .hint("letters, digits and . _ - / are allowed");
             return;
         }
+        // The path becomes the name of a cmap key, which needs at least three characters.
         if path.len() < 3 {
             self.problems.error(&at, &path, "key outside of a section is shorter than 3 characters");
             return;

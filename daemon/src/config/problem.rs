@@ -228,13 +228,14 @@ impl Problems {
         for Problem { severity, at, key, text, hint, .. } in other.list {
             self.add(severity.min(Severity::Flaw), at.as_ref(), &key, text).hint(hint);
         }
+        // Also count the problems that `other` has omitted from its list.
         for (severity, count) in other.counts {
             *self.counts.entry(severity.min(Severity::Flaw)).or_default() += count.saturating_sub(LISTED_MAX);
         }
     }
 
-    /// All problems, sorted by file and line. Those about a whole file follow its other problems, and those without a
-    /// position come last.
+    /// The listed problems, sorted by file and line. Those about a whole file follow its other problems, and those
+    /// without a position come last. If problems were omitted, a final entry gives their number.
     pub fn into_sorted(mut self) -> Vec<Problem> {
         let place = |at: &Place| (at.file.clone(), at.line.wrapping_sub(1));
         self.list.sort_by_key(|problem| (problem.at.is_none(), problem.at.as_ref().map(place)));

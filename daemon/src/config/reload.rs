@@ -126,6 +126,7 @@ fn keep_ports(root: &mut Section, before: &Keys, problems: &mut Problems) {
             .warning(&at, &format!("totem.interface.{link}.mcastport"), text)
             .concern(Concern::NotApplied)
             .hint("remove the link and reload, then add it with the new port and reload again");
+        // The last value of a key applies, so a further `interface` section restores the active port.
         let entry = |key: &str, value: u16| Entry { key: key.to_owned(), value: value.to_string(), at: at.clone() };
         let mut section = Section::new("totem.interface", &at);
         section.entries = vec![entry("linknumber", link.into()), entry("mcastport", port)];
@@ -202,9 +203,9 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
     }
 }
 
-/// Whether two names or addresses resolve to a common address. It is also true if the old name does not resolve, so
-/// such a name may be replaced by anything. The address in use may differ from those of both names, because the
-/// transport keeps a link's address while the link works.
+/// Whether two names or addresses resolve to a common address. Also returns true if the old name does not resolve, so
+/// such a name may be replaced by anything. The address in use is not compared. It may differ from those of both names,
+/// because the transport keeps a link's address while the link works.
 fn is_same_host(old: &str, new: &str, host: &Host) -> bool {
     let names: Vec<String> = [old, new].map(str::to_owned).into();
     let found = host.resolve(&names);
@@ -283,7 +284,8 @@ mod tests {
         assert_eq!((net.group, messages), (None, vec![]));
     }
 
-    /// Values that select a default or a derived value must not count as changes either.
+    /// Some values select a default or a derived value, so cmap may differ from the file. A reload must not take that
+    /// difference for a change.
     #[test]
     fn an_unchanged_file_changes_nothing() {
         let odd = [

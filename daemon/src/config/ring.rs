@@ -11,8 +11,9 @@ use super::parse::{Entry, Section};
 use super::problem::{Problems, Severity};
 use super::totem::place;
 
-/// The defaults of `downcheck` and `max_network_delay`, in milliseconds.
+/// The default of `downcheck`, in milliseconds.
 const DOWNCHECK: u32 = 1000;
+/// The default of `max_network_delay`, in milliseconds.
 const NETWORK_DELAY: u32 = 50;
 
 /// The options that the file sets. Invalid values have already been reported, and count as unset.
@@ -53,6 +54,7 @@ pub fn check(root: &Section, nodes: usize, problems: &mut Problems) {
     }
     for fault in faults {
         let set = |key: &str| root.last("totem", key).filter(|entry| number(entry) != Some(0));
+        // If the file does not set the faulty key, report the line of `consensus` or `token` instead.
         let entry = set(fault.key).or_else(|| set("consensus")).or_else(|| set("token"));
         let at = entry.map_or_else(|| place(root), |entry| entry.at.clone());
         problems.error(&at, &fault.path(), fault.to_string());
@@ -74,6 +76,7 @@ fn relations(root: &Section, options: &TotemOptions, nodes: usize, problems: &mu
         }
     };
     let timeout = format!("the token timeout of {token} ms");
+    // `token * 6 / 5` is the default consensus timeout.
     if token * 6 / 5 > u64::from(u32::MAX) {
         report(Flaw, &["token_coefficient", "token"], "the derived timeouts overflow 32 bits".to_owned());
     }

@@ -20,6 +20,7 @@ pub fn name<'a>(section: &str, line: &'a [u8]) -> Option<&'a str> {
     let name = std::str::from_utf8(&line[..end.unwrap_or(line.len())]).ok()?;
     let is_named_key = name.rsplit('.').next().is_some_and(|last| last.eq_ignore_ascii_case("key"));
     let in_totem = section.split('.').next() == Some("totem");
+    // An inline key may be one byte shorter than `Key::MIN`, because its terminating NUL counts as part of it.
     let is_long = line.len() >= Key::MIN - 1;
     let is_secret = match is_named_key {
         true => is_long || (in_totem && !line.ends_with(b"{")),

@@ -17,8 +17,8 @@ use crate::ipc::{ForeignIpc, Limits};
 /// The candidates for the default state directory: corosync's, and one for hosts without corosync.
 const STATE_DIRS: [&str; 2] = ["/var/lib/corosync", "/var/lib/evensong"];
 
-/// The default state directory. An instance with its own run directory keeps its state there, because instances on one
-/// host must not share persistent state.
+/// The default state directory. An instance with its own run directory keeps its state below that directory, because
+/// instances on one host must not share persistent state.
 fn default_state_dir() -> PathBuf {
     let own = std::env::var_os(RUN_DIR_ENV).filter(|dir| !dir.is_empty() && dir != DEFAULT_RUN_DIR);
     if own.is_some() {

@@ -53,7 +53,8 @@ fn edits_bring_the_map_in_line_with_the_file() {
     assert_eq!(apply(&first).0, 0);
     let second = load(&FILE.replace("token: 1000\n", "").replace("port: 5403", "port: 5404")).keys;
     assert_eq!(apply(&second), (2, second));
-    // A key that is removed from the `evensong` section must leave cmap too, since timers are derived from those keys.
+    // A key that is removed from the `evensong` section must leave cmap too, because the core reads some of its timer
+    // settings from the `evensong.*` keys.
     apply(&load(&format!("{FILE}evensong {{\naccelerated_frames: 20\n}}\n")).keys);
     assert_eq!(apply(&load(FILE).keys).1, load(FILE).keys);
 }
