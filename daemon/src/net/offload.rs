@@ -23,22 +23,24 @@ use super::{Event, Outbox};
 
 /// Consecutive lost batches that switch offload off.
 const LOSSES_MAX: u32 = 8;
-/// Time until batches are tried again. It doubles with each failed trial.
+/// The first pause until batches are tried again. The pause doubles with each failed trial, up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_secs(30);
 const PAUSE_MAX: Duration = Duration::from_secs(16 * 60);
 /// Most batches that are tracked at a time.
 const SAMPLES_MAX: usize = 64;
-/// How many leading frames of a batch are tracked. The batch counts as lost only if all of them are requested. Other
-/// kinds of loss rarely hit them all: an overflowing queue drops the tail, and random loss spares some frames.
+/// How many leading frames of a batch are tracked. The batch counts as lost only if members request the retransmission
+/// of all of them. Other kinds of loss rarely hit them all: an overflowing queue drops the tail, and random loss spares
+/// some frames.
 const SAMPLE_FRAMES: usize = 4;
 /// If the first frame of a batch needs this many retransmissions, single datagrams are being lost too, so the loss is
 /// not blamed on GSO.
 const RESENDS_MAX: u32 = 3;
 
-/// The leading frames of a batch that not all members have confirmed yet.
+/// The leading frames of a batch, tracked until all members have confirmed them.
 #[derive(Debug)]
 struct Sample {
     first: Seq,
+    /// How many frames are tracked, at most `SAMPLE_FRAMES`.
     frames: u32,
     /// The size of the whole batch in bytes.
     bytes: usize,
@@ -49,8 +51,8 @@ struct Sample {
 }
 
 impl Sample {
-    /// Samples the batch that starts with the first of the largest frames. A frame shares a batch only with successors
-    /// of its own size and one shorter one.
+    /// Samples the batch that starts with the first frame of the largest size in `outbox`; `None` if that is not a data
+    /// frame. A batch consists of consecutive frames of one size, and may end with one shorter frame.
     fn of(outbox: &Outbox) -> Option<Sample> {
         let runs = outbox.runs();
         let size = runs.iter().map(|(_, run)| run.stride()).max()?;
@@ -77,7 +79,8 @@ impl Sample {
 struct Tracker {
     /// The ring on which this node last sent.
     ring: RingId,
-    /// The highest sequence number assigned so far. Frames up to it are retransmissions.
+    /// The highest sequence number assigned so far. Outgoing frames up to it are retransmissions, unless they are
+    /// relayed.
     highest: Option<Seq>,
     /// The `token_seq` (which counts hops) and aru of the last token received.
     token: Option<(Seq, Seq)>,
@@ -95,7 +98,8 @@ impl Tracker {
         self.highest = self.highest.filter(|highest| seq.is_before(*highest)).or(Some(seq));
     }
 
-    /// Records outgoing frames, and returns whether they may leave in a batch.
+    /// Records outgoing frames, and returns whether they may leave in a batch. A token may do so only if
+    /// `follows_batch` says that the frames before it may.
     fn on_send(&mut self, run: &Run, follows_batch: bool) -> bool {
         if let Some(token) = token(run.frame(0)) {
             self.enter(token.ring);
@@ -153,14 +157,15 @@ impl Tracker {
 #[derive(Debug, Default)]
 pub struct OffloadGuard {
     tracker: Tracker,
-    /// The number of lost batches, and the size of the smallest of them. The arrival of a batch of at least that size
-    /// resets both. A smaller batch proves nothing, because a path may pass whatever fits into one packet.
+    /// The number of lost batches that count towards `LOSSES_MAX`.
     losses: u32,
+    /// The size in bytes of the smallest lost batch. The arrival of a batch of at least that size resets this and
+    /// `losses`. A smaller batch proves nothing, because a path may pass whatever fits into one packet.
     smallest_lost: Option<usize>,
     /// For how long offload was last switched off; reset when a batch of at least `smallest_lost` bytes arrives.
     pause: Option<Duration>,
     paused_until: Option<Instant>,
-    /// Consecutive outgoing frames that either all may leave in batches, or all may not.
+    /// Consecutive outgoing frames. Batching is either allowed for all of them or forbidden for all of them.
     part: Outbox,
     event: Option<Event>,
 }

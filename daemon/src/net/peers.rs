@@ -24,7 +24,7 @@ pub struct Listed {
     pub host: String,
     /// Its address, once known.
     pub address: Option<IpAddr>,
-    /// Where its frames go, while there is a socket to send from.
+    /// Where its frames go: its address and the link's port, as of the last call of `set_destinations`.
     pub to: Option<Destination>,
     /// The last lookup error, kept so that it is logged only once.
     lookup_error: String,
@@ -79,8 +79,8 @@ impl Listed {
         self.offered = vec![used];
     }
 
-    /// The best candidate, if possible in the address family of `like`. The address in use wins, because a name server
-    /// may return another order each time.
+    /// The best candidate, if possible in the address family of `like`. The address in use wins if it is among those
+    /// candidates, because a name server may return another order each time.
     fn choose(&self, like: Option<IpAddr>, version: IpVersion) -> Option<IpAddr> {
         let fitting: Vec<IpAddr> = like.into_iter().flat_map(|like| self.offered_like(like)).collect();
         let offered = if fitting.is_empty() { &self.offered } else { &fitting };
@@ -91,7 +91,7 @@ impl Listed {
         self.offered.iter().copied().filter(move |address| address.is_ipv4() == like.is_ipv4())
     }
 
-    /// Returns whether the address is new.
+    /// Starts to use `address`. Returns whether it differs from the previous one.
     fn adopt(&mut self, address: IpAddr, reports: &mut Reports) -> bool {
         let changed = self.address.replace(address) != Some(address);
         if changed {
@@ -163,7 +163,8 @@ impl AddressBook {
         self.own.address
     }
 
-    /// Why this node has no address; `None` if it has one, or while no lookup has failed.
+    /// Why this node has no address: the lookup of its name failed, or gave only a loopback address. The loopback case
+    /// counts only once a peer has an address or a failed lookup. `None` otherwise.
     pub fn own_fault(&self) -> Option<String> {
         let Listed { host, address: None, lookup_error, .. } = &self.own else { return None };
         match self.own_loopback {
@@ -221,7 +222,7 @@ impl AddressBook {
         listed.filter(move |listed| name(&listed.host) && (all || listed.address.is_none())).map(|l| l.host.as_str())
     }
 
-    /// Takes the resolver's answers. Returns whether an address changed.
+    /// Records the resolver's answers, and chooses the addresses again. Returns whether an address changed.
     pub fn found(
         &mut self,
         answers: &BTreeMap<String, Result<Vec<IpAddr>, String>>,
@@ -260,7 +261,8 @@ impl AddressBook {
     }
 
     /// Chooses the local address. That is the one that `ip_version` prefers, unless all peers' lookups have finished
-    /// and none has an address of its family. Then a non-loopback address in a peer's family wins, if there is one.
+    /// and no peer has an address in the family of the preferred one. Then a non-loopback address in a peer's family
+    /// wins, if there is one.
     fn choose_own(&self) -> Option<IpAddr> {
         let preferred = self.own.choose(None, self.ip_version)?;
         let is_shared = |own: IpAddr| self.list.iter().any(|peer| peer.offered_like(own).next().is_some());
@@ -380,6 +382,7 @@ mod tests {
     #[test]
     fn case_f01_the_file_moves_only_a_link_that_does_not_work() {
         let old = resolved("10.0.0.1", "10.0.0.2");
+        // `idle` lists the addresses that are expected if the link does not work.
         for (own, peer, warnings, idle) in [
             ("a.example", "b.example", 0, "- -"),
             ("10.0.0.1", "10.0.0.2", 0, "10.0.0.1 10.0.0.2"),

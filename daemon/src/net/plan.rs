@@ -70,7 +70,7 @@ pub struct NetConfig {
     /// Whether node ids are learned from the network. With udpu, all `peers` then have id 0; with udp, the list is
     /// empty.
     pub discovery: bool,
-    /// The UDP port. The `udp` transport sends from the port below it.
+    /// The UDP port. The `udp` transport sends from `port - 1`.
     pub port: u16,
     /// Multicast group, if set; otherwise it follows from the cluster's name.
     pub group: Option<IpAddr>,
@@ -78,9 +78,9 @@ pub struct NetConfig {
     pub cluster_name: String,
     /// The TTL of multicasts.
     pub ttl: u8,
-    /// Broadcast instead of multicast.
+    /// Whether broadcast is used instead of multicast.
     pub broadcast: bool,
-    /// Whether packets from addresses of no listed node are dropped.
+    /// Whether packets from addresses that are not in the nodelist are dropped.
     pub block_unlisted: bool,
     /// The address family to use when a name is resolved.
     pub ip_version: IpVersion,
@@ -160,8 +160,8 @@ pub struct LinkConfig {
 }
 
 impl NetConfig {
-    /// The multicast or broadcast address for the family of `own`. `None` if broadcast is configured and `own` is IPv6,
-    /// which has no broadcast.
+    /// The multicast or broadcast address. A group that is derived from the cluster's name has the family of `own`.
+    /// `None` if broadcast is configured and `own` is IPv6, which has no broadcast.
     pub fn group(&self, own: IpAddr) -> Option<IpAddr> {
         if self.broadcast {
             return own.is_ipv4().then_some(IpAddr::V4(Ipv4Addr::BROADCAST));

@@ -2,7 +2,8 @@
 //!
 //! With GSO (`UDP_SEGMENT`), several frames of one size leave in one system call, and the kernel splits them into
 //! datagrams. With GRO (`UDP_GRO`), several datagrams arrive in one buffer, together with their size. If the kernel or
-//! the device rejects GSO for a frame size, frames of that size or larger are sent one by one until `retry_offload`.
+//! the device rejects GSO for a frame size, frames of that size or larger are sent one by one until `retry_offload`. A
+//! rejection with `EIO` switches GSO off for all sizes, for the life of the socket.
 
 use std::io::{self, IoSlice};
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
@@ -60,11 +61,12 @@ struct Position {
 
 /// The frames of one `sendmsg` call. They have the same size, except that the last may be shorter.
 struct Segments<'a> {
-    /// The first `count` entries are in use. Each holds one or more of the `frames`.
+    /// The first `count` entries are in use. Each holds one or more consecutive frames.
     parts: [IoSlice<'a>; RUN_FRAMES],
     count: usize,
     frames: usize,
     size: usize,
+    /// The position of the first frame after these.
     end: Position,
 }
 
@@ -138,7 +140,8 @@ impl Port {
         Ok(SocketBuffers { receive: self.socket.recv_buffer_size()?, send: self.socket.send_buffer_size()? })
     }
 
-    /// Reads one batch. `accept` filters datagrams by source address. Returns true if more may be waiting.
+    /// Reads up to `BATCH_SIZE` buffers, and passes each one to `deliver` as a run if `accept` returns true for its
+    /// source address. Returns true if more may be waiting.
     pub fn receive(
         &self,
         buffers: &mut Buffers,
@@ -168,8 +171,8 @@ impl Port {
         count == BATCH_SIZE
     }
 
-    /// Reads one batch, and calls `each` with the source, bytes and datagram size of every buffer. Returns true if more
-    /// may be waiting.
+    /// Reads up to `BATCH_SIZE` buffers, and calls `each` with the source, bytes and datagram size of every buffer.
+    /// Returns true if more may be waiting.
     pub fn read(&self, buffers: &mut Buffers, mut each: impl FnMut(SocketAddr, &[u8], usize)) -> io::Result<bool> {
         let (mut batch, mut metas) = (buffers.batch(), [RecvMeta::default(); BATCH_SIZE]);
         let count = match self.state.recv(UdpSockRef::from(&self.socket), &mut batch, &mut metas) {
@@ -180,8 +183,8 @@ impl Port {
         Ok(count == BATCH_SIZE)
     }
 
-    /// Sends frames in order, and returns those that did not fit into the socket's send buffer. Without `batching`,
-    /// each frame has its own system call.
+    /// Sends frames in order, and returns those that did not fit into the socket's send buffer. Frames whose send fails
+    /// for another reason are counted as lost. Without `batching`, each frame has its own system call.
     pub fn send(&mut self, to: &Destination, runs: &[&Run], batching: bool, stats: &mut Stats) -> Vec<Run> {
         let mut at = Position { run: 0, frame: 0 };
         while at.run < runs.len() {
@@ -243,7 +246,8 @@ impl Port {
         segments
     }
 
-    /// Makes one GSO send. Returns the number of frames sent: all, or only the first if the kernel rejects GSO.
+    /// Sends `segments`, with GSO if there are several frames. Returns the number of frames sent: all, or only the
+    /// first if the kernel rejects GSO.
     fn send_segments(&mut self, to: &Destination, segments: &Segments<'_>, stats: &mut Stats) -> nix::Result<usize> {
         let fd = self.socket.as_raw_fd();
         let parts = &segments.parts[..segments.count];

@@ -22,6 +22,7 @@ pub struct Reports {
     protocols: BTreeMap<NodeId, &'static str>,
     protocols_logged: BTreeSet<(NodeId, &'static str)>,
     rejected: BTreeSet<(IpAddr, Option<NodeId>)>,
+    /// When a rejection that did not fit into `rejected` was last logged, whatever its cause.
     unlisted_logged: Option<Instant>,
     /// Evidence for the health diagnosis, until it is collected.
     pub symptoms: Symptoms,
@@ -48,7 +49,7 @@ impl Reports {
         self.events.push_back(Event::Log { level, subsystem: "TOTEM", text });
     }
 
-    /// Records a symptom of a listed peer. Node 0 stands for unlisted senders and the multicast group.
+    /// Records a symptom of `node` on `link`. Node 0 stands for unlisted senders and the multicast group.
     pub fn note(&mut self, node: NodeId, link: LinkId, symptom: Symptom) {
         self.symptoms.insert((node, link, symptom.rank()), symptom);
     }

@@ -15,7 +15,7 @@ pub struct Stats {
     pub runs: u64,
     /// GSO batches that the kernel rejected.
     pub refused: u64,
-    /// Datagrams dropped because no listed node has the address they come from.
+    /// Datagrams dropped because their source address is not in the nodelist.
     pub unlisted: u64,
     /// Datagrams dropped because they come from this node itself.
     pub own: u64,
@@ -27,8 +27,8 @@ pub struct Stats {
     pub lost_other: u64,
     /// Reads that failed.
     pub read_errors: u64,
-    /// The error of the last failed send, from which the transport derives a symptom. The udp and udpu transports reset
-    /// it.
+    /// The error of the last failed send, from which the transport derives a symptom. The udp and udpu transports clear
+    /// it around each send.
     pub last_error: Option<Errno>,
 }
 
@@ -38,7 +38,7 @@ impl Stats {
         self.lost_full + self.lost_unreachable + self.lost_other
     }
 
-    /// Counts `frames` that were lost.
+    /// Adds `frames` to the loss counter that matches `errno`, and records `errno` as the last error.
     pub fn lost(&mut self, errno: Errno, frames: usize) {
         let counter = match errno {
             Errno::EAGAIN | Errno::ENOBUFS | Errno::ENOMEM => &mut self.lost_full,

@@ -22,7 +22,7 @@ pub enum Symptom {
 }
 
 impl Symptom {
-    /// The position of its variant.
+    /// The index of its variant; 0 is the best explanation.
     pub fn rank(&self) -> u8 {
         match self {
             Symptom::Protocol(_) => 0,

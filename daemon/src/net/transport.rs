@@ -129,7 +129,8 @@ pub enum Event {
         /// The protocol's name.
         protocol: &'static str,
     },
-    /// Why no peer can be reached, or `None` when that is over.
+    /// Why none of this node's links can work, for example because the local address is missing. `None` means that the
+    /// fault has ended.
     Fault(Option<String>),
     /// The new state of all links of all nodes, the local one included.
     Links(Vec<Link>),
@@ -137,6 +138,7 @@ pub enum Event {
     DatagramPayload(u32),
     /// This node has reached a phase of a key rotation.
     Crypto(CryptoPhase),
-    /// The cipher that replaces the configured one for the ring's frames, or `None` when that ends.
+    /// The cipher that replaces the configured one for the ring's frames, or `None` when the configured one is used
+    /// again.
     SessionCipher(Option<&'static str>),
 }

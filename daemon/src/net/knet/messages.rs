@@ -79,16 +79,17 @@ fn symptom(node: Option<NodeId>, from: IpAddr, cause: &Cause) -> (NodeId, Sympto
     }
 }
 
-/// Logs dropped packets at a limited rate. Unlisted senders share one limit, which bounds this table too.
+/// Logs dropped packets at a limited rate. Unlisted senders share one limit, which also bounds the size of `logged`.
 #[derive(Debug, Default)]
 pub struct RejectionLog {
     logged: HashMap<(Option<NodeId>, Discriminant<Cause>), Instant>,
-    /// The protocol of each peer's last dropped packet.
+    /// The foreign protocol that each peer's last dropped packet looked like, if any.
     protocols: HashMap<NodeId, Option<&'static str>>,
 }
 
 impl RejectionLog {
-    /// `node` is the peer that has the source address.
+    /// Records a symptom for a dropped packet, and logs the packet unless the rate limit applies. `node` is the peer
+    /// that has the packet's source address, if any.
     pub fn report(&mut self, rejection: Rejection, node: Option<NodeId>, reports: &mut Reports, now: Instant) {
         let Rejection { origin, size, cause, protocol } = rejection;
         let from = origin.from;

@@ -21,8 +21,8 @@ use crate::net::foreign;
 
 /// Most datagrams, and most bytes, kept during a reload. That is more than corosync sends in one token rotation.
 const DEFERRED_MAX: (usize, usize) = (4096, 4 << 20);
-/// Time for decompression in one *read*, which takes a batch of datagrams from each link. A datagram of 100 bytes can
-/// cost a millisecond, and a read has thousands.
+/// The time limit for decompression in one *read*, which takes a batch of datagrams from each link. A datagram of 100
+/// bytes can cost a millisecond, and a read can return thousands of datagrams.
 const DECOMPRESSION_BUDGET: Duration = Duration::from_millis(5);
 
 /// Where a datagram came from.
@@ -46,7 +46,7 @@ pub struct Rejection {
     pub origin: Origin,
     pub size: usize,
     pub cause: Cause,
-    /// The protocol that it belongs to, if recognized.
+    /// The protocol other than knet that the datagram belongs to, if recognized.
     pub protocol: Option<&'static str>,
 }
 
@@ -60,7 +60,8 @@ pub struct Reception<'a> {
     pub now: CoreInstant,
 }
 
-/// Lays frames of equal size end to end, because the ring handles such a run at the cost of one frame.
+/// Lays frames of equal size end to end, because the ring handles such a run at the cost of one frame. A shorter frame
+/// may end a run.
 #[derive(Debug, Default)]
 struct Collector {
     blocks: Blocks,
@@ -104,7 +105,7 @@ pub struct Receiver {
     /// Datagrams left for the next read, because the decompression budget was spent. No socket is read while there are
     /// any, which bounds their number.
     backlog: VecDeque<(Origin, Vec<u8>)>,
-    /// Drops that the engine does not see.
+    /// Drops that the engine does not count: datagrams that could not be opened or decompressed.
     pub dropped: DropCounters,
     /// The dropped datagrams. Of consecutive ones from one origin, only the first is listed. The caller drains them.
     pub rejections: Vec<Rejection>,
@@ -137,7 +138,7 @@ impl Receiver {
         !self.backlog.is_empty()
     }
 
-    /// Processes one receive buffer, which holds datagrams of `stride` bytes each.
+    /// Processes one receive buffer, which holds datagrams of `stride` bytes each; the last one may be shorter.
     pub fn process(&mut self, origin: Origin, bytes: &[u8], stride: usize, reception: &mut Reception<'_>) {
         let stride = stride.max(1);
         if reception.keys.accepted().all(PacketKey::is_clear) {

@@ -104,7 +104,7 @@ pub struct Binding<'a> {
     pub reports: &'a mut Reports,
 }
 
-/// For each link, the peers to which it works. Their addresses on that link must not change.
+/// For each link, the peers that count as reachable over it. Their addresses on that link must not change.
 #[derive(Debug, Default)]
 pub struct Working([Vec<NodeId>; LINKS_MAX]);
 
@@ -156,7 +156,8 @@ impl Sockets {
         old.iter().for_each(|link| transmitter.set_port(link.number, None));
     }
 
-    /// Binds the missing sockets and reports faults. Returns true if no link has a fault.
+    /// Binds the missing sockets, reports faults and gives the transmitter the peers' current addresses. Returns true
+    /// if no link has a fault.
     pub fn check(&mut self, mut binding: Binding<'_>) -> bool {
         let (mut destinations, redundant) = (BTreeMap::new(), self.0.len() > 1);
         for link in &mut self.0 {
@@ -237,7 +238,8 @@ impl Sockets {
         self.0.iter().find(|link| link.number == number)
     }
 
-    /// The IP MTU of the route, including what the kernel has learnt from ICMP, and the bytes of IP and UDP headers.
+    /// Returns the IP MTU of the route and the combined size of the IP and UDP headers. The MTU reflects what the
+    /// kernel has learnt from ICMP.
     pub fn route(&self, path: Path) -> Option<(u32, usize)> {
         let link = self.link(path.link)?;
         let (own, peer) = (link.peers.own()?, link.address_of(path.node)?);

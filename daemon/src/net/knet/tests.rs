@@ -25,6 +25,8 @@ struct Side {
 }
 
 impl Side {
+    /// Starts node 1 or 2 at `127.0.0.<node>`, with the other one as its peer on link 3. `suite` is `cipher/hash`, and
+    /// `key` selects a test key.
     fn new(node: u32, port: u16, suite: &str, key: u8) -> Side {
         let own = format!("127.0.0.{node}");
         let link = LinkConfig {
@@ -165,6 +167,7 @@ fn a_peer_may_switch_keys_while_this_node_still_reloads() {
 #[test]
 fn every_reload_announces_a_key_that_still_waits() {
     let mut sides = connected("aes128/md5");
+    // `announcements` is the total so far. The third reload adds none, because the key is active by then.
     for (announcements, confirm) in [(1, false), (2, true), (2, false)] {
         sides[0].reload(|knet| knet.crypto = crypto("aes128/md5", 1));
         run_until(&mut sides, |_| true);

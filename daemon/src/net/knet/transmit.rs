@@ -41,7 +41,7 @@ pub struct Failure {
 pub struct Counters {
     pub stats: Stats,
     pub handle: HandleCounters,
-    /// Not yet added to the links' counters.
+    /// The send failures that have not yet been added to the links' counters.
     pub failures: Vec<Failure>,
 }
 
@@ -79,7 +79,8 @@ impl Transmitter {
         self.egress.destinations = destinations;
     }
 
-    /// The MTU changed, so the kernel may accept segment sizes that it refused.
+    /// Tries GSO again for the segment sizes that the kernel refused. It may accept them after a change of the MTU or
+    /// of an interface.
     pub fn retry_offload(&mut self) {
         self.egress.senders.values_mut().for_each(Sender::retry_offload);
     }
@@ -94,7 +95,7 @@ impl Transmitter {
         Burst::append(&mut self.bursts, batch, sealer, paths, &self.key);
     }
 
-    /// Sends a control packet, after all data.
+    /// Sends all queued data, and then a control packet.
     pub fn send_control(&mut self, control: Control, counters: &mut Counters) {
         self.flush(counters);
         let mut buffer = BytesMut::with_capacity(self.key.overhead().sealed_len(control.packet.len()));

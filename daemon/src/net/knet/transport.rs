@@ -34,9 +34,11 @@ use crate::net::names::Names;
 use crate::net::reports::Reports;
 use crate::net::{Event, LinkConfig, NetConfig, Outbox, Route, SocketBuffers, Stats, Symptom, Symptoms, Transport};
 
-/// Epoll keys for interface changes, for answers of the resolver, and for sockets that have send space again.
+/// The epoll key for interface changes.
 const WATCH: u64 = SOCKET + 1;
+/// The epoll key for answers of the resolver.
 const NAMES: u64 = SOCKET + 2;
+/// The epoll key for sockets that have send space again.
 const WRITABLE: u64 = SOCKET + 3;
 
 /// How often unresolved names are looked up.
@@ -44,8 +46,8 @@ const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Upper limit of the preferred frame size: larger frames would make Totem's window, which counts frames, too coarse.
 /// It is also the preferred size with compression, which gains little on a single datagram.
 const LARGE_FRAME: u32 = 9000;
-/// Time for compressing the frames of one token visit. The token and the pings wait meanwhile, so any further frames
-/// are sent uncompressed.
+/// The time limit for compressing the frames of one token visit, because the token and the pings wait meanwhile. Once
+/// it has passed, the remaining frames are sent uncompressed.
 const COMPRESSION_BUDGET: Duration = Duration::from_millis(50);
 /// In round-robin (`rr`) mode, each link is read up to this many more times before a received token is delivered.
 const ROUND_ROBIN_READS: usize = 16;
@@ -64,6 +66,7 @@ pub struct Knet {
     compressor: Option<Compressor>,
     sockets: Sockets,
     transmitter: Transmitter,
+    /// Scratch space for the paths that the engine chooses for one run of frames.
     paths: Vec<Path>,
     buffers: Buffers,
     receiver: Receiver,
@@ -153,6 +156,7 @@ impl Knet {
 
     fn check_sockets(&mut self, now: Instant) {
         let Knet { config, epoll, interfaces, transmitter, reports, .. } = self;
+        // `in_order` is true if no link has a fault.
         let in_order = self.sockets.check(Binding { config, epoll, interfaces, transmitter, reports });
         self.check_at = (!in_order).then(|| now + self.config.downcheck);
         self.configure_engine(now);
@@ -239,6 +243,8 @@ impl Knet {
         self.configure_engine(now);
     }
 
+    /// Queues frames in the transmitter. `to` holds the addressee (0 for all peers) and the ring that the frames belong
+    /// to, if any. `compression` is the id of the compression model, or 0 for uncompressed frames.
     fn send_run(&mut self, to: (NodeId, Option<RingId>), frames: Run, compression: u8, now: CoreInstant) {
         let count = frames.len() as u64;
         match self.session.send((&mut self.engine, &self.keys), to, (frames, compression), now, &mut self.paths) {
@@ -247,7 +253,8 @@ impl Knet {
         }
     }
 
-    /// The compressed frame and its model, unless compression does not pay or `deadline` has passed.
+    /// The compressed frame and the id of its compression model. `None` if compression is off or does not pay, or if
+    /// `deadline` has passed.
     fn compress(&mut self, frame: &[u8], deadline: Instant) -> Option<(Run, u8)> {
         let (compressor, handle, start) = (self.compressor.as_mut()?, &mut self.counters.handle, Instant::now());
         let compressed = if start < deadline { compressor.compress(frame) } else { None };
@@ -259,7 +266,8 @@ impl Knet {
         Some((bytes.into(), compressor.model().id()))
     }
 
-    /// Reads one batch from each link. Returns true if more may be waiting.
+    /// Reads one batch from each link, unless datagrams left from an earlier read use up the decompression budget.
+    /// Returns true if more may be waiting.
     fn read(&mut self, frames: &mut Vec<Run>) -> bool {
         let now = Instant::now();
         let clock = self.clock(now);
@@ -315,7 +323,7 @@ impl Transport for Knet {
                     self.compress(frame, now + COMPRESSION_BUDGET).unwrap_or_else(|| (run.part(at..at + 1), 0));
                 self.send_run(to, frame, model, clock);
             }
-            // Compression is slow, so receivers should not wait for the whole visit.
+            // Compression is slow, so each run is sent at once, and receivers need not wait for the whole token visit.
             self.transmitter.flush(&mut self.counters);
         }
         outbox.clear();

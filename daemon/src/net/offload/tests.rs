@@ -19,7 +19,7 @@ enum Fate {
     LostFrom(u32),
     /// All are lost, and another member retransmits them.
     RepairedByPeer,
-    /// All are lost, and so are the first retransmissions.
+    /// All are lost, and arrive only with the last of `RESENDS_MAX` retransmissions.
     Outage,
 }
 
@@ -129,7 +129,8 @@ fn only_new_data_and_the_token_behind_it_are_batched() {
     let visit = [data(old.previous(), 1, FULL), data(old, 1, FULL), data(new, 9, FULL), token.clone()];
     assert_eq!(harness.send(visit), [(2, false), (10, true)]);
     assert_eq!(harness.send([token, cancel]), [(2, false)]);
-    // A frame of another member, known only from the token.
+    // Another member sends two frames, which the guard knows of only from the token. Sending one of them must count as
+    // a retransmission.
     harness.seq = harness.seq.plus(2);
     harness.receive_token(old, &[]);
     assert_eq!(harness.send([data(harness.seq, 1, FULL), data(harness.seq.next(), 3, FULL)]), [(1, false), (3, true)]);

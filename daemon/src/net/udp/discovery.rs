@@ -75,7 +75,8 @@ impl Discovery {
             return false;
         }
         // An earlier id at this address is removed, because the host may have restarted with another id. A full table
-        // also drops all non-members. That always makes room, because one member, the local node, has no entry.
+        // also drops all non-members. That always makes room, because a ring has at most `NODES_MAX` members and one of
+        // them, the local node, has no entry.
         let is_full = self.addresses.len() >= NODES_MAX;
         self.addresses.retain(|known, address| *address != from && (!is_full || self.members.contains(known)));
         self.addresses.insert(node, from);

@@ -46,11 +46,13 @@ const BATCHES: usize = 16;
 /// this node's, alternating keeps all of them busy instead of one at a time.
 const BYTES_PER_PEER: usize = 60_000;
 
-/// Epoll keys for the receiving sockets, for interface changes, for answers of the resolver, and for sockets that have
-/// send space again.
+/// The epoll key for the receiving sockets.
 const SOCKET: u64 = 0;
+/// The epoll key for interface changes.
 const WATCH: u64 = 1;
+/// The epoll key for answers of the resolver.
 const NAMES: u64 = 2;
+/// The epoll key for sockets that have send space again.
 const WRITABLE: u64 = 3;
 
 /// The transport.
@@ -76,8 +78,9 @@ pub struct Udp {
     stats: Stats,
     check_at: Option<Instant>,
     resolve_at: Option<Instant>,
-    /// The last unlisted sender, and the last one with an incompatible protocol, until they are reported.
+    /// The last sender whose address is not in the nodelist, until it is reported.
     unlisted_sender: Option<IpAddr>,
+    /// The last sender that used an incompatible protocol, and that protocol's name, until they are reported.
     foreign: Option<(IpAddr, &'static str)>,
     reports: Reports,
     /// The link status that was last reported to the node.
@@ -165,7 +168,7 @@ impl Udp {
     /// next, and they are still in the CPU cache. The recipient of the token comes last, so that no node can learn of
     /// frames from the token before they have been sent to it.
     fn send_to_each(&mut self, runs: &[(NodeId, Run)]) {
-        // Whether a frame, such as the token, is addressed to this node alone.
+        // Whether any of the frames, such as the token, is addressed to the peer `node` alone.
         let single = |node: NodeId| runs.iter().any(|(to, _)| *to == node);
         let (mut first, mut last) = (Vec::new(), Vec::new());
         for peer in self.peers.list() {
@@ -176,6 +179,7 @@ impl Udp {
             };
             if single(peer.node) { &mut last } else { &mut first }.push((peer.node, to));
         }
+        // From here on, `first` holds all peers that have a destination, in the order in which they are served.
         first.append(&mut last);
         let mut list: Vec<&Run> = Vec::new();
         let mut rest = runs;
@@ -213,10 +217,10 @@ impl Udp {
         }
     }
 
-    /// Sends status frames (evensong's messages for failure detection) whose addressee has no known address to the
-    /// multicast group, or to all peers with unknown ids. Other frames stay in `outbox`. This is needed because only
-    /// the representative of another ring reveals its address. The frame names its addressee, so only that node
-    /// answers.
+    /// Sends the status frames (evensong's messages for failure detection) whose addressee has no known address. With
+    /// udp they go to the multicast group, and with udpu to all peers with unknown ids. This is needed because, of the
+    /// members of another ring, only the representative reveals its address. A status frame names its addressee, so
+    /// only that node answers. All other frames stay in `outbox`.
     fn send_to_unknown(&mut self, outbox: &mut Outbox) {
         let is_unknown =
             |(to, run): &(NodeId, Run)| to.0 != 0 && is_status(run.bytes()) && self.destination(*to).is_none();
@@ -236,7 +240,8 @@ impl Udp {
         places.iter().for_each(|to| self.send_list(NodeId(0), to, &list));
     }
 
-    /// Where the token for a listed node or a guest goes.
+    /// Where unicast frames for `node` go. It may be a listed node, or a guest: an unlisted node that `identities` has
+    /// admitted.
     fn destination(&self, node: NodeId) -> Option<Destination> {
         let guest = || {
             let address = self.identities.guests.addresses().get(&node)?;
@@ -498,7 +503,7 @@ impl Transport for Udp {
                 *foreign = Some((from, protocol));
             }
             let admitted = match discovery {
-                // A join can arrive in one run with the frames before it.
+                // Every frame is checked, because a join can arrive in one run with the frames before it.
                 Some(discovery) => run.frames().all(|frame| discovery.admit(from, frame)),
                 None => identities.admit(from, run.frame(0), peers, takes_guests),
             };
@@ -509,7 +514,7 @@ impl Transport for Udp {
         let more = match ports {
             Ports::Udpu { main, .. } => main.receive(buffers, stats, accept, |from, run| keep(frames, from, run)),
             Ports::Udp { group, token, .. } => {
-                // A token is delivered after all multicasts that arrived before it.
+                // A token is delivered after the multicasts that arrived before it, up to `BATCHES` batches of them.
                 let mut more = token.receive(buffers, stats, &mut accept, |from, run| keep(held, from, run));
                 let mut batches = 0;
                 while group.receive(buffers, stats, &mut accept, |from, run| keep(frames, from, run)) {

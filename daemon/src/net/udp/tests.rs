@@ -24,7 +24,7 @@ const ALL: NodeId = NodeId(0);
 /// Longest wait for an expected result.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A configuration for udpu: this node, the others with ids 2, 3, ...
+/// A udpu configuration for the node at `own`. The `peers` get the ids 2, 3 and so on.
 pub fn config(own: &str, peers: &[&str], port: u16) -> NetConfig {
     NetConfig {
         transport: TransportKind::Udpu,
@@ -57,7 +57,7 @@ pub fn free_port() -> u16 {
     10_000 + (first + NEXT.fetch_add(1, Ordering::Relaxed)) % 16_384
 }
 
-/// A pair over the loopback.
+/// Starts two udpu transports on loopback, with `change` applied to both configurations. Returns them and their port.
 fn pair(change: impl Fn(&mut NetConfig)) -> (Udp, Udp, u16) {
     let port = free_port();
     let mut one = config("127.0.0.1", &["127.0.0.2"], port);
@@ -343,6 +343,7 @@ fn sockets_follow_the_local_address() {
         until(&mut one, Udp::is_up);
         let logged = take_log(&mut one);
         assert_eq!(logged.iter().filter(|text| text.contains("is now up")).count(), 3, "{logged:?}");
+        // This socket has the transport's own address, so its datagram must be counted in `own` and dropped.
         let unlisted_sender = UdpSocket::bind("10.7.0.1:0").expect("the address is there");
         unlisted_sender.send_to(b"mirror", "10.7.0.1:5405").expect("a send to the local address");
         until(&mut one, |net| net.stats().own == 0);
@@ -427,6 +428,7 @@ fn exchange_status(configs: [NetConfig; 2]) {
 
 #[test]
 fn status_frames_reach_non_members_with_and_without_a_nodelist() {
+    // Sets the id under which each node lists its peer. Id 0 means no nodelist, so the id must be discovered.
     let name = |mut configs: [NetConfig; 2], ids: [u32; 2]| {
         for (config, id) in configs.iter_mut().zip(ids) {
             (config.peers[0].node, config.discovery) = (NodeId(id), id == 0);
@@ -509,6 +511,7 @@ fn a_node_that_alternates_protocols_does_not_fill_the_log() {
     drop(one);
     let listed = UdpSocket::bind("127.0.0.1:0").expect("a socket on loopback");
     for _ in 0..50 {
+        // The start of a knet ping, and bytes of no known protocol.
         for bytes in [[1, 0x81, 0], [9, 9, 9]] {
             listed.send_to(&bytes, ("127.0.0.2", port)).expect("a send on loopback");
             take(&mut two, 1);
@@ -558,5 +561,6 @@ fn socket_buffers_are_those_that_the_kernel_granted() {
     socket.set_recv_buffer_size(10_000).expect("shrinking needs no privilege");
     socket.set_send_buffer_size(20_000).expect("shrinking needs no privilege");
     assert_eq!(one.socket_buffers(), Some(SocketBuffers { receive: 20_000, send: 40_000 }));
+    // `one` holds the address and port, so a second transport gets no socket and must report no buffers.
     assert_eq!(start(config("127.0.0.1", &["127.0.0.2"], port)).socket_buffers(), None, "the port is taken");
 }

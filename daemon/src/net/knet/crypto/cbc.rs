@@ -45,8 +45,9 @@ impl BlockCipherEncClosure for Interleaved<'_, '_> {
     fn call<B: BlockCipherEncBackend<BlockSize = U16>>(self, backend: &B) {
         let lengths = || self.0.iter().map(|message| message.len() / BLOCK);
         let (shortest, longest) = (lengths().min().unwrap_or(0), lengths().max().unwrap_or(0));
-        // The backend can encrypt `width` blocks in one call. Without AES instructions, they cost as much as one block.
-        // So full groups of `width` messages go first, up to the length of the shortest message. Block 0 is the IV.
+        // The backend can encrypt `width` blocks in one call. Without AES instructions, such a call takes no longer
+        // than encrypting one block. So full groups of `width` messages go first, up to the length of the shortest
+        // message. Block 0 is the IV.
         let width = ParBlocks::<B>::default().len();
         for group in self.0.chunks_exact_mut(width) {
             for index in 1..shortest {

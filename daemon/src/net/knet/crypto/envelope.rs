@@ -24,7 +24,7 @@ const BATCH_STACK: usize = 8 << 10;
 /// Why a datagram was rejected. Displays as the likely cause and its remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// The datagram is readable, but this node requires encryption.
+    /// The datagram is a clear-text knet packet, but this node requires encryption.
     #[error("the packet is not encrypted; set the same crypto_cipher and crypto_hash (or secauth) on every node")]
     ClearText,
     /// The HMAC does not match.
@@ -192,7 +192,7 @@ impl Envelope {
         self.mac.sign(&messages.map(|message| &*message)[..sizes.len()], &mut tags);
     }
 
-    /// Opens up to [`LANES`] datagrams of `stride` bytes each.
+    /// Opens up to [`LANES`] datagrams of `stride` bytes each; the last one may be shorter.
     fn open(
         &self,
         group: &[u8],
@@ -242,8 +242,9 @@ impl Authentic<'_> {
                 Some(message.len())
             }
         };
-        // The HMAC does not cover the choice of cipher, and the wrong one yields valid padding once in 256 packets.
-        // During a rotation that changes only the cipher, the knet header shows which of the two configurations fits.
+        // The HMAC does not cover the choice of cipher, and decrypting with the wrong cipher yields valid padding once
+        // in 256 packets. During a rotation that changes only the cipher, the knet header shows which of the two
+        // configurations fits.
         let len = len.filter(|_| has_knet_header(&out[start..]));
         out.truncate(start + len.unwrap_or(0));
         len.map(|len| start..start + len).ok_or(OpenError::Cipher)

@@ -18,7 +18,7 @@ const IV_POOL: usize = 64;
 
 /// An AES key schedule, zeroized on drop, in a mode of operation. A message is an IV and the packet, padded if need be.
 pub trait Mode: Send + Sync {
-    /// Encrypts each message in place, leaving its IV.
+    /// Encrypts each message in place, except for its leading IV, which stays unchanged.
     fn encrypt(&self, messages: &mut [&mut [u8]]);
     /// Decrypts `message` into `plain`, which is one block shorter.
     fn decrypt(&self, message: &[u8], plain: &mut [u8]);

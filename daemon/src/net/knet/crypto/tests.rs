@@ -12,7 +12,7 @@ use evensong_proto::ids::NodeId;
 
 use super::*;
 
-/// A captured datagram, or with the suffix `.plain` the packet in it.
+/// Reads the captured datagram `name`. If `name` ends in `.plain`, the result is the decrypted packet in that datagram.
 pub fn golden(name: &str) -> Vec<u8> {
     let path = format!("{}/../core/tests/knet-frames/{name}.hex", env!("CARGO_MANIFEST_DIR"));
     hex(&std::fs::read_to_string(&path).expect(&path))
@@ -48,7 +48,7 @@ fn seal(key: &EnvelopeKey, packet: &[u8]) -> Vec<u8> {
 }
 
 fn open(key: &EnvelopeKey, datagram: &[u8]) -> Result<Vec<u8>, OpenError> {
-    // Opening must leave the four earlier bytes alone, and append nothing if it fails.
+    // Opening must leave the four bytes that are already in `out` alone, and append nothing if it fails.
     let (mut out, mut results) = (BytesMut::from("kept"), Vec::new());
     key.open(datagram, datagram.len(), &mut out, |result| results.push(result));
     let [result] = results.try_into().expect("one result");

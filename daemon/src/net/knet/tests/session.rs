@@ -13,6 +13,7 @@ fn accept(salt: u8) -> SessionStep {
     SessionStep::Accept { ring: RingId::default(), salts: vec![(NodeId(1), [salt; 32]), (NodeId(2), [!salt; 32])] }
 }
 
+/// Ends the current session and starts another. The same `salt` gives the same session keys.
 fn start(side: &mut Side, salt: u8) {
     [SessionStep::End, accept(salt), SessionStep::Start].into_iter().for_each(|step| side.knet.step_session(step));
 }

@@ -9,7 +9,7 @@ use super::Job;
 
 const BUFFER_SIZE: usize = 64 << 10;
 
-/// Buffers that are reused once their datagrams are sent. It keeps at most [`LOOKAHEAD`] of them.
+/// Buffers that are reused once their datagrams are sent. At most [`LOOKAHEAD`] of them are kept.
 #[derive(Debug, Default)]
 pub struct Buffers(VecDeque<BytesMut>);
 

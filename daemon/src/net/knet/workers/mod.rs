@@ -22,7 +22,7 @@ use round::{Round, LOOKAHEAD};
 
 /// Fewer jobs than this do not repay the wake-up of a worker.
 const PARALLEL_MIN: usize = 4;
-/// The most rounds that run without workers after they were of no use.
+/// The most rounds that run without workers after a round in which the workers saved no time.
 const BACKOFF_MAX: u32 = 256;
 const STACK_SIZE: usize = 256 << 10;
 
@@ -45,8 +45,8 @@ type Mailbox<J> = Mutex<Weak<Round<J>>>;
 pub struct Workers<J: Job> {
     threads: Vec<(Arc<Mailbox<J>>, JoinHandle<()>)>,
     buffers: Buffers,
-    /// The value of `skip` after the next round in which the workers save no time, as when they have no free CPU. It
-    /// doubles with each such round, and shrinks with each round in which they do save time.
+    /// How many rounds to run without workers the next time that they save no time, as when they have no free CPU. The
+    /// number doubles with each such round, and shrinks with each round in which they do save time.
     backoff: u32,
     /// Rounds left to run without workers.
     skip: u32,
