@@ -106,6 +106,7 @@ const TOKEN_TASKS: u64 = 3;
 const TOKEN_SENTINEL: u64 = 4;
 const TOKEN_CLOCK: u64 = 5;
 const TOKEN_RUN_DIR: u64 = 6;
+/// A client's key is this bit combined with its id.
 const TOKEN_CLIENT: u64 = 1 << 32;
 
 /// Services of the daemon process that the loop uses: logging, persistent state and the sentinel.
@@ -304,7 +305,8 @@ impl<S: Environment> EventLoop<S> {
             self.ipc.clients.wake_deferred();
             std::thread::sleep(pause);
         }
-        // Clients count as streaming if both of the last two iterations served requests, and one served several.
+        // Clients count as streaming if each of the last two iterations served a request, and at least one of them
+        // served several. Polling is slowed only on a node that is alone, and not while a client needs this CPU.
         let streaming = !self.served.contains(&0) && self.served != [1, 1];
         if streaming && !self.node.builds_frames() && !self.neighbour.shares_cpu_with_client() {
             while start.elapsed() < STREAM_POLL.min(self.ipc.limits().spin_max) {
@@ -409,8 +411,8 @@ impl<S: Environment> EventLoop<S> {
                 self.calls.on_request(client.connection.is_call_and_reply());
             }
             paced |= served.wait == Some(Wait::Paced);
-            // A client whose request is blocked is not idle, so its count stays at 1. A count of 0 marks a client that
-            // was served in this pass, for the sort below.
+            // A client whose request is blocked is not idle, so its idle count is held at 1. A count of 0 marks a
+            // client that was served in this pass, for the sort below.
             self.active[at].1 = if took {
                 0
             } else if served.wait.is_some() {
@@ -450,9 +452,9 @@ impl<S: Environment> EventLoop<S> {
         }
     }
 
-    /// Spins for up to `self.spin`, and returns true if there is work. It does not spin if no active client can send,
-    /// or if a client needs this CPU. Nor does it spin while another node has the token: the token takes longer than a
-    /// spin to return, and other processes may need the CPU.
+    /// Spins for up to `self.spin`, or longer while wake-ups of clients are deferred. Returns true if there is work. It
+    /// does not spin if no active client can send, or if a client needs this CPU. Nor does it spin while another node
+    /// has the token: the token takes longer than a spin to return, and other processes may need the CPU.
     fn spin_for_work(&mut self) -> io::Result<bool> {
         let start = Instant::now();
         let limit = self.spin;
@@ -508,6 +510,8 @@ impl<S: Environment> EventLoop<S> {
         if std::mem::take(&mut self.had_requests) && self.node.awaits_token() {
             return self.poll_descriptors(timers.into_iter().flatten().chain([TOKEN_SOON]).min());
         }
+        // A client that cannot be deactivated either has a new request, which cancels the sleep (`awake`), or is
+        // blocked, which limits the sleep to `RETRY`.
         let (mut awake, mut retry) = (false, !self.leaving.is_empty());
         let mut at = 0;
         while at < self.active.len() {
@@ -632,7 +636,8 @@ impl<S: Environment> EventLoop<S> {
     }
 }
 
-/// Sends the queued frames. They are held back while a new ring sequence number is not on disk yet.
+/// Starts to store a new ring sequence number, applies changes of the session keys, and then sends the queued frames.
+/// The frames are held back while the sequence number is not on disk yet.
 fn send_outbox<S: Environment>(effects: &mut Effects, network: &mut Option<Network>, env: &mut S) {
     if let Some(seq) = effects.ring_seq.take() {
         env.store_ring_seq(seq);

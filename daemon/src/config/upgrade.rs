@@ -22,7 +22,7 @@ use crate::net::TransportKind;
 #[derive(Clone, Debug, Default)]
 pub struct NewNode {
     name: Option<String>,
-    /// One address for each redundant ring of the old file, which becomes a knet link.
+    /// One address for each redundant ring of the old file. Each ring becomes a knet link.
     addresses: Vec<String>,
 }
 
@@ -55,8 +55,8 @@ pub fn default_file() -> PathBuf {
     }
 }
 
-/// Converts the file at `path`. `nodes` become the nodelist of a file that has none. They are required if the file has
-/// no `member` sections either, as with multicast, and otherwise replace those.
+/// Converts the file at `path`. `nodes` become the nodelist of a file that has none. If the file has `member` sections,
+/// `nodes` are optional and take their place. If it has none, as with multicast, `nodes` are required.
 pub fn upgrade(path: &Path, nodes: &[NewNode]) -> Result<Upgraded, Rejected> {
     let (file, mut problems) = (Place { file: Arc::from(path), line: 0 }, Problems::default());
     let text = match super::read(path) {
@@ -121,6 +121,7 @@ struct Edits {
     removed: BTreeSet<u32>,
     /// New lines that follow a line, with its indentation.
     appended: BTreeMap<u32, Vec<String>>,
+    /// Text to add at the end of the file.
     tail: String,
 }
 
@@ -165,8 +166,9 @@ impl Converter<'_> {
 
     fn entry(&mut self, section: &Section, entry: &Entry) {
         let value = entry.value.as_str();
+        // `Some` replaces the entry's line, and `None` removes it.
         let replacement = match (section.path.as_str(), entry.key.as_str()) {
-            // The key stays, because dlm_controld reads it.
+            // The `rrp_mode` line stays, because dlm_controld reads it.
             ("totem", "rrp_mode") if !self.was_knet && matches!(value, "active" | "passive") => {
                 return self.edits.append(&entry.at, format!("link_mode: {value}"));
             }

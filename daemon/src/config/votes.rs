@@ -57,6 +57,7 @@ impl<'a> Checker<'a> {
         }
     }
 
+    /// Whether `id` is in the nodelist. Without a nodelist, every id except 0 is accepted.
     fn is_node(&self, id: u32) -> bool {
         id != 0 && (self.options.nodes.is_empty() || self.options.nodes.iter().any(|listed| listed.node.0 == id))
     }

@@ -6,8 +6,9 @@
 //! finds nothing only if the client has paused or if the spin itself keeps the client off the CPU. After such failures,
 //! the loop skips the spin for an exponentially growing number of calls.
 
-/// The fewest and the most calls for which the loop skips the spin after spins have failed repeatedly.
+/// The fewest calls for which the loop skips the spin after spins have failed repeatedly.
 const BACKOFF_MIN: u32 = 4;
+/// The most calls for which the loop skips the spin.
 const BACKOFF_MAX: u32 = 256;
 
 /// The backoff state for spinning after calls.
@@ -15,8 +16,9 @@ const BACKOFF_MAX: u32 = 256;
 pub struct Calls {
     /// Whether the last request was a call, so that its client is due to send the next one.
     due: bool,
-    /// Remaining calls without a spin. The next failure sets this to `backoff`.
+    /// The remaining number of calls after which the loop does not spin.
     skip: u32,
+    /// The value that `skip` gets when the next spin fails. It starts at 0, so a single failure skips no spin.
     backoff: u32,
 }
 
@@ -51,7 +53,8 @@ mod tests {
 
     #[test]
     fn case_l01_the_loop_hardly_spins_on_the_cpu_of_a_caller() {
-        // Every spin fails. The backoff reaches 256 calls after a few spins, and 10,000 / 256 = 39 more follow.
+        // Every spin fails. With calls, the backoff reaches 256 after a few spins, and about 10,000 / 256 = 39 more
+        // spins follow. Without calls, the loop spins every time.
         for (is_call, expected) in [(true, 40..50), (false, 10_000..10_001)] {
             let mut calls = Calls::default();
             let spins = (0..10_000).filter(|_| {

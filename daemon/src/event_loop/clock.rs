@@ -20,7 +20,7 @@ use crate::sys::clock::boot_time;
 #[derive(Debug)]
 pub struct Clock {
     epoch: Duration,
-    /// Never expires. The kernel cancels it when real time jumps against monotonic time, as it does on resume.
+    /// Never expires. The kernel cancels it when the wall clock jumps relative to monotonic time, as it does on resume.
     resume: TimerFd,
 }
 

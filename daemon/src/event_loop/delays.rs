@@ -1,8 +1,9 @@
 //! Detects scheduling pauses: the process was stopped, or starved of CPU.
 //!
 //! A node that pauses for the token timeout makes the ring lose its token. As in corosync, the loop runs at least every
-//! third of that timeout, and a gap of more than 80 % of it counts as a pause. Measuring how late timers fire would
-//! miss pauses, because a node that waits for the token may have no timer other than the token timeout itself.
+//! third of that timeout, and a gap between iterations of more than 80 % of the timeout counts as a pause. Measuring
+//! how late timers fire would miss pauses, because a node that waits for the token may have no timer other than the
+//! token timeout itself.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};

@@ -46,8 +46,8 @@ impl Neighbour {
         let _moved = move_to_other_cpu();
     }
 
-    /// Whether the last wake-up came from the loop's own CPU. Spinning there would only keep the client from sending
-    /// its next message.
+    /// Whether the last wake-up came from the loop's own CPU, and the loop has not tried to move since. Spinning on
+    /// that CPU would only keep the client from sending its next message.
     pub fn shares_cpu_with_client(&self) -> bool {
         self.wakeups > 0
     }

@@ -18,7 +18,8 @@ use crate::stats;
 /// Most reads from the sockets in one iteration; clients wait meanwhile.
 const READS_PER_TURN: usize = 4;
 
-/// Time for delivering received frames to many local clients before the timers get their turn.
+/// Time for delivering received frames to many local clients before the timers get their turn. It applies only once the
+/// IPC server has used up its own time for copying events.
 const RECEIVE_BUDGET: Duration = Duration::from_millis(50);
 
 /// Most passes over the clients before a received token is processed. The other nodes are waiting for it.
@@ -39,8 +40,9 @@ pub struct Network {
     more: bool,
     /// The time of the last poll, if it found only clients ready. See `QUIET_FOR`.
     pub quiet_at: Option<Instant>,
-    /// The flight recorder's counters for received and sent frames.
+    /// The flight recorder's counters for received frames.
     arrived: Traffic,
+    /// The flight recorder's counters for sent frames.
     sent: Traffic,
 }
 
@@ -134,7 +136,7 @@ impl<S: Environment> EventLoop<S> {
     }
 
     /// Serves the clients just before a received token is processed, so that their latest messages leave with this
-    /// token visit. Stops when the node's send queue is full.
+    /// token visit. Stops when a pass finds no work, or when the node's send queue is full.
     fn serve_before_token(&mut self, now: Now) {
         for _ in 0..PASSES_PER_TOKEN {
             // At least one pass runs, because a full queue still accepts messages from clients that send little.
@@ -169,7 +171,8 @@ impl<S: Environment> EventLoop<S> {
             network.net.tick(Instant::now());
         }
         while let Some(event) = self.network.as_mut().and_then(Network::poll_event) {
-            // Every change of a key, an address or a socket comes with an event.
+            // The sentinel's datagrams depend on the transport's keys, addresses and sockets. Every change of these
+            // comes with an event.
             self.outdate_sentinel();
             match event {
                 Event::Log { level, subsystem, text } => self.env.log(level, subsystem, &text),

@@ -1,5 +1,5 @@
-//! Starts and updates the sentinel, the child process that notifies the other nodes if this daemon crashes or stalls,
-//! and logs a warning if it exits.
+//! Starts and updates the sentinel, the child process that notifies the other nodes if this daemon crashes or stalls.
+//! If the sentinel exits, the daemon logs a warning.
 
 use evensong_core::input::Input;
 use evensong_core::output::LogLevel;

@@ -92,8 +92,8 @@ impl<S: Environment> EventLoop<S> {
         }
     }
 
-    /// Starts a reload. Only one runs at a time: a slow one could otherwise finish after a later one, and restore the
-    /// file's previous contents.
+    /// Starts a reload, or schedules another one if a reload is running. Only one runs at a time: a slow one could
+    /// otherwise finish after a later one, and restore the file's previous contents.
     pub(super) fn read_configuration(&mut self) {
         match self.reading {
             ReloadState::None => {

@@ -8,8 +8,9 @@ pub struct Throttle {
     per_second: u64,
     /// The end of the summary of suppressed lines, which starts with "N further".
     subject: &'static str,
-    /// Start of the current second, and the lines offered in it.
+    /// The start of the current one-second period.
     since: Option<Instant>,
+    /// The number of lines offered in that period, including the suppressed ones.
     offered: u64,
 }
 

@@ -24,7 +24,7 @@ const RING_WIDE: [Kind; 3] = [Kind::Delivery, Kind::Unstable, Kind::Overloaded];
 struct Alarm {
     /// When `update` first saw the problem. The grace period counts from here.
     noticed: Instant,
-    /// The start of its reported duration: the last delivery for a stall, and otherwise `noticed`.
+    /// The start of its reported duration: `Circumstances::progress` for a stall, and otherwise `noticed`.
     began: Instant,
     /// The problem as it was reported; `None` during the grace period.
     reported: Option<Problem>,
@@ -35,7 +35,7 @@ struct Alarm {
 pub struct Circumstances<'a> {
     /// The nodes that are expected but are not members.
     pub absent: &'a [u32],
-    /// When the ring last made progress in delivery.
+    /// When a token last showed that all members had every frame, or had received more than before.
     pub progress: Instant,
     pub now: Instant,
 }
@@ -68,6 +68,7 @@ impl Alarms {
             }
         }
         let ended = before.into_values().filter_map(|alarm| Some((alarm.began, alarm.reported?)));
+        // A problem that explains an absence ends with that absence, not when its diagnosis changes.
         let mut ended = Vec::from_iter(ended.filter(|(_, problem)| problem.absent.is_empty()));
         ended.extend(self.follow_absences(absent, &raised, now));
         let resolved = ended.iter().map(|(began, problem)| resolve(problem, now - *began));

@@ -22,7 +22,7 @@ use crate::net::TransportKind;
 
 /// How often a node with peers checks for changed files. A node without peers checks only on request.
 const POLL: Duration = Duration::from_secs(2);
-/// How often unchanged files are checked again, since names and directories change too.
+/// How often the checks are repeated although no file has changed, because DNS entries and directories change too.
 const RECHECK: Duration = Duration::from_secs(60);
 /// The shorter interval while there is a finding, since the repair may happen in a file that is not watched or in DNS.
 const RECHECK_FAULT: Duration = Duration::from_secs(10);
@@ -165,7 +165,8 @@ fn watched_files(setup: &Setup) -> Vec<PathBuf> {
     vec![file.clone(), file.with_file_name("uidgid.d"), setup.key_file.clone(), HOSTS.into()]
 }
 
-/// Loads the configuration as a start would, and compares it with the running one.
+/// Loads the configuration as a start would, and compares it with the running one. A node without peers reports only
+/// whether the start would fail.
 fn next_start(Baseline { setup: active, .. }: &Baseline) -> Vec<Finding> {
     let Source::File(_) = active.source else { return Vec::new() };
     let (next, notes) = match config::load(active.source.clone(), "").for_start() {

@@ -32,7 +32,7 @@ pub struct LinkRecord {
     pub received: Option<Instant>,
     /// When the peer last proved that it receives the local node's packets, as with a pong.
     pub answered: Option<Instant>,
-    /// The pings and pongs counted so far.
+    /// The counts of received pings and pongs when the counters were last read.
     counted: (u64, u64),
     quality: LinkQuality,
     failures: u64,
@@ -41,7 +41,7 @@ pub struct LinkRecord {
     symptoms: BTreeMap<u8, (Symptom, Instant)>,
 }
 
-/// A failure or recovery of a link that has been up before. A recovery has the length of the outage.
+/// A failure or recovery of a link that has been up before. `Returned` holds the length of the outage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
     Failed,
@@ -56,6 +56,7 @@ impl LinkRecord {
     /// Records whether knet reports the link as up.
     pub fn set_connected(&mut self, connected: bool, now: Instant) -> Option<Change> {
         if connected {
+            // A link that comes up for the first time has not failed, so that is not a recovery.
             let had_failed = std::mem::replace(&mut self.was_up, true);
             return self.down_since.take().filter(|_| had_failed).map(|since| Change::Returned(now - since));
         }
@@ -108,6 +109,7 @@ impl LinkRecord {
                 Condition::Good => None,
             };
         }
+        // An error no longer counts once the peer has answered after it.
         let is_current = |at: &Instant| now - *at < fresh && self.answered.is_none_or(|answered| answered <= *at);
         let symptom = self.symptoms.values().find(|(_, at)| is_current(at)).map(|(symptom, _)| describe(symptom));
         let since_down = |at: Option<Instant>| {

@@ -14,10 +14,11 @@ use crate::ipc::{ClientStats, Server};
 /// A client with a backlog, or under backpressure, is stuck if it makes no progress for this long. Under load both
 /// states come and go.
 const STUCK: Duration = Duration::from_millis(400);
-/// Retransmit requests are counted over this period. They indicate a network fault if they reach both the percentage of
-/// received frames and the minimum number below.
+/// Retransmit requests are counted over this period. They indicate a network fault if they reach both limits below.
 const LOSS_PERIOD: Duration = Duration::from_secs(3);
+/// The minimum number of requests, as a percentage of the frames received in the period.
 const LOSS_PERCENT: u64 = 2;
+/// The minimum number of requests in the period.
 const LOSS_MIN: u64 = 15;
 
 /// For each connection: its process id, a progress counter, and when that counter last changed.
@@ -88,6 +89,7 @@ fn title(pid: i32) -> String {
 pub struct LossWatch {
     /// The start of the period, with the counts of retransmit requests and received frames at that time.
     start: Option<(Instant, u64, u64)>,
+    /// The rate in the last complete period; `None` if it indicated no fault.
     percent: Option<u64>,
 }
 

@@ -94,6 +94,7 @@ pub struct Health {
     pub history: History,
     /// Whether the partition is quorate, and since when.
     quorum: Option<(bool, Instant)>,
+    /// The end and the length of the last scheduling pause.
     pause: Option<(Instant, Duration)>,
     /// Set if the daemon should have a sentinel, the helper process that reports its crash to the other nodes, but has
     /// none.

@@ -150,6 +150,8 @@ impl Peer {
         let runs = sign == Some(Sign::Running) || (sign.is_none() && view.watched && has_pinged);
         for (number, link) in self.links.iter().filter(|_| view.watched || !is_member) {
             let Some(own) = view.links.get(number) else { continue };
+            // The links to a stopped node are down anyway. So for an absent node, a down, flapping or recovering link
+            // is not reported, and a degraded link is reported only if the node is running.
             let counts = |finding: &Finding| match finding.kind {
                 _ if is_member => true,
                 Kind::OneWay | Kind::Lossy | Kind::Slow | Kind::DataPath => runs,

@@ -120,7 +120,7 @@ impl Peers {
         for (kind, nodes) in &by_cause {
             text += &format!("; left ({}): {}", kind.name(), layout.names(nodes));
         }
-        // If most members fall silent at once, the fault is more likely in the local partition.
+        // If more members fall silent than stay, the fault is more likely in the local partition, which is then blamed.
         let stayed: Vec<u32> = before.into_iter().filter(|node| !left.contains(node)).collect();
         let is_cut_off = by_cause.get(&Kind::Silent).is_some_and(|silent| silent.len() > stayed.len());
         let cause = if is_cut_off { Some(Kind::NoContact) } else { by_cause.keys().next().copied() };
@@ -184,6 +184,7 @@ impl Peers {
         for (node, peer) in &self.records {
             peer.add_findings(*node, self.is_member(*node), view, &mut findings);
         }
+        // Errors without a known peer are reported only while a node is absent, as a possible cause of that absence.
         let absent: Vec<u32> = self.records.keys().copied().filter(|node| !self.is_member(*node)).collect();
         let is_current = |at: Instant| view.now - at < view.fresh.max(Duration::from_secs(5)) && !absent.is_empty();
         for ((link, _), (symptom, _)) in self.anonymous.iter().filter(|(_, (_, at))| is_current(*at)) {

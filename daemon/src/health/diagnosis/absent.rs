@@ -35,8 +35,8 @@ impl<'a> Evidence<'a> {
         })
     }
 
-    /// Chooses the cause of the absence. Also returns the members that are evidence of it, each with its finding if it
-    /// has one.
+    /// Chooses the cause of the absence, and returns it with the members whose findings show it. For
+    /// `PartialConnectivity`, it returns instead the members that receive nothing from the node, without findings.
     fn choose_cause(
         &self,
         cluster: &Cluster<'_>,
@@ -63,8 +63,8 @@ impl<'a> Evidence<'a> {
         let runs = !heard.is_empty() || !unreachable.is_empty() || self.has(Kind::Apart);
         let one_way = self.reporters(Kind::OneWay);
         let departures = [Kind::Outdated, Kind::Killed, Kind::Stopped, Kind::Crashed, Kind::Stalls, Kind::Silent];
-        // The core reports a node as running for some seconds after its last frame, so evidence that the daemon exited
-        // (the first four `departures`) takes precedence.
+        // The core reports a node as running for some seconds after its last frame. So if no member still receives the
+        // node's packets, evidence that its daemon exited (the first four `departures`) takes precedence.
         let has_ended = heard.is_empty() && one_way.is_empty() && departures[..4].iter().any(|kind| self.has(*kind));
         match specific {
             Some(kind) => by(kind, kind),
@@ -108,8 +108,8 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     for (node, evidence) in &absent {
         let (kind, shown) = evidence.choose_cause(cluster, &broken);
         let first = shown.iter().find_map(|(_, finding)| *finding).unwrap_or(&none);
-        // The `detail` of a link fault is only an example, so nodes with different ones share a group. The `detail` of
-        // a departure is part of the cause, so each has its own group.
+        // The `detail` of a one-sided link fault is only an example, so nodes with different details share a group. The
+        // `detail` of a departure is part of the cause, so each detail has its own group.
         let detail = if ONE_SIDED.contains(&kind) { "" } else { &first.detail };
         let group =
             groups.entry((kind, detail)).or_insert_with(|| Group { nodes: Vec::new(), reports: Reports::new(first) });
@@ -139,7 +139,8 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
     let (layout, Finding { link, detail, .. }) = (cluster.layout, reports.first);
     let (names, are, ports) = (layout.names(nodes), layout.subject(nodes, "is", "are"), layout.ports(None));
     let members = cluster.ids();
-    // A fault between two sets of nodes is blamed on the smaller set, even if only one path between them has shown it.
+    // A fault between the members and the nodes beyond it is blamed on the smaller side, even if only one path between
+    // the sides has shown it. In a tie, the absent nodes are blamed.
     let fewer = if members.len() < beyond { &members } else { nodes };
     let outside = |problem: Problem| Problem { what: format!("{are} not in the ring. {}", problem.what), ..problem };
     let start = "systemctl start corosync";

@@ -64,7 +64,7 @@ impl Layout {
         format!("{} {}", self.names(nodes), if nodes.len() == 1 { singular } else { plural })
     }
 
-    /// A node's address on a link, or else its first address.
+    /// A node's address on a link, or else its first address, or else the placeholder `ADDRESS`.
     pub(super) fn host(&self, node: u32, link: Option<u8>) -> &str {
         let hosts = self.nodes.get(&node).map(|node| &node.hosts);
         let host = hosts.and_then(|hosts| link.and_then(|link| hosts.get(&link)).or(hosts.values().next()));

@@ -100,11 +100,11 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
 }
 
 /// Builds the problem for a fault in [`ONE_SIDED`]. If either the reporters or their peers could be misconfigured, it
-/// blames the smaller set.
+/// blames the smaller set, or both sets in a tie.
 pub fn one_sided(layout: &Layout, link: u8, reports: &Reports<'_>) -> Problem {
     let (Finding { kind, detail, .. }, reporters, peers) = (reports.first, reports.reporters(), reports.peers());
-    // If the other nodes form a udp or udpu ring, only packets from its representative arrive here. That one peer may
-    // therefore stand for all of them.
+    // If the reporters use knet and the other nodes form a udp or udpu ring, the reporters get packets only from that
+    // ring's representative. That one peer may therefore stand for all other nodes.
     let is_ring = *kind == Kind::Incompatible && layout.transport == TransportKind::Knet;
     let others = peers.len().max(if is_ring { layout.nodes.len().saturating_sub(reporters.len()) } else { 0 });
     let (fewer, more) = if reporters.len() < others { (&reporters, &peers) } else { (&peers, &reporters) };
@@ -170,9 +170,9 @@ pub fn one_way(layout: &Layout, link: Option<u8>, reports: &Reports<'_>) -> Prob
     Problem { link, ..Problem::new(Kind::OneWay, &nodes, what, advice) }
 }
 
-/// Locates a fault between these pairs: at a node that is in all of them, between all members, or else between the
-/// pairs themselves. `members` is the size of the ring; 0 rules out "between all members". Returns the nodes to check,
-/// and the text for the location.
+/// Locates a fault between these pairs: at a node that is in all of them (if there are several), between all members,
+/// or else between the pairs themselves. `members` is the size of the ring; 0 rules out "between all members". Returns
+/// the nodes to check, and the text for the location.
 pub fn locate(layout: &Layout, pairs: &[(u32, u32)], members: usize) -> (Vec<u32>, String) {
     let pairs = distinct(pairs.iter().copied().map(unordered));
     let is_shared = |node: &u32| pairs.len() > 1 && pairs.iter().all(|pair| pair.0 == *node || pair.1 == *node);

@@ -8,7 +8,7 @@ use evensong_core::service::votequorum::info_flag::{DEVICE, DEVICE_ALIVE, DEVICE
 use super::{Cluster, Layout, Problem};
 use crate::health::summary::{Finding, Kind};
 
-/// The settings that a reload does not change.
+/// Of the settings that members compare, those that a reload does not change.
 const NEED_RESTART: [&str; 5] =
     ["totem.cluster_name", "totem.netmtu", "totem.link_mode", "totem.interface", "quorum.provider"];
 
@@ -197,8 +197,8 @@ fn settings(cluster: &Cluster<'_>) -> Vec<Problem> {
     differences.into_iter().map(problem).collect()
 }
 
-/// Reports quorum devices that are not registered, alive or voting. This uses the votequorum flags, which are also
-/// known for members that run corosync.
+/// Reports quorum devices that are not registered, not alive or not voting. This uses the votequorum flags, which are
+/// also known for members that run corosync.
 fn device(cluster: &Cluster<'_>) -> Vec<Problem> {
     let flags = || cluster.members.iter().filter_map(|member| Some((member.node, member.flags?)));
     if !cluster.has_device && flags().all(|(_, flags)| flags & DEVICE == 0) {

@@ -73,7 +73,7 @@ pub struct Problem {
     pub nodes: Vec<u32>,
     /// The link concerned.
     pub link: Option<u8>,
-    /// The evidence.
+    /// The text that tells the operator what is wrong.
     pub what: String,
     /// The remedy.
     pub advice: String,
@@ -146,7 +146,7 @@ impl Cluster<'_> {
     }
 }
 
-/// Returns all problems, the most severe first.
+/// Returns up to `PROBLEMS_MAX` problems, the most severe first.
 pub fn diagnose(cluster: &Cluster<'_>) -> Vec<Problem> {
     let mut problems: Vec<Problem> = quorum(cluster).into_iter().chain(cluster.observed.iter().cloned()).collect();
     if !cluster.is_isolated() {

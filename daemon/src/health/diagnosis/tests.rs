@@ -95,7 +95,7 @@ fn a_node_that_is_alone_blames_itself_for_a_fault_that_showed_on_one_path() {
     for kind in [DataPath, Lossy] {
         let blamed = |seen: &[Seen<'_>]| {
             let problems = diagnose_summaries(&layout(3), &summaries(1, seen));
-            problems.into_iter().find(|problem| problem.kind == kind).expect("the fault").nodes
+            problems.into_iter().find(|problem| problem.kind == kind).expect("no problem has this kind").nodes
         };
         assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, kind, None, &[2])]), [1]);
         assert_eq!(blamed(&[(1, Heard, None, &[2, 3]), (1, kind, None, &[2, 3])]), [1]);
@@ -157,6 +157,7 @@ fn the_minority_has_the_wrong_setting() {
     for (summary, token) in all.iter_mut().zip(["9", "3", "3"]) {
         summary.settings.insert("totem.token".to_owned(), token.to_owned());
     }
+    // A setting that only one member reports, as a later release might, is not a difference.
     all[2].settings.insert("a later one".to_owned(), String::new());
     let problems = diagnose_summaries(&layout(3), &all);
     assert!(problems
@@ -167,6 +168,7 @@ fn the_minority_has_the_wrong_setting() {
 
 #[test]
 fn any_findings_of_a_peer_give_bounded_printable_text() {
+    // The variants of `Kind` are read from the source text, so that new ones are tested too.
     let kinds = include_str!("../summary.rs").lines().filter_map(|line| line.strip_prefix("    ")?.strip_suffix(','));
     let snake = |name: &str| {
         name.chars()
