@@ -21,6 +21,7 @@ pub const SUMMARY_MAX: usize = 16 * 1024;
 pub struct Summaries {
     /// Whether another member has announced that it reads summaries.
     has_audience: bool,
+    /// Whether a summary has been sent and not yet delivered back to this node.
     in_flight: bool,
     pending: Option<Vec<u8>>,
 }

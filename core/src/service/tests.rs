@@ -200,6 +200,7 @@ fn round_trips_in_both_orders_and_prefixes() {
 #[test]
 fn padding_is_ignored() {
     for Sample { mut bytes, value, .. } in samples() {
+        // The group header has 5 bytes with the one-letter name "a", and 8 in a synchronization message.
         let header = bytes.len().min(if bytes[2].max(bytes[3]) == 1 { 5 } else { 8 });
         for at in [4, 5, 6, 7, 12, 13, 14, 15] {
             bytes[header + at] = 0xa5;
@@ -229,6 +230,7 @@ fn unknown_groups_services_and_functions_are_ignored() {
 fn several_names_in_the_group_header() {
     let message = &client_samples()[0];
     let mut bytes = Vec::new();
+    // The header lists two names, of 3 bytes and 1 byte: "ykd" and "a".
     for number in [2u16, 3, 1] {
         bytes.extend(number.to_ne_bytes());
     }
@@ -242,6 +244,7 @@ fn several_names_in_the_group_header() {
 fn old_downlists() {
     let mut message = vec![0; 1560];
     assert_eq!(cpg::wire::decode(4, &message, Order::NATIVE), Ok(None));
+    // The count at offset 16 may be at most 384.
     message[16..20].copy_from_slice(&385u32.to_ne_bytes());
     assert!(cpg::wire::decode(4, &message, Order::NATIVE).is_err());
     assert!(cpg::wire::decode(4, &message[..1559], Order::NATIVE).is_err());
@@ -284,6 +287,7 @@ fn capabilities_of_later_versions() {
     let capability = Capability { version: 9, flags: u64::MAX, ring: ring(), window: 50, max_messages: 17 };
     capability.encode(&mut bytes);
     bytes.extend([0x77; 100]);
+    // After the group header of 5 bytes, the size is at offset 8, the version at 16 and the lowest version at 20.
     let bytes = with_u32(with_u32(bytes, 5 + 8, 156), 5 + 16, 9);
     assert_eq!(decode_all(&bytes, Order::NATIVE), Some(Any::Capability(capability)));
     let incompatible = with_u32(bytes.clone(), 5 + 20, 2);
@@ -297,6 +301,8 @@ fn unknown_cmap_items_are_ignored() {
     let version = ConfigVersion { reason: Reason::Sync, version: Some(5) };
     let mut bytes = Vec::new();
     version.encode(&mut bytes);
+    // A message has the number of items at offset 24, and the items at 48. An item has its key at offset 8, and the
+    // length of its value at 272.
     let item = bytes[5 + 48..].to_vec();
     let mut other = item.clone();
     other[8] = b'T';
@@ -317,6 +323,7 @@ fn unknown_cmap_items_are_ignored() {
 fn unterminated_device_names_are_rejected() {
     let mut bytes = Vec::new();
     Message::Device { registered: false, name: b"QDEV".to_vec() }.encode(&mut bytes);
+    // A device message is function 2. It has the operation at offset 16, and 255 bytes for the name at 20.
     let message = &mut bytes[5..];
     assert_eq!(Message::decode(5, message, Order::NATIVE), Ok(None));
     message[20..275].fill(b'x');

@@ -110,7 +110,8 @@ impl Sessions {
         self.sessions.get(&session).map(|session| session.client)
     }
 
-    /// Moves a connection to another session, and deletes its own session, which must be unused.
+    /// Moves a connection to another session, and deletes the session that the connection started with. That session
+    /// must be unused.
     pub fn attach(&mut self, client: ClientId, session: u64) -> Result<(), Status> {
         self.session(session)?;
         let old = self.connection(client)?.session;
@@ -144,7 +145,8 @@ impl Sessions {
         }
     }
 
-    /// Appends a part to a request of at most `max` bytes. After an error the caller must end the transfer.
+    /// Appends a part to a request of at most `max` bytes. An `offset` of 0 starts a new request. After an error the
+    /// caller must end the transfer.
     pub fn collect(&mut self, client: ClientId, offset: u32, part: &[u8], max: usize) -> Result<(), Status> {
         if offset == 0 {
             self.end_transfer(client);
@@ -176,7 +178,8 @@ impl Sessions {
         let buffers = parts.buffers();
         let new: usize =
             buffers.iter().filter(|one| !self.users.contains_key(&address(one))).map(|one| one.len()).sum();
-        // A checkpoint read can be rejected and repeated. A message cannot, because it has already left its queue.
+        // A checkpoint read can be rejected and repeated. Receiving a message cannot be repeated, because the message
+        // has already left its queue.
         let has_room = self.buffered == 0 || self.buffered + new <= self.buffered_max();
         require(has_room || !parts.is_repeatable, Status::TryAgain)?;
         self.buffered += new;

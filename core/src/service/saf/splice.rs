@@ -31,7 +31,8 @@ pub enum Content {
     /// only in the simulator's self-test.
     Events { once: bool },
     /// Queued messages. If `unread` is `Some`, the ids of the loser's remaining messages are collected in it. A message
-    /// that the loser has seen but no longer has was consumed, and is removed from the winner.
+    /// that the loser has seen but no longer has was consumed, and is removed from the winner. If `unread` is `None`,
+    /// the winner keeps all its messages.
     Messages { unread: Option<BTreeSet<Id>> },
 }
 
@@ -45,7 +46,8 @@ pub struct Splice {
     content: Content,
     /// The loser's entries that have not been moved.
     entries: Entries,
-    /// The next positions to visit, of the loser and of the winner.
+    /// The next position to visit in the loser's entries (index 0) and in the winner's (index 1). `None` means that the
+    /// end has been reached.
     cursors: [Option<u64>; 2],
 }
 

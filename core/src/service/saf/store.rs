@@ -33,7 +33,8 @@ const fn limits(kind: Kind) -> (usize, usize) {
 const HANDLES_MAX: usize = 65_536;
 
 coded_struct! {
-    /// An expired timer: that of the entry at `position`, or else the object's retention timer.
+    /// An expired timer: that of the entry at `position`, or the object's retention timer if `position` is `None`.
+    /// `stamp` identifies one start of the timer, so that the expiry is ignored if the timer was restarted meanwhile.
     pub struct Expired { pub object: Id, pub position: Option<u64>, pub stamp: u64 }
 }
 
@@ -152,7 +153,8 @@ impl Store {
         self.deadlines.extend(object.deadline().map(|at| (at, id)));
     }
 
-    /// Completes a change: wakes blocked calls, and starts the object's retention timer or deletes it.
+    /// Completes a change: wakes blocked calls. If the object is no longer in use, starts its retention timer, or
+    /// deletes the object if it has no name or no retention time.
     fn settle(&mut self, id: Id, local: &mut Local) {
         let object = self.objects.get_mut(&id).expect("it was just changed");
         match &mut object.header.body {
@@ -222,7 +224,8 @@ impl Store {
         Ok(id)
     }
 
-    /// Opens an object. `new` is created if the name is free, and must otherwise have the existing object's attributes.
+    /// Opens an object. If `new` is given, it is created if the name is free, and must otherwise have the existing
+    /// object's attributes. A queue can have only one handle at a time.
     pub fn open(
         &mut self,
         (handle, access): (Handle, u8),

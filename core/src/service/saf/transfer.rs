@@ -35,7 +35,8 @@ enum Cursor {
 
 #[derive(Debug)]
 pub struct Transfer {
-    /// Sorted by rank. The replica of this node's own side stays with the caller until [`Transfer::finish`].
+    /// Sorted by rank, highest first. The replica of this node's own side stays with the caller until
+    /// [`Transfer::finish`].
     sides: Vec<Side>,
     /// The index of the side that is sending.
     turn: usize,
@@ -48,6 +49,7 @@ pub struct Transfer {
 impl Transfer {
     pub fn new(versions: &BTreeMap<NodeId, Version>) -> Transfer {
         let mut found: Vec<Side> = Vec::new();
+        // A history of 0 marks a replica that has never been used. Its node belongs to no side, and only receives.
         for (&node, &version) in versions.iter().filter(|(_, version)| version.history != 0) {
             match found.iter_mut().find(|side| side.replica.version == version) {
                 Some(side) => side.nodes.push(node),
@@ -85,7 +87,7 @@ impl Transfer {
         self.sender() == Some(node) && !matches!(self.cursor, Cursor::Done)
     }
 
-    /// The sides by rank, including the replica of this node.
+    /// Returns the sides, highest rank first. The side of `node`, the local node, gets `own` as its replica.
     pub fn finish(mut self, node: NodeId, own: Replica) -> Vec<Side> {
         if let Some(side) = self.sides.iter_mut().find(|side| side.nodes.contains(&node)) {
             side.replica = own;
@@ -132,7 +134,8 @@ impl Transfer {
             return State::End { seen: own.seen.clone(), unlinked, senders };
         };
         let id = object.header.id;
-        // The highest side has this checkpoint too, so the merge would discard these sections.
+        // If the highest-ranked side has this checkpoint too, the merge would discard these sections. They are then not
+        // sent.
         let is_superseded = object.kind() == Kind::Checkpoint && self.sides[0].replica.store.get(id).is_some();
         self.cursor = if is_superseded { Cursor::Object(Some(id)) } else { Cursor::Entry(id, 0, 0) };
         let references = object.handles.iter().map(|(&handle, &access)| Reference { handle, access }).collect();

@@ -60,7 +60,7 @@ coded! {
         4 => Call { call: Call, op: Op },
         /// Ends a call if it is still blocked. The call waits on `handle`, or for a message reply if that is `None`.
         5 => Timeout { call: Call, handle: Option<u64> },
-        /// The tail is a list of events without retention.
+        /// The tail is a list of events that have no retention time. `session` and `handle` identify their publisher.
         6 => Events { session: u64, handle: u64 },
         7 => Expire { timers: Vec<Expired> },
         /// Whether publishers must wait for a subscriber of this node.

@@ -227,7 +227,7 @@ impl Ballot {
             entry.waiting = !decision.quorate && report.claims(claim::WAIT_FOR_ALL);
             if decision.quorate {
                 (entry.expected, report.basis) = (decision.expected, decision.basis);
-                // This ring is the latest primary now, and all members belong to it.
+                // This ring is the latest primary now, and all members belong to it. The highest epoch stands for it.
                 report.epoch = Epoch(u64::MAX);
                 let tie = if report.claims(claim::KEEPS_HOLDER) { Epoch::default() } else { report.epoch };
                 report.objections = Objections { tie, ..Objections::default() };
@@ -274,8 +274,8 @@ impl Policy for Ballot {
         if updated {
             state.raise_expected(context);
         }
-        // Adopt an unchanged decision only for these commands. Otherwise it would undo a local change of the expected
-        // votes whose message is still in flight.
+        // Adopt an unchanged decision only for these commands. After another message, adopting it would undo a local
+        // change of the expected votes whose message is still in flight.
         let overrides = matches!(message, Message::Expect { .. } | Message::CancelWait { .. });
         if (overrides || self.decision != before) && self.adopt(state, context) {
             state.announce(context);
@@ -349,16 +349,18 @@ impl<'a> Count<'a> {
             return if decision.quorate || strictest.quorate { decision } else { strictest };
         }
         let is_current = |entry: &Entry| self.latest > Epoch::START && entry.report.epoch == self.latest;
-        // The ring may inherit the threshold of members that are already quorate. Once a threshold has been lowered, it
-        // may inherit only that of the latest primary, because a member that misses the end of this synchronization
-        // keeps using that threshold.
+        // The ring may inherit the threshold of members that are already quorate. Once a threshold has been lowered,
+        // the ring may inherit only the threshold of the latest primary, because a member that misses the end of this
+        // synchronization keeps using that threshold.
         let has_lapsed = |entry: &Entry| !is_current(entry) && (self.lowered || entry.report.claims(claim::LOWERED));
         let inherited = [
             ballot.highest(|entry| entry.quorate && !has_lapsed(entry)),
             ballot.highest(|entry| is_current(entry) && (entry.quorate || self.lowered)),
         ];
         let inherited = inherited.into_iter().flatten().map(|threshold| self.evaluate(threshold, self.total));
-        // Members that would be quorate by themselves are not blocked by one with an outdated configuration.
+        // Members that would be quorate by themselves are not blocked by one with an outdated configuration. So try
+        // each lower basis, and count only the members whose own basis is no higher. The basis must not be below the
+        // tracked expected votes of any member, or below the basis of a member of the latest primary.
         let by_themselves = || {
             let known = ballot.highest(is_current).map_or(0, |(basis, _)| basis);
             let least = ballot.reports().map(|report| report.tracked).fold(known, u32::max);

@@ -98,9 +98,9 @@ impl Counter {
             TieBreaker::Lowest => state.id_range.is_some_and(|(lowest, _)| votes(lowest)),
             TieBreaker::Highest => state.id_range.is_some_and(|(_, highest)| votes(highest)),
             TieBreaker::Nodes(list) => match list.iter().position(|node| members.contains(node)) {
-                // After a restart, this node remembers no quorate ring. It can then rule out another one only if its
-                // own ring has exactly half of the votes and the first listed node. corosync does not check this, so in
-                // a ring with corosync the check is skipped to reach the same verdict.
+                // After a restart, this node remembers no quorate ring. It can then rule out a second quorate ring only
+                // if its own ring has exactly half of the votes and the first listed node. corosync does not check
+                // this, so in a ring with corosync the check is skipped to reach the same verdict.
                 Some(first) if state.id_range.is_none() && !with_corosync => first == 0 && expected.is_multiple_of(2),
                 // The first listed member decides, unless an earlier node may be running elsewhere.
                 Some(first) => !list[..first].iter().any(may_run),
@@ -117,14 +117,17 @@ impl Counter {
     ) {
         let (own, synchronizing) = (node == state.nodes.me().node, state.view.synchronizing);
         let (quorate, leaving) = (flags & flag::QUORATE != 0, flags & flag::LEAVING != 0);
-        // An inquorate node adopts the expected votes of a quorate one: at once, or at the end of synchronization.
+        // Outside synchronization, an inquorate node adopts the expected votes of a quorate sender at once. During
+        // synchronization, every node only notes them, and `conclude` applies them.
         let adopts = quorate && !state.quorate && !synchronizing;
         if adopts {
             state.nodes.me_mut().expected = expected;
         } else if quorate && synchronizing {
             self.inherited.expected = self.inherited.expected.max(Some(expected));
         }
-        // With `expected_votes_tracking`, an inquorate node also accepts the value of another inquorate node.
+        // The table stores the expected votes of a quorate sender. With `expected_votes_tracking`, an inquorate node
+        // also stores those of another inquorate node. In other cases, and for this node's own message during
+        // synchronization, the sender's row gets this node's current value.
         let trusted = quorate || state.settings.tracking && !state.quorate && !own;
         let expected = if trusted && !(own && synchronizing) { expected } else { state.nodes.me().expected };
         if state.nodes.update(node, votes, Some(expected), flags) {

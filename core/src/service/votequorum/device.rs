@@ -47,6 +47,7 @@ impl Device {
         matches!(self.phase, Phase::Silent | Phase::Alive { .. })
     }
 
+    /// Whether the device currently casts its votes.
     pub fn has_voted(&self) -> bool {
         matches!(self.phase, Phase::Alive { vote: true, .. })
     }

@@ -28,7 +28,8 @@ impl Epoch {
     }
 }
 
-/// For each kind of objection to a new ring, the latest primary that gives rise to it.
+/// For each kind of objection to a new ring, the latest primary that gives rise to it. Here, a majority is more than
+/// half of a primary's votes, or exactly half including its tie-breaker node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Objections {
     /// The ring lacks that primary's tie-breaker node.
@@ -54,7 +55,8 @@ impl Primary {
         self.members.iter().fold(0, |sum, (_, votes)| sum.saturating_add(*votes))
     }
 
-    /// The node whose half wins a tie after this primary. Ids compare as signed numbers, as in corosync.
+    /// The node whose half wins a tie after this primary. Ids compare as signed numbers, as in corosync. If the primary
+    /// has no node of a tie-breaker list, this is the first node of the list.
     pub fn holder(&self, tie_breaker: Option<&TieBreaker>) -> Option<NodeId> {
         let ids = || self.members.iter().map(|(node, _)| *node);
         match tie_breaker? {
@@ -94,7 +96,7 @@ impl History {
         History { primary, interrupted: Vec::new(), dropped: Epoch::default() }
     }
 
-    /// The latest ring in which this node was quorate.
+    /// The latest ring in which this node was quorate. Until there is one, it has the epoch `START` and no members.
     pub fn primary(&self) -> &Primary {
         &self.primary
     }

@@ -36,7 +36,7 @@ pub mod claim {
 pub struct Report {
     /// Bits of [`claim`].
     pub flags: u32,
-    /// Sequence number of the ring that it describes. A queued message can be delivered in a later ring.
+    /// Sequence number of the ring that the report describes. A queued message can be delivered in a later ring.
     pub ring: u64,
     /// The latest ring in which the sender was quorate (its primary).
     pub epoch: Epoch,
@@ -48,9 +48,9 @@ pub struct Report {
     pub basis: u32,
     /// The expected votes of the configuration.
     pub configured: u32,
-    /// The lowest basis that `allow_downscale` permits, or 0.
+    /// The lowest basis that `allow_downscale` permits; 0 without that option.
     pub floor: u32,
-    /// The highest expected votes that `expected_votes_tracking` has recorded, or 0.
+    /// The highest expected votes that `expected_votes_tracking` has recorded; 0 without tracking.
     pub tracked: u32,
     /// The votes of the quorum device, cast or not.
     pub device_votes: u32,

@@ -172,6 +172,7 @@ fn set_expected(state: &mut LocalState, votes: u32, context: &mut Context<'_>) -
     Ok(())
 }
 
+/// Sets the votes of a node or of the device. Rejects a value with which the votes present would miss the threshold.
 fn set_votes(state: &mut LocalState, node: NodeId, votes: u32, context: &mut Context<'_>) -> Result<(), Status> {
     let old = state.nodes.replace_votes(node, votes).ok_or(Status::NameNotFound)?;
     let present = state.present();

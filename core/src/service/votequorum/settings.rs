@@ -2,7 +2,8 @@
 //!
 //! Most options are read once, at the start. The nodelist and its votes, `expected_votes`, `two_node` and the quorum
 //! device can change at run time. Conflicting options prevent the start. At run time, a conflict with the quorum device
-//! disables the device instead.
+//! disables the device instead. The exception is a conflict between `two_node` and a registered device, which disables
+//! `two_node`.
 
 use evensong_proto::ids::NodeId;
 
@@ -78,7 +79,8 @@ impl Conflict {
 /// A warning that an option was not applied as configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remark {
-    /// A conflict of options. At run time it disables the device, unless it is fatal.
+    /// A conflict of options. At run time it disables the device, unless the conflict is fatal or is between `two_node`
+    /// and a registered device.
     Conflict(Conflict),
     /// `two_node` is disabled because `auto_tie_breaker` is set.
     TwoNodeOff,
@@ -134,7 +136,7 @@ pub enum TieBreaker {
 
 impl TieBreaker {
     /// Parses `auto_tie_breaker_node`. A list ends at the first character other than a digit or a space, such as a
-    /// comma.
+    /// comma. It also ends at the id 0.
     fn parse(text: &str) -> Option<TieBreaker> {
         match text.trim() {
             "lowest" => Some(TieBreaker::Lowest),
@@ -219,7 +221,7 @@ struct Inputs<'a> {
     options: &'a QuorumOptions,
     /// The total votes in the nodelist.
     listed: u32,
-    /// `expected_votes`, if it is set.
+    /// `expected_votes`, if it is set and not 0.
     expected: Option<u32>,
     /// The highest expected votes so far.
     tracked: u32,
@@ -287,7 +289,7 @@ impl Settings {
         remarks
     }
 
-    /// `two_node`, `wait_for_all` and the tie-breaker, which depend on each other.
+    /// Derives `two_node`, `wait_for_all` and the tie-breaker, which depend on each other.
     fn derive_features(&mut self, inputs: &Inputs<'_>, remarks: &mut Vec<Remark>) {
         let device_in_use = inputs.options.device.is_some() && inputs.registered;
         self.two_node = inputs.options.two_node && !device_in_use;
@@ -351,8 +353,8 @@ impl Settings {
         };
         remarks.extend(found.into_iter().map(Remark::Conflict));
         // Corosync adds a configured `device.votes` to the expected votes only once enough nodes have joined that the
-        // ring's total exceeds them. If the device's votes raise the threshold, a majority of the nodes and a minority
-        // with the device could both be quorate until then, so such votes are expected from the start.
+        // ring's total exceeds the expected votes. If the device's votes raise the threshold, a majority of the nodes
+        // and a minority with the device could both be quorate until then, so such votes are expected from the start.
         derived.or(device.votes.filter(|votes| listed.saturating_add(*votes) / 2 > listed / 2)).unwrap_or(0)
     }
 }

@@ -147,8 +147,8 @@ impl LocalState {
         if !self.settings.wait_for_all && self.settings.wait_follows && self.waiting {
             self.set_waiting(false, context);
         }
-        // Quorum is recounted after each message. So lower the expected votes before disabling `two_node`, or a node
-        // that is alone would briefly lose quorum.
+        // Quorum is recounted after each message. So lower the expected votes before the nodeinfo message disables
+        // `two_node`, or a node that is alone would briefly lose quorum.
         let expects_first = had_two_node && !self.two_node() && self.settings.expected < me.expected;
         let expect = Message::Expect { node: me.node, votes: self.settings.expected };
         if expects_first {
@@ -226,7 +226,7 @@ impl LocalState {
         }
     }
 
-    /// Begins or ends the suspension, and announces a change of the verdict.
+    /// Begins or ends the suspension, and announces the result if it changes the verdict that clients see.
     pub fn suspend(&mut self, suspends: bool, context: &mut Context<'_>) {
         let before = self.shows_quorum();
         self.suspension = match (suspends, self.suspension) {
@@ -298,7 +298,7 @@ impl LocalState {
         all
     }
 
-    /// Stores the highest expected votes for the next start.
+    /// With tracking, stores the highest expected votes for the next start.
     pub fn track_expected(&mut self, context: &mut Context<'_>) {
         if !self.settings.tracking {
             return;
@@ -332,7 +332,8 @@ impl LocalState {
         set_key(context, "highest_node_id", Value::U32(highest.0));
     }
 
-    /// Sets the verdict, and returns true if it has changed. Every verdict must pass through here.
+    /// Sets the verdict, and returns true if it has changed. Every verdict must pass through here. While the node has
+    /// no address, the verdict is only stored in `withheld`, and the result is false.
     pub fn set_verdict(&mut self, quorate: bool, context: &mut Context<'_>) -> bool {
         if let Some(withheld) = &mut self.withheld {
             *withheld = quorate;

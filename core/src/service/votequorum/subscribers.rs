@@ -11,7 +11,7 @@ use crate::service::context::Context;
 pub struct Subscription {
     /// The `context` argument of `votequorum_trackstart`, which is returned in every event.
     pub cookie: u64,
-    /// Whether it also receives the members of each new ring.
+    /// Whether the client also receives the members of each new ring.
     pub nodelist: bool,
 }
 
@@ -31,7 +31,8 @@ impl Subscribers {
         self.0.get(client).is_some()
     }
 
-    /// Starts tracking. Fails with `CS_ERR_EXIST` if the client already tracks, even if `subscription` is `None`.
+    /// Starts tracking. `subscription` is `None` if the client has not asked for changes. Fails with `CS_ERR_EXIST` if
+    /// the client already tracks, even if `subscription` is `None`.
     pub fn start(&mut self, client: ClientId, subscription: Option<Subscription>) -> Result<(), Status> {
         *self.0.get_mut(client).filter(|slot| slot.is_none()).ok_or(Status::Exist)? = subscription;
         Ok(())

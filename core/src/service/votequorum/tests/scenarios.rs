@@ -247,6 +247,7 @@ fn tracking_clients_receive_events() {
     assert_eq!(cluster.events(1), []);
     assert_eq!(cluster.ask(1, Request::Info { node: NodeId(5) }), Err(Status::NotExist));
     assert_eq!((cluster.info(1, 2).state, cluster.info(1, 0).node), (2, NodeId(1)));
+    // Flag 2 is `CS_TRACK_CHANGES`, so the client gets one event for the current state and one for the new ring.
     cluster.ask(1, Request::TrackStart { context: 9, flags: 2, lists: false }).expect("the client is not tracking");
     cluster.ring(&[1, 2]);
     let events_received = cluster.events(1);
@@ -290,7 +291,7 @@ fn the_device_decides_between_halves() {
     }
     assert_eq!((cluster.quorate(1), cluster.quorate(2)), (false, true));
     assert_eq!(poll(&mut cluster, 2, false), Ok(None));
-    assert!(!cluster.quorate(2), "the device has withdrawn its vote");
+    assert!(!cluster.quorate(2), "node 2 must lose quorum when the device withdraws its vote");
 }
 
 #[test]
@@ -303,6 +304,7 @@ fn a_device_that_stops_polling_loses_its_vote() {
     poll(&mut cluster, 1, true).expect("the device is still registered");
     assert_eq!(votes(&mut cluster, 1).1, 3);
     cluster.begin(&[1]);
+    // During synchronization, the device has 30 s (`sync_timeout`) to poll instead of 10 s.
     cluster.pass(29_999);
     assert!(!cluster.nodes[&1].service.is_sync_complete());
     cluster.pass(1);

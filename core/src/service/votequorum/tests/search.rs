@@ -41,6 +41,7 @@ fn project(state: State, set: Set) -> State {
 struct Search<'a> {
     setup: &'a Setup,
     runner: Runner<'a>,
+    /// The distinct node states found so far.
     hosts: Vec<Host>,
     /// The index in `hosts` for each fingerprint.
     numbers: HashMap<u64, u32>,
@@ -135,8 +136,9 @@ impl<'a> Search<'a> {
                         side
                     }
                 };
-                // Never granting quorum would also be safe, so check that the rings that must be quorate are. These
-                // include a ring that contains an existing quorate ring without a device vote (`grows`).
+                // Never granting quorum would also be safe, so check that the rings that must be quorate are. If an
+                // existing ring is quorate without the device's vote, a ring that contains all its members must be
+                // quorate too (`grows`). The check applies only while all nodes pass `Host::is_ordinary`.
                 let grows = || sides[..standing].iter().any(|side| side.members & !set == 0 && !side.has_device);
                 if side.is_none()
                     && (self.setup.must_be_quorate(set) || grows())

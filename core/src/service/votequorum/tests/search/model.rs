@@ -23,11 +23,11 @@ pub enum Action {
     FormWithVote,
     /// A ring forms and outlasts `last_man_standing_window`.
     FormAndExpire,
-    /// Synchronization is interrupted before votequorum's turn.
+    /// Synchronization is interrupted before the members send their reports.
     AbortUnreported,
     /// Synchronization is interrupted after all reports were delivered.
     AbortAtBarrier,
-    /// All members send their reports, but only these receive them and complete synchronization.
+    /// All members send their reports, but only the nodes in the set receive them and complete synchronization.
     CompleteOn(Set),
     Restart,
     /// A node reloads one of the setup's configuration files. The fields are the indexes of the node and the file.
@@ -51,7 +51,8 @@ pub enum Exception {
     MasterWins,
     LastManWithoutWait,
     WindowDuringSplit,
-    /// A restart has erased the latest primary. This includes the restart of a half with a tie-breaker list.
+    /// A restart has erased the latest primary. This includes the case in which the half with the first id of a
+    /// tie-breaker list restarts and wins the tie.
     ForgottenPrimary,
     /// Running nodes are missing from the expected votes of others.
     UncountedNodes,
@@ -276,9 +277,9 @@ impl<'a> Runner<'a> {
         };
         let latest = hosts.iter().map(|host| host.service.state.history.primary().epoch).max();
         // If all members have just started, a forgotten primary matters only for a tie-breaker list without
-        // `wait_for_all`. No other option gives such a ring quorum without a majority.
+        // `wait_for_all` (the setup named "list"). No other option gives such a ring quorum without a majority.
         let has_claim = latest > Some(Epoch::START) || self.setup.name == "list";
-        // A member has forgotten a primary that is newer than any that the members remember.
+        // `misled` is true if a member has forgotten a primary that is newer than any that the members remember.
         let misled = has_claim && hosts.iter().map(|host| host.forgotten).max() > latest;
         // Totem holds ordinary messages back during synchronization.
         let held: Vec<_> = hosts.iter_mut().map(|host| std::mem::take(&mut host.queue)).collect();
@@ -385,7 +386,7 @@ impl<'a> Runner<'a> {
         }
         let is_low = file.nodes.is_empty() && file.expected_votes < Some(self.setup.nodes as u32);
         // File 1 omits the last node. Two nodelists that differ by one node normally have overlapping majorities. In
-        // these cases they may not, because the unlisted node can help to form a majority of the shorter list.
+        // the cases below they may not, because the unlisted node can help to form a majority of the shorter list.
         let is_short = host.file == 1
             && (self.setup.nodes.is_multiple_of(2)
                 || file.two_node && file.nodes.len() <= 2
