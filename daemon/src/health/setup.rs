@@ -42,7 +42,7 @@ pub struct Setup {
     pub(super) essentials: BTreeMap<String, String>,
     /// The configuration as cmap keys.
     pub(super) keys: Keys,
-    /// The changed keys that the reload could not apply.
+    /// If this configuration comes from a reload, the changed keys that the reload could not apply.
     pub(super) not_applied: Vec<String>,
 }
 

@@ -9,11 +9,13 @@ use evensong_core::service::summary::SUMMARY_MAX;
 use evensong_proto::ids::NODES_MAX;
 use serde::{Deserialize, Serialize};
 
-/// The limits of a summary: its findings, its settings, the node ids in all findings together, and the characters of
-/// each text.
+/// Most findings in a summary.
 const FINDINGS_MAX: usize = 48;
+/// Most settings in a summary.
 const SETTINGS_MAX: usize = 32;
+/// Most node ids in all findings of a summary together.
 const NAMED_MAX: usize = 4 * NODES_MAX;
+/// Most characters of each text in a summary.
 const TEXT_MAX: usize = 300;
 
 /// The kinds of evidence and of problems. The names are a stable interface; docs/TROUBLESHOOTING.md explains them. The
@@ -149,9 +151,9 @@ pub struct Reload {
     /// The last reload request that this result answers: the ring sequence number, and the count of requests on that
     /// ring.
     pub request: (u64, u64),
-    /// Why it failed.
+    /// Why the reload failed; `None` if it succeeded.
     pub error: Option<String>,
-    /// The changed keys that it has not applied, separated by commas.
+    /// The changed keys that the reload did not apply, separated by commas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_applied: Option<String>,
 }
@@ -206,7 +208,7 @@ impl Summary {
         serde_json::from_slice(bytes).ok().map(Summary::bounded)
     }
 
-    /// Whether the two summaries differ at most in the `detail` and `figure` of their findings.
+    /// Whether the two summaries are equal apart from `version` and from the `detail` and `figure` of their findings.
     pub fn is_like(&self, other: &Summary) -> bool {
         let alike =
             |(one, two): (&Finding, &Finding)| (one.kind, one.link, &one.peers) == (two.kind, two.link, &two.peers);

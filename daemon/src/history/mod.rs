@@ -19,11 +19,11 @@ use crate::config::{self, Source};
 
 /// A history file is named with this prefix and the node id. The rotated file has `.1` appended.
 const FILE_PREFIX: &str = "history_";
-/// A file is rotated before it exceeds this.
+/// A file is rotated before it exceeds this many bytes.
 const FILE_MAX: u64 = 4 << 20;
 
-/// The state directory that this configuration file selects, even if the file has errors. `None` means the daemon's
-/// default file.
+/// The state directory that `config_file` selects, even if the file has errors. If `config_file` is `None`, the
+/// daemon's default configuration file is read.
 pub fn directory(config_file: Option<&Path>) -> PathBuf {
     config::state_dir(&Source::locate(config_file))
 }

@@ -42,7 +42,8 @@ pub struct Record {
     pub event: String,
     /// Its description.
     pub text: String,
-    /// The duration of the stall, outage or problem that ended with this event.
+    /// The duration of the stall, pause, outage or problem that ended with this event. In a `crash` event that the
+    /// timeline has inserted, it is the time from the node's previous record to the restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration_ms: Option<u64>,
     /// The kind of problem that caused it.

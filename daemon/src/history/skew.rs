@@ -37,7 +37,8 @@ impl RingTimes {
         RingTimes(seen.into_iter().filter_map(median).collect())
     }
 
-    /// The clock correction in milliseconds, if the record is that of a ring with a reference time.
+    /// The milliseconds to add to the record's time, if the record is that of a ring with a reference time. The result
+    /// is 0 if the difference is below `TOLERANCE_MS`.
     fn measure(&self, record: &Record) -> Option<i64> {
         let time = *self.0.get(ring(record)?)?;
         Some(if time.abs_diff(record.time_ms) < TOLERANCE_MS { 0 } else { time.wrapping_sub(record.time_ms) as i64 })

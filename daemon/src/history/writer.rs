@@ -86,6 +86,7 @@ struct Appender {
     /// Encoded records that are not written yet. When it is full, new records are dropped and the oldest are kept,
     /// since they show how an incident began.
     pending: VecDeque<Vec<u8>>,
+    /// The number of dropped records that the next successful write reports in a `gap` event.
     lost: u64,
     failing: bool,
 }
@@ -116,6 +117,7 @@ impl Appender {
         }
     }
 
+    /// Writes the pending records, and returns true if that succeeded.
     fn flush(&mut self) -> bool {
         let (result, path) = (self.write(), self.path.display());
         match (&result, self.failing) {

@@ -73,7 +73,8 @@ impl Backlog {
         self.events
     }
 
-    /// Whether there are no events, so that the next one may go straight to the event queue.
+    /// Whether the next event may go straight to the event queue: the backlog has no events, and `share` has set no
+    /// body.
     pub fn is_empty(&self) -> bool {
         self.events == 0 && self.next_body.is_none()
     }
@@ -156,7 +157,7 @@ impl Backlog {
         self.entries.extend(fragments.into_iter().map(Entry::Fragment));
     }
 
-    /// Hands the oldest events to `sink` until it returns false.
+    /// Hands the events to `sink`, oldest first, until `sink` returns false. The event that it refused stays queued.
     pub fn drain(&mut self, sink: impl FnMut(Queued<'_>) -> Result<bool, Fault>) -> Result<(), Fault> {
         self.drain_entries(sink)?;
         while let Some(&(_, bytes)) = self.own.front().filter(|(end, _)| *end <= self.pushed - self.bytes()) {

@@ -1,4 +1,5 @@
-//! Memory for backlogs and fragments, accounted over all clients and returned to the system when it is freed.
+//! Memory for backlogs and fragments, accounted over all clients. Apart from a small cache, freed memory is returned to
+//! the system.
 
 use std::cell::{Cell, RefCell};
 use std::ops::Deref;
@@ -32,6 +33,7 @@ impl Pool {
 
     /// An empty chunk for at least `size` bytes; `None` if the system has no memory.
     pub fn allocate(&self, size: usize) -> Option<Chunk> {
+        // A cached chunk is used only if less than an eighth of it would be wasted.
         let cacheable = size > CHUNK / 8 * 7 && size <= CHUNK;
         let cached = cacheable.then(|| self.0.cache.borrow_mut().pop()).flatten();
         let pages = cached.or_else(|| Pages::new(size.max(1)).ok())?;

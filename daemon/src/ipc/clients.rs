@@ -1,7 +1,7 @@
 //! The connection table: clients by id, and which of them await a flush, a wake-up or a disconnect.
 //!
-//! A client that is busy reading needs no wake-up, so a connection may defer one. The table rechecks deferred wake-ups
-//! at short intervals.
+//! A connection may defer a wake-up, because its client is busy reading and needs none, or because more messages are
+//! arriving. The table rechecks deferred wake-ups at short intervals.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use super::fault::{Fault, FaultKind};
 use super::reassembly::Reassembly;
 use super::stats::{Counters, Stats};
 
-/// How long a wake-up stays deferred for a client that does not read.
+/// The least time between deferring a wake-up and checking it, and between two such checks.
 const DEFERRAL: Duration = Duration::from_micros(5);
 
 /// All clients.
@@ -158,7 +158,8 @@ impl Clients {
         !self.deferred.is_empty()
     }
 
-    /// Wakes the clients that have not read since their wake-up was deferred.
+    /// Checks the wake-ups that have been deferred for `DEFERRAL`. Each connection sends, drops or again defers its
+    /// own.
     pub fn poll_deferred(&mut self, now: Instant) {
         while let Some(&(id, _)) = self.deferred.front().filter(|(_, since)| now.duration_since(*since) >= DEFERRAL) {
             self.deferred.pop_front();

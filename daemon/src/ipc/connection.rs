@@ -1,8 +1,8 @@
 //! The interface between the IPC server and one client's wire protocol, or "dialect": native, openais or libqb.
 //!
-//! A connection decodes requests and encodes replies and events. It has a bounded event queue (a ring buffer, or
-//! socket buffers); events that do not fit go to the client's [`Backlog`] as opaque records. No method may block.
-//! Methods with a default serve optimizations or features that only some dialects have.
+//! A connection decodes requests and encodes replies and events. It has a bounded event queue (a ring buffer, or socket
+//! buffers); events that do not fit go to the client's [`Backlog`] as opaque records. No method may block. The methods
+//! with a default implementation are for optimizations or features that only some dialects have.
 
 use std::fmt::Debug;
 use std::net::IpAddr;
@@ -33,7 +33,7 @@ impl Buffer for Vec<u8> {
 
 /// A decoded request that has not been consumed yet.
 pub struct Incoming {
-    /// The request, for the connection's own service. Its payload, if any, is a [`Payload::Caller`].
+    /// The request, which must belong to the connection's service. Its payload, if any, is a [`Payload::Caller`].
     pub request: Request,
     /// Holds the payload.
     pub buffer: Rc<dyn Buffer>,
@@ -109,9 +109,9 @@ pub enum BacklogState {
 /// The daemon's load, from which a dialect may derive how much of its queues a client should use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
-    /// Clients that may be sending at the same time.
+    /// The number of clients that may be sending at the same time.
     pub senders: usize,
-    /// Whether messages wait for a token that other nodes share.
+    /// Whether messages go into Totem frames and wait for the token, as they do on a ring of several nodes.
     pub multi_node: bool,
 }
 
@@ -189,11 +189,12 @@ pub trait Connection: Debug {
     /// Makes [`Connection::fd`] ready once the client has freed space in the event queue.
     fn notify_on_space(&mut self);
 
-    /// Publishes pushed events and wakes the client. Returns true if the wake-up is deferred instead. The server must
-    /// then call [`Connection::poll_wakeup`] or [`Connection::wake`] before it sleeps.
+    /// Publishes pushed events and wakes the client. Returns true if this call has deferred the wake-up instead. The
+    /// server must then call [`Connection::poll_wakeup`] or [`Connection::wake`] before it sleeps.
     fn flush(&mut self, backlog: BacklogState) -> bool;
 
-    /// Sends a deferred wake-up unless the client is reading; true if it stays deferred.
+    /// Sends a deferred wake-up, unless the client is reading or the wake-up is held for further messages. Returns true
+    /// if it stays deferred.
     fn poll_wakeup(&mut self) -> bool {
         false
     }
@@ -210,7 +211,7 @@ pub trait Connection: Debug {
     /// Makes [`Connection::fd`] ready at the next request; false if a request is already pending.
     fn prepare_to_sleep(&mut self) -> bool;
 
-    /// The server polls for requests again, so the client need not signal them.
+    /// Called when the server polls for requests again, so that the client need not signal them.
     fn resume(&mut self) {}
 
     /// The CPU from which the client last woke the daemon, if known.
@@ -223,6 +224,6 @@ pub trait Connection: Debug {
         false
     }
 
-    /// The daemon is about to drop the connection because of a fault.
+    /// Called before the daemon drops the connection because of a fault.
     fn mark_closed(&mut self) {}
 }

@@ -18,8 +18,8 @@ pub struct ForeignIpc {
 }
 
 impl ForeignIpc {
-    /// Opens the listeners. Foreign clients know fixed socket names, so these belong to the instance with the default
-    /// run directory. Any user can bind an abstract name, so a failure must not prevent the start.
+    /// Opens the listeners. The socket names of foreign clients are fixed, so only the daemon with the default run
+    /// directory binds them. Any user can bind an abstract name, so a failure must not keep the daemon from starting.
     pub fn listen(self, run_dir: &Path) -> Vec<Listener> {
         if !self.enabled || run_dir != Path::new(DEFAULT_RUN_DIR) {
             return Vec::new();

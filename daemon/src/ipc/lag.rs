@@ -14,8 +14,8 @@ const PROBE: u32 = 4096;
 const SAMPLE: u32 = 128 * 1024;
 /// Counted for each event in addition to its payload.
 const EVENT_OVERHEAD: u32 = 32;
-/// Upper bound of the bytes in flight. The counter can exceed it if a client left a group before its own messages were
-/// delivered back to it.
+/// The most that `Lag::in_flight` reports. The counter behind it can be higher if a client left a group before its own
+/// messages were delivered back to it.
 const IN_FLIGHT_MAX: u64 = 16 << 20;
 
 /// The measurements of one reader.
@@ -24,8 +24,9 @@ pub struct Lag {
     behind: bool,
     /// Bytes delivered since the last measurement.
     unmeasured: u32,
-    /// Bytes that the client has sent to itself and not yet received, and the node that they will come from.
+    /// Bytes of messages that the client has sent, and that have yet to be delivered back to it.
     in_flight: u64,
+    /// The node that those messages will come from.
     origin: NodeId,
 }
 
@@ -37,7 +38,7 @@ impl Lag {
     }
 
     /// If the event queue is due for a check after an event of `len` bytes, returns the free space that it should have.
-    /// Call it before [`Lag::delivered`].
+    /// No check is due while the reader is behind. Call this before [`Lag::delivered`].
     #[inline]
     pub fn probe(&self, len: u32) -> Option<u32> {
         (!self.behind && self.unmeasured % PROBE + len + EVENT_OVERHEAD >= PROBE).then_some(len + PROBE)
@@ -50,7 +51,8 @@ impl Lag {
         self.unmeasured >= SAMPLE
     }
 
-    /// Takes a measurement. `full`: the event queue has no space for further events.
+    /// Takes a measurement. `full` is true if the event queue has no space for further events. The reader then counts
+    /// as behind; on a single node, that is the only way to fall behind.
     pub fn measure(&mut self, level: QueueLevel, full: bool, multi_node: bool) {
         self.unmeasured = 0;
         // On one node, a reader stays behind until its queue has drained to half the quota, because refilling a full

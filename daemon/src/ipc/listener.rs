@@ -118,7 +118,7 @@ pub struct Accepted {
     pub connection: Box<dyn Connection>,
     /// The service that it uses.
     pub service: Service,
-    /// Its process id in its own pid namespace.
+    /// Its process id in its own pid namespace, or `peer_pid` if the dialect does not transmit that.
     pub pid: u32,
     /// Its process id according to the kernel.
     pub peer_pid: i32,

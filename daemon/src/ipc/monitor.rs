@@ -16,9 +16,9 @@ use super::fault::Fault;
 
 /// Least time between two polls of readers for which no sender is being paced.
 const RELAXED: Duration = Duration::from_millis(1);
-/// Longest sleep while senders are paced, with several nodes and with one. On one node it can be longer, because the
-/// reader wakes the daemon when it has caught up.
+/// Longest sleep of the event loop while senders are paced on a ring of several nodes.
 const PACED_MULTI_NODE: Duration = Duration::from_micros(150);
+/// The same on a single node. It can be longer there, because the reader wakes the daemon when it has caught up.
 const PACED_ONE_NODE: Duration = Duration::from_millis(5);
 
 /// The readers that need attention.
@@ -26,9 +26,9 @@ const PACED_ONE_NODE: Duration = Duration::from_millis(5);
 pub struct Monitor {
     /// Readers to measure next, and whether their event queue was found full.
     due: Vec<(ClientId, bool)>,
-    /// Readers that are behind, and whether senders are being paced for them.
+    /// Readers that are behind, sorted by id. The flag (`urgent`) is true if senders are being paced for that reader.
     watched: Vec<(ClientId, bool)>,
-    /// When all of them were last polled.
+    /// When all readers in `watched` were last polled.
     polled: Option<Instant>,
     /// The first reader whose backlog was not drained for lack of time. The next iteration starts there.
     resume_at: Option<ClientId>,
@@ -65,7 +65,7 @@ impl Monitor {
         !self.due.is_empty()
     }
 
-    /// How long the event loop may sleep.
+    /// How long the event loop may sleep; `None` if the readers set no limit.
     pub fn longest_sleep(&self, multi_node: bool) -> Option<Duration> {
         if self.is_due() || self.resume_at.is_some() {
             return Some(Duration::ZERO);

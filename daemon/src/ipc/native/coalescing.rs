@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 /// The deliveries since the last wake-up count as a stream once they reach this many messages, or this many bytes in at
 /// least two messages.
 const STREAM: Volume = Volume { messages: 16, bytes: 32 * 1024 };
-/// A wake-up is held for at most this many further bytes, and this long.
+/// A held wake-up is sent once this many further bytes have been delivered.
 const HOLD_BYTES: u64 = 400 * 1024;
+/// The longest time for which a wake-up is held.
 const HOLD_TIME: Duration = Duration::from_millis(1);
 
 /// Messages and their bytes.

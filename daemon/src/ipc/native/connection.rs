@@ -28,8 +28,8 @@ use crate::ipc::shared::send;
 
 /// Smallest quota of the request ring buffer, however many clients send.
 const QUOTA_MIN: u32 = 16 * 1024;
-/// Largest quota with several nodes. Queueing more than one token visit can send would only push data out of the CPU
-/// cache.
+/// Largest quota with several nodes. Queueing more than the node can send in one token visit would only push data out
+/// of the CPU cache.
 const QUOTA_MULTI_NODE: u32 = 2 << 20;
 /// With more senders than this, zero-copy buffers are disabled because they bypass the quota.
 const ZERO_COPY_SENDERS: usize = 4;
@@ -98,7 +98,8 @@ impl NativeConnection {
     }
 
     fn notify(&self) {
-        // A full socket is readable anyway, and polling reports a closed one.
+        // Errors are ignored: if the socket is full, the client's descriptor is readable anyway, and if it is closed,
+        // the event loop's poll reports that.
         let _sent = send(&self.socket, b"!");
     }
 }
@@ -111,7 +112,7 @@ impl Connection for NativeConnection {
     fn on_ready(&mut self) -> Result<Liveness, Fault> {
         let mut bytes = [0; 64];
         match recv(self.socket.as_raw_fd(), &mut bytes, MsgFlags::MSG_DONTWAIT) {
-            // The client asks for its descriptor to be made readable again.
+            // With the byte `R`, the client asks for its descriptor to be made readable again.
             Ok(count) if bytes[..count].contains(&b'R') => self.notify(),
             Ok(1..) | Err(Errno::EAGAIN | Errno::EINTR) => {}
             Ok(0) | Err(_) => return Ok(Liveness::HungUp),
@@ -155,6 +156,8 @@ impl Connection for NativeConnection {
         let len = self.zero_copy.map_or(header.len, |buffer| buffer.len);
         // The client keeps an offered buffer, so no event has to return it.
         self.zero_copy.take_if(|_| self.claimed);
+        // Each large cpg message updates whether the client should use zero-copy buffers. It should if its messages are
+        // delivered back to it in place, and few clients send.
         let enable = loopback && self.load.senders <= ZERO_COPY_SENDERS;
         if len >= LOAN_LEAST && header.kind == request::kind::CPG_MCAST && enable != self.zero_copy_enabled {
             self.zero_copy_enabled = enable;
@@ -265,8 +268,8 @@ impl Connection for NativeConnection {
         self.control().flow_state().store(blocked.into(), Ordering::Relaxed);
     }
 
-    /// Limits each sender to a part of its ring buffers. With the full size, the client that happens to be running
-    /// could queue as much as it may send in several seconds at its fair share of the throughput.
+    /// Limits each sender to a part of its ring buffers. Without that limit, the client that happens to be running
+    /// could queue several seconds' worth of its fair share of the throughput.
     fn set_load(&mut self, load: Load) {
         if std::mem::replace(&mut self.load, load) == load {
             return;

@@ -12,14 +12,15 @@ use crate::ipc::connection::{BacklogState, Event, QueueLevel};
 use crate::ipc::fault::Fault;
 use crate::ipc::reassembly::Fragment;
 
-/// While the client keeps up, the daemon reuses only this many bytes at the start of the ring buffer. They stay in the
-/// CPU cache, and the other pages never become resident.
+/// On a single node, the daemon reuses only this many bytes at the start of the ring buffer as long as the client keeps
+/// up. They stay in the CPU cache, and the other pages never become resident.
 const WARM: u32 = 256 * 1024;
 /// The reused part while wake-ups are coalesced, which lets more events accumulate.
 const WARM_STREAM: u32 = 1 << 20;
-/// With several nodes, writing returns early to the start of the ring buffer only if `free` bytes are free there and at
-/// most `unread` bytes are unread. After flow control begins to slow down the senders, the messages of further token
-/// visits still arrive, and must fit. The price is that a new connection is slower at first, because of page faults.
+/// With several nodes, writing wraps early to the start of the ring buffer only if `free` bytes are free there and at
+/// most `unread` bytes are unread. The space is for the messages of the token visits that still arrive after flow
+/// control has begun to slow down the senders. The price is that a new connection is slower at first, because of page
+/// faults.
 const WARM_MULTI_NODE: Return = Return { free: 6_000_000, unread: 2_000_000 };
 
 /// Events of one client.
@@ -32,7 +33,7 @@ pub struct EventQueue {
     tail: u32,
     /// The backlog state that was last published to the client.
     backlog: BacklogState,
-    /// Bytes of the ring buffer that senders should fill.
+    /// Bytes of the ring buffer that events may fill before the senders are slowed down.
     quota: u32,
     /// Whether the Totem ring has several nodes.
     multi_node: bool,

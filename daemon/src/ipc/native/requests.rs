@@ -152,7 +152,7 @@ impl RequestQueue {
         self.consumer.advance(&self.current);
     }
 
-    /// Releases the consumed records, and wakes a thread that waits for space once half of `quota` is free.
+    /// Releases the consumed records. If a thread of the client waits for space, wakes it once half of `quota` is free.
     pub fn end_batch(&mut self, memory: &Memory, quota: u32) {
         self.scratch.clear();
         self.scratch.shrink_to(ARGUMENTS_KEPT);
@@ -160,6 +160,8 @@ impl RequestQueue {
         let head = self.consumer.head();
         control.request_head().store(head, Ordering::Release);
         let tail = control.request_tail().load(Ordering::Relaxed);
+        // If the client has wrapped around, `head - tail` is its free space, and the rest of the quota counts as
+        // queued.
         let queued = if tail >= head { tail - head } else { quota.saturating_sub(head - tail) };
         if queued <= quota / 2 && signal::must_wake(control.request_space_wanted()) {
             futex_wake(control.request_head());

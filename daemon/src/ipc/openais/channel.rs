@@ -61,7 +61,7 @@ impl Channel {
         })
     }
 
-    /// Reads until a request is complete and returns its size.
+    /// Reads until a request is complete and returns its size; `None` if the socket runs out of input first.
     pub fn receive(&mut self) -> Result<Option<usize>, Malformed> {
         loop {
             let size = self.headers.request_size(&self.input[..self.filled])?;
@@ -143,7 +143,8 @@ impl Channel {
         Ok(Some(short))
     }
 
-    /// Writes what the socket accepts. `epoll` reports free space while output remains or `more` is to come.
+    /// Writes what the socket accepts. Asks `epoll` to report free space in the socket if output remains, if the rest
+    /// of a reply is withheld, or if `more` is true because further events wait in the backlog.
     pub fn flush(&mut self, epoll: &Epoll, more: bool) {
         if self.outbox.drain(|bytes| send(&self.stream, bytes)).is_err() {
             self.hang_up();

@@ -41,7 +41,7 @@ pub struct Pair {
 }
 
 impl Pair {
-    /// `surplus`: bytes of the handshake that the client left in the first socket.
+    /// `surplus` is the number of bytes of the handshake reply that the client left unread in the first socket.
     pub fn new([first, second]: [UnixStream; 2], surplus: usize, session: Session, capacity: u32) -> io::Result<Pair> {
         let (epoll, headers) = (Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?, session.headers());
         Ok(Pair {
@@ -120,7 +120,7 @@ impl Connection for Pair {
             }
         }
         if self.liveness == Liveness::HungUp {
-            // The other socket must not carry new requests.
+            // A hang-up on one socket shuts down both, so that the other carries no new requests.
             self.channels.iter_mut().for_each(Channel::hang_up);
         }
         self.resolve_probes()?;
@@ -253,6 +253,8 @@ mod tests {
         let ((first, _calls), (second, mut events)) = (UnixStream::pair()?, UnixStream::pair()?);
         let mut pair = Pair::new([first, second], 0, Session::new(Headers::Wide, Service::Cpg, true), 1)?;
         let mut backlog = Backlog::new(Pool::default());
+        // With a capacity of 1 byte, the first configuration change fills the event queue. The second one stays in the
+        // backlog, so the fragments belong to the group "old".
         for name in [b"old", b"new"] {
             let group = GroupName::new(name).expect("a valid name");
             let change = CpgConfchg { group, members: Vec::new(), left: Vec::new(), joined: Vec::new() };

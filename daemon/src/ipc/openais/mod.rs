@@ -21,7 +21,8 @@ use super::fault::Fault;
 use super::listener::{bind_abstract, Listener};
 use crate::log::{self, Subsystem};
 
-/// Listens on the abstract sockets. `cpg_flow_control`: cpg clients are of 0.80.2 or later, not of 0.78 to 0.80.1.
+/// Listens on the abstract sockets. If `cpg_flow_control` is true, socket-based cpg clients are taken to be of openais
+/// 0.80.2 or later instead of 0.78 to 0.80.1.
 pub fn listen(run_dir: &Path, cpg_flow_control: bool) -> impl Iterator<Item = Listener> {
     let registry = shm::Registry::recover(run_dir);
     let sockets = [

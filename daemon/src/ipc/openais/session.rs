@@ -35,8 +35,9 @@ impl Current {
     /// call's frame.
     ///
     /// `events` is the state of the event queue, and is given if flow control has already blocked this call. Such a
-    /// call normally keeps waiting, but the client cannot dispatch meanwhile. So when its events pile up, the call
-    /// fails with `CS_ERR_TRY_AGAIN`; otherwise the client would wait for itself, or count as a slow reader.
+    /// call normally keeps waiting, but the client cannot dispatch meanwhile. So the call fails with `CS_ERR_TRY_AGAIN`
+    /// once unread events fill more than half the quota, or once it has waited for `BLOCKED_MAX` and any event is
+    /// unread. Otherwise the client would wait for itself, or count as a slow reader.
     pub fn incoming(&self, buffer: &Rc<Vec<u8>>, events: Option<QueueLevel>) -> Result<Incoming, Status> {
         let overdue = || self.since.elapsed() >= BLOCKED_MAX;
         if events.is_some_and(|events| events.unread > events.quota / 2 || (events.unread > 0 && overdue())) {
@@ -64,7 +65,8 @@ pub struct Session {
     last_joined: GroupName,
     /// The cpg group of new events.
     group: GroupName,
-    /// The cpg group of the events that leave the backlog, which may predate a leave and a join.
+    /// The cpg group of the events that are entering the event queue. It differs from `group` while the backlog holds
+    /// events from before the client changed its group.
     queued_group: GroupName,
 }
 

@@ -37,8 +37,8 @@ enum Fields {
     Packed,
     /// 8 bytes apart.
     Aligned,
-    /// As `Aligned`, plus a flow-control state in deliveries and multicast replies. The daemon always sends "off": only
-    /// a later delivery could clear the state, and a client that has stopped sending may never get one.
+    /// As `Aligned`, plus a flow-control state in deliveries and multicast replies. The daemon always sends "off",
+    /// because only a later delivery could clear an "on", and a client that has stopped sending may never get one.
     FlowControl,
 }
 
@@ -113,6 +113,7 @@ impl Cpg {
         let (header, mut message) = (self.headers.request(), 0);
         let bare = |request| expect_size(frame, header, 0).map(|()| request);
         let iteration = || expect_size(frame, header, 8).and_then(|()| long(frame, header));
+        // `body` is the size of the reply without its header.
         let (request, body) = match kind {
             Kind::Join | Kind::Leave | Kind::Track => (self.group_request(kind, frame)?, 0),
             Kind::Mcast => {
@@ -143,6 +144,7 @@ impl Cpg {
     fn group_request(&self, kind: Kind, frame: &[u8]) -> Result<Result<Request, Status>, Malformed> {
         let (base, has_flags) = (self.headers.request(), kind == Kind::Join && self.has_model);
         expect_size(frame, self.group_request_size(), if has_flags { 8 } else { 0 })?;
+        // Only native clients may set `JOIN_EXPENDABLE`.
         let flags = if has_flags { word(frame, self.group_request_size())? & !JOIN_EXPENDABLE } else { 0 };
         let group = self.name(frame, base).map(Box::new).ok_or(Status::NameTooLong);
         let iterate = |kind, group| Request::CpgIterationStart { kind, group };
@@ -154,7 +156,8 @@ impl Cpg {
             (Kind::IterationStart, 2) => group.map(|group| iterate(IterationKind::OneGroup, group)),
             (Kind::IterationStart, 3) => Ok(iterate(IterationKind::All, unnamed())),
             (Kind::IterationStart, _) => Err(Status::InvalidParam),
-            // Members always receive configuration changes, so tracking needs no action.
+            // This is a `Track` request, which starts or stops the tracking of configuration changes. Members always
+            // receive those, so the request succeeds without any action.
             _ => group.and(Err(Status::Ok)),
         })
     }

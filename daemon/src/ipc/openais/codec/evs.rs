@@ -21,7 +21,7 @@ const CONFCHG: u32 = 1;
 const GROUP_SIZE: usize = 32;
 /// Capacity of node lists in the openais of 2005.
 const ADDRESS_LIST: usize = 16;
-/// Capacity of node lists from 0.76 to 0.80.
+/// Capacity of node lists from openais 0.76 until 0.80.1 enlarged them.
 const SHORT_LIST: usize = 32;
 
 /// The evs format of one client.

@@ -6,8 +6,8 @@ use evensong_proto::Request;
 
 use super::{cpg, evs, setup, shm, Headers, Library, EVENT_MAX, REQUEST_MAX};
 
-/// Decodes `data` as a handshake and as a request stream of every format. Returns the number of
-/// well-formed requests.
+/// Decodes `data` as a handshake and as a request stream of every format. Returns the number of well-formed requests,
+/// summed over all formats of evs and cpg.
 pub fn run(data: &[u8]) -> usize {
     if let Some(frame) = setup::size(data).ok().and_then(|size| data.get(..size)) {
         assert!(frame.len() <= setup::SETUP_MAX);

@@ -4,7 +4,7 @@
 //! bytes. Every frame starts with its size, header included, and an id. Replies, events and some requests add an error
 //! code. Padding in requests is uninitialized.
 //!
-//! | releases | headers | evs nodes, list capacity | cpg fields |
+//! | releases | headers | evs: how a node is named, capacity of node lists | cpg fields |
 //! |---|---|---|---|
 //! | July 2005, 0.70.1 | `Packed` | IPv4 address, 16 | |
 //! | 0.73 to 0.75 | `Packed` | not supported: the handshake is that of 2005, but the events differ | `Packed` |
@@ -166,7 +166,7 @@ pub struct Call {
     /// The request for the node, or the status to reply with when the node is not involved. That status may be
     /// `Status::Ok`.
     pub request: Result<Request, Status>,
-    /// Length of the message, which ends the frame.
+    /// Length of the multicast message at the end of the frame; 0 for other requests.
     pub message: usize,
     pub reply: Shape,
 }

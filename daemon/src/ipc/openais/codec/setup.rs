@@ -18,7 +18,7 @@ pub enum Setup {
     Open { headers: Headers, service: u32 },
     /// On the second socket. The client left the last `unread` bytes of the first reply in its socket.
     Attach { service: u32, cookie: u32, unread: usize },
-    /// The keys of a System V segment and semaphore set.
+    /// The only handshake of openais 0.80.6, with the keys of a System V segment and of a semaphore set.
     Segment { service: u32, keys: (u32, u32) },
 }
 
@@ -59,9 +59,9 @@ pub fn service(headers: Headers, id: u32) -> Option<Service> {
 
 /// The reply to [`Setup::Open`].
 ///
-/// With packed headers a 32-bit client reads 16 bytes and a 64-bit client 24, and only the second
-/// handshake reveals the word size. Both get 24 bytes, with the cookie in both places. A 32-bit client
-/// later reads the surplus as the size and id of its next reply, which it ignores.
+/// With packed headers a 32-bit client reads 16 bytes and a 64-bit client 24, and only the second handshake reveals the
+/// word size. Both get 24 bytes, with the cookie at offset 12 for a 32-bit client and at 16 for a 64-bit one. A 32-bit
+/// client later reads the 8 surplus bytes as the size and id of its next reply, which it ignores.
 pub fn opened(headers: Headers, cookie: u32) -> Vec<u8> {
     let (mut out, aligned) = (Vec::new(), headers.response().next_multiple_of(8));
     let mut frame = headers.frame(&mut out, Shape { id: 0, size: aligned + 8 }, Status::Ok.code());

@@ -9,8 +9,9 @@ pub const CONTROL_SIZE: u32 = 8192;
 const BUFFER_MIN: u32 = 64 * 1024;
 /// How the names of the four files start.
 pub const PREFIXES: [&str; 4] = ["control_buffer-", "request_buffer-", "response_buffer-", "dispatch_buffer-"];
-/// Size of the handshake up to corosync 1.2.5 (`SHORT`), and in later releases (`LONG`).
+/// Size of the handshake up to corosync 1.2.5.
 const SHORT: usize = 304;
+/// Size of the handshake in later releases.
 const LONG: usize = 16432;
 /// The reply to a zero-copy request.
 pub const STATUS: Shape = Shape { id: 0, size: 24 };
@@ -19,7 +20,7 @@ pub const STATUS: Shape = Shape { id: 0, size: 24 };
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Files<'a> {
     pub service: u32,
-    /// Key of a System V semaphore set up to 1.0.0; uninitialized later.
+    /// Up to corosync 1.0.0, the key of a System V semaphore set. Later releases leave the field uninitialized.
     pub semaphores: u32,
     /// Path and size, in the order of [`PREFIXES`].
     pub files: [(&'a [u8], u32); 4],

@@ -24,8 +24,8 @@ use crate::ipc::openais::session::{Current, Session};
 use crate::ipc::shared::{intact, ZeroCopyBuffers};
 use crate::sys::mapping::Mapping;
 
-/// The bytes of the headers at the start of a zero-copy buffer. Early libraries include them in the size that they
-/// announce, but not in the size of the file.
+/// The bytes of the headers at the start of a zero-copy buffer: 16 for the buffer and 40 for the cpg request. Early
+/// libraries include them in the size that they announce, but not in the size of the file.
 const ZERO_COPY_HEADERS: u64 = 16 + 40;
 
 /// The shared memory and semaphores that the client has created.
@@ -96,8 +96,8 @@ impl SharedMemory {
         copy_request(memory, *at, *len, frame)?;
         let answer = |status| Ok(Call { request: Err(status), message: 0, reply: STATUS });
         if let Library::Corosync { wide, .. } = self.library {
-            // A zero-copy buffer starts with a C `int` and the buffer's 8-byte key, which a 64-bit client aligns. The
-            // request follows.
+            // A zero-copy buffer starts with a C `int` and the buffer's 8-byte key, which a 64-bit client aligns to 8
+            // bytes. The request follows.
             let key_at = if wide { 8 } else { 4 };
             match ZeroCopy::decode(frame)? {
                 Some(ZeroCopy::Map { path, size }) => {

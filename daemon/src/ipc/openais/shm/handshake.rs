@@ -35,7 +35,7 @@ pub fn accept_segment(
     (segment, semaphores): (u32, u32),
 ) -> Result<Answer, Refusal> {
     // The segment is claimed first, because only a segment records its creator's process id. A match with the peer
-    // shows that both keys refer to the daemon's IPC namespace.
+    // shows that both keys refer to the daemon's IPC namespace. Without a match, the semaphore set is left untouched.
     let memory = Arc::new(claim_segment(segment, 3 * BUFFER + 8, &peer.credentials).map_err(unusable(peer))?);
     let set = registry.claim(semaphores, &peer.credentials).map_err(unusable(peer))?;
     let region = |index, len| Region { memory: memory.clone(), at: index * BUFFER, len };

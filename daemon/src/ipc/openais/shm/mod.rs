@@ -1,10 +1,10 @@
 //! The shared-memory transports of openais 0.80.6 and corosync 0.97 to 1.4.
 //!
-//! The client creates a request buffer, a response buffer and an event ring buffer (`ring`), each with one of the
-//! `semaphores`: in a System V segment for openais (`objects`), in files for corosync. A request makes no descriptor
-//! ready, so a `waiter` thread blocks on its semaphore while the event loop sleeps. The socket (`notifier`) carries one
-//! byte per event. The client can change all of this memory at any time, so requests are copied and indexes are
-//! checked.
+//! The client creates a request buffer, a response buffer and an event ring buffer (`ring`), and one of the
+//! `semaphores` for each. openais puts the buffers into a System V segment (`objects`), and corosync into files. A
+//! request makes no descriptor ready, so a `waiter` thread blocks on the request semaphore while the event loop sleeps.
+//! The socket (`notifier`) carries one byte per event. The client can change all of this memory at any time, so
+//! requests are copied and indexes are checked.
 
 mod connection;
 mod handshake;

@@ -1,8 +1,8 @@
 //! The socket of a shared-memory openais or corosync 1 client, which carries one byte per event, and the descriptor
 //! that the event loop polls.
 //!
-//! The client frees the last event only after it has read the last byte, so the socket cannot signal that this space is
-//! free. A timer makes the daemon check for it.
+//! The client reads an event's byte from the socket before it frees the event in the ring buffer. So the socket cannot
+//! signal that the space of the last event is free, and a timer makes the daemon check for that.
 
 use std::io::{self, Read};
 use std::os::fd::AsFd;
@@ -20,7 +20,7 @@ use crate::sys::socket::peer_has_read_all;
 
 /// The key of the waiter in the epoll set.
 const WAITER: u64 = EventSocket::TIMER + 1;
-/// The timer's delay doubles between these while the client stays in its callback.
+/// The timer's first delay. The delay doubles at each expiry while the client stays in its callback, up to `DELAY_MAX`.
 const DELAY_MIN: Duration = Duration::from_micros(100);
 const DELAY_MAX: Duration = Duration::from_millis(500);
 /// Most reads of notices (reports of a new effective user) at a time. A client sends one notice and then waits for its

@@ -55,7 +55,8 @@ impl Registry {
         Registry(run_dir.to_owned())
     }
 
-    /// Takes over a new set of the peer. The record also keeps a second connection from claiming it.
+    /// Takes over an unused semaphore set that the peer has created, and records it in the run directory. That file
+    /// also keeps a second connection from claiming the set.
     pub fn claim(&self, key: u32, peer: &UnixCredentials) -> io::Result<ClaimedSet> {
         let claim = || {
             let set = SemaphoreSet::find(key)?;

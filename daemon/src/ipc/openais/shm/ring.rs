@@ -30,9 +30,11 @@ pub struct RingBuffer {
     indexes: Region,
     read: u64,
     published: u64,
-    /// The end of the last event, and how far that event is filled.
+    /// The position at which the last event ends.
     end: u64,
+    /// The position up to which the last event has been written.
     filled: u64,
+    /// The number of events started since the last `publish`.
     unpublished: u32,
 }
 
@@ -41,7 +43,8 @@ impl RingBuffer {
         RingBuffer { data, indexes, read: 0, published: 0, end: 0, filled: 0, unpublished: 0 }
     }
 
-    /// The most unread bytes that it holds. A completely full ring buffer would look empty.
+    /// The most unread bytes that it holds. That is less than its size, because a completely full ring buffer would
+    /// look empty.
     pub fn capacity(&self) -> u32 {
         self.data.len - ALIGN
     }
