@@ -32,7 +32,7 @@ pub unsafe extern "C" fn saTmrSelectionObjectGet(
     call(&|| unsafe { output(selectionObject, || tmr::selection_object(tmrHandle)) })
 }
 
-/// Runs the callback for expired timers, oldest first.
+/// Runs the callback for expired timers, the most overdue first.
 ///
 /// If several periods of a timer have passed, the callback runs only once for them.
 ///

@@ -25,7 +25,8 @@ const TRACK_CURRENT_AND_CHANGES: u32 = 3;
 ///
 /// Connecting fails with [`Error::NoDaemon`], [`Error::PermissionDenied`] or [`Error::Incompatible`]. Every call of
 /// every handle returns [`Error::Timeout`] if the daemon does not answer for 10 s, or if a change of the ring or
-/// backpressure holds it up for two minutes. [`Daemon::with_timeout`] changes both.
+/// backpressure holds it up for two minutes. [`Daemon::with_timeout`] changes both limits. Updates and reads of a
+/// replica have their own timeout, which is set in `ReplicaOptions`.
 ///
 /// ```
 /// # let _daemon = evensong_lab::Daemon::for_example();
@@ -42,7 +43,8 @@ pub struct Daemon {
 }
 
 impl Daemon {
-    /// The daemon in `EVENSONG_RUN_DIR`, or else in `/run/evensong`. Set-user-ID programs ignore the variable.
+    /// The daemon whose run directory is `EVENSONG_RUN_DIR`, or else `/run/evensong`. Set-user-ID programs ignore the
+    /// variable.
     pub fn from_env() -> Daemon {
         Daemon::at(evensong_connection::run_dir())
     }
@@ -58,7 +60,7 @@ impl Daemon {
         Daemon { answer_timeout: timeout, retry_timeout: timeout, ..self }
     }
 
-    /// The id of its node.
+    /// The id of the daemon's node.
     pub fn node_id(&self) -> Result<u32> {
         self.ask_node_id(&self.connect(Service::Cpg)?)
     }
@@ -151,7 +153,7 @@ pub(crate) fn group_name(name: &[u8]) -> Result<GroupName> {
     GroupName::new(name).ok_or(Error::Invalid("a group name has at most 128 bytes"))
 }
 
-/// Repeats a call while the daemon answers `CS_ERR_TRY_AGAIN`.
+/// Repeats a call while the daemon answers `CS_ERR_TRY_AGAIN`. Once `timeout` has passed, it returns that error.
 pub(crate) fn retry<T>(
     timeout: Duration,
     mut call: impl FnMut() -> std::result::Result<T, Status>,

@@ -41,9 +41,9 @@ impl Object {
         self.flags & flag.into() != 0
     }
 
-    /// Opens the object with `op`. The call is asynchronous if the client gave an `invocation`, its id for the
-    /// callback. The handle is registered first, because another thread may dispatch an event for it before the call
-    /// returns.
+    /// Opens the object with `op`. The call is asynchronous if the client gave an `invocation`, the id by which the
+    /// client matches the callback to this call. The handle is registered first, because another thread may dispatch an
+    /// event for it before the call returns.
     pub fn open(&self, op: Op, invocation: Option<SaInvocationT>, callback: OpenCallback) -> Result<u64> {
         self.open_then(op, invocation, callback, |_, result| result)
     }

@@ -41,7 +41,8 @@ impl Flags {
     }
 }
 
-/// Fills the array and count of a notification buffer. The count is also set if the array is too small.
+/// Fills the array and count of a notification buffer. If the array is NULL, the library allocates one. Otherwise
+/// `count` gives the array's capacity, which must not be 0. The count is updated even if the array is too small.
 pub unsafe fn report<T: Copy>(array: &mut *mut T, count: &mut u32, entries: &[T]) -> Result {
     let capacity = if array.is_null() { u32::MAX } else { *count };
     ensure(capacity != 0, Status::InvalidParam)?;

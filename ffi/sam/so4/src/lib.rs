@@ -41,7 +41,7 @@ fn status(body: impl FnOnce() -> Result<(), Status>) -> cs_error_t {
 ///
 /// Call it once, then `sam_register` and `sam_start`. The process must then call `sam_hc_send` at
 /// least every `time_interval` milliseconds; 0 disables that check. If it misses the interval, or
-/// exits before `sam_stop` or `sam_finalize`, `recovery_policy` applies.
+/// exits between `sam_start` and `sam_stop` or `sam_finalize`, `recovery_policy` applies.
 ///
 /// Only the quorum and cmap policy flags need a running daemon.
 ///
@@ -157,7 +157,8 @@ pub extern "C" fn sam_hc_callback_register(cb: sam_hc_callback_t) -> cs_error_t 
 /// Sets the signal for a process that misses its heartbeat.
 ///
 /// The supervisor sends `warn_signal` when the process first misses an interval, and SIGKILL when
-/// it misses another. The default is SIGTERM.
+/// it misses another. With a quorum policy, a loss of quorum counts like a missed interval. The
+/// default signal is SIGTERM.
 ///
 /// # Errors
 ///

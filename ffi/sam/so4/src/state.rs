@@ -21,7 +21,7 @@ pub mod policy {
     pub(crate) const QUIT: u32 = 1;
     /// Restart a failed process.
     pub(crate) const RESTART: u32 = 2;
-    /// Run the process only while the partition has quorum.
+    /// Wait for quorum in `sam_start`, and treat a loss of quorum during health checking as a failure.
     pub(crate) const QUORUM: u32 = 8;
     /// Publish the process's state in cmap.
     pub(crate) const CMAP: u32 = 16;

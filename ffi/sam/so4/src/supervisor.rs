@@ -61,13 +61,14 @@ pub fn register() -> Result<u32, Status> {
 enum End {
     /// It exited while health checking was stopped, which is a normal exit.
     Clean,
-    /// It exited while health checking was running, or the supervisor killed it.
+    /// It exited while health checking was running, or the supervisor killed it for a missed heartbeat or lost quorum.
     Failed,
     /// It called `sam_mark_failed`.
     Marked,
 }
 
-/// Updates the child's state in cmap, and exits the supervisor with the last child's exit status.
+/// Exits the supervisor with the last child's exit status. With the cmap policy flag, it first deletes the child's keys
+/// if the child ended cleanly, and otherwise publishes the state `failed`.
 fn exit_supervisor(end: End, status: i32) -> ! {
     let mut state = state::lock();
     state.cluster.disconnect_quorum();

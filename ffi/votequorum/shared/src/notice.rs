@@ -49,7 +49,8 @@ pub struct Callbacks {
     pub members: votequorum_nodelist_notification_fn_t,
     /// Callback for the extra information of quorum devices.
     pub extra: Option<ExtraInfoCallback>,
-    /// Whether this version of the library has the membership callback, so that the daemon should send its events.
+    /// Whether this version of the library has the membership callback. If so, `votequorum_trackstart` asks the daemon
+    /// for membership events too.
     pub lists: bool,
     /// Converts a node's state to the value that this version of the library reports in node lists.
     pub state: fn(&NodeState) -> u32,

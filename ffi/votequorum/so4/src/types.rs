@@ -18,7 +18,7 @@ pub const VOTEQUORUM_INFO_FLAG_QUORATE: c_int = 8;
 
 /// Node id that denotes the local node.
 pub const VOTEQUORUM_NODEID_US: c_int = 0;
-/// Node id of the quorum device in corosync 1.
+/// Node id of the quorum device in corosync 1. In evensong's node lists, the device has id 0.
 pub const VOTEQUORUM_NODEID_QDEVICE: c_int = -1;
 
 /// The node is joining; never reported.

@@ -78,8 +78,8 @@ pub unsafe extern "C" fn votequorum_model_initialize(
     };
     let connect = || {
         let new = Instance::<Votequorum>::initialize(callbacks)?;
-        // The daemon sends extra information events only to clients that have made this request. The reply is not
-        // needed.
+        // The daemon sends extra information events only to clients that have requested such information, so make one
+        // request now. The reply is not needed.
         let _answer = callbacks.extra.map(|_| extra_info_of(new, 0));
         Ok(new)
     };

@@ -74,7 +74,7 @@ impl AsyncGroup {
 
     /// As [`Group::send`]. If the future is dropped before it completes, nothing has been sent.
     pub async fn send(&self, message: &[u8]) -> Result<()> {
-        // `false`: nothing reads the group's events while this call borrows the group.
+        // `has_reader` is false, because nothing reads the group's events while this call borrows the group.
         self.0.handle.sender.sleep_and_send(message, false).await
     }
 

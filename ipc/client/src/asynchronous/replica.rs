@@ -15,7 +15,8 @@ const LOCK_PAUSE: Duration = Duration::from_millis(1);
 /// A [`Replica`](crate::Replica) for a tokio runtime with time enabled. Share it between tasks with an `Arc`.
 ///
 /// As with a `Replica`, the state changes on the replica's own thread. Neither a call nor the drop blocks a runtime
-/// thread to wait for it. All futures are cancel-safe, but an update that has been submitted is not cancelled.
+/// thread to wait for the replica's thread. All futures are cancel-safe, but an update that has been submitted is not
+/// cancelled.
 ///
 /// ```
 /// # let _daemon = evensong_lab::Daemon::for_example();
@@ -157,7 +158,7 @@ impl<S: StateMachine> AsyncReplica<S> {
 impl<S: StateMachine> Drop for AsyncReplica<S> {
     fn drop(&mut self) {
         self.shared.close(Error::Stopped("it was dropped"));
-        // The thread may be busy with the state, and must not keep this process in the group meanwhile.
+        // The replica's thread may be busy with the state, and must not keep this process in the group meanwhile.
         self.connection.shut_down();
     }
 }

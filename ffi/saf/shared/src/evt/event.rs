@@ -166,7 +166,7 @@ unsafe fn copy_prefix(buffer: *mut u8, capacity: u64, bytes: &[u8]) -> Result {
 ///
 /// On an allocated event, the call succeeds with no data in openais of June 2005, and fails from openais 0.70 on,
 /// although both have the same soname. Only clients of June 2005 may pass a NULL size. So after such a call on an
-/// allocated event, all calls on that event behave as in June 2005.
+/// allocated event, this function treats that event as in June 2005, even if a later call passes a size.
 pub unsafe fn data(handle: u64, buffer: *mut c_void, size: Option<&mut SaSizeT>, rules: Rules) -> Result {
     ensure(size.is_some() || rules == Rules::Lax, Status::InvalidParam)?;
     EVENTS.with(handle, |event| {

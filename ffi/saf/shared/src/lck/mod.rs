@@ -28,7 +28,7 @@ struct Lock {
     unlocks: usize,
 }
 
-/// Whether the client still expects callbacks for the lock.
+/// Whether the client still expects callbacks for the lock: its id is known, and no asynchronous unlock is pending.
 fn is_wanted(lock: SaLckLockIdT) -> bool {
     LOCKS.with(lock, |lock| Ok(lock.unlocks == 0)).unwrap_or(false)
 }

@@ -35,6 +35,7 @@ fn capacity(buffer: &SaMsgMessageT) -> u64 {
 }
 
 /// Copies a received message to the client's buffer and its send time to `sent`, and returns the sender id.
+/// If the buffer is too small, it sets `buffer.size` to the size needed and fails with `SA_AIS_ERR_NO_SPACE`.
 unsafe fn incoming(answer: Option<Answer>, buffer: &mut SaMsgMessageT, sent: *mut SaTimeT) -> Result<SaMsgSenderIdT> {
     match answer {
         Some(Answer::Message { message, sender }) => {

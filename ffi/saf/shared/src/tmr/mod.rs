@@ -102,7 +102,8 @@ enum Step {
     Return,
 }
 
-/// Runs callbacks. Like the runtime's dispatch loop, this frame has no destructor and holds no lock.
+/// Runs callbacks. The thread may be cancelled while it waits, or exit inside a callback. So, as in
+/// `evensong_runtime::dispatch`, this function's stack frame has no destructor and holds no lock.
 pub fn dispatch(handle: SaTmrHandleT, flags: u32) -> SaAisErrorT {
     let Some(mode) = mode(flags) else { return SaAisErrorT::SA_AIS_ERR_INVALID_PARAM };
     let mut began = None;

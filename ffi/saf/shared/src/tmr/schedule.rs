@@ -101,7 +101,8 @@ impl Schedule {
     }
 
     /// Returns the timer that is most overdue at `now`, after rescheduling it if it is periodic and removing it
-    /// otherwise. All missed periods of a timer are reported as one.
+    /// otherwise. All missed periods of a timer are reported as one. If the client has asked to skip all of them, the
+    /// timer is rescheduled but not returned.
     pub fn expire(&mut self, now: [i64; 2]) -> Option<(SaTmrTimerIdT, Timer)> {
         loop {
             let overdue = |clock: usize| self.clocks[clock].first().map(|(deadline, id)| (now[clock] - deadline, id));
