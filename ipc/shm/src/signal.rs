@@ -2,8 +2,9 @@
 //!
 //! The sleeper sets the flag (it "announces" that it will sleep), and then checks the position once more for work. The
 //! waker publishes its work in the position, and then checks the flag. Each puts a full fence between its store and its
-//! load, as in Dekker's algorithm, so at least one of them sees the other's store. Only one side can swap the flag from
-//! 1 to 0, so there is at most one wake-up. `tests/loom.rs` model-checks the handshake.
+//! load, as in Dekker's algorithm, so at least one of them sees the other's store. Either side may swap the flag back
+//! to 0, but only the first swap finds it set, so an announcement causes at most one wake-up. `tests/loom.rs`
+//! model-checks the handshake.
 
 #[cfg(loom)]
 use loom::sync::atomic::{fence, AtomicU32, Ordering};

@@ -68,7 +68,8 @@ fn find_free_units(used: u32, count: u32) -> Option<u32> {
     (starts != 0).then(|| starts.trailing_zeros())
 }
 
-/// Allocates consecutive units for `len` bytes, all within one word of the bitmap.
+/// Allocates consecutive units for `len` bytes, all within one word of the bitmap. Returns `None` if no word has
+/// enough consecutive free units, or if the connection has no zero-copy area.
 pub fn allocate(memory: &Memory, len: u32) -> Option<Block> {
     allocate_from(memory, if len <= SMALL_MAX { SMALL } else { LARGE }, len)
 }

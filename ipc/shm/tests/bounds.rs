@@ -90,7 +90,7 @@ fn areas_must_be_inside_the_mapping_and_disjoint() {
             assert_eq!(result.map_err(|error| error.kind()), Err(ErrorKind::InvalidData), "{layout:?}");
         }
     }
-    assert!(Memory::receive(fd.as_fd(), Welcome { loan_offset: 0, ..valid }).is_ok(), "an empty area overlaps nothing");
+    assert!(Memory::receive(fd.as_fd(), Welcome { loan_offset: 0, ..valid }).is_ok(), "an empty area was rejected");
 }
 
 #[cfg(target_pointer_width = "64")]

@@ -2,7 +2,7 @@
 //! interleaving, in the longer tests up to a bound on the number of preemptions.
 //!
 //! Run with `RUSTFLAGS="--cfg loom" cargo test -p evensong-shm --test loom --profile plain`.
-//! The model uses the real handshake (`signal`) and the real placement (`plan`); record
+//! The model uses the real handshake (`signal`) and the real placement (`place`); record
 //! contents are loom cells, so that a read that is not ordered after its write is an error.
 
 #![cfg(loom)]
@@ -25,8 +25,9 @@ struct Shared {
     head: AtomicU32,
     asleep: AtomicU32,
     space_wanted: AtomicU32,
-    /// Pending wake-ups of the consumer and of the producer. They stand for a byte in the socket and a futex wake.
+    /// Pending wake-ups of the consumer. Each stands for a byte in the socket.
     wakeups: AtomicU32,
+    /// Pending wake-ups of the producer. Each stands for a futex wake.
     space_wakeups: AtomicU32,
     cells: Vec<UnsafeCell<u32>>,
 }
@@ -271,7 +272,7 @@ impl Descriptor {
         assert!(!pending || readable == 1 || self.byte_missing, "an event is pending, but the byte is lost");
         assert!(pending || readable == 0, "the socket is readable without a pending event");
         assert!(!(readable == 1 && self.byte_missing), "the client would request a second wake-up byte");
-        assert!(readable == 0 || words.armed.load(Ordering::Acquire) == 0, "armed although a byte is unread");
+        assert!(readable == 0 || words.armed.load(Ordering::Acquire) == 0, "the flag is set with a byte unread");
     }
 }
 
@@ -337,7 +338,7 @@ fn descriptor_is_exact_during_a_callback() {
         assert!(!descriptor.byte_missing);
         let pending = words.tail.load(Ordering::Acquire) != descriptor.head;
         let readable = words.bytes.load(Ordering::Acquire);
-        assert!(readable <= 1 && (!pending || readable == 1), "pending {pending}, {readable} bytes");
+        assert!(readable <= 1 && (!pending || readable == 1), "{readable} wake-up bytes; event pending: {pending}");
     });
 }
 

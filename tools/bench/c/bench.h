@@ -9,8 +9,9 @@
  *    -s SIZE[,SIZE]   write sizes in bytes
  *    -S SERIES        sizes by name: classic (100 to 1400), x5 (64, then five times as much each),
  *                     thousands (1000 to 50000), evs (1, 1001, ... 199001), openais (1, 1001, ... 49001)
- *    -d               stop the clock at the last delivery, not the last write (cpgbench[zc], evsbench, evtbench)
- *    -u SECONDS       an unreported warm-up before each size (not in chatbench, cpgbeside and cpgmulti)
+ *    -d               stop the clock at the last delivery, not the last write
+ *                     (cpgbench, cpgbenchzc, cpgbeside, evsbench and evtbench)
+ *    -u SECONDS       an unreported warm-up before each size (not in chatbench, cpgbeside, cpgflood and cpgmulti)
  *    -j               print one JSON line per size instead of the classic line
  *    -J               print both lines
  * An error prints one line on stderr and exits with status 1. A usage error exits with status 2.
@@ -131,10 +132,11 @@ static inline void bench_nap(long microseconds)
 static volatile sig_atomic_t bench_time_over;
 
 /*
- * The seconds of -u, and whether the current run is a warm-up. With -u, each size is listed twice in the options, and
- * bench_start_alarm() alternates between a warm-up and a measured run.
+ * The seconds of -u. With -u, each size is listed twice in the options, and bench_start_alarm() alternates between a
+ * warm-up and a measured run.
  */
 static double bench_warm_up;
+/* Whether the current run is a warm-up. */
 static int bench_warming;
 
 static inline void bench_on_alarm(int number)
@@ -172,7 +174,10 @@ static inline double bench_rate(const struct bench_result *result, uint64_t coun
 	return result->seconds > 0 ? (double)count / result->seconds : 0;
 }
 
-/* Prints a result. Scripts parse the classic line, so its wording and order must not change. */
+/*
+ * Prints a result, unless the run was a warm-up. The classic line shows `count` with the label `what`; the rate in the
+ * JSON line is always that of `in_time`. Scripts parse the classic line, so its wording and order must not change.
+ */
 static inline void bench_print(const struct bench_options *options, const struct bench_result *result,
 			       const char *what, uint64_t count)
 {

@@ -261,6 +261,7 @@ int main(int argc, char **argv)
 	for (uint32_t seat = 0; seat < CHAT_USERS; seat++)
 		if (fork_child())
 			run_seat(seat, listener);
+	/* Each user becomes ready twice: in its send thread and in its receive thread. */
 	if (!await(&shared->ready_threads, 2 * users, bench_now() + SETUP_SECONDS))
 		bench_fail(&chat.options, "the users did not all join within %.0f s", SETUP_SECONDS);
 	start = bench_now();

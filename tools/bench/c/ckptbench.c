@@ -16,7 +16,10 @@
 static struct bench_options options;
 static SaVersionT version = { 'B', 1, 1 };
 static SaCkptHandleT service;
-/* The option letter (f, w, r, or 0 for none), that option's argument, and the current number of ring members. */
+/*
+ * `mode` is the option letter (f, w, r, or 0 for none), and `amount` is that option's argument.
+ * `members` is the current number of ring members.
+ */
 static unsigned mode, amount, members;
 
 static int own_option(const struct bench_options *given, int option, const char *value)

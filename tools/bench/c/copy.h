@@ -8,9 +8,11 @@
 #include <stdint.h>
 #include <string.h>
 
-/* In bytes: the block that one loop iteration copies, a cache line, and the prefetch distance. */
+/* The size in bytes of the block that one loop iteration copies. */
 #define STEP 256
+/* The size of a cache line in bytes. */
 #define LINE 64
+/* The prefetch distance in bytes. */
 #define AHEAD 2048
 
 typedef void copy_fn(char *to, const char *from, size_t len);
@@ -24,7 +26,7 @@ static void copy_libc(char *to, const char *from, size_t len)
 }
 
 #ifdef __x86_64__
-/* Vector types. Compiling <immintrin.h> for them would take longer than a quick benchmark run. */
+/* The vector types are defined here, because compiling <immintrin.h> would take longer than a quick benchmark run. */
 typedef long long xmm __attribute__((vector_size(16), aligned(1), may_alias));
 typedef long long ymm __attribute__((vector_size(32), aligned(1), may_alias));
 
@@ -67,7 +69,7 @@ static void copy_movsb(char *to, const char *from, size_t len)
 }
 #endif
 
-/* The routine with this name, or NULL if the CPU cannot run it. */
+/* The routine with this name, or NULL if the name is unknown or the CPU cannot run the routine. */
 static copy_fn *copy_named(const char *name)
 {
 #ifdef __x86_64__

@@ -92,6 +92,7 @@ int main(int argc, char **argv)
 {
 	struct bench_options options, line;
 	struct bench_result result;
+	/* The rates of the first phase, and of the second phase, in which the reader is stopped. */
 	double before, beside;
 	size_t size;
 	char *data;

@@ -8,8 +8,9 @@
  *
  * The macro GENERATION selects the API: 2005 (openais of 2005, with IP addresses as nodes), 80 (openais 0.80) or, by
  * default, 140 (corosync 1.4). The openais variants keep at most 10 messages outstanding, spin on evs_dispatch
- * meanwhile, and stop at 49001 bytes. -w sets that window; 0 means no limit, as in corosync 1. If STATIC is defined,
- * the 2005 variant implements that version's socket protocol itself, like a statically linked binary.
+ * at that limit, and stop at 49001 bytes. They also leave one of the three groups before they send. -w sets the limit
+ * on outstanding messages; 0 means no limit, as in corosync 1. If STATIC is defined, the 2005 variant implements that
+ * version's socket protocol itself, like a statically linked binary.
  */
 #include "bench.h"
 #include <arpa/inet.h>
@@ -127,7 +128,7 @@ static void run(const struct bench_options *options, evs_handle_t handle, size_t
 	bench_start_alarm(options->seconds);
 	begun = bench_now();
 	do {
-		/* With a window, imitate openais's loop: it formats each message, at a measurable cost on one node. */
+		/* With a window, format each message as openais's loop does. The cost shows in a one-node run. */
 		if (window != 0)
 			snprintf(data, TEXT_MAX, "message number %d\n", (int)result->writes);
 		if (window == 0 || result->writes - delivered < window) {

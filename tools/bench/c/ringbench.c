@@ -1,5 +1,5 @@
 /*
- * ringbench - measures the throughput of a ring. One instance runs on each node, all in one cpg group. The first
+ * ringbench - measures the throughput of a ring. NODES instances, usually one per node, join one cpg group. The first
  * SENDERS instances send as fast as they can, and all verify every byte that they receive. A message counts only when
  * all have it: the time runs from the START message until the last member has reported its count.
  *
@@ -7,8 +7,8 @@
  *           [-p MICROSECONDS] [-w MESSAGES] [-j|-J]
  *
  * -H checks only the order and length of messages, and must be given to all members. -m zcb sends from a zero-copy
- * buffer. -w limits the number of undelivered messages of a sender. A sender pauses for the time of -p when it reaches
- * that limit or gets CS_ERR_TRY_AGAIN.
+ * buffer, and needs -i 0. -w limits the number of undelivered messages of a sender. A sender pauses for the time of -p
+ * when it reaches that limit or gets CS_ERR_TRY_AGAIN.
  *
  * Index 0 is the leader. It starts each size, prints the results, and finally tells the others to exit. Consecutive
  * runs need different group names, because a run would mistake the exits of the previous run's processes for failures

@@ -1,5 +1,5 @@
 //! Measures the raw capacity of a lab (a cluster in network namespaces), as an upper bound for the daemons' throughput.
-//! One node sends plain UDP, and every other node receives.
+//! One node sends plain UDP, and all other nodes receive.
 
 use std::time::Duration;
 

@@ -40,7 +40,8 @@ pub fn rust_program(package: &str) -> Result<PathBuf, String> {
     Ok(std::env::current_exe().map_err(|e| e.to_string())?.with_file_name("../release").join(package))
 }
 
-/// Compiles `<sources>/<name>.c` into `<into>/<name>`.
+/// Compiles `<sources>/<name>.c` into `<into>/<name>`. The names in `OLD_EVS` and `STATIC_EVS` have no source file of
+/// their own; they are built from `evsbench.c`.
 pub fn program(sources: &Path, name: &str, into: &Path, headers: Headers) -> Result<PathBuf, String> {
     let old = OLD_EVS.iter().find(|old| old.0 == name).or((name == STATIC_EVS).then_some(&OLD_EVS[0]));
     let source = sources.join(format!("{}.c", if old.is_some() { "evsbench" } else { name }));

@@ -33,7 +33,7 @@ const SPANS: [(&str, usize); 3] =
     [("alone, 128 KiB buffers", 128 << 10), ("alone, 2 MiB buffers", 2 << 20), ("alone, 64 MiB buffers", 64 << 20)];
 /// The name of each whole benchmark run, and the number of members in its group.
 const GROUPS: [(&str, usize); 2] = [("evsbench", 1), ("cpg, 8 more members", 9)];
-/// The table shows every routine at this size, and the plot at all sizes.
+/// The only message size at which the table shows routines other than `SELECTED`. The plot shows all sizes.
 const TABLE_SIZE: usize = 40_000;
 
 /// The routines of `c/copy.h` that this CPU can run, libc first.
@@ -72,7 +72,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
         if !session.begin_case(case, 1, report) {
             continue;
         }
-        // Several members run ringbench, whose messages must be large enough for its header.
+        // A group of several members runs ringbench instead of evsbench. Each message must hold ringbench's header.
         let sizes = &Vec::from_iter(sizes.iter().map(|&size| if members > 1 { size.max(64) } else { size }));
         let mut rows = rows(case, "msg/s", sizes, &routines);
         for (index, routine) in (0..extent.runs).flat_map(|_| routines.iter().enumerate()) {
@@ -120,7 +120,7 @@ fn alone(session: &Session, span: usize, sizes: &[usize], routines: &[&str], sec
     Ok((0..routines.len()).flat_map(|routine| rates.iter().skip(routine).step_by(routines.len()).copied()).collect())
 }
 
-/// Evensong with all copies made by `routine`.
+/// Evensong with an environment that makes it copy with `routine`. For `SELECTED`, the environment is unchanged.
 fn side(session: &Session, routine: &str, preload: &Path) -> Side {
     let mut side = session.ours.clone();
     if routine != SELECTED {

@@ -120,7 +120,8 @@ impl Evs<'_> {
     }
 
     /// Compares evsbench for the API of corosync 1, which does not limit its outstanding messages, with cpgbench. Then
-    /// compares the older APIs with that of corosync 1. All programs run on evensong.
+    /// compares the older APIs with that of corosync 1, all limited to 10 outstanding messages. All programs run on
+    /// evensong.
     fn one_node(&mut self) -> Result<(), String> {
         if !self.session.begin_case("one node", 1, self.report) {
             return Ok(());

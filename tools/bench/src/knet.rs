@@ -126,7 +126,8 @@ impl Test {
     }
 }
 
-/// Measures both suites and adds their rows. A failed run adds a note to the report instead of a sample.
+/// Measures the suites and adds their rows. The default and published runs measure only the encrypted suite. A failed
+/// run adds a note to the report instead of a sample.
 fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     for suite in SUITES.iter().take(if extent.is_selective() { 1 } else { SUITES.len() }) {
         let clusters =

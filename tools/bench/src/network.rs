@@ -30,9 +30,9 @@ pub const SPEC: Spec = Spec {
 const NODES: usize = 3;
 /// The node that floods.
 const SENDER: usize = 1;
-/// Message size on shaped links: large enough that cpg headers take 1 % of the link.
+/// Message size on shaped links: large enough that cpg headers take only 1 % of the link.
 const BULK_SIZE: usize = 20_000;
-/// Message size of the flood beside a light group.
+/// Message size of the flood in `Scenario::LightGroup`.
 const FLOOD_SIZE: usize = 1400;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -195,7 +195,7 @@ impl Run<'_> {
     }
 }
 
-/// A number from a program's JSON line.
+/// A number from a program's JSON line. `name` can also be a percentile of the line's histogram, such as `p50_us`.
 pub fn field(line: &str, name: &str) -> Result<f64, String> {
     let mut value: Value = serde_json::from_str(line).map_err(|e| format!("{e}: {line}"))?;
     latency::summarize(&mut value)?;

@@ -50,7 +50,8 @@ pub fn save(report: &Report, directory: &Path) -> Result<(), String> {
     write(files)
 }
 
-/// Makes this the published report. Its JSON has one row per line, for readable diffs.
+/// Makes this the published report. Its JSON has one row per line, for readable diffs. Paths within `root` are
+/// made relative.
 pub fn publish(report: &Report, root: &Path) -> Result<(), String> {
     let json = serde_json::to_string(report).map_err(|e| e.to_string())?;
     let json = json.replace("{\"section\":", "\n{\"section\":").replace(&format!("\"{}/", root.display()), "\"");

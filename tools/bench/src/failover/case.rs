@@ -183,6 +183,7 @@ impl Case {
             Case::Flapping if self.window(window) < FLAPPING_SECONDS => Goal::None,
             Case::Flapping => Goal::ValueAtLeast(if short { 90.0 } else { 80.0 }),
             Case::Lossy => Goal::ValueAtLeast(95.0),
+            // Delivery may stop for the failure timeout plus 2 s. The probes in the rest of the window must be on time.
             Case::Deaf => Goal::ValueAtLeast(((1.0 - (timeout + 2.0) / window).max(0.0) * 1000.0).round() / 10.0),
             Case::Idle => Goal::RatioAtMost { must: 1.0, aim: 0.5 },
         }

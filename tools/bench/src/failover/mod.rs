@@ -34,7 +34,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// The cases of one batch run at the same time. Most batches have a single case, because two stalled rings of 16
-/// evensong nodes beside two rings of corosync would saturate two cores.
+/// evensong nodes together with two rings of corosync would saturate two cores.
 const BATCHES: [&[Case]; 8] = [
     &[Case::Killed, Case::Silent],
     &[Case::Rejecting],

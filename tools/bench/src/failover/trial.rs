@@ -27,7 +27,7 @@ pub struct Outcome {
     pub figure: Result<f64, String>,
     /// Additional results, in seconds.
     pub extras: Vec<(Extra, f64)>,
-    /// The observers' records up to the repair of the fault.
+    /// The observers' records at the end of the main measurement. They omit the later repair for `Extra::Return`.
     pub histories: Histories,
 }
 
