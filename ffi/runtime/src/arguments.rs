@@ -18,7 +18,8 @@ pub fn to_result(error: Status) -> Result<(), Status> {
     }
 }
 
-/// The entries of a C array. A NULL `start` is rejected unless `len` is 0.
+/// The entries of a C array. A NULL `start` is rejected unless `len` is 0. A `len` that is too large for a slice is
+/// rejected too.
 ///
 /// # Safety
 /// `start` is NULL, or an array of `len` entries that does not change during `'a`.

@@ -1,5 +1,5 @@
-//! Code shared by the libraries of the request/reply services (cmap, cfg, quorum and votequorum): the connection behind
-//! a handle, synchronous requests, and event dispatch.
+//! Code shared by the libraries of the request/reply services, such as cmap, cfg, quorum and votequorum: the
+//! connection behind a handle, synchronous requests, and event dispatch.
 //!
 //! A library implements [`Library`] to map its events to callbacks, and its `*_dispatch` function calls [`dispatch()`].
 

@@ -35,16 +35,17 @@ pub trait Source: Sized + 'static {
     /// Whether the handle has been finalized.
     fn is_finalized(&self) -> bool;
 
-    /// The callback for an event; `None` if the client has none. Memory that the callback needs goes into `held`.
+    /// Builds the callback arguments for an event. Returns `None` if the client has no callback for it. Memory that the
+    /// callback needs goes into `held`.
     fn call_for(&self, event: Self::Event<'_>, held: &mut Option<Self::Held>) -> Option<Self::Call>;
 }
 
 /// The result of a dispatch call whose handle is finalized during the call. It differs between upstream releases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Finalized {
-    /// Finalized during a callback.
+    /// The result if the handle is finalized during a callback.
     pub called: Status,
-    /// Finalized while waiting for an event.
+    /// The result if the handle is finalized while the call waits for an event.
     pub waiting: Status,
 }
 

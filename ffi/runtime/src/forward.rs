@@ -7,8 +7,8 @@
 use std::ffi::CStr;
 use std::sync::OnceLock;
 
-/// The newer library (`.so.4`). If it is loaded when the first call with the shared symbol version arrives, all such
-/// calls are forwarded to it.
+/// The newer library (`.so.4`). If the process has already loaded it when the first call with the shared symbol version
+/// arrives, all such calls are forwarded to it.
 pub struct Successor {
     soname: &'static CStr,
     handle: OnceLock<usize>,

@@ -5,7 +5,7 @@
 //! handlers and after a fork.
 //!
 //! A call pins the slot while it uses the item, which means that it increments a reference count in the slot. After the
-//! handle is removed, the last call to unpin the slot drops the item.
+//! handle is removed, the last call that unpins the slot frees it and drops the table's reference to the item.
 
 use std::cell::UnsafeCell;
 use std::ops::Deref;
@@ -163,6 +163,7 @@ mod tests {
         // The pin keeps the item and slot 0 in use, so a new handle gets slot 1.
         assert_eq!((Arc::strong_count(&item), insert() & !CHECK), (2, 1));
         drop(pinned);
+        // Slot 0 is free again. The count is still 2, because slot 1 now holds a reference.
         assert_eq!((Arc::strong_count(&item), insert() & !CHECK), (2, 0));
     }
 

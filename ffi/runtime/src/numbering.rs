@@ -22,7 +22,8 @@ impl DispatchNumbering {
         DispatchNumbering { variable, first: AtomicU32::new(0) }
     }
 
-    /// Reads the variable. Fails if it names no release with this soname.
+    /// Selects the numbering by the environment variable. If it is unset or empty, the flags start at 0. Any other
+    /// value must name a release with this soname, or the call fails.
     pub fn select(&self) -> Result<(), Status> {
         let first = match secure_env(self.variable).unwrap_or_default().as_slice() {
             b"" | b"0.79" | b"0.80" | b"0.81" | b"0.82" | b"0.83" | b"0.84" | b"0.90" | b"0.91" | b"0.92" => 0,

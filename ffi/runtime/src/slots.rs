@@ -194,6 +194,7 @@ mod tests {
         let given = Arc::clone(&count);
         let thread = std::thread::spawn(move || {
             SLOTS.with(|slots| {
+                // The frame addresses 2 and 1 are outside the thread's stack, so `put` itself abandons no call.
                 let mut first = slots.put(Counted(Some(Arc::clone(&given))), 2);
                 let second = slots.put(Counted(Some(Arc::clone(&given))), 1);
                 assert_ne!(first, second);

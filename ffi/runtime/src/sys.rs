@@ -1,5 +1,5 @@
-//! Wrappers for the C library: thread cancellation state, stack bounds and randomness. None of these calls is a
-//! cancellation point.
+//! Wrappers for libc: thread cancellation state, stack bounds and randomness. None of these calls is a cancellation
+//! point.
 
 extern "C" {
     fn pthread_setcancelstate(state: libc::c_int, old: *mut libc::c_int) -> libc::c_int;

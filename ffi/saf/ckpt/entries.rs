@@ -147,7 +147,8 @@ pub extern "C" fn saCkptCheckpointRetentionDurationSet(
 ///
 /// # Errors
 /// - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.
-/// - `SA_AIS_ERR_BAD_OPERATION`: the checkpoint is not collocated.
+/// - `SA_AIS_ERR_BAD_OPERATION`: the checkpoint is not collocated, or was created with
+///   `SA_CKPT_WR_ALL_REPLICAS`.
 #[no_mangle]
 pub extern "C" fn saCkptActiveReplicaSet(checkpointHandle: SaCkptCheckpointHandleT) -> SaAisErrorT {
     call(&|| ckpt::set_active_replica(checkpointHandle))
@@ -226,8 +227,8 @@ pub unsafe extern "C" fn saCkptSectionExpirationTimeSet(
 
 /// Starts an iteration over sections.
 ///
-/// `saCkptSectionIterationNext` reports the chosen sections as they are now, in creation order. Release the
-/// iteration with `saCkptSectionIterationFinalize`.
+/// `saCkptSectionIterationNext` reports the chosen sections in creation order, as they were when the iteration
+/// started. Release the iteration with `saCkptSectionIterationFinalize`.
 #[no_mangle]
 pub unsafe extern "C" fn saCkptSectionIterationInitialize(
     checkpointHandle: SaCkptCheckpointHandleT,

@@ -14,7 +14,9 @@ use crate::types::{evs_callbacks_t, evs_ring_id};
 /// The client's callbacks. They gained a handle and a ring id in corosync 0.100, without a new soname.
 #[derive(Clone, Copy)]
 pub enum Callbacks {
+    /// The callbacks of corosync 0.100 and later.
     Current(evs_callbacks_t),
+    /// The callbacks of corosync 0.96 to 0.99.
     Early(early::evs_callbacks_t),
 }
 

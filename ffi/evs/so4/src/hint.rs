@@ -22,7 +22,7 @@ impl FirstCall {
     }
 
     /// Runs a callback, which may leave through `longjmp`. During the first call, a `SIGSEGV` prints the hint, unless
-    /// the variable is set or the program has installed its own handler.
+    /// `EVENSONG_EVS4_RELEASE` is set or the program has installed its own handler.
     #[inline]
     pub fn run(&self, callback: impl FnOnce()) {
         let is_first = self.0.load(Relaxed) && self.0.swap(false, Relaxed);

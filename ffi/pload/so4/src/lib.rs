@@ -119,6 +119,7 @@ pub unsafe extern "C" fn pload_initialize(
     callbacks: *mut pload_callbacks_t,
 ) -> pload_error_t {
     let _ = callbacks;
+    // A connection attempt gives `CS_ERR_LIBRARY` if the daemon is not running.
     let absent = |error| if error == Status::Library { Status::TryAgain } else { error };
     let connect = || Instance::<Pload>::initialize(()).map_err(absent);
     // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
@@ -139,8 +140,9 @@ pub unsafe extern "C" fn pload_fd_get(handle: pload_handle_t, fd: *mut c_int) ->
     pload_error_t::from_status(status(|| unsafe { output(fd, descriptor) }))
 }
 
-/// Makes every node send `msg_count` messages of `msg_size` bytes (at most 1000000), and returns
-/// when the test starts. Each node logs the duration. `code` has no effect on the test.
+/// Makes every node send `msg_count` messages of `msg_size` bytes, and returns when the test starts.
+/// The largest `msg_size` is 1000000. Each node logs the duration and the throughput. `code` has no
+/// effect on the test.
 ///
 /// Returns `PLOAD_ERR_NOT_SUPPORTED` if the ring includes a corosync node, because corosync's
 /// daemon would exit after the test.

@@ -1,6 +1,6 @@
 // The stubs that only `libSaAmf.so.1` and `libais.so.1` export: the functions of AMF A.01.01, whose error type
-// `SaErrorT` is numbered differently from `SaAisErrorT`. Both versions of AMF used this soname, so `saAmfInitialize`
-// chooses the numbering by the release code in its version argument.
+// `SaErrorT` is numbered differently from `SaAisErrorT`. Both release A and release B of AMF used these sonames, so
+// `saAmfInitialize` chooses the numbering by the release code in its version argument.
 
 const SA_ERR_NOT_SUPPORTED: u32 = 20;
 

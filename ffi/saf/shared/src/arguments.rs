@@ -87,7 +87,8 @@ pub(crate) fn allocate<T: Copy>(items: &[T]) -> Result<*mut T> {
     Ok(copy)
 }
 
-/// Copies `items` to the client's buffer, or allocates one if that is NULL. Returns the buffer.
+/// Copies `items` to the client's buffer, or allocates one if that is NULL. Returns the buffer. If the client's buffer
+/// is too small, nothing is copied and the error is `SA_AIS_ERR_NO_SPACE`.
 ///
 /// # Safety
 /// `buffer` is NULL or has room for `capacity` elements.
@@ -101,7 +102,7 @@ pub(crate) unsafe fn fill<T: Copy>(buffer: *mut T, capacity: u64, items: &[T]) -
     Ok(buffer)
 }
 
-/// Checks the requested version and replaces it with the supported one.
+/// Checks the requested version, and replaces it with the supported one even if the check fails.
 pub(crate) fn negotiate(version: Option<&mut SaVersionT>, (release, major, minor): Version) -> Result {
     let version = version.ok_or(Status::InvalidParam)?;
     let supported = SaVersionT { releaseCode: release as c_char, majorVersion: major, minorVersion: minor };

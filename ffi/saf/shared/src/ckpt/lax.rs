@@ -1,5 +1,5 @@
 //! Emulates the more permissive ("lax") checkpoint rules of `libSaCkpt.so.1`: every checkpoint has a default section,
-//! section ids may have any length, and writes may exceed `maxSectionSize`.
+//! section ids may have any length, and `saCkptCheckpointWrite` may exceed `maxSectionSize`.
 //!
 //! The daemon implements only the stricter rules of later releases. So the library creates such a checkpoint with
 //! widened attributes: huge size limits and, if `maxSections` exceeds 1, one more section. That is an ordinary section
@@ -48,6 +48,7 @@ pub fn widen(attributes: &Attributes) -> Result<Attributes> {
 
 /// Returns the attributes that the client gave, or `None` if these attributes are not widened.
 pub fn restore(attributes: &Attributes) -> Option<Attributes> {
+    // `widen` cannot add a section to `u32::MAX`, so none is subtracted from that value.
     let reserved = has_reserved_section(attributes) && attributes.max_sections != u32::MAX;
     (attributes.flags & WIDENED != 0).then(|| toggle(attributes, attributes.max_sections - u32::from(reserved)))
 }

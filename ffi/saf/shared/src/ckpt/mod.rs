@@ -60,6 +60,7 @@ pub fn open(
     let object = Object::new(API, session, flags, known)?;
     ensure(object.has(SA_CKPT_CHECKPOINT_CREATE) == attributes.is_some(), Status::InvalidParam)?;
     let create = attributes.map(|attributes| {
+        // Apart from `COLLOCATED`, exactly one flag must be set: the one that selects how replicas are updated.
         let update = attributes.creationFlags & !COLLOCATED;
         ensure(matches!(update, ALL_REPLICAS | ACTIVE_REPLICA | ACTIVE_REPLICA_WEAK), Status::InvalidParam)?;
         time::duration(attributes.retentionDuration).map(|retention| Attributes {
@@ -73,7 +74,7 @@ pub fn open(
     });
     let (handle, is_lax, plain) = (object.handle, rules == Rules::Lax, create.transpose()?);
     let widened = plain.as_ref().map(lax::widen).transpose()?;
-    // `own` is the encoding with which this soname creates checkpoints.
+    // `own` holds the attributes in the encoding (widened or plain) with which this soname creates checkpoints.
     let (own, other) = if is_lax { (widened, plain) } else { (plain, widened) };
     // Under the lax rules, even a reader may have to create the default section, so it opens the checkpoint for
     // writing. `call` enforces the access mode that the client requested.
@@ -156,6 +157,8 @@ fn payload(data: &[u8]) -> Result<Blob> {
     ensure(data.len() <= DATA_MAX, Status::NoResources).map(|()| data.into())
 }
 
+/// Creates a section. A section id whose `id` pointer is NULL asks the daemon to generate an id, which is then stored
+/// in the client's structure.
 pub unsafe fn create_section(handle: u64, attributes: &SaCkptSectionCreationAttributesT, data: &[u8]) -> Result {
     // SAFETY: the client passes NULL or valid pointers.
     let (id, generate) = unsafe { (section_id(attributes.sectionId)?, input(attributes.sectionId)?.id.is_null()) };

@@ -10,7 +10,7 @@ pub type SaCkptHandleT = SaUint64T;
 pub type SaCkptCheckpointHandleT = SaUint64T;
 /// An iteration over sections.
 pub type SaCkptSectionIterationHandleT = SaUint64T;
-/// Replication flags. Every node holds a replica, whichever are set.
+/// Replication flags. Every node holds a replica, whichever flags are set.
 pub type SaCkptCheckpointCreationFlagsT = SaUint32T;
 /// Flags for opening a checkpoint.
 pub type SaCkptCheckpointOpenFlagsT = SaUint32T;

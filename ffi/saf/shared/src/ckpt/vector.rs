@@ -51,6 +51,7 @@ pub unsafe fn write(handle: u64, vector: *const Element, count: u32, failed: *mu
 }
 
 pub unsafe fn read(handle: u64, vector: *mut Element, count: u32, failed: *mut u32) -> Result {
+    // An element without a buffer reads to the end of the section, and `fill` allocates the buffer for it.
     let capacity = |element: &Element| if element.dataBuffer.is_null() { u64::MAX } else { element.dataSize };
     let convert = |element: &Element| {
         // SAFETY: the client passes NULL or valid pointers.

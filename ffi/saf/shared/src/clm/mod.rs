@@ -25,7 +25,7 @@ struct Membership {
     /// Which nodes a change notification lists; `None` while the client does not track changes.
     tracking: Mutex<Option<Listing>>,
     /// For each node: its id, the view in which it joined, and its join time. The daemon reports only the time since
-    /// the join, so the result is cached to keep `bootTimestamp` the same in every call.
+    /// the join, so the computed join time is cached to keep `bootTimestamp` the same in every call.
     joins: Mutex<Vec<(u32, u64, SaTimeT)>>,
 }
 
