@@ -51,7 +51,7 @@ impl<T> CheckedMutex<T> {
         self.holder.load(Ordering::Relaxed) == sys::thread_id()
     }
 
-    /// `None` if this thread already holds it, and in a child if it was locked at the fork.
+    /// Locks the mutex. `None` if this thread already holds it, or if a forked child has waited for `CHILD_TIMEOUT`.
     #[inline]
     pub(crate) fn lock(&self, creator: &Creator) -> Option<CheckedGuard<'_, T>> {
         let me = sys::thread_id();

@@ -15,9 +15,9 @@ use evensong_shm::{signal, Consumer};
 use crate::channel::{Channel, Wakeup};
 use crate::sys;
 
-/// How many times the client tries to read a byte that the daemon is about to send before it sleeps, and the spins
-/// between those attempts.
+/// How many times the client tries to read a byte that the daemon is about to send before it sleeps.
 const BYTE_ATTEMPTS: u32 = 40;
+/// The number of spins between two of those attempts.
 const BYTE_SPINS: u32 = 8;
 /// Longest sleep for that byte before a recheck.
 const BYTE_TIMEOUT: Duration = Duration::from_millis(2);
@@ -28,7 +28,8 @@ const PING_PONG_ROUNDS: u32 = 4;
 pub struct Readiness {
     /// Whether the socket is neither armed nor readable, because an event arrived while it was being armed.
     byte_missing: bool,
-    /// Consecutive times that the queue was drained after exactly one message was sent.
+    /// Consecutive times that the client sent exactly one message, waited for the socket and drained the queue. The
+    /// count stops at `PING_PONG_ROUNDS`.
     round_trips: u32,
     /// Whether the client dispatches without waiting for the socket, as last reported to the daemon.
     polling: bool,
@@ -83,7 +84,7 @@ impl Readiness {
         channel.activity.set_ping_pong(self.round_trips == PING_PONG_ROUNDS);
     }
 
-    /// Reads the daemon's byte and arms the socket; false if an event has arrived.
+    /// Reads the daemon's byte and arms the socket; false if an event has arrived or the connection has ended.
     pub fn arm(&mut self, channel: &Channel, consumer: &mut Consumer) -> bool {
         let (armed, tail) = (channel.control().event_armed(), channel.control().event_tail());
         if armed.load(Ordering::Acquire) != 0 {
@@ -104,7 +105,8 @@ impl Readiness {
         empty
     }
 
-    /// Replaces the missing byte before an event is delivered: its callback or another thread may poll for the next.
+    /// Ends the `byte_missing` state before an event is delivered, because its callback or another thread may poll for
+    /// the next event. Arms the socket if no further event is pending, and otherwise asks the daemon for a byte.
     #[cold]
     pub fn restore(&mut self, channel: &Channel, consumer: &mut Consumer) {
         self.byte_missing = false;
@@ -151,8 +153,8 @@ fn drain(channel: &Channel, consumer: &mut Consumer) -> Drained {
                 if channel.control().event_armed().load(Ordering::Acquire) != 0 {
                     return Drained::Rearmed;
                 }
-                // A byte that the client has requested can take long if the daemon is busy, so do not delay a new
-                // event.
+                // A byte that the client has requested can take long if the daemon is busy, so stop waiting for it when
+                // a new event is in the ring buffer.
                 if !consumer.is_empty(channel.control().event_tail()) {
                     return Drained::Interrupted;
                 }
@@ -162,7 +164,7 @@ fn drain(channel: &Channel, consumer: &mut Consumer) -> Drained {
                 if attempts > BYTE_ATTEMPTS + 1 && channel.timeout.is_some() {
                     return Drained::Late;
                 } else if attempts > BYTE_ATTEMPTS {
-                    // Rearming does not make the socket readable, hence the timeout.
+                    // The daemon may rearm the socket instead of sending the byte, so this poll needs a timeout.
                     sys::poll_in(channel.fd(), BYTE_TIMEOUT);
                 } else {
                     (0..BYTE_SPINS).for_each(|_| std::hint::spin_loop());

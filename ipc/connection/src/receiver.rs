@@ -36,8 +36,8 @@ impl Receiver {
         &self.connection
     }
 
-    /// Releases the event that was taken last, and returns whether there is another. After `false`, wait for the
-    /// descriptor.
+    /// Releases the event that was taken last, and returns whether there is another. An event that was found but not
+    /// taken is found again. After `false`, wait for the descriptor.
     #[inline(always)]
     pub fn find(&mut self) -> Result<bool, Status> {
         if self.found.is_none() {

@@ -18,8 +18,9 @@ pub const LIVENESS_INTERVAL: Duration = Duration::from_millis(100);
 /// While the daemon keeps up, only this first part of the ring buffer is used, so that it stays in the cache.
 const WARM: Return = Return::within(256 * 1024);
 /// How many times a ping-pong client (one that waits for an event after each message) checks for the next event in
-/// memory, and then on the socket.
+/// shared memory.
 const EVENT_SPINS: u32 = 200;
+/// How many times that client then polls the socket for the daemon's byte, if the event has arrived.
 const EVENT_POLLS: u32 = 40;
 
 /// The total length of a message; `CS_ERR_TOO_BIG` at 4 GiB or more.
@@ -231,7 +232,8 @@ pub fn wait_for_space(channel: &Channel, timeout: Duration) {
 }
 
 /// Waits a few microseconds for the event that a ping-pong client is about to poll for. The event would otherwise
-/// arrive just after the client has gone to sleep, and the wake-up costs many times as much.
+/// arrive just after the client has gone to sleep, and the wake-up costs many times as much. If no event arrives, the
+/// client no longer counts as a ping-pong client.
 fn spin_for_event(channel: &Channel) {
     for _ in 0..EVENT_SPINS {
         if channel.control().event_armed().load(Ordering::Relaxed) == 0 {

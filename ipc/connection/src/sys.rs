@@ -17,7 +17,7 @@ pub fn thread_id() -> usize {
     unsafe { libc::pthread_self() as usize }
 }
 
-/// The CPU that the thread runs on; a hint.
+/// The CPU that the thread runs on; a hint. If it is unknown, the result is `u32::MAX - 1`, so that 1 can be added.
 pub fn cpu() -> u32 {
     // SAFETY: takes no pointer.
     u32::try_from(unsafe { libc::sched_getcpu() }).unwrap_or(u32::MAX - 1)

@@ -26,7 +26,7 @@ pub trait Coded: Sized {
     fn kind(&self) -> u16;
     /// Appends its fields.
     fn write_fields(&self, writer: &mut Writer<'_>);
-    /// Reads the fields of the variant with this number; `None` when there is none.
+    /// Reads the fields of the variant with this number; `None` if no variant has that number.
     fn read_fields(kind: u16, reader: &mut Reader<'_>) -> Result<Option<Self>, DecodeError>;
 }
 

@@ -43,7 +43,7 @@ macro_rules! by_service {
                 }
             }
 
-            /// Its number, which is the kind of a record.
+            /// Its number: the record kind of a request or an event, or the first 16 bits of an encoded answer.
             pub fn kind(&self) -> u16 {
                 match self {
                     $( $(#[$gate])? $name::$service(part) => part.kind() ),+

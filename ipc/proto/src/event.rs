@@ -50,7 +50,7 @@ pub fn cpg_deliver(node: NodeId, pid: u32, len: u32) -> RecordHeader {
 /// Flag of a `CPG_DELIVER` whose message is the client's own, still in its zero-copy area.
 pub const LENT: u16 = 0x100;
 
-/// The body size of such an event, which holds the message's offset and length.
+/// The body size of an event with the flag `LENT`. That body holds the message's offset and length.
 pub const PLACE: usize = 8;
 
 /// Whether the message of an event is in the client's zero-copy area.

@@ -69,7 +69,7 @@ impl Ord for GroupName {
         self.bytes().cmp(other.bytes())
     }
 }
-/// Ordered as their bytes are.
+/// Names compare as their bytes do, so an ordered map of names can be searched with a byte slice.
 impl std::borrow::Borrow<[u8]> for GroupName {
     #[inline]
     fn borrow(&self) -> &[u8] {

@@ -21,16 +21,16 @@
 //! | 584 | client | 1 = a thread waits in a synchronous call, so the client may be unable to dispatch |
 //! | 640 | daemon | flow control state: 1 = the daemon blocks this client's messages |
 //! | 704 | daemon | 1 = connection closed by the daemon, see the log |
-//! | 768 | both | events: 1 = the daemon waits for free space, so the client must wake it when half is free |
+//! | 768 | both | events: 1 = the daemon waits for space; the client wakes it when half the event quota is free |
 //! | 832 | client | CPU from which the client last woke the daemon, plus one; 0: unknown |
 //! | 836 | client | reserved: clients of 0.1.0 write a scheduling hint here |
 //! | 896 | daemon | requests: the quota, in bytes of the ring buffer that the client should use; 0: all |
 //! | 960 | client | events: 1 = the client dispatches without waiting for the socket |
 //! | 1024 | daemon | events: 1 = the daemon has a backlog; 2 = the client must read before it sends |
 //! | 1088 | daemon | zero-copy: 1 = the daemon delivers the client's own messages by reference |
-//! | 1092 | daemon | smallest message that the client should offer for reading in place; 0 (always in 0.1.0): none |
+//! | 1092 | daemon | smallest message to offer for reading in place; 0: no offers (0.1.0 always has 0 here) |
 //! | 1152 | client | zero-copy: bitmap of the allocated units (several words) |
-//! | 1216 | client | zero-copy: a counter that changes when half of the units are free (futex) |
+//! | 1216 | client | zero-copy: a counter that changes to wake a waiter when half of the units are free (futex) |
 //! | 1220 | client | zero-copy: 1 = a client thread sleeps on the word above |
 //! | 1280 | both | state of the offer (futex); see `ipc/shm/src/offer.rs` |
 //! | 1284 | both | 1 = a client thread sleeps on the word above |
@@ -96,8 +96,8 @@ pub mod offset {
 /// Largest message that travels unfragmented, in bytes: the value of corosync's `cpg_max_atomic_msgsize_get` (1 MiB
 /// less 1024).
 pub const MAX_ATOMIC: u32 = 1024 * 1024 - 1024;
-/// Largest body of one request or event record, in bytes: an unfragmented message plus the longest header of a service
-/// (evs group lists).
+/// Largest body of one request or event record, in bytes. It is large enough for an unfragmented message, and for an
+/// evs message together with its list of groups.
 pub const MAX_BODY: u32 = 1024 * 1024 + 16 * 1024;
 /// Default size of each of the two ring buffers, in bytes.
 pub const DEFAULT_RING: u32 = 8 * 1024 * 1024;
@@ -329,7 +329,8 @@ impl Welcome {
         out
     }
 
-    /// Reads the message; `None` when the magic is wrong or an area lies outside the memory.
+    /// Reads the message. `None` if the magic is wrong, or if the client is accepted but an area lies outside the
+    /// memory or is not aligned to 64 bytes.
     #[inline]
     pub fn from_bytes(bytes: &[u8; WELCOME_SIZE]) -> Option<Welcome> {
         let word = |n: usize| u32::from_ne_bytes([bytes[n * 4], bytes[n * 4 + 1], bytes[n * 4 + 2], bytes[n * 4 + 3]]);

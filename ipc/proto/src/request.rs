@@ -64,7 +64,7 @@ pub const EVS_JOIN_GROUPS_MAX: usize = 50;
 /// The maximum size of an evs message together with its groups (32 bytes each). It matches corosync's limit: a request
 /// of 1 MiB, less a header of 48 bytes.
 pub const EVS_BYTES_MAX: u32 = 1024 * 1024 - 48;
-/// The maximum number of groups in one `evs_mcast_groups`. They leave almost no space for a message.
+/// The maximum number of groups in one `evs_mcast_groups`. That many groups leave almost no space for a message.
 pub const EVS_MCAST_GROUPS_MAX: usize = EVS_BYTES_MAX as usize / EVS_GROUP_SIZE;
 /// The maximum size of any request's arguments, in bytes.
 pub const ARGS_MAX: u32 = super::layout::MAX_BODY;
@@ -162,6 +162,7 @@ pub fn payload_offset(header: &RecordHeader) -> Result<Option<u32>, BadRequest> 
         _ => {
             let limit = match service {
                 Service::Evs | Service::Saf => ARGS_MAX,
+                // The largest cpg arguments are 140 bytes: two words and a group name.
                 Service::Cpg => 256,
                 _ => control::ARGUMENTS_MAX,
             };

@@ -52,7 +52,7 @@ statuses! {
     NoMemory = 8, "CS_ERR_NO_MEMORY";
     /// The handle is unknown, finalized, or belongs to another service.
     BadHandle = 9, "CS_ERR_BAD_HANDLE";
-    /// A join or leave is in progress.
+    /// The current state prevents the call: for example, a join or leave is in progress, or a client vetoed a shutdown.
     Busy = 10, "CS_ERR_BUSY";
     /// The user may not connect, or the key is read-only.
     Access = 11, "CS_ERR_ACCESS";
@@ -62,7 +62,7 @@ statuses! {
     NameTooLong = 13, "CS_ERR_NAME_TOO_LONG";
     /// The object exists, or the client is already a member.
     Exist = 14, "CS_ERR_EXIST";
-    /// A buffer is too small.
+    /// A buffer is too small, or a checkpoint cannot take another section.
     NoSpace = 15, "CS_ERR_NO_SPACE";
     /// The membership changed between the fragments of a message, or a blocked SA Forum call was cancelled.
     Interrupt = 16, "CS_ERR_INTERRUPT";

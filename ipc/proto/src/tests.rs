@@ -87,6 +87,7 @@ fn requests_round_trip() {
     for (kind, flags, a, args, expected) in requests() {
         assert_eq!(decode(kind, flags, a, &args), Ok(expected));
         assert!(request::service(kind).is_some());
+        // The groups of an evs join or leave have no count, so a truncated list can be valid.
         for len in (0..args.len()).filter(|_| kind != kind::EVS_JOIN && kind != kind::EVS_LEAVE) {
             let header = RecordHeader { len: len as u32, kind, flags, a, b: 1 };
             assert!(request::decode(&header, &args[..len], PAYLOAD).is_err(), "{kind:#x}: {len} bytes accepted");
@@ -125,6 +126,7 @@ fn limits_at_their_edges() {
     assert!(request::payload_offset(&RecordHeader { kind: kind::CPG_JOIN, ..RecordHeader::default() }).is_err());
     let many = request::evs_groups(&[EvsGroup([0; 32]); 60]);
     let Ok(Request::EvsJoin { groups }) = decode(kind::EVS_JOIN, 0, 0, &many) else { panic!("a join expected") };
+    // The surplus group lets the service detect that the join names too many.
     assert_eq!(groups.len(), request::EVS_JOIN_GROUPS_MAX + 1, "one group more than the limit must be kept");
     let mut long = request::cpg_join(1, &name(128), 0);
     long[8..12].copy_from_slice(&129u32.to_ne_bytes());

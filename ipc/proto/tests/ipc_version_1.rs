@@ -99,7 +99,7 @@ impl Samples {
         for (today, recorded) in self.0.iter().zip(&recorded) {
             assert_eq!(today, recorded, "{section}: today's encoding (left) differs from that of 0.1.0");
         }
-        assert_eq!(self.0.len(), recorded.len(), "{section}: number of samples");
+        assert_eq!(self.0.len(), recorded.len(), "{section}: the fixture has a different number of samples");
     }
 }
 
@@ -138,7 +138,7 @@ fn handshake() {
     samples.assert_recorded("handshake");
 }
 
-/// A word that this release no longer uses stays reserved: peers of 0.1.0 still read or write it.
+/// A control page word that this release no longer uses stays reserved: peers of 0.1.0 still read or write it.
 #[test]
 #[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn layout_and_status_codes() {

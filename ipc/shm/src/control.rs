@@ -67,7 +67,7 @@ words! {
     client_cpu = CLIENT_CPU;
     /// 1 while the daemon can deliver the client's own messages back to it from the zero-copy area.
     zero_copy_enabled = LOANS_OPEN;
-    /// Changes when half of the zero-copy units are free.
+    /// A counter that changes when at least half of a size class of zero-copy units is free and a client thread waits.
     zero_copy_freed = LOANS_FREED;
     /// 1 while a client thread waits for `zero_copy_freed` to change.
     zero_copy_wanted = LOANS_WANTED;

@@ -37,7 +37,7 @@ mod avx2 {
     use super::{prefetch, LINE};
 
     const SIZES: Range<usize> = 512..256 * 1024;
-    /// The prefetch distance. It reaches beyond the end, where the next message usually is.
+    /// The prefetch distance in bytes. Prefetching goes past the end of the message, where the next one usually is.
     const AHEAD: usize = 2048;
     const STEP: usize = 2 * LINE;
 
@@ -107,8 +107,8 @@ mod tests {
                 to.fill(0);
                 // SAFETY: both vectors are long enough.
                 unsafe { copy(from[3..].as_ptr(), to[at..].as_mut_ptr(), len) };
-                assert!(to[at..][..len] == from[3..][..len], "{len} bytes at {at}");
-                assert!(to[..at].iter().chain(&to[at + len..]).all(|byte| *byte == 0), "{len} bytes at {at}");
+                assert!(to[at..][..len] == from[3..][..len], "the copy of {len} bytes to offset {at} is wrong");
+                assert!(to[..at].iter().chain(&to[at + len..]).all(|byte| *byte == 0), "{len} bytes at {at} overran");
             }
         }
     }

@@ -5,8 +5,9 @@
 //! needs `unsafe`: the mapping, the copies in and out, the atomics and the futex.
 //!
 //! The peer can write to the memory at any time. So each side keeps its own positions privately and validates the
-//! peer's before use, headers are read once with volatile loads, and no function returns a reference to anything but
-//! an atomic. A concurrent write can change the bytes of a copy and nothing else. Invalid data yields [`Corrupt`].
+//! peer's before use, headers are read once with volatile loads, and the only references into the memory that any
+//! function returns are to atomics. A concurrent write can change the bytes of a copy and nothing else. Invalid data
+//! yields [`Corrupt`].
 
 mod body;
 mod control;

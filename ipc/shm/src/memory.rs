@@ -63,7 +63,8 @@ impl Area {
     }
 }
 
-/// Whether the areas lie inside the mapping, and overlap neither the control page nor each other.
+/// Whether the areas lie inside the mapping, and overlap neither the control page nor each other. The reply area
+/// must also be large enough for a header.
 fn is_valid(layout: &Welcome) -> bool {
     let mut areas = [
         (0, CONTROL_SIZE),

@@ -52,7 +52,8 @@ impl Offer<'_> {
         self.0.load(Ordering::Relaxed) == WITHDRAWN
     }
 
-    /// Daemon: tries to claim the offer. True if it may read the buffer. Otherwise the request must be skipped.
+    /// Daemon: tries to claim the offer. True if it may read the buffer. Otherwise the request must be skipped, and
+    /// a withdrawn offer is cleared, so that the client can open the next one.
     pub fn claim(self) -> bool {
         let claimed = self.change(OFFERED, CLAIMED);
         if !claimed {

@@ -126,7 +126,7 @@ impl Producer {
             return Err(Corrupt);
         }
         self.tail = tail;
-        // The cached head may be behind the new tail.
+        // The other process may have written past the cached head, so reload the head.
         self.refresh(head)
     }
 
@@ -278,7 +278,8 @@ impl Producer {
         Ok(true)
     }
 
-    /// Moves the tail to `need` contiguous free bytes, and returns their address.
+    /// Returns the address of `need` contiguous free bytes at the tail, wrapping the tail to offset 0 first if `place`
+    /// says so. The caller advances the tail past those bytes. `None` if there is no space.
     #[inline(always)]
     fn reserve(
         &mut self,

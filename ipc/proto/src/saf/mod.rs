@@ -42,7 +42,7 @@ coded! {
 }
 
 coded! {
-    /// An operation on the replicated state. It has no answer unless its variant's comment names one.
+    /// An operation on the replicated state. It has no answer unless a comment on the service's own `Op` names one.
     pub enum Op {
         /// Closes a handle of any kind.
         1 => Close { handle: u64 },
@@ -69,7 +69,8 @@ coded! {
         0x1502 => Attach { session: u64 },
         /// Replies when the operation has completed.
         0x1503 => Call { op: Op },
-        /// Replies at once. With a tag, [`Event::Done`] follows.
+        /// Replies at once, unless the daemon expects the operation to fail: then the reply waits for the ring. With a
+        /// tag, [`Event::Done`] follows a successful reply.
         0x1504 => Submit { tag: Option<u64>, op: Op },
         /// A part of a large request; see [`exchange`].
         0x1505 => Part { offset: u32, last: bool, bytes: Blob },
@@ -79,7 +80,7 @@ coded! {
         0x1507 => EventIds,
         /// Publishes an [`evt::EventRef`] without retention. No reply.
         0x1508 => Publish { handle: u64, event: Blob },
-        /// Takes up to `count` queued events, highest priority first: [`Answer::Events`].
+        /// Takes up to `count` queued events (0 counts as 1), highest priority first: [`Answer::Events`].
         0x1509 => TakeEvents { count: u32 },
         /// Answered with [`Answer::View`].
         0x150a => View,
@@ -112,7 +113,7 @@ coded! {
         12 => Queue { status: msg::QueueStatus },
         /// `sender` is 0 unless the sender waits for a reply.
         13 => Message { message: msg::Message, sender: u64 },
-        /// The next message has this size and stays in the queue.
+        /// The message has this size, which exceeds the caller's `capacity`. After a `Get`, it stays in the queue.
         14 => BufferTooSmall { size: u64 },
         15 => Group { group: msg::GroupView },
         16 => Thresholds { thresholds: msg::Thresholds },

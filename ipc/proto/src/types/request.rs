@@ -91,13 +91,13 @@ pub enum IterationKind {
 /// A request of a client. Synchronous ones are answered by one [`crate::Reply`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// cpg_join (synchronous). `flags` bit 0: deliver the initial totem configuration.
+    /// cpg_join (synchronous).
     CpgJoin {
         /// Process id of the caller.
         pid: u32,
         /// Group to join.
         group: Box<GroupName>,
-        /// Model flags.
+        /// Model flags. Bit 0 asks for the initial totem configuration, and bit 16 is `JOIN_EXPENDABLE`.
         flags: u32,
     },
     /// cpg_leave (synchronous).
@@ -181,7 +181,7 @@ pub enum Request {
     EvsMembership,
     /// Addresses of the nodes, for the oldest version of the evs library (synchronous).
     EvsAddresses,
-    /// A request to a control service, such as cmap or quorum (synchronous).
+    /// A request to a control service, such as cmap or quorum (synchronous, except for `saf::Request::Publish`).
     Control(Box<ControlRequest>),
 }
 
