@@ -43,8 +43,8 @@ pub struct corosync_cfg_node_status_v1 {
     pub version: corosync_cfg_node_status_version_t,
     /// Node id.
     pub nodeid: c_uint,
-    /// Nonzero if the node is reachable: for a peer with knet, over any connected link, and
-    /// otherwise as a member of the ring.
+    /// Nonzero if the node is reachable. With knet, a peer is reachable if any link to it is
+    /// connected. In all other cases, a node is reachable if it is a member of the ring.
     pub reachable: u8,
     /// Nonzero if the node is reached through another node; always 0.
     pub remote: u8,

@@ -15,6 +15,7 @@ const REQUEST_MAX: usize = 1024 * 1024 - 512;
 /// Connects to the daemon and selects a map (a `cmap_map_t` value).
 pub fn initialize(map: u32) -> Result<u64, Status> {
     let handle = Instance::<Cmap>::initialize(Trackers::default())?;
+    // A new connection already uses map 0, the configuration map.
     if map != 0 {
         let error = Instance::<Cmap>::with(handle, |instance| instance.execute(Request::UseMap { map }));
         if error != Status::Ok {

@@ -142,7 +142,7 @@ pub extern "C" fn cmap_context_set(handle: cmap_handle_t, context: *const c_void
 /// # Errors
 ///
 /// - `CS_ERR_INVALID_PARAM`: `type` is unknown, the length does not match it or exceeds 16384
-///   bytes, or a string contains a NUL.
+///   bytes, or a string contains a NUL before its last byte.
 /// - `CS_ERR_TOO_BIG`: The length is about 1 MiB or more.
 /// - `CS_ERR_ACCESS`: The key is read-only.
 /// - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
@@ -387,7 +387,7 @@ pub unsafe extern "C" fn cmap_delete(handle: cmap_handle_t, key_name: *const c_c
 /// terminating NUL.
 ///
 /// Outputs that are not needed may be NULL. To size a buffer, call the function with a NULL `value`
-/// first.
+/// first. A buffer of size 0 is treated like a NULL `value`.
 ///
 /// # Errors
 ///

@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use crate::types::{cmap_handle_t, cmap_notify_fn_t, cmap_notify_value, cmap_value_types_t};
 
 static HANDLES: Handles<Instance<Cmap>> = Handles::new();
-/// The last tracker id assigned. It is shared by all handles, so an id from one handle is invalid on any other.
+/// The last tracker id assigned. All handles share this counter, so an id from one handle is invalid on any other.
 static LAST_MARK: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
@@ -102,10 +102,11 @@ fn words(value: Option<&Value>) -> Vec<u64> {
     aligned(&value.map(Value::c_bytes).unwrap_or_default())
 }
 
-/// Converts a type number to the C enum. It is `MaybeUninit` because 0, which means "no value", is not an enumerator.
+/// Converts a type number to the C enum. The result is `MaybeUninit` because 0, which means "no value", is not an
+/// enumerator.
 pub fn kind(kind: u8) -> MaybeUninit<cmap_value_types_t> {
     let mut number = MaybeUninit::<cmap_value_types_t>::uninit();
-    // SAFETY: the enum has the size and alignment of this number.
+    // SAFETY: the enum has the size and alignment of a `u32`.
     unsafe { number.as_mut_ptr().cast::<u32>().write(u32::from(kind)) };
     number
 }

@@ -58,7 +58,7 @@ pub enum cmap_value_types_t {
     CMAP_VALUETYPE_BINARY = 12,
 }
 
-/// The maps. The header declares this enum by hand, because it has two names for the first map.
+/// The maps. Their C declaration is not generated from this enum, because C has two names for the first map.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum cmap_map_t {

@@ -15,7 +15,8 @@ use crate::notice::Confdb;
 use crate::view::{self, Type, MARKER};
 use crate::{objects, store};
 
-/// The largest value that fits the fixed buffers of the older confdb calls (`CS_MAX_NAME_LENGTH`).
+/// The largest value that fits the fixed-size buffer of a call such as `confdb_key_get` (`CS_MAX_NAME_LENGTH`). The
+/// newer `*_typed2` calls have no such limit.
 pub const OLD_MAX: usize = 256;
 
 /// A value in the form that a confdb client receives.
@@ -184,6 +185,7 @@ pub fn adjust(handle: u64, object: u32, key: &[u8], step: i32) -> Result<u32, St
         store::set(&instance, &path, key, Value::Binary(number.to_ne_bytes().to_vec()))?;
         return Ok(number as u32);
     }
+    // This also rejects an integer setting from corosync.conf, which confdb clients see as a string.
     if view::to_client(&path, &existing).0 == Type::String {
         return Err(Status::Access);
     }
@@ -204,5 +206,6 @@ pub fn adjust(handle: u64, object: u32, key: &[u8], step: i32) -> Result<u32, St
 pub fn reload(handle: u64) -> Result<(), Status> {
     Instance::<Confdb>::get(handle)?;
     let result = Session::open(Service::Cfg)?.ask(cfg::Request::Reload);
+    // The daemon rejects an invalid file with `CS_ERR_INVALID_PARAM`, which confdb reports as `CS_ERR_ACCESS`.
     result.map(|_| ()).map_err(|error| if error == Status::InvalidParam { Status::Access } else { error })
 }

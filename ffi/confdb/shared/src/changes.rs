@@ -27,7 +27,7 @@ const RELOAD: &str = "config.";
 const RELOADING: &str = "config.totemconfig_reload_in_progress";
 const RELOAD_STATUS: &str = "config.reload_status";
 
-/// The last tracker id (`mark` in the protocol) assigned. It is shared by all handles, so ids are unique in the
+/// The last tracker id (`mark` in the protocol) assigned. All handles share this counter, so ids are unique in the
 /// process.
 static LAST_MARK: AtomicU64 = AtomicU64::new(0);
 
@@ -62,7 +62,7 @@ pub struct Tracked {
     map: u32,
     /// The confdb names of the tracked keys that exist.
     keys: BTreeSet<String>,
-    /// The paths of the known IPC connections, by their key prefixes in the statistics map.
+    /// The paths of the known IPC connections, by their key prefixes in the statistics map, without the final dot.
     connections: BTreeMap<String, String>,
 }
 
@@ -74,7 +74,8 @@ impl Tracker {
                 *succeeded = new.and_then(Value::as_u64) == Some(u64::from(Status::Ok.code()));
                 Vec::new()
             }
-            // The reported phases are 0 for start, 1 for end and 2 for failed.
+            // This key is 1 during a reload and 0 afterwards. The phases in the events are numbered differently: 0 for
+            // start, 1 for end and 2 for failed.
             Tracker::Reload(succeeded) if key == RELOADING => match new.and_then(Value::as_u64) {
                 Some(0) => vec![ObjectEvent::Reload(if *succeeded { 1 } else { 2 })],
                 _ => vec![ObjectEvent::Reload(0)],
@@ -117,7 +118,8 @@ impl Tracked {
             self.keys.insert(key.to_owned());
         }
         if event == DELETE && !self.keys.remove(key) {
-            // The deletion of the marker key has already reported the object as destroyed, with all its keys.
+            // The tracker forgot this key when the marker key of its object, or of an ancestor, was deleted. That
+            // object was reported as destroyed then, and its keys get no events of their own.
             return events;
         }
         if name != MARKER {
@@ -128,6 +130,7 @@ impl Tracked {
             events.push(ObjectEvent::Destroyed(object.to_owned()));
         }
         if event == DELETE {
+            // Report each object that has no key left, except the one that the marker branch above has just reported.
             let gone = self.ancestors(object).into_iter().filter(|path| !self.has(path));
             let gone: Vec<ObjectEvent> = gone.map(|path| ObjectEvent::Destroyed(path.to_owned())).collect();
             events.extend(
@@ -140,8 +143,9 @@ impl Tracked {
     }
 
     /// Translates a change of an IPC connection's statistics. The connection's object is created when its `procname`
-    /// key is added, and destroyed when that key is deleted. Other keys are reported only in between. `start` is the
-    /// connection's key prefix, and `counter` the last component of the changed key.
+    /// key is added, and destroyed when that key is deleted. Other keys are reported only in between, and their
+    /// deletion is never reported. `start` is the connection's key prefix without the final dot, and `counter` is the
+    /// last component of the changed key.
     fn on_connection_change(
         &mut self,
         event: u32,

@@ -82,7 +82,8 @@ pub fn split(key: &str) -> Option<(&str, &str)> {
     key.starts_with(STATS_PREFIX).then(|| key.rsplit_once('.')).flatten()
 }
 
-/// Builds the path of a connection's object from its statistics prefix and its process name.
+/// Builds the path of a connection's object from its process name and `start`, its statistics prefix without the final
+/// dot. An empty process name becomes `proc`.
 pub fn path(start: &str, process: &str) -> Option<String> {
     let mut fields = start.strip_prefix(STATS_PREFIX)?.split('.');
     let (service, pid, number) = (fields.next()?, fields.next()?, fields.next()?);

@@ -50,11 +50,15 @@ impl From<confdb_callbacks_t> for State {
 /// The arguments for one call of a client's callback.
 pub struct Notice {
     kind: Kind,
-    /// The two object handles, in the order of the callback's parameters.
+    /// The object handles, in the order of the callback's parameters. An entry that the callback does not take is 0.
     objects: [u64; 2],
+    /// The object's name, with a terminating NUL.
     name: String,
+    /// The key's name, with a terminating NUL.
     key: String,
+    /// The key's value, stored in words so that it is aligned for any numeric type.
     value: Vec<u64>,
+    /// The length of the value, in bytes.
     value_len: usize,
 }
 
@@ -216,7 +220,7 @@ impl Notice {
 fn number<T>(number: u32) -> MaybeUninit<T> {
     const { assert!(size_of::<T>() == 4) };
     let mut value = MaybeUninit::<T>::uninit();
-    // SAFETY: the enum has the size and alignment of this number.
+    // SAFETY: the enum has the size and alignment of a `u32`.
     unsafe { value.as_mut_ptr().cast::<u32>().write(number) };
     value
 }

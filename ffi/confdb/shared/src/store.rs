@@ -135,7 +135,8 @@ pub fn keys_of(instance: &Instance<Confdb>, map: u32, prefix: String) -> Result<
     Ok(keys)
 }
 
-/// Lists the IPC connections whose statistics keys have this prefix: for each, its own key prefix and its path.
+/// Lists the IPC connections whose statistics keys have this prefix. Each entry holds the connection's key prefix,
+/// without the final dot, and the path of its object.
 pub fn connections(instance: &Instance<Confdb>, prefix: String) -> Result<Vec<(String, String)>, Status> {
     let mut found = Vec::new();
     each(instance, STATS, prefix, |key, value| {

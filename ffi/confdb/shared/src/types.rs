@@ -41,7 +41,7 @@ pub enum confdb_value_types_t {
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum confdb_track_depth_t {
-    /// Direct children.
+    /// The object's own keys, and the creation and deletion of its direct children.
     CONFDB_TRACK_DEPTH_ONE,
     /// All descendants.
     CONFDB_TRACK_DEPTH_RECURSIVE,

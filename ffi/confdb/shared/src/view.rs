@@ -72,6 +72,8 @@ pub fn tracked_prefixes(path: &str, below: bool) -> Vec<(u32, String)> {
             found.push((*map, (*new).to_owned()));
         }
     }
+    // The objects of IPC connections come from the statistics map. Their parent needs those keys even without `below`,
+    // to report when a child is created or destroyed.
     if path == PARENT_PATH || below && PARENT_PATH.starts_with(&start) {
         found.push((STATS, connections::STATS_PREFIX.to_owned()));
     }
@@ -172,7 +174,8 @@ pub enum Type {
     Any = 9,
 }
 
-/// Converts a cmap value to the type and bytes that a confdb client receives.
+/// Converts a cmap value to the type and bytes that a confdb client receives. An integer in one of the `FROM_FILE`
+/// objects becomes a decimal string.
 pub fn to_client(path: &str, value: &Value) -> (Type, Vec<u8>) {
     if is_from_file(path) {
         if let Some(text) = number_text(value) {
@@ -180,7 +183,7 @@ pub fn to_client(path: &str, value: &Value) -> (Type, Vec<u8>) {
         }
     }
     let kind = match value {
-        // confdb has no 8-bit types, so these are widened.
+        // confdb has no 8-bit types, so these are widened to 16 bits, or to 32 for a `U8` under `runtime.totem`.
         Value::I8(value) => return (Type::Int16, i16::from(*value).to_ne_bytes().to_vec()),
         Value::U8(value) if path.starts_with("runtime.totem.") => {
             return (Type::Uint32, u32::from(*value).to_ne_bytes().to_vec())
@@ -215,7 +218,10 @@ fn number_text(value: &Value) -> Option<String> {
 }
 
 /// Converts the bytes that a client writes to a key. If the key has an `existing` value, its type is kept, as in
-/// corosync 1; a number may also be given as decimal text. Returns `None` if the bytes are invalid for that type.
+/// corosync 1. Returns `None` if the bytes are invalid for that type.
+///
+/// In the `FROM_FILE` objects, a number must be given as decimal text, and a new key becomes a string. Elsewhere, a
+/// number may be binary or decimal text, and a new key becomes binary data.
 pub fn set(path: &str, existing: Option<&Value>, bytes: &[u8]) -> Option<Value> {
     let from_file = is_from_file(path);
     match existing {

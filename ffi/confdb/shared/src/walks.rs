@@ -30,7 +30,8 @@ pub struct Walks {
 pub enum Which {
     /// Search by name.
     Find,
-    /// Search by name, newest first, as in openais. It shares the cursor of `Find`.
+    /// Search by name in the opposite order to `Find`, because openais returns the newest object first. It shares the
+    /// cursor of `Find`.
     FindLatest,
     /// Iteration over all children.
     Iterate,
@@ -42,7 +43,7 @@ enum Walk {
     /// Started, but the children have not been listed yet.
     #[default]
     Begun,
-    /// The paths that remain, in reverse order.
+    /// The paths that remain. The next one to return is last.
     Remaining(Vec<String>),
     /// All children have been returned.
     Exhausted,
@@ -69,6 +70,7 @@ pub fn start_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> 
 }
 
 /// Ends an iteration over children. If the iteration is exhausted, the call gives `CS_ERR_ACCESS` and keeps the cursor.
+/// If it was not started, the call gives `CS_ERR_LIBRARY`.
 pub fn end_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let mut walks = instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?;
@@ -94,6 +96,8 @@ pub fn iterate(handle: u64, object: u32) -> Result<(u32, String), Status> {
     next_child(handle, object, Which::Iterate, |_| true)
 }
 
+/// Advances a walk to the next child whose path satisfies `wanted`, and returns its number and name. Gives
+/// `CS_ERR_ACCESS` if no such child remains.
 fn next_child(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> bool) -> Result<(u32, String), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let walk = {
@@ -139,7 +143,7 @@ pub fn start_keys(handle: u64, object: u32) -> Result<(), Status> {
     Ok(())
 }
 
-/// The next key of an object, and its value.
+/// Returns the next key of an object with its value, or `CS_ERR_ACCESS` after the last key.
 pub fn next_key(handle: u64, object: u32) -> Result<(String, ClientValue), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let lock = || instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain);

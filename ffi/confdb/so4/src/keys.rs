@@ -38,7 +38,7 @@ pub unsafe extern "C" fn confdb_key_create_typed(
     })
 }
 
-/// Deletes a key, regardless of its value.
+/// Deletes a key. `value` and `value_len` are ignored.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_delete(
     handle: confdb_handle_t,
@@ -198,6 +198,7 @@ unsafe fn adjust(
 pub extern "C" fn confdb_key_iter_start(handle: confdb_handle_t, object_handle: hdb_handle_t) -> cs_error_t {
     status(|| {
         Instance::<Confdb>::get(handle)?;
+        // Starting on an invalid object handle succeeds. The first step then fails.
         number_of(object_handle).map_or(Ok(()), |object| evensong_confdb::start_keys(handle, object))
     })
 }
@@ -210,7 +211,8 @@ fn next_key(handle: confdb_handle_t, object: hdb_handle_t) -> Result<(String, Cl
 /// Gets the next key and its value. `key_name` must hold 257 bytes, and `value` 256.
 ///
 /// Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_key_iter_start` was not called, and
-/// `CS_ERR_TOO_BIG` if the value is longer; the next call then continues with the following key.
+/// `CS_ERR_ACCESS` after the last key. A value of more than 256 bytes gives `CS_ERR_TOO_BIG`, and
+/// the next call continues with the following key.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_key_iter(
     handle: confdb_handle_t,

@@ -160,7 +160,7 @@ pub extern "C" fn confdb_object_destroy(handle: confdb_handle_t, object_handle: 
     })
 }
 
-/// Gets the parent of an object; 0 for `OBJECT_PARENT_HANDLE`.
+/// Gets the parent of an object. Stores 0 for the root object, `OBJECT_PARENT_HANDLE`.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_parent_get(
     handle: confdb_handle_t,
@@ -199,7 +199,8 @@ pub extern "C" fn confdb_object_find_start(handle: confdb_handle_t, parent_objec
 
 /// Gets the next child with the given name.
 ///
-/// Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_find_start` was not called.
+/// Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_find_start` was not called, and
+/// `CS_ERR_ACCESS` if no such child remains.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_find(
     handle: confdb_handle_t,
@@ -237,7 +238,8 @@ pub extern "C" fn confdb_object_iter_start(handle: confdb_handle_t, parent_objec
 
 /// Gets the next child and its name, not NUL-terminated. The buffer must hold 256 bytes.
 ///
-/// Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_iter_start` was not called.
+/// Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_iter_start` was not called, and
+/// `CS_ERR_ACCESS` if no child remains.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_object_iter(
     handle: confdb_handle_t,

@@ -171,6 +171,7 @@ mod tests {
         let start = buffers.alloc(0).expect("memory").as_ptr();
         assert_eq!(start as usize % 4096, 0);
         let pages = buffers.get(start).expect("known");
+        // A request for 0 bytes gives a buffer of 1 byte.
         assert!(pages.part(1).is_some() && pages.part(2).is_none());
         assert!(buffers.get(start.wrapping_byte_add(1)).is_err() && buffers.get(std::ptr::null()).is_err());
         assert_eq!(buffers.free(start), Ok(()));

@@ -55,7 +55,7 @@ pub unsafe fn initialize<G: Generation>(
     })
 }
 
-/// Sends the finalize request. Whatever the daemon replies, it then invalidates the handle and closes its connection.
+/// Sends the finalize request, then invalidates the handle and closes its connection, whatever the daemon replied.
 pub fn finalize<G: Generation>(handle: u64) -> Status {
     guard(|| {
         let Some(instance) = G::handles().get(handle) else { return Status::BadHandle };
@@ -155,8 +155,8 @@ pub unsafe fn leave<G: Generation>(handle: u64, group: *const cpg_name) -> Statu
     })
 }
 
-/// Stores the members of a group. `list` must hold `CPG_MEMBERS_MAX` entries. `not_joined` is the error for a handle
-/// that is in no group; with `None`, such a handle may ask too.
+/// Stores the members of a group, truncated to the `CPG_MEMBERS_MAX` entries that `list` must hold. `not_joined` is the
+/// error for a handle that is in no group; with `None`, such a handle may ask too.
 pub unsafe fn membership<G: Generation>(
     handle: u64,
     group: *const cpg_name,

@@ -135,8 +135,8 @@ impl Generation for cpg_callbacks_t {
 
     unsafe fn deliver(self, handle: u64, message: Message) {
         let Message { group, node, pid, start, len } = message;
-        // Skip a message of 2 GiB or more: clients of other libraries can send one, but its length does not fit an
-        // `int`.
+        // Skip a message of 2 GiB or more, because its length does not fit an `int`. evensong's libcpg refuses to send
+        // one, but other client libraries can.
         if let (Some(call), Ok(len)) = (self.cpg_deliver_fn, c_int::try_from(len)) {
             // SAFETY: the client supplied the callback, and the caller guarantees its arguments. The name is a copy,
             // because this ABI lets the callback modify it.

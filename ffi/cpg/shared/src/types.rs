@@ -68,7 +68,7 @@ pub const CPG_MAX_NAME_LENGTH: usize = 128;
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct cpg_name {
-    /// Length of `value`, in bytes.
+    /// Number of bytes of `value` that the name uses.
     pub length: u32,
     /// The name.
     pub value: [c_char; CPG_MAX_NAME_LENGTH],

@@ -147,8 +147,8 @@ pub extern "C" fn cpg_groups_get(_handle: cpg_handle_t, _num_groups: *mut c_uint
     cpg_error_t::CPG_ERR_NOT_SUPPORTED
 }
 
-// These functions also have a symbol version of the same name as in `libcpg.so.4`. In a process with both libraries,
-// calls meant for that one can bind here, and are forwarded to it.
+// This library also exports the functions below under the symbol version that `libcpg.so.4` uses. In a process with
+// both libraries, a call meant for `libcpg.so.4` can therefore bind to this library, which forwards it.
 evensong_runtime::forward! { c"libcpg.so.4":
     cpg_context_get(handle: u64, context);
     cpg_context_set(handle: u64, context);

@@ -80,7 +80,7 @@ pub fn end(handle: u64) -> Status {
     }
 }
 
-/// Ends all iterations of a connection that is being finalized.
+/// Invalidates all iterator handles of a connection that is being finalized. No request is sent to the daemon.
 pub fn end_all(instance: &Instance<Callbacks>) {
     let all = lock_with_timeout(&instance.extras.iterations).map(|mut all| std::mem::take(&mut *all));
     for handle in all.unwrap_or_default() {

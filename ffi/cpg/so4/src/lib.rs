@@ -371,6 +371,7 @@ pub unsafe extern "C" fn cpg_iteration_initialize(
             _ if cpg_iteration_handle.is_null() => return Status::InvalidParam,
             (Some(IterationKind::OneGroup), Some(name)) => iteration::begin(handle, IterationKind::OneGroup, &name),
             (None | Some(IterationKind::OneGroup), _) | (_, Some(_)) => return Status::InvalidParam,
+            // The request always has a group name, so the kinds that take no group send an empty one.
             (Some(kind), None) => match GroupName::new(&[]) {
                 Some(none) => iteration::begin(handle, kind, &none),
                 None => return Status::Library,

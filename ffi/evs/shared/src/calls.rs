@@ -153,7 +153,8 @@ pub unsafe fn leave<G: Generation>(handle: u64, groups: *const evs_group, count:
             let Some(mut joined) = instance.connection.lock_checked(&instance.joined) else { return Status::TryAgain };
             let error = reply_status(instance.call(request::kind::EVS_LEAVE, &request::evs_groups(&groups)));
             if matches!(error, Status::Ok | Status::NotExist) {
-                // After `CS_ERR_NOT_EXIST` too, the daemon has left the groups before the one that was not joined.
+                // `CS_ERR_NOT_EXIST` means that the daemon stopped at a group that the handle had not joined. The
+                // handle has still left the groups that come earlier in the list.
                 joined.leave(&groups);
                 instance.groups.store(joined.count(), Ordering::Relaxed);
             }
@@ -168,9 +169,9 @@ fn reply_status(result: Result<(Status, Vec<u8>), Status>) -> Status {
 
 /// Stores the local node and as many members of the last reported configuration as fit in `members`.
 ///
-/// `capacity` holds the size of `members` on entry, and the number of members on return, limited to that size. `local`
-/// and `members` may be NULL. `N` and `C` are the library's C types for a node and a count, and `node` converts a node
-/// id to `N`.
+/// On entry, `capacity` holds the number of entries that fit in `members`. On return, it holds the number of members,
+/// but no more than it held on entry. `local` and `members` may be NULL. `N` and `C` are the library's C types for a
+/// node and a count, and `node` converts a node id to `N`.
 pub unsafe fn membership<G: Generation, N, C: Copy + TryInto<usize> + TryFrom<usize>>(
     handle: u64,
     local: *mut N,
