@@ -61,7 +61,8 @@ pub enum Error {
     /// never will be.
     #[error("the replica waits for {0}")]
     Unavailable(Wait),
-    /// As [`Error::Unavailable`], for a replica from [`Replica::join`](crate::Replica::join) that lacks a majority.
+    /// As [`Error::Unavailable`], for a replica from [`Replica::join`](crate::Replica::join) that waits for
+    /// `Wait::Quorum`, `Wait::MoreReplicas` or `Wait::AbsentNodes`.
     #[error(
         "no quorum: the replica waits for a quorate partition, for replicas on more than half of all nodes, or for a \
          node that may have newer updates; Replica::status says which. Do not restart the running replicas"

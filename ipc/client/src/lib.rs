@@ -32,8 +32,8 @@
 //!
 //! Calls block by default, and a send waits during backpressure. For an event loop, [`Group`] and [`Watch`] have a
 //! descriptor to poll, with `try_recv` and `send_now`. The feature `tokio` adds `AsyncDaemon`, `AsyncGroup`,
-//! `AsyncMap`, `AsyncReplica` and `AsyncWatch`, whose calls never block the runtime. Only a call that waits for the
-//! next event has no [timeout](Daemon).
+//! `AsyncMap`, `AsyncReplica` and `AsyncWatch`, whose calls never block the runtime. Each wait for the daemon has a
+//! [timeout](Daemon), except the wait for the next event.
 //!
 //! # When the daemon goes away
 //!

@@ -155,6 +155,7 @@ impl Map {
 enum Reply {
     Done,
     Answer(Answer),
+    /// The key does not exist, or the iteration has no further key.
     Absent,
 }
 

@@ -28,7 +28,7 @@ impl Activity {
         }
     }
 
-    /// Whether a request was sent since the last call.
+    /// Returns whether a request was sent since the previous `take_sent`.
     #[inline]
     pub fn take_sent(&self) -> bool {
         let sent = self.sent.load(Relaxed);

@@ -27,12 +27,13 @@ impl Calls {
         let deadline = channel.deadline();
         let guard = self.0.lock(&channel.creator);
         // A signal handler that has interrupted a call proceeds without the lock. Its reply may overwrite that of the
-        // interrupted call, which then fails; most such handlers exit.
+        // interrupted call, which then fails. That rarely matters, because most such handlers exit.
         let nested = guard.is_none();
         if nested && !self.0.is_held_by_this_thread() {
+            // This is not a signal handler, but a forked child that has timed out waiting for the lock.
             return Err(Status::TryAgain);
         }
-        // Take the call number atomically, because such a handler may interrupt this code. 0 is not a valid number.
+        // Take the call number atomically, because a signal handler may interrupt this code. 0 is not a valid number.
         let next = || channel.control().call_seq().fetch_add(1, Ordering::Relaxed).wrapping_add(1);
         let number = Some(next()).filter(|number| *number != 0).unwrap_or_else(next);
         request.header.b = number;
@@ -45,6 +46,7 @@ impl Calls {
             wait_for_reply(channel, number, deadline)?;
             read_reply(channel, number)
         });
+        // After a nested call the flag stays set, because the interrupted call may still be waiting.
         waits.store(u32::from(nested), Ordering::Relaxed);
         reply
     }
@@ -92,7 +94,8 @@ fn read_reply(channel: &Channel, number: u32) -> Result<(Status, Vec<u8>), Statu
     Ok((Status::from_code(status).unwrap_or(Status::Library), body))
 }
 
-/// Whether the request answered last is this one or a later one.
+/// Whether `last`, the number of the call that the daemon answered last, is `number` or a later one. The numbers wrap
+/// around.
 fn is_answered(last: u32, number: u32) -> bool {
     last.wrapping_sub(number) < u32::MAX / 2
 }

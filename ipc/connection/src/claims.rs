@@ -14,6 +14,7 @@ pub struct ClaimId(u64);
 struct Claim {
     /// The position after the event's record.
     end: u32,
+    /// Whether the claim has ended. Its record is freed only once all older claims have ended too.
     released: bool,
     /// The zero-copy block that holds the message, if the record does not.
     block: Option<Block>,

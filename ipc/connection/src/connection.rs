@@ -2,8 +2,9 @@
 //!
 //! Sending, synchronous calls and receiving are independent, and each has its own lock.
 //!
-//! After a fork, parent and child may use the connection alternately, as with corosync. So the positions and the call
-//! number are in shared memory, and a process trusts its private copies only while they match the shared ones.
+//! After a fork, parent and child may use the connection alternately, as with corosync. So the ring buffer positions
+//! and the call number are in shared memory, and a process trusts its private copies only while they match the shared
+//! ones.
 
 use std::io::IoSlice;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd, RawFd};

@@ -25,7 +25,7 @@ const BACKLOG_TIMEOUT: Duration = Duration::from_millis(20);
 pub enum Mode {
     /// Waits for one event.
     One,
-    /// All pending events, without waiting.
+    /// All pending events. It waits only for those that are already in the daemon's backlog.
     All,
     /// Events until the connection ends.
     Blocking,
@@ -234,6 +234,7 @@ impl<'c> Dispatch<'c> {
         let (part, len) = event::decode_partial(header.flags, body).map_err(|_| Status::Library)?;
         match events.reassembly.add(part, len, &body[event::PARTIAL_PREFIX..]) {
             Progress::Incomplete => self.in_message = true,
+            // A dropped fragment counts as the event of a mode that delivers only one.
             Progress::Stray => self.count_event(),
             Progress::NoMemory => return Err(Status::NoMemory),
             Progress::Complete(message) => {

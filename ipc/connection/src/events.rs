@@ -63,7 +63,8 @@ impl EventQueue {
         self.readiness.detect_polling(channel);
     }
 
-    /// The fast path: moves the claim `id` to an ordinary event that directly follows. `None`: nothing has changed.
+    /// The fast path: moves the claim `id` to the event that directly follows, unless that is a fragment or refers to a
+    /// zero-copy block. After `None`, the claim is unchanged and the caller must take the slow path.
     #[inline(always)]
     pub fn claim_adjacent(&mut self, channel: &Channel, id: &ClaimId) -> Option<Claimed> {
         if self.readiness.is_byte_missing() {
@@ -105,6 +106,7 @@ impl EventQueue {
             self.consumer.advance(&record);
             let id = self.claims.claim(record.end, block);
             if header.kind == kind::LOAN_BACK {
+                // This record only returns a zero-copy block to the client, so free the block and deliver nothing.
                 self.release(channel, zero_copy, id);
                 continue;
             }

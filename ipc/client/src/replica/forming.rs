@@ -14,7 +14,7 @@ pub const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub struct Forming {
     reports: Reports,
-    /// When to propose a view without the silent members.
+    /// When to *close* the view: to propose that it forms without the silent members. Each report restarts the timeout.
     close_at: Option<Instant>,
 }
 

@@ -64,6 +64,7 @@ impl Entry {
 #[derive(Debug)]
 pub struct Log {
     start: Version,
+    /// Each entry, with the position after it.
     entries: VecDeque<(Position, Entry)>,
     bytes: usize,
 }

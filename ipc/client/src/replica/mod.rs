@@ -96,9 +96,9 @@ use crate::{Daemon, Error, Result};
 ///
 /// # Guarantee
 ///
-/// *Nodes* are those of the nodelist, or of the `member` list, or else `quorum.expected_votes`. Votes and quorum
-/// devices do not count, so a cluster of two needs both. Add or remove one node at a time, and let an update succeed in
-/// between.
+/// The *nodes* are those of the nodelist, or else of the `member` list. With neither list, `quorum.expected_votes` is
+/// taken as their number. Each node counts once, whatever its votes, and a quorum device does not count. So a cluster
+/// of two needs both nodes. Add or remove one node at a time, and let an update succeed in between.
 ///
 /// - An update **succeeds** once replicas on more than half of the nodes hold it in memory. Successful updates and
 ///   [`Replica::read`] are linearizable, and one replica's updates keep their order.
@@ -121,7 +121,8 @@ use crate::{Daemon, Error, Result};
 /// replica.
 ///
 /// - The replicas continue from the newest copy that any of them has: in memory, or [saved](ReplicaOptions::resume) by
-///   the application. If there is none, they start from the `initial` value of the lowest member.
+///   the application. If there is none, they start from the `initial` value of the member with the lowest node id and
+///   pid.
 /// - A replica that returns with a newer copy passes it on, unless the others have made an update meanwhile. In that
 ///   case it has to discard its own. [`ReplicaOptions::wait_for_all`] prevents that.
 ///
@@ -142,8 +143,8 @@ use crate::{Daemon, Error, Result};
 ///
 /// - A snapshot is held in memory on both sides. Updates continue during its transfer; if the donor leaves or the
 ///   membership changes, it starts again. A replica that has missed a change of the group needs one.
-/// - A replica ends with [`Error::Stopped`] if 256 MiB of updates wait for its snapshot, if it is not among the 128
-///   lowest members, or if its state panics.
+/// - A replica ends with [`Error::Stopped`] if 256 MiB of updates wait for its snapshot, if it is not among the first
+///   128 members by node id and pid, or if a method of its state panics.
 pub struct Replica<S: StateMachine> {
     shared: Arc<Shared<S>>,
     timeout: Duration,
@@ -205,7 +206,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Reads a state that includes every update that has succeeded on any replica. It costs as much as an update.
     ///
-    /// Updates wait while `read` runs, so it must not call this replica.
+    /// Updates wait while the closure `read` runs, so the closure must not call this replica.
     pub fn read<R>(&self, read: impl FnOnce(&S) -> R) -> Result<R> {
         loop {
             let (request, pending) = self.shared.prepare_barrier(self.timeout);
@@ -220,15 +221,15 @@ impl<S: StateMachine> Replica<S> {
     /// Reads this replica's state without asking the others, also without quorum. It may be out of date, or still
     /// `initial`.
     ///
-    /// It waits for as long as a method of the state runs; [`Replica::read_with_version`] is the form with a timeout.
-    /// Updates wait while `read` runs, so it must not call this replica.
+    /// The call waits for as long as a method of the state runs; [`Replica::read_with_version`] is the form with a
+    /// timeout. Updates wait while the closure `read` runs, so the closure must not call this replica.
     pub fn read_local<R>(&self, read: impl FnOnce(&S) -> R) -> R {
         read(&self.shared.current.lock().state)
     }
 
     /// As [`Replica::read_local`], with the version of the state, so that the application can save both.
     ///
-    /// It fails only if the state is locked for the whole timeout, and then names [`Wait::State`].
+    /// It fails only if the state is locked for the whole timeout, and the error then names [`Wait::State`].
     pub fn read_with_version<R>(&self, read: impl FnOnce(&S, &Version) -> R) -> Result<R> {
         self.lock().map(|current| read(&current.state, &current.version))
     }

@@ -17,7 +17,8 @@ pub enum Loss {
         /// How many nodes have no replica. Their state is adopted if they return before the first update.
         absent: u64,
     },
-    /// Most nodes have lost their state or come with a saved one, so the newest copy may lack the latest updates.
+    /// At least half of the nodes have lost their state or have resumed a saved one, so the newest copy may lack the
+    /// latest updates.
     Restarts {
         /// The copy from which the group continues.
         from: Version,
@@ -92,8 +93,9 @@ impl ReplicaOptions {
         ReplicaOptions { saved: Some(version), ..self }
     }
 
-    /// Whether a group that has lost most of its state waits for a replica on every node, and not just for a majority.
-    /// Only then is it certain to find the newest copy. It waits if any replica asks for that.
+    /// Whether the group waits for a replica on every node, and not just for a majority, after at least half of the
+    /// nodes have lost their state. Only then is the group certain to find the newest copy. The whole group waits if
+    /// any replica has set this option.
     ///
     /// The default is to wait after [`ReplicaOptions::resume`]. If a node is gone for good, start the others with
     /// `false`.

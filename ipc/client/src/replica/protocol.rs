@@ -38,15 +38,16 @@ const UNCOMMITTED_MAX: usize = 64 << 20;
 /// The maximum bytes of updates that all members together have sent and not received back.
 const IN_FLIGHT_MAX: usize = 128 << 20;
 /// How long a recipient waits for a silent donor before it starts a view, which leaves a stopped donor out. The time
-/// doubles with each attempt, because the donor may just need long for its snapshot.
+/// doubles with each attempt, because the donor may just be slow to take its snapshot.
 const DONOR_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The application's state, with its version and change counters.
 pub struct Current<S> {
     pub state: S,
     pub version: Version,
-    /// How many times a snapshot has replaced the state, and how many times the state has changed in any way.
+    /// How many times a snapshot has replaced the state.
     pub restores: u64,
+    /// How many times an update, a member list or a snapshot has been applied to the state.
     pub changes: u64,
 }
 
@@ -102,8 +103,9 @@ pub struct Protocol<T> {
     report_in_flight: bool,
     /// Whether this replica has yet to send a `Restart` for a changed cluster size.
     restart_is_due: bool,
-    /// How long this replica waits for a silent member's report, and for a silent donor.
+    /// How long this replica waits for a silent member's report.
     report_timeout: Duration,
+    /// How long this replica waits for a silent donor.
     donor_timeout: Duration,
     /// Bytes of its own updates that are sent and not delivered yet.
     in_flight: usize,
@@ -258,9 +260,12 @@ impl<T> Protocol<T> {
         Ok(())
     }
 
-    /// Handles a proposal to form the view without the silent members. Several members may send one for the same view,
-    /// and it may arrive in a later view. A replica of release 0.3.0 restarts its view for each such message, so the
-    /// others must too, unless their active view has no such replica.
+    /// Handles a proposal to form the view without the silent members. A replica that is collecting reports forms the
+    /// view if they suffice.
+    ///
+    /// Several members may send a proposal for the same view, so one may arrive late. A replica of release 0.3.0 reads
+    /// each proposal as `Restart`, so the others start a new view too. They ignore a late proposal only if they are
+    /// outside the view, or if their active view has no replica of that release.
     fn on_close(&mut self, now: Instant) -> Result<()> {
         let view = match &self.phase {
             Phase::Forming(forming) => View::form(forming.reports(), &self.cluster).ok(),
@@ -401,7 +406,7 @@ impl<T> Protocol<T> {
         }
     }
 
-    /// Sends pending messages until `send` returns false. Returns whether all were sent.
+    /// Sends pending messages until `send` returns false. Returns true if `send` has refused none.
     pub fn flush(&mut self, now: Instant, mut send: impl FnMut(&[u8]) -> Result<bool>) -> Result<bool> {
         // This becomes false once `send` has refused a message, so that no later message overtakes that one.
         let mut is_open = true;

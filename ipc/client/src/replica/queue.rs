@@ -55,8 +55,8 @@ impl<T> Queue<T> {
         (self.sent.front()?.id == id).then(|| self.sent.pop_front())?
     }
 
-    /// Called when a new view continues `log`. All members have dropped the entries that it lacks, so their calls are
-    /// queued for sending again.
+    /// Called when a new view continues `log`. All members have dropped the entries that `log` lacks, so the calls for
+    /// those entries are queued for sending again.
     pub fn resend_missing(&mut self, log: &Log) {
         let kept = BTreeSet::from_iter(log.until(u64::MAX).map(|entry| entry.id));
         let missing = self.sent.iter().position(|call| !kept.contains(&call.id)).unwrap_or(self.sent.len());
@@ -92,6 +92,8 @@ impl<T> Queue<T> {
     }
 }
 
+/// Pairs a call with `error`. An update that was ever sent gets `UnknownOutcome` instead, because it may still take
+/// effect.
 fn failure<T>(call: Call<T>, error: &Error) -> (Call<T>, Error) {
     let error = if call.was_sent && call.update.is_some() { Error::UnknownOutcome } else { error.clone() };
     (call, error)

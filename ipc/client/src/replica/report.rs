@@ -46,10 +46,11 @@ pub struct Extension {
     /// When the replica started, in nanoseconds since 1970.
     pub started: u64,
     pub waits_for_all: bool,
-    /// The highest epoch and history of the views in which it has taken part, even without getting their logs.
+    /// The highest epoch of the views in which the replica has taken part, even if it never got a view's log.
     pub last_epoch: Epoch,
+    /// The history id of the last such view that had one; 0 if there was none.
     pub last_history: u64,
-    /// The version at its rank.
+    /// The version of the replica's log at the position in `Report::rank`.
     pub version: Version,
 }
 
@@ -70,7 +71,8 @@ impl Report {
     }
 }
 
-/// The member with the latest log; of equal ones, the lowest. If the history of any log is unknown, the ranks decide.
+/// The member with the latest log. In a tie, the lowest node id and pid wins. If the history of any log is unknown,
+/// only the ranks are compared.
 pub fn latest(reports: &Reports) -> Option<(Member, &Report)> {
     // `max_by_key` takes the last of equal items.
     let all = || reports.iter().rev().map(|(member, report)| (*member, report));

@@ -17,7 +17,8 @@ use crate::{Error, Result, MAX_MESSAGE_SIZE};
 pub const MAX_UPDATE_SIZE: usize = MAX_MESSAGE_SIZE - wire::UPDATE_HEADER;
 const PENDING_MAX: usize = 4096;
 const PENDING_BYTES_MAX: usize = 16 << 20;
-/// After this long without a result for any call, or without a call of `exchange`, the status reports a stall.
+/// The status reports a stall if calls are pending and none has had a result for this long, or if the replica's thread
+/// has not run `exchange` for this long.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
 
 pub enum Caller<O> {
@@ -43,12 +44,13 @@ pub struct Load {
 
 pub struct Inbox<O> {
     requests: Vec<Request<O>>,
-    /// The calls without a result, and the last time that they made progress.
+    /// The calls without a result.
     pending: Load,
+    /// The last time that a call ended, or that the replica's thread had no call in progress.
     progressed: Instant,
     readiness: Result<()>,
     status: Status,
-    /// [`Current::changes`] and the time at the last `exchange`.
+    /// The value of [`Current::changes`] at the last `exchange`.
     state_changes: u64,
     exchanged_at: Instant,
     is_closed: bool,
@@ -57,7 +59,8 @@ pub struct Inbox<O> {
 }
 
 impl<O> Inbox<O> {
-    /// Takes the request, unless too many are pending.
+    /// Takes and queues the request. Returns `None` if too many calls or bytes are pending, and an error if the replica
+    /// has stopped.
     pub fn push(&mut self, request: &mut Option<Request<O>>) -> Option<Result<()>> {
         if self.is_closed {
             return Some(self.readiness.clone());
@@ -90,7 +93,7 @@ impl<O> Inbox<O> {
         !self.is_closed && self.exchanged_at.elapsed() >= STALLED_AFTER
     }
 
-    /// Returns whether anything has changed.
+    /// Updates `status` from the protocol. Returns whether the state, the members, the loss or the wait has changed.
     fn update_status<T>(&mut self, protocol: &mut Protocol<T>, state_changes: u64, now: Instant) -> bool {
         let is_stalled = self.readiness.is_err() || now.duration_since(self.progressed) >= STALLED_AFTER;
         let (waiting, loss, status) = (is_stalled.then(|| protocol.obstacle()), protocol.take_loss(), &mut self.status);

@@ -81,8 +81,9 @@ impl Surroundings {
     }
 }
 
-/// Reads the configured size of the cluster. The size of the ring is no substitute: each side of a partition would
-/// consider itself the whole cluster.
+/// Reads the configured size of the cluster from the first of these that is set: the nodelist, the `member` list,
+/// `quorum.expected_votes`, `evensong.single_node`. The size of the ring is no substitute: each side of a partition
+/// would consider itself the whole cluster.
 fn read_size(configuration: &Map) -> Result<Size> {
     let nodelist = configuration.entries("nodelist.node.")?;
     let ids = nodelist.iter().filter(|(key, _)| key.ends_with(".nodeid")).filter_map(|(_, id)| id.as_u64());

@@ -16,6 +16,7 @@ const IN_FLIGHT: usize = 16 * CHUNK;
 /// The pause after a failed transfer doubles from `FIRST_RETRY` up to `LAST_RETRY`.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LAST_RETRY: Duration = Duration::from_secs(64);
+/// The maximum number of characters of the error text that a donor sends if it cannot take a snapshot.
 const REASON_MAX: usize = 500;
 
 /// The donor's side.
@@ -118,7 +119,8 @@ impl Reception {
         (self.request_at, self.progressed) = (None, now);
     }
 
-    /// How long this member has been waiting for the next chunk.
+    /// How long this member has been waiting for the next chunk. Zero if the image is complete, or if a request has yet
+    /// to be sent.
     pub fn silence(&self, now: Instant) -> Duration {
         if self.request_at.is_none() && !self.is_complete {
             now.duration_since(self.progressed)

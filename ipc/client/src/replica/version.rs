@@ -57,7 +57,8 @@ struct Tip {
     /// 0 if it is unknown: replicas of release 0.3.0 have no histories.
     history: u64,
     epoch: Epoch,
-    /// The last update, or the default if there was none.
+    /// The position of the last update, or the default if there was none. Until the history has an update of its own,
+    /// this is the last update before its branch point.
     written: Position,
 }
 
@@ -79,7 +80,8 @@ impl Version {
         Stamp { history: self.tip.history, position: self.position.index }
     }
 
-    /// A version of which only the position is known. Its last entry might be an update, so it counts as one.
+    /// A version of which only the position is known. Its last entry, if it has any, might be an update, so that entry
+    /// counts as one.
     pub(super) fn at(position: Position) -> Version {
         let written = if position.index > 0 { position } else { Position::default() };
         Version { position, tip: Tip { written, ..Tip::default() }, ancestors: Arc::default() }
@@ -103,7 +105,8 @@ impl Version {
         self.tip.written.index
     }
 
-    /// Whether the history of its last update is known. It is not if that came through a replica of release 0.3.0.
+    /// Whether the history of its last update is known, or it has no update. The history is unknown if the update came
+    /// through a replica of release 0.3.0.
     pub(super) fn has_known_history(&self) -> bool {
         !self.has_updates() || self.last_written().history != 0
     }
@@ -127,10 +130,12 @@ impl Version {
         self.tip = Tip { history, epoch, ..self.tip };
     }
 
+    /// Whether its current history has had an update since the branch point.
     fn has_own_updates(&self) -> bool {
         self.tip.written != self.parent().written
     }
 
+    /// The latest branch point.
     fn parent(&self) -> Tip {
         self.ancestors.last().copied().unwrap_or_default()
     }
@@ -150,7 +155,8 @@ impl Version {
         (history, epoch, written.index, self.tip.history)
     }
 
-    /// Whether it is known to have all updates of an `applied` state.
+    /// Whether this version is known to have all updates of `applied`, the version of a state that a replica has
+    /// applied.
     pub(super) fn includes(&self, applied: &Version) -> bool {
         let last = applied.last_written();
         // A longer log of an earlier view may end in entries that a later view has replaced.
@@ -258,6 +264,7 @@ mod tests {
         assert!(text.len() <= 800 && format!("{text}\n").parse() == Ok(version));
         for at in 0..text.len() {
             let other = if &text[at..=at] == "1" { "2" } else { "1" };
+            // The text must be rejected if the character at `at` is changed, and if the text is cut off there.
             assert!([&text[..at], other, &text[at + 1..]].concat().parse::<Version>().is_err(), "{at}");
             assert!(text[..at].parse::<Version>().is_err(), "{at}");
         }

@@ -24,8 +24,9 @@ pub struct Cluster {
     pub members: Vec<Member>,
     /// The ring sequence number.
     pub ring: u64,
-    /// How many nodes are configured, and their ids if those are known.
+    /// How many nodes the cluster has; 0 until the first ring event.
     pub nodes: u64,
+    /// The ids of the configured nodes; empty if they are unknown.
     pub listed: Vec<u32>,
 }
 
@@ -56,6 +57,7 @@ pub struct View {
     pub acknowledged: Option<u64>,
     /// The highest index that a majority of the nodes has acknowledged.
     pub committed: Option<u64>,
+    /// The last acknowledgement of each member of the group, including those that have not reported.
     acks: BTreeMap<Member, Option<u64>>,
     majority: usize,
 }
@@ -68,7 +70,8 @@ impl View {
         let nodes = reports.values().map(|report| report.nodes).max().unwrap_or(0);
         let extensions: Option<Vec<&Extension>> = reports.values().map(|report| report.extension.as_ref()).collect();
         let base_version = best.version();
-        // A silent member may represent its node in the next view, so that node does not count.
+        // Counts the nodes with a `selected` report. A node with a silent member is not counted, because that member
+        // may represent the node in the next view.
         let count = |selected: &dyn Fn(&Report) -> bool| {
             let found = reports.iter().filter(|(_, report)| selected(report)).map(|(member, _)| member.node);
             BTreeSet::from_iter(found.filter(|node| silent.iter().all(|it| it.node != *node))).len() as u64
@@ -158,8 +161,9 @@ impl View {
 
     /// The loss of a participant that replaces its `own` state by a snapshot.
     pub fn loss_of(&self, own: &Version) -> Option<Loss> {
-        // In a guaranteed view, the base has all committed entries of its history. Updates that came through release
-        // 0.3.0 may belong to any history.
+        // In a guaranteed view, the base has all committed entries of its history, so it includes the updates of `own`
+        // up to the index `covered`. Updates that came through release 0.3.0 may belong to any history. So if `own` is
+        // from another history, the base still covers it up to the base's last such update.
         let is_same_history = own.history() == self.base_version.history() || !own.has_known_history();
         let covered =
             if is_same_history { self.base.position.index } else { self.base_version.last_update_of_unknown_history() };
@@ -196,8 +200,8 @@ impl View {
 /// another history, which may have used the same positions. Otherwise the view starts a new history.
 ///
 /// Ring sequence numbers start again if the daemons lose their state directories, so only clocks can order two
-/// histories that have never met. Wrong clocks decide which side has to discard its updates, and that side is told in
-/// any case.
+/// histories that have never met. Wrong clocks can only change which side has to discard its updates. The application
+/// on that side is told of the loss in any case.
 fn history(members: &[&Extension], continues: Option<u64>, epoch: Epoch) -> u64 {
     let highest = |field: fn(&Extension) -> u64| members.iter().copied().map(field).max().unwrap_or(0);
     let last = highest(|it| it.last_history.max(it.version.history()));

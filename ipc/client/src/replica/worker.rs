@@ -116,7 +116,7 @@ impl<S: StateMachine> Worker<S> {
         Ok(())
     }
 
-    /// Returns whether no event is left.
+    /// Passes at most one batch of events to the protocol. Returns true if it has drained the event queue.
     fn receive(&mut self, now: Instant) -> Result<bool> {
         let mut bytes = 0;
         for _ in 0..BATCH {
@@ -143,7 +143,8 @@ impl<S: StateMachine> Worker<S> {
         Ok(false)
     }
 
-    /// The size of the cluster; 0 until the size of the ring is known.
+    /// The size of the cluster: the configured size, or that of the ring if the ring is larger. It is 0 until the first
+    /// ring event.
     fn nodes(&self) -> u64 {
         match self.ring_nodes {
             0 => 0,

@@ -16,12 +16,12 @@ use crate::{sys, Connection};
 struct Entry {
     /// The buffer's length in bytes; 0 if no buffer starts at this unit.
     len: AtomicU32,
-    /// The value of `sys::fork_epoch` at the allocation. It differs after a fork.
+    /// The value of `sys::fork_epoch` at the allocation. If the current value differs, the process has forked since.
     fork_epoch: AtomicU64,
 }
 
-/// The buffers of one connection, by their first unit. The connection owns the table, so that an entry cannot free a
-/// block of another connection.
+/// The buffers of one connection, indexed by the allocation unit (`LOAN_LARGE` bytes) at which they start. The
+/// connection owns the table, so that an entry cannot free a block of another connection.
 #[derive(Default)]
 pub(crate) struct BufferTable([Entry; RESERVABLE_UNITS as usize]);
 
@@ -42,7 +42,8 @@ pub struct SharedBuffer<'c> {
 }
 
 impl<'c> SharedBuffer<'c> {
-    /// Allocates a zeroed buffer and returns its address; `None` if the area has no space for it.
+    /// Allocates a zeroed buffer and returns its address; `None` if the area has no space for it, or if forks cannot be
+    /// tracked.
     pub fn allocate(connection: &Connection, len: usize) -> Option<NonNull<u8>> {
         let (channel, epoch) = (&connection.channel, sys::fork_epoch()?);
         let Block { at, len } = connection.zero_copy.reserve(channel, u32::try_from(len.max(1)).ok()?)?;

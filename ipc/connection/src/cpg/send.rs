@@ -74,7 +74,8 @@ fn send_in_block<const WAITS: bool>(
         at += part.len() as u32;
     }
     let sent = enqueue::<WAITS>(connection, block_request(flags, block));
-    // After any other error the daemon may still deliver the block, so it must not be reused.
+    // Only `TryAgain` guarantees that the daemon has not seen the request. After any other error the daemon may still
+    // deliver the block, so the block must not be reused.
     if sent == Err(Status::TryAgain) {
         connection.zero_copy.free(channel, block);
     }

@@ -41,6 +41,7 @@ fn finish(world: &mut World) -> BTreeSet<u32> {
     let [history] = Vec::from_iter(world.histories())[..] else { panic!("the replicas differ") };
     world.check_survival(history, world.succeeded.len());
     let values = BTreeSet::from_iter(history.as_chunks().0.iter().map(|bytes| u32::from_le_bytes(*bytes)));
+    // Each update has 4 bytes and a unique value. None may be applied twice, or after its call was refused.
     assert!(4 * values.len() == history.len() && values.is_disjoint(&world.refused));
     values
 }
@@ -62,7 +63,8 @@ fn no_fault_of_a_minority_loses_repeats_or_reorders_an_update_or_stops_the_rest(
         assert_eq!(world.histories(), BTreeSet::from([&world.applied[..]]));
         (unknown, refused) = (unknown + world.unknown, refused + world.refused.len());
     }
-    // The seeds must have exercised each case. An update beside a stopped process is needed only for one seed in five.
+    // Each case must have occurred more than once per seed on average. For `beside_stopped`, which counts the seeds in
+    // which updates succeeded while a process was stopped, more than one seed in five is enough.
     let counts = [updates, unknown, refused, 5 * beside_stopped];
     assert!(counts.iter().all(|count| *count > seeds() as usize), "{counts:?}");
 }
@@ -156,7 +158,7 @@ fn entries_after_a_gap_do_not_outrank_a_committed_update() {
     (1..=3).for_each(|value| submit(&mut world, second, value));
     submit(&mut world, third, 4);
     order(&mut world, third, &[first, second, third]);
-    // The second replica misses this update. It then receives its own three updates, and its acknowledgement of update
+    // The second replica misses update 5. It then receives its own three updates, and its own acknowledgement of update
     // 4.
     submit(&mut world, third, 5);
     [third, first].repeat(3).into_iter().for_each(|sender| order(&mut world, sender, &[first, third]));

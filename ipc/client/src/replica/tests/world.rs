@@ -96,12 +96,14 @@ pub struct World {
     pub allows_loss: bool,
     /// The `wait_for_all` option of the next process that resumes a saved state.
     waits_for_all: bool,
-    /// Each node's partition, and its ring sequence number.
+    /// The partition of each node.
     parts: Vec<u64>,
+    /// The ring sequence number of each node.
     numbers: Vec<u64>,
     pub processes: BTreeMap<Member, Process>,
     /// The state that the application on each node has saved.
     saved: BTreeMap<u32, (History, Version)>,
+    /// The source of unique pids and update values.
     counter: u32,
     /// The longest sequence of updates that any replica has applied. It is kept current only while `allows_loss` is
     /// false.
@@ -111,8 +113,9 @@ pub struct World {
     /// The updates that have succeeded: each as the history up to it, and the number of losses before its call.
     pub succeeded: Vec<(Vec<u8>, usize)>,
     pub losses: Vec<(Member, Loss)>,
-    /// The values of the updates that have failed for certain, and the number of those with an unknown outcome.
+    /// The values of the updates that have failed for certain.
     pub refused: BTreeSet<u32>,
+    /// The number of updates with an unknown outcome.
     pub unknown: usize,
     pub open_calls: BTreeMap<Member, usize>,
 }
@@ -326,7 +329,7 @@ impl World {
         self.succeeded.len() >= before + 4
     }
 
-    /// Lets a process take some events, and send at most `space` messages.
+    /// Lets a process take at most `events` events, and send at most `space` messages. A stopped process does nothing.
     pub fn run(&mut self, member: Member, events: usize, mut space: usize) {
         let (now, nodes) = (self.now, self.nodes() as u64);
         let Process { protocol, current, events: queue, sent, is_stopped: false, .. } = self.process(member) else {
@@ -433,7 +436,7 @@ impl World {
             11..=16 if self.processes.len() <= self.nodes() => self.start(node),
             17 => {
                 let (nodes, protocol) = (self.nodes() as u64, &mut self.process(member).protocol);
-                // A reload, which starts a view.
+                // Simulate a reload, which starts a view: change the number of nodes, and change it back.
                 if protocol.readiness().is_ok() {
                     protocol.set_nodes(nodes + 1, &[]);
                     protocol.set_nodes(nodes, &[]);
