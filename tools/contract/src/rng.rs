@@ -76,7 +76,7 @@ impl Rng {
         of[self.index(of.len())]
     }
 
-    /// A uniformly distributed number from 0 to twice `mean`.
+    /// A uniformly distributed number below twice `mean`; 0 if `mean` is 0.
     pub fn around(&mut self, mean: u64) -> u64 {
         self.below(mean.saturating_mul(2).max(1))
     }

@@ -76,8 +76,8 @@ impl<'a> Run<'a> {
         times.windows(2).map(|pair| pair[0]..pair[1]).collect()
     }
 
-    /// The faults that can have caused what happened in a period. A fault can have effects for up to *S* + 2 s, so
-    /// those in that time before the period count too.
+    /// The faults that can have caused what happened in a period. A fault can have effects for up to *S* + 2 s, where
+    /// *S* is the timeout for a hung daemon, so faults up to that long before the period count too.
     pub fn causes(&self, period: &Period) -> Faults {
         self.conditions.faults(period.start.saturating_sub(self.cluster.stall_limit() + GAP_MARGIN)..period.end)
     }
@@ -101,7 +101,8 @@ impl<'a> Run<'a> {
         self.gaps(node, node)
     }
 
-    /// The longest stall of any node, without the time for which that node itself was not running.
+    /// The longest stall of any node. The time for which that node itself was not running is deducted, by moving the
+    /// start of the returned period.
     pub fn longest_stall(&self) -> Period {
         self.longest_stall_where(|_, _| true)
     }
@@ -124,8 +125,8 @@ impl<'a> Run<'a> {
         stalls.into_iter().max_by_key(length).unwrap_or_default()
     }
 
-    /// Whether a ring has removed one end of a bad link, and the scenario has another fault after that link's. Neither
-    /// evensong nor corosync can know in advance which end is better to keep.
+    /// Whether a ring has removed one end of a bad link, and the scenario has another fault after the link went bad.
+    /// Neither evensong nor corosync can know in advance which end is better to keep.
     pub fn has_fault_after_link_choice(&self) -> bool {
         let mut departures = self.history.records.iter().flat_map(|record| &record.departures);
         let is_choice = |at: Duration| {

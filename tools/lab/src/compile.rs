@@ -79,14 +79,14 @@ fn guarded(tool: &cc::Tool) -> Command {
     command
 }
 
-/// Compiles one C or C++ file into a program of the same name, unless that was done already. Headers beside the source
-/// are found. Panics with the compiler's messages if it does not compile.
+/// Compiles one C or C++ file into a program of the same name, unless that program is up to date. Headers in the
+/// source's directory are found. Panics with the compiler's messages if it does not compile.
 pub fn compile(source: &Path, against: Against) -> PathBuf {
     compile_as(source, against.dir(), |command| against.arguments(&stage::usr(), command))
 }
 
-/// As [`compile()`], with the caller's compiler arguments. The program goes into the subdirectory `dir`, which must be
-/// unique to those arguments.
+/// As [`compile()`], with the caller's compiler arguments. The program goes below `dir` in the tests' scratch
+/// directory, so each set of arguments needs its own `dir`.
 pub fn compile_as(source: &Path, dir: &str, arguments: impl Fn(&mut Command)) -> PathBuf {
     let dir = stage::scratch().join(dir);
     let family = source.parent().and_then(Path::file_name).unwrap_or(OsStr::new(""));
@@ -131,7 +131,8 @@ pub fn try_run(mut command: Command, what: &Path) -> Result<(), String> {
     ))
 }
 
-/// Whether the program is newer than all its inputs: the source, the headers, and the staged files.
+/// Whether the program is newer than all its possible inputs: every file in the source's directory and in
+/// `c-tests/c/behaviour`, and the staged libraries and corosync headers.
 fn is_fresh(output: &Path, source: &Path) -> bool {
     let Some(made) = modified(output) else { return false };
     let beside = source.parent().map(Path::to_owned).unwrap_or_default();

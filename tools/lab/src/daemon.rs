@@ -66,7 +66,7 @@ impl Setup {
         self
     }
 
-    /// The text of its configuration file, in place of `CONFIG`; `@DIR@` is its directory.
+    /// Sets the text of the configuration file, in place of `CONFIG`. `@DIR@` stands for the daemon's directory.
     pub fn config(mut self, text: &str) -> Setup {
         self.config = Some(text.to_owned());
         self
@@ -128,7 +128,7 @@ impl Daemon {
         daemon
     }
 
-    /// Starts or restarts the daemon in the same directory, and waits until it is ready.
+    /// Starts the daemon in the same directory, and waits until it is ready. A daemon that still runs is killed first.
     pub fn restart(&mut self) {
         self.running = None;
         let path = self.dir.path().join("notify");
@@ -185,7 +185,7 @@ impl Daemon {
         self.dir.path().join("evensong.conf")
     }
 
-    /// Its process id. Panics when it does not run.
+    /// Its process id. Panics before its first start, and after `kill`.
     pub fn pid(&self) -> u32 {
         self.running.as_ref().expect("the daemon runs").pid()
     }

@@ -110,7 +110,7 @@ fn create(directory: &Path, files: &BTreeMap<String, String>) -> io::Result<()> 
 }
 
 /// The path and text of each decoy. The names come from evensong's own files, so the decoys also exist where corosync
-/// is not installed.
+/// is not installed. Where it is, each of its headers gets a decoy too.
 fn files() -> BTreeMap<String, String> {
     let root = stage::root();
     let mut files = BTreeMap::new();

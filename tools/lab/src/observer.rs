@@ -34,7 +34,8 @@ pub struct View {
 pub struct History {
     /// In the order of their arrival.
     pub views: Vec<View>,
-    /// The delay of each probe that arrived, in seconds, by its index.
+    /// The delay of each probe that arrived, in seconds, by the probe's number. If several observers send, a probe
+    /// replaces an earlier one with the same number.
     pub delays: BTreeMap<usize, f64>,
     /// When each probe arrived, and the node that sent it.
     pub deliveries: Vec<(f64, usize)>,

@@ -128,7 +128,8 @@ impl Program {
         self
     }
 
-    /// The [`Command`] that starts it in its own process group, and kills it if its parent thread ends.
+    /// The [`Command`] that starts it in its own process group, and kills it if its parent thread ends. The settings of
+    /// `at` and `timeout` are not part of it.
     pub fn command(&self) -> Command {
         let mut command = Command::new(setpriv());
         command.args(["--pdeathsig", "KILL"]).args(&self.line).process_group(0);
@@ -226,7 +227,7 @@ impl Running {
         panic!("{} did not print {start:?}:\n{}{}", self.name, self.seen, self.stderr_text());
     }
 
-    /// Discards the lines read so far, which are otherwise kept for failure messages.
+    /// Discards the lines read so far, which are otherwise kept for failure messages and for `Finished::stdout`.
     pub fn forget(&mut self) {
         self.seen.clear();
     }
@@ -307,7 +308,7 @@ impl Running {
         }
     }
 
-    /// Ends it and all it started; what it has printed until then can be read afterwards.
+    /// Kills its whole process group. What it has printed until then can still be read.
     pub fn kill(&mut self) {
         self.end_group();
         self.readers_end(Duration::from_secs(1));

@@ -44,8 +44,8 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     };
     let is_too_long = |gap: &Gap| gap.period.end > gap.allowed(run).end;
     let long = Vec::from_iter(run.cluster.all().pairs().flat_map(of_pair).filter(is_too_long));
-    // Either end of a bad link may be the one that is removed, so a gap counts only if it affects the remaining nodes
-    // whichever end is blamed.
+    // Either end of a bad link may be the one that is removed. A gap therefore counts only if, whichever end is blamed,
+    // two nodes that remain have a long gap at the same time.
     let hits_the_others = |gap: &&Gap| {
         let simultaneous = || long.iter().filter(|other| !overlap(&other.period, &gap.allowed(run)).is_zero());
         run.causes(&gap.allowed(run)).single().is_some_and(|explanations| {

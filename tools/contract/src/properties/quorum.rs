@@ -67,6 +67,9 @@ fn overlaps(run: &Run<'_>) -> Vec<Overlap> {
     overlaps
 }
 
+/// The period, from the installation of `ring`, in which both `winner` and `loser` stay quorate. It also ends when
+/// `loser` is in a later ring with `winner`, or, with `two_node`, in a ring without `winner`. `None` if there is no
+/// such period.
 fn overlap(run: &Run<'_>, winner: usize, ring: &View, loser: usize) -> Option<Period> {
     let conflicts = |view: &View| {
         let has_winner = view.members.contains(winner);

@@ -13,7 +13,8 @@ use crate::run::{length, overlap, seconds, Period, Run, SHORTEST_STALL};
 const BUDGET: Duration = Duration::from_secs(20);
 /// This many stalls must not cause a removal either, whatever their length.
 const FREE_STALLS: usize = 2;
-/// The longest time for which a member may stall the ring half of the time.
+/// The longest time for which a member may stall the ring half of the time. A failure timeout above the default extends
+/// this limit in proportion.
 const STALLING_LIMIT: Duration = Duration::from_secs(90);
 
 /// Checks that no member stalls the ring for too long. Only the comparison with corosync can show whether a removal was
@@ -26,7 +27,8 @@ pub fn check(run: &Run<'_>) -> Option<String> {
         stalls.retain(|stall| run.causes(stall).involve(node));
         let periods = stalls.iter().map(|stall| stall.start..stall.start + limit);
         for period in periods.filter(|period| period.end <= run.scenario.end()) {
-            // Count only stalls that have ended. One that continues may be a silent node, which has its own timeout.
+            // Count only stalls that end within the period. One that continues may come from a silent node, which has
+            // its own timeout.
             let ended = stalls.iter().filter(|stall| period.start <= stall.start && stall.end <= period.end);
             let stalled: Duration = ended.clone().map(length).sum();
             if ended.count() > FREE_STALLS && 2 * stalled >= limit && is_kept_and_to_blame(run, witness, node, &period)
@@ -59,7 +61,8 @@ fn is_kept_and_to_blame(run: &Run<'_>, witness: usize, node: usize, period: &Per
         })
 }
 
-/// Whether the stalls that began before this time, and that a node can have caused, exhaust its budget.
+/// Whether `node` has used up its stall budget by `time`. A stall counts if it began before `time` and `node` can have
+/// caused it.
 pub fn has_used_up_budget(run: &Run<'_>, node: usize, time: Duration) -> bool {
     run.cluster.all().without(node).iter().any(|witness| {
         let mut stalls = run.stalls(witness);

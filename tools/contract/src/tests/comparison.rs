@@ -18,6 +18,8 @@ fn a_loss_of_quorum_counts_however_short_it_is() {
     assert_eq!(cut().beside(&blip()), []);
 }
 
+/// In every run but one, evensong loses quorum and corosync does not. The exception is the last run that `Repeats::LAB`
+/// plays of an engine: run 2 of evensong, or run 5 of corosync.
 #[test]
 fn one_run_in_which_the_engines_agree_clears_a_measure() {
     for (agreeing, number) in [(Engine::Evensong, 2), (Engine::Corosync, 5)] {
@@ -59,7 +61,8 @@ fn a_node_may_learn_sooner_than_on_corosync_that_it_is_out() {
     assert_eq!(evensong.beside(&start.ring(11.0, &[1, 2], true).ring(15.0, &[3], false)), []);
 }
 
-/// Node 1 restarts at 21 s. Its quorum may come *F* (8.03 s) plus 3 s later than the 21.1 s of corosync, so by 32.13 s.
+/// Node 1 restarts at 21 s, and on corosync it has quorum at 21.1 s. evensong may take longer by the failure timeout
+/// (8.03 s) plus the 3 s that are allowed for rejoining, so it must have quorum by 32.13 s.
 #[test]
 fn a_restarted_daemon_may_wait_for_a_node_that_it_cannot_reach() {
     let back = |at| {

@@ -57,7 +57,8 @@ impl Roff {
         self.0 += ".EE\n";
     }
 
-    /// Markdown. Code spans are bold, or italic if they are parameters.
+    /// Adds Markdown text. Code spans are bold, or italic if they are parameters. A list item that begins with a code
+    /// span and a colon becomes a tagged paragraph.
     pub fn text(&mut self, markdown: &str, is_parameter: &dyn Fn(&str) -> bool) {
         for block in markdown.split("\n\n").map(str::trim).filter(|block| !block.is_empty()) {
             let block = format!("\n{block}");
@@ -88,6 +89,7 @@ impl Roff {
         self.0
     }
 
+    /// Starts a paragraph, unless the last line is a heading (`.SH` or `.SS`), which already starts one.
     fn paragraph(&mut self) {
         if !self.0.lines().next_back().is_some_and(|line| line.starts_with(".S")) {
             self.0 += ".PP\n";

@@ -122,7 +122,8 @@ fn same_order(one: &Positions, other: &Stream) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks that two members that moved from one ring to the next together delivered the same messages in between.
+/// Checks that two members that moved from one ring to the next together delivered the same messages in between, except
+/// for those that `comparable_from` excuses.
 fn same_stay(
     rings: (RingId, RingId),
     (one, mut got): (&Stream, Vec<Event>),
@@ -235,8 +236,8 @@ mod tests {
         let other = [VIEW, "r 1 2 1 2", "r 1 4 1 2", "m 1 1 0 5", "v 2:1 -1:1:3", "v 1:1 2:1 +1:1:4", "r 1 12 1 2"];
         assert_eq!(verdict(&one, &other), Ok(()));
         assert!(verdict(&one, &[VIEW, "r 1 2 1 2", "r 1 4 1 2", "m 1 1 0 5", "r 1 12 1 2"]).is_err());
-        // These are not excused: a process that left, no unused ring sequence number, and a message on the unreported
-        // ring.
+        // Each replacement removes the excuse, so the check must fail: the processes left instead of their nodes
+        // (reason 2), no ring sequence number was skipped, or a message separates the departure from the next ring.
         for (old, new) in [(":1:3", ":1:2"), ("r 1 12", "r 1 8"), (":1:4", ":1:4\nm 2 1 0 1")] {
             let texts = [one, other].map(|lines| lines.join("\n").replace(old, new));
             let [one, other] = texts.each_ref().map(|text| text.lines().collect::<Vec<_>>());
@@ -285,6 +286,7 @@ mod tests {
             stream((own, 0), &rings)
         };
         let verdict = |early| check(&[&lines(1, "m 1 0 0 1", "m 1 0 1 2"), &lines(2, early, "m 1 0 2 1")]);
+        // Repeating the ring's line has no effect, so member 2 has not yet received a message of its own.
         assert_eq!(verdict("r 1 4 1 2"), Ok(()));
         assert!(verdict("m 2 0 0 1").is_err_and(|why| why.contains("together")));
     }
@@ -297,6 +299,8 @@ mod tests {
             let other = Stream { on_corosync: on_corosync[1], ..stream((2, 1), &lines(row)) };
             check(&[&one, &other]).is_ok()
         };
+        // Member 2 misses none, one or two messages of member 1. Each case has three verdicts: with corosync on
+        // neither node, on node 2 only, and on both.
         for (row, expected) in
             [("m 1 1 5 3", [true; 3]), ("m 1 1 6 2", [false, true, true]), ("m 1 1 7 1", [false, false, true])]
         {

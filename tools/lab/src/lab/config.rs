@@ -65,7 +65,8 @@ impl Config {
         self.transport == "udp"
     }
 
-    /// knet with a ping every 200 ms, so that links come up quickly whatever the token timeout.
+    /// Selects knet with a ping every 200 ms, so that links come up quickly whatever the token timeout. The ping
+    /// timeout is half the token timeout, and at least 400 ms. Lines from `interface` override both values.
     pub fn knet(mut self) -> Config {
         self.fast_pings = true;
         self.transport("knet")
@@ -221,12 +222,12 @@ impl Config {
     }
 }
 
-/// The IPv4 address of a node.
+/// The IPv4 address of a node on link 0.
 pub fn address(number: usize) -> String {
     link_address(number, 0)
 }
 
-/// The IPv6 address of a node.
+/// The IPv6 address of a node on link 0.
 pub fn address_v6(number: usize) -> String {
     link_address_v6(number, 0)
 }

@@ -24,6 +24,7 @@ pub struct Group {
     members: Vec<Member>,
     /// The daemons of the members, by node.
     daemons: BTreeMap<usize, Daemon>,
+    /// How many rounds of marker messages `settle` has sent. The count gives each round its own text.
     marks: u32,
 }
 
@@ -35,7 +36,8 @@ pub struct Member {
 }
 
 impl Group {
-    /// A group with a member on each of these nodes. The members are numbered from 0, in this order.
+    /// Starts a cpg member on each of these nodes, and waits until all see each other. The members are numbered from 0,
+    /// in this order.
     pub fn join(lab: &Lab, name: &str, nodes: &[usize]) -> Group {
         Group::of("lab/member.c", lab, name, nodes)
     }
@@ -200,8 +202,8 @@ impl Group {
         compare::check(&streams).unwrap_or_else(|why| panic!("group {}: {why}", self.name));
     }
 
-    /// Drops the events that `check` has compared, so that a test can run for hours. Call it after `settle`. Returns
-    /// the number of dropped messages, summed over all members.
+    /// Drops old events, so that a test can run for hours. A running member keeps those of its last two rings. Call it
+    /// after `settle` and `check`. Returns the number of dropped messages, summed over all members.
     pub fn forget(&mut self) -> u64 {
         let mut count = 0;
         for Member { running, stream, .. } in &mut self.members {
@@ -219,8 +221,8 @@ impl Group {
         count
     }
 
-    /// The current ring of these members. `None` unless all of them report the same ring, and exactly these members in
-    /// the group.
+    /// The current ring of these members. `None` unless all of them report the same ring, and each reports that the
+    /// group consists of exactly these members.
     pub fn ring(&mut self, members: &[usize]) -> Option<RingId> {
         self.members.iter_mut().for_each(|member| member.read(Duration::ZERO));
         let streams: Vec<&Stream> = members.iter().map(|member| &self.members[*member].stream).collect();

@@ -6,7 +6,7 @@ use crate::process::Program;
 
 /// A queue size in kB that is large enough not to overflow in the tests.
 pub const DEEP_QUEUE: u32 = 20_000;
-/// Queue size in kB of a small switch. It holds corosync's default window.
+/// The queue size in kB of a small switch. It has space for one window of frames at corosync's default `window_size`.
 pub const SHALLOW_QUEUE: u32 = 128;
 
 /// One direction of a link: see [`super::Lab::uplink`] and [`super::Lab::switch_port`].

@@ -136,6 +136,7 @@ impl Lab {
     }
 
     /// Creates the configured links, and writes the configuration and key of every node. Running daemons do not notice.
+    /// Under `rerun_over_knet`, encrypted knet replaces the configured transport.
     pub fn configure(&self, config: Config) {
         let config = rerun::adapt(config);
         config.link_numbers().iter().for_each(|link| self.network.add_link(&self.nodes, *link));
@@ -204,7 +205,7 @@ impl Lab {
         &self.nodes
     }
 
-    /// Token timeouts that the daemons have logged, summed over all nodes.
+    /// The number of token timeouts that each node's latest daemon has logged, summed over all nodes.
     pub fn token_losses(&self) -> usize {
         self.nodes.iter().map(|node| node.log().matches("A processor failed").count()).sum()
     }
@@ -215,7 +216,7 @@ impl Lab {
         numbers.iter().for_each(|number| self.node(*number).ready());
     }
 
-    /// Starts a daemon on each node, with the engine at the node's index, and does not wait for their common ring.
+    /// Starts `engines[0]` on node 1, `engines[1]` on node 2, and so on. It does not wait for their common ring.
     ///
     /// They start at once, except with several corosync nodes over `udp`: then each node after the second waits for the
     /// ring of those before it. A corosync node that has just installed a ring answers a newcomer with a join, and

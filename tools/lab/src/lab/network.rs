@@ -145,8 +145,8 @@ impl Lab {
         self.network.cut(|cuts| _ = cuts.insert((from, to, None)));
     }
 
-    /// Cuts the network into parts: `lab.split(&[&[1], &[2, 3]])`. Cuts within a part are removed; nodes that are not
-    /// named stay as they are.
+    /// Cuts the network into parts: `lab.split(&[&[1], &[2, 3]])`. Cuts within a part are removed, except those of
+    /// `cut_link`. Nodes that are not named stay as they are.
     pub fn split(&self, parts: &[&[usize]]) {
         let part_of = |node: usize| parts.iter().position(|part| part.contains(&node));
         let named: Vec<usize> = parts.concat();
@@ -168,9 +168,8 @@ impl Lab {
         self.network.cut(BTreeSet::clear);
     }
 
-    /// Makes a node lose this percentage of its incoming packets. 0 ends the loss, and also removes the rules of
-    /// `drop_above` and any others in the chain `loss`. Call `disable_gso` first, or whole GSO batches are lost at
-    /// once.
+    /// Makes a node lose this percentage of its incoming packets; 0 ends the loss. Every call removes earlier rules in
+    /// the chain `loss`, such as those of `drop_above`. Call `disable_gso` first, or whole GSO batches are lost.
     pub fn loss(&self, number: usize, percent: u32) {
         let mut text = "flush chain netdev lab loss\n".to_owned();
         if percent > 0 {
@@ -232,7 +231,7 @@ impl Lab {
         }
     }
 
-    /// Disables GSO batches, so that each datagram travels as a separate packet.
+    /// Disables GSO batches on link 0, so that each datagram travels as a separate packet.
     pub fn disable_gso(&self) {
         for node in &self.nodes {
             node.shell("ip link set eth0 gso_max_segs 1");
@@ -258,7 +257,7 @@ impl Lab {
         }
     }
 
-    /// Takes a node's interface down.
+    /// Takes down a node's interface on link 0.
     pub fn unplug(&self, number: usize) {
         self.node(number).shell("ip link set eth0 down");
     }

@@ -121,7 +121,7 @@ impl Daemon {
 }
 
 impl Node {
-    /// A machine without a network yet.
+    /// Creates a node without a network yet. `count` is the number of nodes in the lab, which `/etc/hosts` lists.
     pub(super) fn new(number: usize, count: usize) -> Result<Node, String> {
         let name = format!("node{number}");
         let hosts = (1..=count).map(|n| format!("{} node{n}\n", config::address(n))).collect::<String>();
@@ -233,7 +233,7 @@ impl Node {
         (state.engine, state.running, state.installation) = (Some(engine), Some(running), None);
     }
 
-    /// Whether clients can connect.
+    /// Whether the latest daemon has logged that clients can connect. This stays true after that daemon has ended.
     pub fn is_ready(&self) -> bool {
         self.log().contains(self.engine().expect("a daemon was started").ready())
     }
@@ -251,7 +251,8 @@ impl Node {
         }
     }
 
-    /// Starts the same kind of daemon again after `kill` or `stop`, and waits until it is ready.
+    /// Starts the same engine again after `kill` or `stop`, and waits until it is ready. It uses the engine's usual
+    /// executable, even if the previous daemon was another build.
     pub fn restart(&self) {
         self.start(self.engine().expect("a daemon was started"));
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::RingId;
 
-/// Node id and process id of a member.
+/// Node id and process id of a member. The process id of an evs member is always 0.
 pub type Address = (u32, u32);
 /// `CPG_REASON_JOIN`: the process has just joined, so its messages must start at number 0.
 const JOINED: u32 = 1;
@@ -47,15 +47,15 @@ pub struct Stream {
     pub own: Address,
     /// In order; consecutive rows of one sender are merged.
     pub events: Vec<Event>,
-    /// Output lines that report an error, such as a corrupt message.
+    /// Output lines that report an error, such as a corrupt message, or that cannot be parsed.
     pub bad: Vec<String>,
     /// Whether its daemon is corosync.
     pub on_corosync: bool,
-    /// How many messages it sent; known when it has ended.
+    /// How many messages it sent, or for an evs member the number of its next message. Known when it has ended.
     pub sent: Option<u64>,
     /// The longest time for which the daemon refused one message; known when the member has ended.
     pub longest_wait_ms: Option<u64>,
-    /// The library call whose failure ended the member, and its error code.
+    /// The library call whose failure ended the member, and its error code. An evs member reports only the code.
     pub gone: Option<String>,
 }
 
@@ -237,7 +237,7 @@ impl Stream {
         last.iter().map(|event| format!("    {event:?}\n")).collect()
     }
 
-    /// Its events from shortly before one ring until shortly after another, for a failure message.
+    /// Its events from shortly before one ring until shortly after another, but at most 40, for a failure message.
     pub(super) fn around(&self, first: RingId, last: RingId) -> String {
         let place = |ring| self.events.iter().position(|event| matches!(event, Event::Ring(id, _) if *id == ring));
         let (from, to) = (place(first).unwrap_or_default(), place(last).unwrap_or_default());
@@ -252,6 +252,8 @@ impl Stream {
         // An evs client (pid 0) receives ring changes before it joins its groups. It has joined once it receives its
         // own message.
         let mut joined = self.own.1 != 0;
+        // `member` is true while its latest view includes it. `began` holds the current ring, and whether that ring is
+        // to be compared.
         let (mut member, mut began): (bool, Option<(RingId, bool)>) = (false, None);
         let mut got = Vec::new();
         for event in &self.events {
