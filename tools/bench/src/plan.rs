@@ -81,9 +81,9 @@ pub enum Goal {
         must: f64,
         aim: f64,
     },
-    /// A lower bound on evensong's result.
+    /// A lower bound on the median of evensong's runs.
     ValueAtLeast(f64),
-    /// An upper bound on evensong's result.
+    /// An upper bound on the median of evensong's runs.
     ValueAtMost(f64),
     /// Evensong's result must be zero in every run.
     Never,
@@ -166,9 +166,10 @@ fn many(extent: Extent) -> [Test; 4] {
 }
 
 fn throughput(section: Section, program: &'static str, size: usize, extent: Extent, goal: Goal) -> Test {
-    // `-j` prints only JSON, and `-J` also a text line for the user. The section `plain` has too many runs for those.
+    // `-j` prints only JSON, and `-J` also a text line for the user. The section `plain` has too many runs to show a
+    // line for each.
     let lines = if section == Section::Plain { "-j" } else { "-J" };
-    // plainloop has no warm-up option.
+    // plainloop has no warm-up option, so cpgbench also runs without a warm-up in the section `plain`.
     let time = if section == Section::Plain { format!("-t {}", extent.seconds) } else { duration(extent.seconds) };
     Test {
         section,

@@ -144,7 +144,7 @@ struct Scale {
 }
 
 impl Scale {
-    /// Round ticks that enclose a positive range.
+    /// Returns a scale whose ticks are round numbers that enclose `low` and `high`. Both must be positive.
     fn around(low: f64, high: f64, logarithmic: bool) -> Scale {
         let ticks = if logarithmic {
             let first = low.log10().floor() as i32;

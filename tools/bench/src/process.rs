@@ -74,7 +74,7 @@ pub fn cpu_seconds(pid: u32) -> f64 {
     tasks.filter_map(nanoseconds).sum::<f64>() / 1e9
 }
 
-/// These processes and their children. A daemon's sentinel is part of its cost.
+/// Returns `parents` and their child processes. A daemon's sentinel is its child, and counts towards its cost.
 pub fn with_children(parents: &[u32]) -> Vec<u32> {
     let is_child = |pid: &u32| {
         status_field(&format!("/proc/{pid}/status"), "PPid:").is_some_and(|parent| parents.contains(&(parent as u32)))
@@ -90,8 +90,8 @@ fn status_field(path: &str, name: &str) -> Option<f64> {
     rest.split_whitespace().next()?.parse().ok()
 }
 
-/// The processes that run this program in this process's mount namespace. Those in a container or a lab have their own
-/// files, and so do not conflict with the benchmark's daemon.
+/// The processes that run the executable `program` in the caller's mount namespace. Those in a container or a lab have
+/// their own files, and so do not conflict with the benchmark's daemon.
 pub fn running(program: &str) -> Vec<u32> {
     let mut found = Vec::new();
     let own = fs::read_link("/proc/self/ns/mnt").ok();

@@ -29,7 +29,8 @@ pub struct Report {
     #[serde(default)]
     pub sections: BTreeMap<String, Record>,
     pub rows: Vec<Row>,
-    /// Whether a run on evensong failed. Like the next two fields, it is set only in the report of a single section.
+    /// Whether the measurement failed, for example because a row has no result for evensong. Like the next two fields,
+    /// it is set only in the report of a single section.
     #[serde(skip)]
     pub failed: bool,
     /// Whether cases were skipped because this host cannot run them.
@@ -51,6 +52,7 @@ pub struct Record {
     pub method: Option<String>,
     /// The duration of the whole section.
     pub seconds: f64,
+    /// Whether the section neither failed nor skipped a case.
     pub complete: bool,
     pub notes: Vec<String>,
 }

@@ -34,8 +34,9 @@ struct Results {
     start_ms: f64,
     wakeups: f64,
     rss_start: f64,
-    /// The resident memory in KiB after the first cpgbench run. `rss_after` is that after the last one.
+    /// The resident memory in KiB after the first cpgbench run.
     rss_first: f64,
+    /// The resident memory in KiB after the last cpgbench run.
     rss_after: f64,
     messages: f64,
 }
@@ -106,7 +107,8 @@ fn one_run(session: &Session, side: &Side, extent: Extent) -> Result<Results, St
     results.wakeups = (sleeps()? - before) / window;
     drop(clients);
 
-    // `call` is the duration of each cpgbench run. At least two are needed to compare the memory.
+    // `call` is the seconds of each cpgbench run. The loop makes at least two runs, so that the memory after the last
+    // one can be compared with that after the first.
     let call = extent.seconds;
     let enough = if extent.is_full() { MANY_MESSAGES } else { 1.0 };
     let arguments = ["-t", &call.to_string(), "-s", "64", "-j"].map(str::to_owned);

@@ -55,6 +55,7 @@ impl Cluster<'_> {
     }
 
     fn cpg_rates(&self, members: usize, sizes: &[usize]) -> Result<Vec<f64>, String> {
+        // With `-H`, the members check only the order and the length of the messages.
         let (_receivers, sender) = self.target.receivers(members, "-H", self.extent.seconds);
         self.target.rates("cpg", &sender, sizes, self.extent.seconds)
     }
@@ -95,6 +96,7 @@ impl Cluster<'_> {
     fn transfer(&self, lab: &Lab, report: &mut Report) -> Result<(), String> {
         let Cluster { session, extent, .. } = self;
         let megabytes = if extent.quick { 20 } else { 100 };
+        // `-f` stores the checkpoints that the joining node will receive.
         self.target.run("ckpt", &format!("ckptbench -f {megabytes}"), 0.0)?;
         let mut rows = [
             self.row(&format!("{megabytes} MB to a joining node"), "MB/s", "cpg bulk rate"),

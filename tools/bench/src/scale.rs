@@ -181,7 +181,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Measures the slowest member's rate. This step comes last because a large ring drains the sender's queue slowly.
+    /// Records the slowest member's rate, and that rate times the number of nodes. This step comes last because a large
+    /// ring drains the sender's queue slowly.
     fn flood(&mut self, target: &Target, nodes: usize) -> Result<(), String> {
         let deadline = Instant::now() + self.limit + Duration::from_secs_f64(self.seconds);
         let options = format!("-s 1400 -w {WARM_UP_MESSAGES} -t {}", self.seconds);

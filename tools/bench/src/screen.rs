@@ -7,11 +7,13 @@ use std::time::Instant;
 /// The terminal.
 pub struct Screen {
     terminal: bool,
-    /// When the current section began, and its estimated seconds.
+    /// When the current section began.
     started: Instant,
+    /// The estimated seconds of the current section.
     current: f64,
-    /// The estimated seconds of the whole session, and of the sections that are done.
+    /// The estimated seconds of the whole session.
     total: f64,
+    /// The estimated seconds of the sections that are done.
     done: f64,
 }
 

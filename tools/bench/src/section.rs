@@ -82,8 +82,8 @@ impl Section {
         }
     }
 
-    /// Whether the section runs at this level without `--only`. Some sections run only with `--quick` and `--full`,
-    /// because they repeat cases of other sections or are of interest only to developers.
+    /// Whether the section runs at this level without `--only`. The sections of the last match arm run only with
+    /// `--quick` and `--full`, because they repeat cases of other sections or are of interest only to developers.
     pub fn runs_at(self, level: Level) -> bool {
         use Section::{Chat, Copy, Cpg, Evs, Failover, Knet, Lat, Libqb, Network, Resources, Scale, Setups, Zc};
         match self {
@@ -112,7 +112,7 @@ pub struct Spec {
     pub programs: &'static [&'static str],
     /// Without these, the section is skipped.
     pub needs: &'static [Need],
-    /// The number and length of the runs at each [`Level`].
+    /// The number and length of the runs at each [`Level`], in the order quick, default, publish and full.
     pub paces: [Pace; 4],
     /// Whether the default level leaves `Extent::quick` unset. If false, that level has the few cases of `--quick`. In
     /// both cases, a section can omit further cases through `Extent::is_selective`.
@@ -131,7 +131,8 @@ pub enum Need {
     File(&'static str),
 }
 
-/// The runs of each test, the seconds of each run, and the typical seconds of the whole section including corosync.
+/// Its fields are the number of runs of each test, the seconds of each run, and the typical seconds of the whole
+/// section, including the runs on corosync.
 #[derive(Clone, Copy)]
 pub struct Pace(pub usize, pub f64, pub f64);
 

@@ -25,12 +25,12 @@ pub struct Session {
     pub corosync: Option<Side>,
     /// Another evensong build, from `--baseline`.
     pub baseline: Option<Side>,
-    /// Whether to compare with corosync. It may be able to run in namespaces even if `corosync` is `None`.
+    /// Whether to compare with corosync, which may be able to run in namespaces even if the field `corosync` is `None`.
     pub compare: bool,
     pub realtime: bool,
     /// An error if this host cannot create the network namespaces for several nodes.
     pub namespaces: Result<(), String>,
-    /// The option `--bulk`.
+    /// Whether a healthy node floods the links in the `failover` section (`--bulk`).
     pub bulk: bool,
     /// The filter of `--case`.
     pub cases: Vec<String>,
@@ -41,7 +41,7 @@ pub struct Session {
     /// The directory of the compiled programs.
     pub programs: PathBuf,
     pub interrupt: Interrupt,
-    /// How long to wait for an idle machine before each run.
+    /// The longest wait for an idle machine before each run.
     pub quiet: Duration,
     pub screen: Screen,
 }
@@ -115,7 +115,8 @@ impl Session {
         true
     }
 
-    /// Makes one run that yields a value for each row. A failed run is recorded; only an interruption is an error.
+    /// Makes one run that yields a value for each row, and adds the values to `column`. A failed run adds a note to the
+    /// report instead; only an interruption returns an error.
     pub fn sample(
         &self,
         rows: &mut [Row],
@@ -150,7 +151,8 @@ impl Session {
         report.rows.push(row);
     }
 
-    /// Calls one program once on one daemon and returns its last JSON line, with round trips as percentiles.
+    /// Runs one program once on one daemon and returns its last JSON line. If that line has a histogram of round-trip
+    /// times, the result has their percentiles.
     pub fn call(&self, daemon: &Daemon, program: &str, arguments: &[String], seconds: f64) -> Result<Value, String> {
         let client = daemon.client(&self.program(program)).args(arguments);
         let limit = Duration::from_secs_f64(seconds * 4.0 + 30.0);
@@ -162,8 +164,8 @@ impl Session {
         Ok(value)
     }
 
-    /// Runs all tests and adds their rows to the report. It ends early only if it is interrupted or a daemon does not
-    /// start. A failed run adds a note instead of a sample.
+    /// Runs all tests and adds their rows to the report. It ends early only if it is interrupted, a daemon does not
+    /// start, or the clients would load the wrong libcpg. A failed run adds a note instead of a sample.
     pub fn run(&mut self, tests: &[Test], report: &mut Report) -> Result<(), String> {
         if tests.is_empty() {
             return Ok(());

@@ -26,8 +26,8 @@ pub const SPEC: Spec = Spec {
 
 const SIZES: [usize; 3] = [64, 1400, 40_000];
 
-/// The `ringbench` options that set the sender's retry pause and window. corosync's rate depends on them, so it is
-/// measured with the best for each size.
+/// The `ringbench` options that set the sender's retry pause (`-p`) and window (`-w`). corosync's rate depends on them,
+/// so corosync is measured with the best entry for each size, except in a quick run.
 const PACINGS: [&str; 4] = ["-p 50", "-p 1000", "-p 50 -w 50", "-p 200 -w 1000"];
 const PACING_SECONDS: f64 = 0.25;
 /// The index in `SIZES` of the bulk messages, with which CPU time is measured.
@@ -167,7 +167,7 @@ impl Setup {
     }
 
     /// The goal for `SIZES[index]`. `release_here` is the ratio to corosync that release 0.1.0 reaches on this machine.
-    /// If it is known, the goal is scaled by how it compares with the ratio in the field `release`.
+    /// If it is known and the setup has a `release` ratio, the goal is multiplied by `release_here / release[index]`.
     fn goal(&self, index: usize, release_here: Option<f64>) -> Goal {
         let scale = self.release.zip(release_here).map_or(1.0, |(there, here)| here / there[index]);
         let scaled = |ratios: [f64; 3]| (ratios[index] * scale * 10.0).round() / 10.0;
@@ -198,6 +198,7 @@ impl Setup {
     }
 
     fn rate(&self, target: &Target, pacing: &str, size: usize, seconds: f64) -> Result<f64, String> {
+        // With `-H`, the members check only the order and the length of the messages instead of every byte.
         let checks = if self.network == Network::None { "-H" } else { "" };
         let (_receivers, sender) = target.receivers(self.members, &format!("{checks} {pacing}"), seconds);
         Ok(target.rates(target.build.name(), &sender, &[size], seconds)?[0])
@@ -236,10 +237,11 @@ impl Setup {
         ]
     }
 
-    /// The sender's options for each size.
+    /// The sender's options for each size. Evensong and quick runs use the first of `PACINGS`; otherwise corosync gets
+    /// the one that is fastest in a short trial.
     fn pacings(&self, target: &Target, extent: Extent) -> [&'static str; 3] {
         let best = |size| {
-            // A pacing that fails is not the best.
+            // A trial that fails counts as a rate of zero.
             let rates = PACINGS.map(|pacing| (self.rate(target, pacing, size, PACING_SECONDS).unwrap_or(0.0), pacing));
             rates.into_iter().max_by(|one, other| one.0.total_cmp(&other.0)).map_or(PACINGS[0], |(_, pacing)| pacing)
         };

@@ -56,8 +56,11 @@ fn run(session: &Session, build: Build, nodes: usize, seconds: f64) -> Result<Ve
     let line = |program: &mut evensong_lab::Running| {
         program.line_within(TIMEOUT).ok_or_else(|| format!("no result {}", program.stderr_text().trim()))
     };
+    // `-p 4000` pauses for a random time of up to 4 ms before each message, so that sending is not synchronized with
+    // the token.
     let mut light = target.client(nodes, &format!("cpglat -p 4000 -j {}", duration(seconds))).spawn();
     let round_trip = field(&line(&mut light)?, "p50_us")?;
+    // Each cpgflood member prints three lines: "joined", "warm", and its result.
     let spawn = |node, mode| target.client(node, &format!("cpgflood -m {mode} -s {SIZE} -t {seconds}")).spawn();
     let mut members = Vec::from_iter((2..=nodes).map(|node| spawn(node, "receive")));
     members.iter_mut().try_for_each(|member| line(member).map(drop))?;

@@ -15,7 +15,7 @@ pub struct Side {
     /// `evensong`, `baseline` or `corosync`.
     pub name: &'static str,
     program: PathBuf,
-    /// The directory of its libraries; `None`: the system's.
+    /// The directory of an evensong build's libraries. `None` for corosync, which uses the system's.
     libraries: Option<PathBuf>,
     /// The configuration for a daemon that runs directly on this host, without namespaces.
     config: String,
@@ -107,7 +107,8 @@ impl Side {
         own.or(text.lines().next()).unwrap_or("unknown").trim().to_owned()
     }
 
-    /// Which libcpg a program gets on this side, as the dynamic loader resolves it.
+    /// The path of the libcpg that the dynamic loader chooses for a program on this side. Returns an error if the
+    /// loader finds none, or if an evensong build would get one from outside its own directory.
     pub fn library(&self, program: &Path) -> Result<String, String> {
         // The command `env` sets the variable, so that the loader traces only this program and not its launcher.
         let text = self.client(program).under(&["env", "LD_TRACE_LOADED_OBJECTS=1"]).run().stdout;

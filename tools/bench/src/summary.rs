@@ -22,6 +22,7 @@ const FAILOVER_16: &[Line] = &[
     ("16 nodes: the same beside 30 % loss", "failover", "16 nodes, defaults: node with 30 % loss, service"),
 ];
 
+/// The usual deployment, which is three nodes on encrypted knet.
 const USUAL: &[Line] = &[
     ("Peak memory of a sending daemon", "knet", "aes256/sha256, peak RSS of the sender"),
     ("Round trip of a message", "knet", "aes256/sha256, round trip p50"),
@@ -51,6 +52,7 @@ const EXTREMES: &[Line] = &[
     ("Best case: one node, sender alone, 1400 B", "setups", "one node, sender alone, 1400 B"),
 ];
 
+/// Two rings of the same build compared with each other, which shows the measurement noise.
 const NOISE: &[Line] = &[
     ("64 B", "setups", "noise: three nodes, encrypted knet with GRO, 64 B"),
     ("1400 B", "setups", "noise: three nodes, encrypted knet with GRO, 1400 B"),
@@ -85,6 +87,7 @@ const RUST: &[Line] = &[
     ("Flood of 1400 B, three nodes", "crate", "three nodes, 1400 B"),
     ("A 100 MB snapshot reaches a new replica", "crate", "a snapshot of 100 MB reaches a new replica"),
     ("Latency of one replicated update", "crate", "one update of 100 B, p50"),
+    // Here "beside" means "compared with": the reference is the round trip of a safe message.
     ("The same beside a safe message", "crate", "one update of 100 B beside a safe message, p50"),
     ("Pipelined replicated updates", "crate", "512 pipelined updates of 100 B"),
 ];
@@ -98,6 +101,7 @@ const CLASSIC: &[Line] = &[
     ("Chat, 10 rooms", "chat", "10 rooms, 300 messages, boost 0, beside TCP"),
 ];
 
+/// The rate with the nice value of the send threads lowered by 2 (the "boost"), compared with the rate without that.
 const CHAT: &[Line] = &[
     ("10 rooms", "chat", "10 rooms, 300 messages, boost 2 beside 0"),
     ("20 rooms", "chat", "20 rooms, 300 messages, boost 2 beside 0"),

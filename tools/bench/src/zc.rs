@@ -62,6 +62,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
     Ok(())
 }
 
+/// Compares evensong's `cpg_zcb_mcast_joined` with corosync's, on one node.
 fn beside_corosync(session: &Session, extent: Extent, report: &mut Report) -> Result<(), String> {
     let case = "one node, beside corosync";
     if !session.begin_case(case, 1, report) {

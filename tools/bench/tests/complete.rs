@@ -48,6 +48,7 @@ fn a_failed_section_loses_no_other_and_can_be_added_later() {
     let report = || -> serde_json::Value {
         serde_json::from_slice(&std::fs::read(directory.join("bench.json")).expect("a report")).expect("JSON")
     };
+    // The filter leaves `zc` without rows, which fails that section. `lat` ignores `--case`.
     let done = bench(&directory, &["--only", "zc,lat", "--case", "no such case"]);
     assert_eq!(done.status.code(), Some(1));
     let first = report();
@@ -57,6 +58,7 @@ fn a_failed_section_loses_no_other_and_can_be_added_later() {
     let done = bench(&directory, &["--only", "zc", "--update", "--baseline", &stage.to_string_lossy()]);
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     let second = report();
+    // The update must keep the rows of `lat`, and append those of `zc`.
     let [before, after] = [&first, &second].map(|report| report["rows"].as_array().expect("rows"));
     assert!(before.iter().zip(after).all(|(old, new)| old["name"] == new["name"]));
     assert!(after[before.len()]["baseline"]["median"].is_number(), "{second}");

@@ -26,7 +26,7 @@ impl Client {
         Ok(Client { runtime, requests, uri: format!("http://{address}/etcdserverpb.KV/Put").parse()? })
     }
 
-    /// Queues a put of a value below 128 bytes.
+    /// Queues a put of `value`. It must be shorter than 128 bytes, so that its length is a single byte in protobuf.
     pub fn put(&self, value: &[u8]) -> Result<ResponseFuture> {
         // A `PutRequest` in protobuf: field 1 is the key "k", and field 2 is the value. Each has a tag and a length.
         let message = [&[0x0a, 1, b'k', 0x12, u8::try_from(value.len())?], value].concat();

@@ -8,7 +8,8 @@
 //! corosync_cfg_crypto_set;  # returns `CS_ERR_INVALID_PARAM`: this call cannot change the cipher
 //! ```
 //!
-//! A comment that starts with "no effect" marks a function that succeeds; any other marks one that always fails.
+//! A comment that starts with "no effect" marks a function that succeeds without doing anything. Any other comment
+//! marks one that always fails.
 //!
 //! Without arguments, the tool writes the page. With `--check`, it writes nothing and fails if the committed page is
 //! out of date; a test makes the same check.

@@ -9,7 +9,7 @@ use std::path::Path;
 pub enum State {
     /// Implemented.
     Works,
-    /// Succeeds without doing anything, for this reason.
+    /// Succeeds without doing anything. The text is its comment in the `.versions` file.
     NoEffect(String),
     /// Exported so that programs load, but always fails. The text is its comment in the `.versions` file.
     Refuses(String),

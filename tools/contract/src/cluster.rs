@@ -31,7 +31,8 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Whether the configuration alone decides which side of a split is quorate.
+    /// Whether the configuration alone decides which side of a split is quorate. It does not with `two_node`, where
+    /// both sides can be quorate, or with a quorum device, whose arbiter chooses.
     pub fn decides_the_winner(self) -> bool {
         !self.two_node && self.device.is_none()
     }
@@ -117,7 +118,8 @@ impl Cluster {
         2 * votes > total || 2 * votes == total && wins_tie
     }
 
-    /// `token` + `consensus`: the time that corosync needs to remove a silent node.
+    /// The time that corosync needs to remove a silent node: the token timeout plus `consensus`. The token timeout is
+    /// `token`, plus `token_coefficient` for each node beyond the second.
     pub fn corosync_timeout(&self) -> Duration {
         with_consensus(self.token + TOKEN_COEFFICIENT * self.nodes.saturating_sub(2) as u32)
     }

@@ -4,8 +4,8 @@
 //! The crate documentation defines engines, stall budgets and promises.
 //!
 //! Timers and random loss make one run differ from the next, also on corosync. A measure therefore counts as worse only
-//! if it is worse in each of several runs than in each of several runs of corosync. Most comparisons end after one run
-//! of each, because a single run of corosync that is as bad clears the measure.
+//! if it is worse in each of several runs of evensong than in each of several runs of corosync. Most comparisons end
+//! after one run of each: once a run of corosync is as bad as evensong's, the measure cannot count as worse.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -34,8 +34,8 @@ impl Repeats {
     /// The repeats in the simulator. If both engines behave alike, a random measure raises at most one false alarm in
     /// 4,845 comparisons: that is the number of ways to choose the 4 worst of 20 runs.
     pub const SIMULATOR: Repeats = Repeats { evensong: 4, reference: 16 };
-    /// The repeats on real daemons. They are fewer, because each run takes a minute. At most one comparison in 84 (3 of
-    /// 9 runs) raises a false alarm.
+    /// The repeats on real daemons. They are fewer, because each run takes a minute. At most one comparison in 84
+    /// raises a false alarm: that is the number of ways to choose the 3 worst of 9 runs.
     pub const LAB: Repeats = Repeats { evensong: 3, reference: 6 };
 }
 
@@ -82,7 +82,7 @@ impl Subject {
         Subject::overlap(scenario).into_iter().chain([Subject::Gap]).chain(of_nodes).collect()
     }
 
-    /// The overlap: how long both sides of a split are quorate. `None` if the contract allows no overlap at all.
+    /// Returns `Subject::Overlap`, or `None` if the contract allows no overlap at all in this scenario.
     pub fn overlap(scenario: &Scenario) -> Option<Subject> {
         (!scenario.cluster.quorum.decides_the_winner()).then_some(Subject::Overlap)
     }
@@ -126,6 +126,8 @@ impl Subject {
 
 fn overlap(run: &Run<'_>) -> Measure {
     let value = quorum::longest_overlap(run);
+    // An overlap of up to `SIMULTANEOUS` is always allowed. A longer one may exceed corosync's only by the resolution
+    // of the recorded times.
     let allowance = if value <= quorum::SIMULTANEOUS { value } else { run.resolution() };
     Measure { value: value.as_secs_f64(), allowance: allowance.as_secs_f64() }
 }
@@ -151,11 +153,12 @@ fn extra_timeout(run: &Run<'_>) -> Duration {
     run.cluster.failure().saturating_sub(run.cluster.corosync_timeout())
 }
 
-/// A yes/no measure: 1 if the node was removed or lost quorum at any of `times`. The allowance is 1 if all those events
-/// are excused.
+/// A yes/no measure: 1 if `times`, at which the node was removed or lost quorum, is not empty. The allowance is then 1
+/// if all those events are excused.
 ///
-/// A node that is without quorum for long also counts as 1, with an allowance, because the engine has not kept it
-/// either. Otherwise an engine that readmits a node sooner would be blamed when the next fault hits that node.
+/// The value is also 1 if the node is without quorum for longer than `BACK_WITHIN`, because the engine has not kept
+/// that node either. Such an absence is itself excused. Without this rule, an engine that readmits a node sooner would
+/// be blamed when the next fault hits that node.
 fn once(run: &Run<'_>, node: usize, times: &[Duration], is_excused: impl Fn(Duration) -> bool) -> Measure {
     // With `two_node`, a long loss of quorum on either node counts: a node that waits for the other cannot remove it.
     let concerned = if run.cluster.quorum.two_node { run.cluster.all() } else { Nodes::one(node) };
@@ -182,9 +185,10 @@ fn follows_an_exit(run: &Run<'_>, node: usize, time: Duration) -> bool {
     })
 }
 
-/// Measures whether a node loses quorum. A removal counts as a loss even if the node never learns of it, which corosync
-/// allows and the contract does not. A short failure timeout that ran out for any node excuses the loss, because this
-/// node may need the votes of the removed one.
+/// Measures whether a node loses quorum. A removal counts as a loss even if the node never learns of it; that can
+/// happen on corosync, but the contract forbids it. The loss is excused if any node may have been removed because the
+/// failure timeout is shorter than corosync's, since this node may need the votes of the removed one. A used-up stall
+/// budget and the recent exit of a needed daemon excuse it too.
 fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
     let losses = run.losses_of_quorum(node).into_iter().map(|period| period.start);
     let times = Vec::from_iter(losses.chain(run.removals(node)));
@@ -196,8 +200,8 @@ fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
 }
 
 /// Measures the time for which a node is out, that is, without quorum. That time counts only while the network would
-/// allow quorum, because corosync notifies a removed node later than the contract permits. Each such period has the
-/// allowance that the contract gives a node to rejoin.
+/// allow quorum. corosync notifies a removed node later than the contract permits, so counting the rest would favour
+/// corosync. Each counted period has the allowance that the contract gives a node to rejoin.
 fn time_out(run: &Run<'_>, node: usize) -> Measure {
     let deserving = |state: &State| state.deserving_quorum(&run.cluster);
     let needless = |loss: Period| run.conditions.spans(loss, |state| deserving(state).contains(node));
@@ -214,8 +218,9 @@ fn time_out(run: &Run<'_>, node: usize) -> Measure {
 /// A measure that has been worse than corosync's so far.
 struct Suspect {
     subject: Subject,
-    /// evensong's best result. `reference` is corosync's worst.
+    /// evensong's best result so far.
     evensong: Measure,
+    /// corosync's worst value so far.
     reference: f64,
 }
 
@@ -288,7 +293,7 @@ fn round(value: f64) -> f64 {
     (value * 1000.0).round() / 1000.0
 }
 
-/// The views of a history, and its measures that are not zero.
+/// Lists the views of a history as text, followed by its measures that are not zero.
 pub fn summary(scenario: &Scenario, history: &History) -> String {
     let (run, mut text) = (Run::new(scenario, history), history.to_string());
     for subject in Subject::all(scenario) {

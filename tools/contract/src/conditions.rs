@@ -149,7 +149,8 @@ pub(crate) struct Faults {
 }
 
 impl Faults {
-    /// The smallest sets of hosts that account for all faults. A single bad link has two: one for each end.
+    /// The smallest sets of hosts that account for all faults. A single bad link has two such explanations: one for
+    /// each end.
     pub fn explanations(&self) -> Vec<Nodes> {
         let explains =
             |blamed: &Nodes| blamed.includes(self.nodes) && self.links.iter().all(|ends| !(*ends & *blamed).is_empty());
@@ -205,7 +206,7 @@ impl Conditions {
         &self.states[first..=self.index(time.end)]
     }
 
-    /// The contiguous parts of this time in which the state satisfies `holds`.
+    /// The contiguous parts of the period `time` in which the state satisfies `holds`.
     pub(crate) fn spans(&self, time: Range<Duration>, holds: impl Fn(&State) -> bool) -> Vec<Range<Duration>> {
         let ends = self.states.iter().skip(1).map(|state| state.since).chain([self.end]);
         let mut spans: Vec<Range<Duration>> = Vec::new();
@@ -220,7 +221,8 @@ impl Conditions {
         spans
     }
 
-    /// When the daemon that a node has at this time ends; `time` itself if it has none.
+    /// When the daemon that a node has at `time` ends. Returns the end of the scenario if that daemon never ends, and
+    /// `time` itself if the node has no daemon then.
     pub(crate) fn life_end(&self, node: usize, time: Duration) -> Duration {
         let ended = self.states[self.index(time)..].iter().find(|state| !state.has_daemon(node));
         ended.map_or(self.end, |state| state.since).max(time)
@@ -235,7 +237,7 @@ impl Conditions {
         })
     }
 
-    /// The faults during this time. A node that was already down before it does not count.
+    /// The faults during the period `time`. A node that is down or off throughout it does not count.
     pub(crate) fn faults(&self, time: Range<Duration>) -> Faults {
         let states = self.during(time);
         let hosts = states[0].hosts();

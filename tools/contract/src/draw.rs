@@ -121,7 +121,7 @@ impl Script {
         }
     }
 
-    /// The duration of a short fault: up to 1.5 s, half the timeout, or the whole timeout.
+    /// The random duration of a short fault. Its upper limit is drawn first: 1.5 s, half of `timeout`, or `timeout`.
     fn short_time(&mut self) -> u64 {
         let most = self.rng.pick(&[1500, 1500, self.timeout / 2, self.timeout]);
         self.rng.between(most / 4, most)
@@ -153,7 +153,8 @@ impl Script {
             11 => (cut, self.timeout + 2000, self.rng.between(2, 4)),
             12 => (impairment, short, self.rng.between(1, 6)),
             13 | 14 => (pause, short, self.rng.between(2, 6)),
-            // The fault is on half of the time for about 100 s: long enough to show whether such a node is removed.
+            // The fault is active half of the time for about 100 s, which is long enough to show whether a node that
+            // keeps stalling the ring is removed.
             _ => {
                 let action = self.rng.pick(&[pause, cut]);
                 return self.repeated(start, action, (short, short), 50_000 / short + 1);
@@ -171,7 +172,8 @@ impl Script {
         start + times * (lasts + calm) - calm
     }
 
-    /// A connection that fails in several ways, and perhaps works in between, before it dies for a long time.
+    /// Adds a series of short faults between the two sides, with or without pauses between them, and then a long cut.
+    /// Returns when that cut ends.
     fn changing(&mut self, start: u64, sides: (Nodes, Nodes)) -> u64 {
         let mut now = start;
         for _ in 0..self.rng.between(1, 4) {
@@ -184,7 +186,7 @@ impl Script {
         now + lasts
     }
 
-    /// Adds a second event during the main fault: another fault, or the `repair` of an earlier one.
+    /// Adds a second event, which can overlap the main fault: another fault, or the `repair` of an earlier one.
     fn second_fault(&mut self, at: u64, repair: Option<Action>) {
         let (node, (one, other), lasts) = (self.node(), self.pair(), self.short_time());
         match (repair.filter(|_| self.rng.one_in(2)), self.rng.below(4)) {

@@ -44,7 +44,7 @@ pub struct History {
     pub broken: Option<String>,
 }
 
-/// Lists the views of all nodes in the order of time.
+/// Lists the views of all nodes in the order of time, without those that were current at the start.
 impl fmt::Display for History {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let numbered = (1..).zip(&self.records);

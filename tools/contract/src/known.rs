@@ -1,6 +1,6 @@
 //! Reads and updates `known-faults.txt`, the list of runs that are known to violate the contract.
 //!
-//! A check fails for a violation that is not listed, and for a listed run that passes.
+//! A check fails for a violation that is not listed. In the simulator, it also fails for a listed run that passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

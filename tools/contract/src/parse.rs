@@ -232,7 +232,7 @@ fn time(word: &str) -> Result<Duration, String> {
     Ok(Duration::from_nanos((seconds * 1e9).round() as u64))
 }
 
-/// Parses a timeout, within the range of the failure timeout that the daemons accept.
+/// Parses `token` or `failure_timeout`. Both are limited to the range that the daemon accepts for the failure timeout.
 fn timeout(word: &str) -> Result<Duration, String> {
     let timeout = Some(time(word)?).filter(|timeout| (0.5..=3600.0).contains(&timeout.as_secs_f64()));
     timeout.ok_or(format!("write a timeout from 0.5 to 3600 seconds, not {word}"))

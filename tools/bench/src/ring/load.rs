@@ -59,6 +59,7 @@ impl Bench<'_> {
             }
             let rates = all.each_ref().map(|runs| runs.iter().map(|run| run.per_second).collect::<Vec<f64>>());
             self.row(&format!("3 senders, {size} B: sum"), "msg/s", Goal::None, rates.clone());
+            // Divides a rate by the median rate of one sender on the side `n` (0: evensong, 1: corosync).
             let share = |n: usize, figure: f64| {
                 let alone = median(one[n].iter().map(|run| run.per_second).collect());
                 if alone > 0.0 {
@@ -78,6 +79,7 @@ impl Bench<'_> {
     }
 
     fn latency(&mut self) -> Result<(), String> {
+        // Each pair is a field of cpglat's result, and the highest ratio to corosync's time that meets the goal.
         let figures = [("p50_us", 0.7), ("p99_us", 1.0)];
         let mut samples: [Samples; 2] = Default::default();
         for _ in 0..self.extent.runs {

@@ -1,7 +1,7 @@
 //! The property "no needless absence": a node that has two-way contact with all members rejoins within 3 s.
 //!
-//! A node that has used up its stall budget (three or more stalls of the ring that total 20 s) may have to wait for 15
-//! s of contact. No node may be kept waiting if the ring needs its vote for quorum, or is about to.
+//! A node that has used up its stall budget (three or more stalls of the ring that total 20 s) may be kept out until it
+//! has had contact for 15 s. No node may be kept waiting if the ring needs its vote for quorum, or is about to need it.
 
 use std::time::Duration;
 
@@ -52,8 +52,8 @@ fn may_have_old_promises(run: &Run<'_>, node: usize, time: Duration) -> bool {
 
 /// Checks the time for which `node` is missing from the ring of `member`.
 fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> Option<String> {
-    // How long `node` has been able to join: `undisturbed` restarts at any interruption, and `total` only at a fault
-    // that involves `node`.
+    // Both count how long `node` has been able to join. `undisturbed` restarts at any interruption. `total` restarts
+    // only at a fault that involves `node`, or when `member` has no ring or has `node` in its ring.
     let (mut undisturbed, mut total) = (Duration::ZERO, Duration::ZERO);
     // For how much of the undisturbed time the ring has been without quorum, since it last had quorum.
     let mut is_needed_for = Duration::ZERO;
@@ -89,8 +89,8 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
 }
 
 /// Whether the node could join `ring`, because it has contact with all members. A quorate node need not join a ring
-/// without quorum; the members of that ring count as absent instead. If both rings have the same quorum state, the
-/// node's whole ring must have contact.
+/// without quorum; the members of that ring count as absent instead. If the node's own ring and `ring` are both quorate
+/// or both not, all members of the two rings must have contact.
 fn can_join(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> bool {
     let companions = match run.view_at(node, time) {
         Some(own) if own.quorate && !ring.quorate => return false,
@@ -100,7 +100,8 @@ fn can_join(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> bool {
     run.conditions.at(time).in_contact(ring.members | Nodes::one(node) | companions)
 }
 
-/// The part of a period in which a ring without quorum may wait for the promises of a restarted daemon.
+/// The part of a period in which a ring without quorum may wait for the promises of a restarted daemon's predecessor to
+/// expire.
 fn promise_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Duration {
     match ring.quorate {
         true => Duration::ZERO,
