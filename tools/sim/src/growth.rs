@@ -6,7 +6,7 @@ use crate::knet::{over_knet, KnetOptions};
 use crate::scenario::Scenario;
 
 const MILLI: u64 = 1_000_000;
-/// Longer than the ping interval of the largest ring in the table.
+/// How long idle traffic is counted. It exceeds the ping interval of the largest ring in the table.
 const IDLE_SECONDS: u64 = 60;
 
 /// The ring sizes to compare.
@@ -48,7 +48,7 @@ pub struct Costs {
     pub start: Change,
     /// Datagrams per second of the busiest node of the idle ring.
     pub idle: u64,
-    /// The same while one node is absent.
+    /// Like `idle`, while one node is absent.
     pub idle_incomplete: u64,
     /// A daemon is killed.
     pub crash: Change,
@@ -56,7 +56,7 @@ pub struct Costs {
     pub before_sync: u64,
     /// That daemon starts again.
     pub restart: Change,
-    /// From the failure of a host to its removal.
+    /// The time from the power loss of a host until the others have synchronized in a ring without it.
     pub silence_ms: u64,
 }
 

@@ -115,9 +115,10 @@ pub struct Host {
     pub frozen_until: u64,
     /// When a daemon last ended.
     pub ended_at: Option<u64>,
-    /// What a cleanly stopped daemon saved for its successor: its promises not to remove other nodes yet, and the time.
+    /// What a cleanly stopped daemon saved for its successor: the host's clock reading at the stop, and the daemon's
+    /// promises not to remove other nodes yet.
     pub saved_promises: Option<(Instant, Inherited)>,
-    /// The time that its daemon needs per input, in nanoseconds.
+    /// The time that its daemon needs per received frame, in nanoseconds.
     pub slow: u64,
     /// Whether the host emulates corosync, and so neither sends nor receives evensong's protocol extensions.
     pub plain: bool,
@@ -211,7 +212,7 @@ impl Host {
         }
     }
 
-    /// Whether it has flow control and fast membership.
+    /// Whether the host emulates neither corosync nor an old release, and so supports all of evensong's extensions.
     pub fn is_capable(&self) -> bool {
         !self.plain && !self.incapable
     }
@@ -225,9 +226,9 @@ impl Host {
         }
     }
 
-    /// Like [`Host::disguise`], for a sent frame. In the profile `saf`, a capability announcement of an evensong node
-    /// that a stand-in for corosync retransmits stays intact, because the SA Forum services need all members to read
-    /// the same announcements.
+    /// Like [`Host::disguise`], for a sent frame. There is one exception, in the profile `saf`: when a stand-in for
+    /// corosync retransmits an evensong node's capability announcement, the announcement stays intact. The SA Forum
+    /// services need all members to read the same announcements.
     pub fn disguise_sent(&self, frame: Bytes, options: &Options) -> Bytes {
         let frame = self.disguise(frame);
         if !self.plain || options.profile != Profile::Saf {
@@ -262,7 +263,7 @@ mod tests {
             for time in [0, 1, 999, 1_000_000, 123_456_789_012] {
                 let local = clock.local(time);
                 let found = clock.instant(local);
-                assert!(found <= time && clock.local(found) >= local, "{gains} {time}");
+                assert!(found <= time && clock.local(found) >= local, "drift {gains} ppm, time {time}");
                 assert!(found == 0 || clock.local(found - 1) < local);
             }
         }

@@ -14,6 +14,7 @@
 //! - [`growth`]: the costs of large rings
 //! - [`saf`]: clients of the SA Forum services, and their checks
 //! - [`check`]: the invariants, with references to the papers
+//! - `prompt`: checks that an idle ring delivers without delay
 //! - [`run`]: a complete run and its outcome
 //! - [`trace`], [`describe`]: the hash and the readable log of a run
 //! - `selftest`: shows that the checkers notice each disabled protocol rule (feature `mutation`)

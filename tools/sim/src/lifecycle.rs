@@ -78,7 +78,8 @@ impl World {
     }
 
     /// What a starting daemon knows of its predecessor's promises not to remove other nodes yet. Only a daemon that
-    /// stopped cleanly has saved them.
+    /// stopped cleanly has saved them. Otherwise they are unknown, except that a host without a stored ring sequence
+    /// number inherits none.
     fn inheritance(&mut self, at: usize, config: &NodeConfig) -> Inherited {
         let now = self.local(at);
         match self.hosts[at].saved_promises.take() {
@@ -97,8 +98,8 @@ impl World {
         Some(Endpoint::new(self.knet_config(at)?, nonce, at, &self.options, self.local(at)))
     }
 
-    /// Whether no node is in a ring with this host or is forming a ring. Only then may the host lose its stored ring
-    /// sequence number, because it could otherwise reuse a live ring id.
+    /// Whether all running nodes are in operational, synchronized rings that do not include this host. Only then may
+    /// the host lose its stored ring sequence number, because it could otherwise reuse a live ring id.
     fn is_forgotten(&self, at: usize) -> bool {
         let id = self.hosts[at].id;
         let settled = |host: &Host| host.daemon.as_ref().is_none_or(|daemon| daemon.node.is_on_ring());
@@ -186,7 +187,8 @@ impl World {
         }
     }
 
-    /// Ends the fault phase: repairs the network, resumes paused daemons, and starts most of those that are down.
+    /// Ends the fault phase: repairs the network, restores the nodelist, resumes paused daemons, and starts most of
+    /// those that are down. Over knet, only one link of each pair of hosts is certain to be repaired.
     pub fn end_faults(&mut self) {
         self.note("the faults are over");
         self.calm = true;

@@ -213,7 +213,7 @@ fn hash_of(text: &str) -> u64 {
     evensong_sim::trace::hash(text.as_bytes()) >> 16
 }
 
-/// Runs one seed and returns its exit code.
+/// Runs one seed and returns its exit code. A failure that corosync's traffic explains is printed, but gives 0.
 fn run_seed(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     let mut options = Options::draw(seed, args.profile, args.nodes);
     if args.knet && options.knet.is_none() {

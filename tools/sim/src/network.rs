@@ -150,7 +150,7 @@ impl Network {
         self.send_on(0, queue, now, from, to, frame);
     }
 
-    /// Like [`Network::send`], on one knet link. Frames on different links may overtake each other.
+    /// Like [`Network::send`], on the knet link `number`. Frames on different links may overtake each other.
     pub fn send_on(&mut self, number: usize, queue: &mut Queue, now: u64, from: usize, to: usize, frame: &Bytes) {
         self.counters.sent += 1;
         self.sent_by[from] += 1;
@@ -317,9 +317,9 @@ mod tests {
     #[test]
     fn loss_and_duplication_come_about_as_often_as_asked() {
         let lost = arrivals(Link { loss: 500_000, ..Link::default() }, 200).len();
-        assert!((60..140).contains(&lost), "{lost}");
+        assert!((60..140).contains(&lost), "{lost} of 200 frames arrived");
         let doubled = arrivals(Link { duplicate: 500_000, ..Link::default() }, 200).len();
-        assert!((260..340).contains(&doubled), "{doubled}");
+        assert!((260..340).contains(&doubled), "200 frames caused {doubled} arrivals");
     }
 
     #[test]

@@ -56,8 +56,8 @@ impl World {
         Some(Configuration { settings, key: knet.rollout.file(at), token_timeout })
     }
 
-    /// Removes a host from the nodelist, unless it is the last one, or adds it back. All listed hosts then reload. A
-    /// removed host may be stopped; otherwise it keeps running with its old nodelist.
+    /// Removes a host from the nodelist, unless no other is listed, or adds it back. All listed hosts then reload. One
+    /// time in two, a removed host is stopped; otherwise it keeps running with its old nodelist.
     pub fn relist(&mut self, at: usize) {
         let on = !self.listed[at];
         if !on && self.listed.iter().filter(|on| **on).count() == 1 {

@@ -130,7 +130,7 @@ pub struct Options {
     pub socket_buffer: usize,
     /// Programs with set rates, in addition to the random clients of `load`.
     pub programs: Vec<Spec>,
-    /// Limits on their unread events.
+    /// The limits on a client's unread events.
     pub readers: ReaderLimits,
     /// A host that emulates an old evensong release, without backpressure and fast membership.
     pub incapable: Option<usize>,
@@ -150,7 +150,7 @@ pub struct Options {
     pub late_start: u64,
     /// How many hosts are slow, counted from the first.
     pub slow_hosts: usize,
-    /// What one input costs a slow host, in nanoseconds.
+    /// The time that a slow host needs per received frame, in nanoseconds.
     pub slow: u64,
     /// `(outputs, interval)`: every second host, from the first on, delivers only until it has produced this many
     /// outputs in each interval.
@@ -159,8 +159,8 @@ pub struct Options {
     pub drift: u64,
     /// The longest time to store a ring sequence number, in nanoseconds.
     pub store: u64,
-    /// The probability per million that a restarted host has lost its stored state. That happens only if no node is in
-    /// a ring with the host or is forming a ring.
+    /// The probability per million that a restarted host has lost its stored state. That happens only while all
+    /// running nodes are in operational, synchronized rings that do not include the host.
     pub wiped: u32,
     /// How many hosts are drawn to emulate corosync; a host may be drawn twice, and `usize::MAX` selects all. With such
     /// a host in the ring, the other nodes use corosync's rules for the window, for packing messages into frames, and
@@ -398,7 +398,8 @@ fn draw_from_separate_streams(options: &mut Options) {
 }
 
 /// Sets up [`Profile::Plain`]. It aims at this case: a node is partitioned in the middle of a fragmented message, sends
-/// others meanwhile, and returns in the middle of another message whose fragment number happens to continue the first.
+/// further messages while it is away, and returns in the middle of one whose fragment number happens to continue the
+/// interrupted message.
 fn draw_plain(options: &mut Options) {
     let rng = &mut Rng::new(options.seed, 10);
     options.plain_hosts = 2 + rng.index(3);

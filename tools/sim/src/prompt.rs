@@ -79,6 +79,8 @@ impl World {
         rng.below(visits * self.rotation())
     }
 
+    /// Performs one random action and checks how long it takes. `rest` is the idle time that preceded it, and `loses`
+    /// is true if a lost frame may delay it.
     fn probe_once(&mut self, rng: &mut Rng, rest: u64, loses: bool) {
         let first = self.checker.messages.len();
         let is_member = |world: &World, client: &usize| {
@@ -144,6 +146,7 @@ impl World {
         client
     }
 
+    /// Describes which effects of the action, or which messages from number `first` on, are still to be delivered.
     fn missing_of(&self, action: Action, first: usize) -> Option<String> {
         let (client, joined) = match action {
             Action::Sent => return self.checker.missing_since(first),

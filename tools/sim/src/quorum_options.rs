@@ -123,10 +123,10 @@ mod tests {
         for option in
             ["two_node", "last_man_standing", "auto_tie_breaker", "allow_downscale", "expected_votes_tracking"]
         {
-            assert!(drawn.contains(&format!("{option}: true")), "{option}");
+            assert!(drawn.contains(&format!("{option}: true")), "no seed enabled {option}");
         }
         for text in ["wait_for_all: Some(true)", "expected_votes: Some", "device: Some", "votes: 3", "highest"] {
-            assert!(drawn.contains(text), "{text}");
+            assert!(drawn.contains(text), "no seed gave options with {text}");
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
 
-/// The number of additional events within which a run must settle.
+/// A run with an event limit (`Options::events_max`) must settle within that many further events plus this number.
 const CALM_EVENTS: u64 = 5_000_000;
 
 /// The outcome of a run.
@@ -47,13 +47,13 @@ impl Outcome {
 pub struct Report {
     /// The outcome.
     pub outcome: Outcome,
-    /// Events.
+    /// Simulator events processed.
     pub events: u64,
     /// Messages delivered, over all clients.
     pub delivered: u64,
     /// Messages sent.
     pub sent: u64,
-    /// Configurations.
+    /// Totem configurations (memberships) that the checker has recorded.
     pub configs: u64,
     /// Daemons started.
     pub lives: u64,

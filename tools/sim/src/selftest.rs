@@ -22,8 +22,9 @@ pub struct Caught {
 
 /// Runs up to `most` seeds from `first` on without `rule`. Seeds that fail anyway do not count.
 pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
-    // Several profiles alternate, because a rule may matter under only one kind of fault. A rule of flow control, knet,
-    // fast membership or the SA Forum services must be caught by the check that is meant for it.
+    // A rule of flow control, knet, fast membership or the SA Forum services must be caught by the check that is meant
+    // for it. For a rule that is not listed here, several profiles alternate, because it may matter under only one kind
+    // of fault.
     let (profiles, check): (&[Profile], _) = match rule {
         // Only a ring with corosync needs this rule: evensong nodes restart a message that a membership change
         // interrupted.

@@ -40,7 +40,7 @@ pub enum Side {
 pub struct Queued {
     /// Its bytes.
     pub frame: Bytes,
-    /// The hosts that it is for.
+    /// In an uplink's queue, the hosts that it is for. Empty at a switch port, which leads to one host.
     pub to: Vec<usize>,
 }
 

@@ -103,7 +103,7 @@ pub struct Submitted {
 }
 
 impl Submitted {
-    /// A payload for each message. Its key is its offset.
+    /// A payload for each message. The payload's `key` is its offset in `bytes`.
     pub fn payloads(&self) -> Vec<Payload> {
         let payload = |end: &mut u64, &len: &u32| {
             Some(Payload::Caller { key: std::mem::replace(end, *end + u64::from(len)), len })

@@ -1,4 +1,4 @@
-//! Decides whether a failed run of a mixed ring is due to corosync's traffic or to a fault in evensong.
+//! Decides whether a failed run of a mixed ring is due to corosync's traffic or to a bug in evensong.
 //!
 //! Over knet, corosync sends frames of up to 64 KiB with a fixed window, which can overload a slow network. Two control
 //! runs separate that case from others. They use the *stand-in* for corosync, which is evensong with corosync's window

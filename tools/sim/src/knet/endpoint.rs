@@ -30,8 +30,9 @@ pub struct Endpoint {
     pub unconfirmed: u64,
     keys: Keyring<SimKey>,
     session: Session<SimKey>,
-    /// The generator of salts for session keys, and a new salt that the node has not received yet.
+    /// The generator of salts for session keys.
     salts: Rng,
+    /// A new salt that the node has not received yet.
     salt: Option<Salt>,
     /// False if the self-test has disabled the rule `FreshSalts`. All salts are then zero.
     fresh_salts: bool,
@@ -44,6 +45,7 @@ pub struct Endpoint {
     host: usize,
     node: NodeId,
     paths: Vec<Path>,
+    /// Sealed data packets that wait to be sent, and their destinations.
     data: VecDeque<(NodeId, Datagram)>,
     /// The datagram payload size that was last reported to the node.
     payload: Option<u32>,
@@ -68,7 +70,7 @@ impl Endpoint {
             unconfirmed: 0,
             keys: Keyring::new(key),
             session: Session::new(node),
-            // With `KnetOptions::reverted`, every host except the reverted one gets another seed.
+            // With `KnetOptions::reverted`, only the reverted host keeps the seed that it has without that option.
             salts: Rng::new(nonce ^ u64::from(reverted.is_some_and(|reverted| reverted != host)), 24),
             salt: None,
             fresh_salts: options.rule_off != Some(Mutation::FreshSalts),
@@ -100,7 +102,8 @@ impl Endpoint {
         self.engine.reconfigure(Settings { overhead: self.keys.active().overhead(), ..settings }, now);
     }
 
-    /// Records that all members have reached a phase of a key rotation. The next step follows at the next tick.
+    /// Records that all members have reached a phase of a key rotation or, for `Loading`, that one more member has
+    /// loaded the new key. Any step that this makes due is taken at a later tick.
     pub(crate) fn confirm(&mut self, phase: CryptoPhase, now: Instant) {
         self.keys.confirm(phase, now);
     }

@@ -34,9 +34,9 @@ pub enum LinkFault {
     Relink,
     /// A reload changes a priority.
     Retune,
-    /// All files get a new key, or encryption is switched on or off, and one node requests a reload.
+    /// All hosts get a new key file, or encryption is switched on or off, and one node requests a reload.
     Rekey,
-    /// The same, but each node gets its file and reloads by itself, seconds after the one before.
+    /// Like `Rekey`, but the hosts get the file one at a time, up to 28 s apart, and each then starts a reload.
     RekeyEach,
     /// Earlier datagrams arrive again, also those of earlier rings and daemons, and those for other hosts.
     Replay,
@@ -48,8 +48,9 @@ pub enum LinkFault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scope {
     link: u8,
-    /// `None` stands for every host.
+    /// The sending host; `None`: every host.
     from: Option<u16>,
+    /// The receiving host; `None`: every host.
     to: Option<u16>,
     both_ways: bool,
 }
@@ -113,7 +114,7 @@ impl Injector {
         });
     }
 
-    /// Carries out an event, unless the faults are over.
+    /// Carries out an event, unless the faults are over. A redundant run gets no faults until its ring has formed.
     pub(crate) fn run(world: &mut World, event: LinkEvent) {
         let Some(mut knet) = world.knet.take_if(|_| !world.calm) else { return };
         let Knet { file, fabric, injector, rollout, failover, .. } = &mut *knet;
@@ -264,7 +265,7 @@ impl Injection<'_> {
         self.rollout.generate(rng.pick(&OVERHEADS));
         match kind {
             LinkFault::Rekey => self.rollout.all_at_once(self.world),
-            // All nodes must reload within the documented 30 s of each other; 28 s leaves a margin for fast clocks.
+            // Each node must reload within the documented 30 s of the one before; 28 s leaves a margin for fast clocks.
             _ => self.rollout.one_by_one(self.world, rng.pick(&[1, 1, 3, 3, 10, 28]) * 1000 * MILLI),
         }
     }

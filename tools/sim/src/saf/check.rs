@@ -20,7 +20,9 @@ pub struct Holder {
 #[derive(Debug, Default)]
 struct Received {
     all: BTreeSet<Item>,
+    /// By sending program: the number of its latest item in `ordered`.
     last: BTreeMap<u32, u32>,
+    /// The items whose order is checked, in the order of arrival.
     ordered: Vec<Item>,
 }
 

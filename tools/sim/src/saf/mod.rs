@@ -58,7 +58,7 @@ pub struct Programs {
 }
 
 impl Programs {
-    /// Starts the programs of a new daemon.
+    /// Starts the programs of a new daemon. A host that emulates corosync or an old release has none.
     pub fn start(world: &mut World, host: usize) {
         if world.options.profile == Profile::Saf && world.hosts[host].is_capable() {
             (0..2).for_each(|_| Programs::spawn(world, host));

@@ -22,7 +22,9 @@ const SCRATCH_QUEUE: u64 = 5;
 /// The state of the program's node when a reply comes.
 #[derive(Clone, Copy, Debug)]
 pub struct Situation {
+    /// The node's configuration, as an index of the checker's `configs`.
     pub config: Option<usize>,
+    /// Whether the node has had quorum at any time in that configuration. Always true without a quorum provider.
     pub quorate: bool,
 }
 
@@ -35,7 +37,7 @@ pub struct Program {
     pub rng: Rng,
     pub exited: bool,
     pub has_events: bool,
-    /// The requests without a reply yet, oldest first.
+    /// The requests that await a reply, oldest first. `Request::Publish` gets none, and is not listed.
     unanswered: Vec<Request>,
     subscribed: bool,
     /// Whether the lock that it holds is exclusive; `None` if it holds no lock.
@@ -87,7 +89,8 @@ impl Program {
             .then(|| format!("program {index} waits for {unechoed} of its events and for {unanswered:?}"))
     }
 
-    /// Its next requests, of which only the last may block.
+    /// Its next requests, of which only the last may block. There are none while it awaits a reply. If `quiet` is set,
+    /// it only fetches pending events.
     pub fn act(&mut self, quiet: bool, seen: &mut Observations) -> Vec<Request> {
         let mut requests = Vec::new();
         if !self.unanswered.is_empty() {
@@ -152,6 +155,7 @@ impl Program {
             requests.push(call(lck::Op::Unlock { handle, lock }));
         } else {
             // Check that the program still has its lock: the reply to any call shows whether the handle is still valid.
+            // A purge removes only orphaned locks.
             requests.push(call(lck::Op::Purge { handle }));
         }
     }

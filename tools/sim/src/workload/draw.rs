@@ -38,7 +38,8 @@ pub(crate) fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options
     options.link.delay = rng.pick(&[50, 100, 200, 1000]) * 1000;
     options.link.jitter = rng.pick(&[0, 10, 100]) * 1000;
     add_shapes(rng, &mut options, mbit);
-    // These runs use small backlog limits, but have as much data in flight as ever, so the slack must cover that data.
+    // Small backlog limits do not reduce the data that is in flight when the senders are blocked. `slack`, by which a
+    // backlog may exceed the hard limit, must cover that data.
     let senders = options.programs.iter().filter(|spec| spec.rate > 0);
     let slack = 4 * KIB * mbit + senders.map(|spec| 4 * (u64::from(spec.size) + 32 * KIB)).sum::<u64>();
     let soft = rng.pick(&[128, 512, 2048]) * KIB;

@@ -118,9 +118,9 @@ pub struct Program {
     pub read_at: u64,
     /// When one of its own messages last came back.
     pub returned_at: u64,
-    /// When its backlog was last large enough to block senders.
+    /// When its backlog from other senders was last large enough to block senders.
     pub over_at: u64,
-    /// When its backlog was last too small to block senders.
+    /// When its backlog from other senders was last too small to block senders.
     pub under_at: u64,
     /// Whether it was behind in reading when the daemon last measured it.
     pub(super) watched: bool,

@@ -13,12 +13,13 @@ use crate::world::World;
 
 /// The minimum time between two iterations that clients trigger, in nanoseconds.
 const BATCH: u64 = 20_000;
-/// The polling interval for a waiting sender or a reader with a backlog, and the shorter one for a reader that senders
-/// or the token are waiting for.
+/// The polling interval for a waiting sender, or for a reader that is behind.
 const POLL: u64 = 1_000_000;
+/// The polling interval for a reader that senders or the token are waiting for.
 const POLL_URGENT: u64 = 150_000;
-/// Most messages and bytes of one client in a pass.
+/// The most messages of one client in a pass. A host that emulates corosync or an old release takes only one.
 const PASS_MESSAGES: u32 = 128;
+/// A client's part of a pass ends with the message that reaches this many bytes.
 const PASS_BYTES: u32 = 128 * 1024;
 /// As in evensong's own IPC protocol, messages below this size are batched into bursts of up to `BURST_BYTES`.
 const BURST_BELOW: u32 = 4096;

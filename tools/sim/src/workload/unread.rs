@@ -10,8 +10,9 @@ pub struct Unread {
     capacity: u64,
     /// The length of each message, and whether the reader sent it itself.
     messages: VecDeque<(u64, bool)>,
-    /// How many of them are in the event queue, and their bytes.
+    /// How many of the oldest `messages` are in the event queue. The rest are the backlog.
     queued: usize,
+    /// The total length of the messages in the event queue.
     queued_bytes: u64,
     level: ReaderLevel,
 }
