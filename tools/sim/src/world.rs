@@ -1,7 +1,8 @@
 //! The simulator's state and event loop. It takes events from the queue, passes inputs to the nodes, executes their
 //! outputs, and passes those to the checkers.
 //!
-//! Throughout the simulator, a host is identified by its index in [`World::hosts`], often named `at`.
+//! Throughout the simulator, a host is identified by its index in [`World::hosts`], often named `at`. Where an event is
+//! scheduled or taken from the queue, `at` can be its time instead.
 
 use bytes::Bytes;
 use evensong_core::config::TotemConfig;
@@ -44,7 +45,7 @@ const SPINNING: u32 = 10_000;
 pub struct World {
     /// The parameters of the run.
     pub options: Options,
-    /// Timers of all nodes.
+    /// The timeouts and other totem settings, which all nodes share.
     pub totem: TotemConfig,
     /// Nanoseconds since the beginning.
     pub now: u64,
@@ -54,21 +55,21 @@ pub struct World {
     pub hosts: Vec<Host>,
     /// The network between them.
     pub network: Network,
-    /// Their links, in a run over knet.
+    /// The state of the knet links between the hosts; `None` in a run without the knet transport.
     pub knet: Option<Box<Knet>>,
     /// The checkers of the invariants.
     pub checker: Checker,
     /// The checkers of fast membership.
     pub membership: Membership,
-    /// Records what clients see, while a scenario is played.
+    /// Records what clients see, while a scenario of the membership contract is played.
     pub witness: Option<Witness>,
     /// The arbiter of a scenario with a quorum device.
     pub qnetd: Option<Qnetd>,
-    /// Frames to replay.
+    /// Recorded status frames, which the simulator injects again later.
     pub replays: Replays,
     /// All clients, including those that have disconnected.
     pub clients: Vec<Client>,
-    /// Programs with set rates.
+    /// The simulated client programs that send and read at specified rates.
     pub workload: Workload,
     /// Programs that use the SA Forum services.
     pub saf: Programs,
@@ -76,7 +77,7 @@ pub struct World {
     pub faults_rng: Rng,
     /// The random stream for the clients' actions.
     pub clients_rng: Rng,
-    /// Whether the fault phase is over.
+    /// Whether random faults are off: the fault phase is over, or the run has none.
     pub calm: bool,
     /// Whether the clients have stopped sending and leaving.
     pub quiet: bool,
@@ -102,8 +103,9 @@ pub struct World {
     pub recordings: Vec<Recording>,
     /// Deliveries that were part of an [`Output::BurstDeliver`].
     pub burst_deliveries: u64,
+    /// The messages of the submission whose outputs are being drained.
     submitted: Submitted,
-    /// The client and status of the latest reply.
+    /// The latest reply: the index of its client in `clients`, and its status.
     pub answer: Option<(u32, Status)>,
     /// A host whose node has asked to shut down. Its daemon stops once its outputs are drained.
     shut_down: Option<usize>,
@@ -429,7 +431,8 @@ impl World {
         }
     }
 
-    /// Gives a frame to the network, once for each host that it is for. Node id 0 in `to` stands for all other hosts.
+    /// Sends a frame to the node `to`; node id 0 stands for all other hosts. Without knet, the frame is sent only to
+    /// hosts that are in the sender's nodelist and have the sender in theirs.
     fn transmit(&mut self, at: usize, to: NodeId, frame: &Bytes) {
         let now = self.local(at);
         self.replays.record(self.host_of(to), frame);
@@ -550,7 +553,8 @@ impl World {
         while self.submit(at, client, requests, envelope, flow_control) == waits && self.end_pass(at, 1) {}
     }
 
-    /// Submits a client's requests and carries out the outputs; `None` if no daemon runs.
+    /// Submits a client's requests and carries out the outputs; `None` if no daemon runs. `envelope` is `None` for a
+    /// request without a message. `flow_control` says whether the client is subject to flow control.
     pub(crate) fn submit(
         &mut self,
         at: usize,

@@ -49,7 +49,8 @@ fn convert(
     Ok(converted)
 }
 
-/// The option of objcopy that gives a default version its bare name, or removes any other version.
+/// The objcopy option that renames a default version (`name@@VERSION`) to `name`, or removes any other version
+/// (`name@VERSION`). `None` for a symbol without a version.
 fn unversion(symbol: &str) -> Option<String> {
     let (name, version) = symbol.split_once('@')?;
     Some(if version.starts_with('@') {

@@ -18,7 +18,7 @@ const COMMIT: &str = "EVENSONG_COMMIT";
 /// The paths of cargo's artifacts, by file name.
 pub type Built = BTreeMap<String, PathBuf>;
 
-/// Builds the daemon, the libraries and the commands in one call, in which they share their dependencies.
+/// Builds the daemon, the libraries and the commands in one cargo invocation, so that they share their dependencies.
 pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> Result<Built, String> {
     let packages = libraries.iter().map(|library| &*library.package);
     let packages = packages.chain(programs.iter().map(|program| &*program.name)).chain([DAEMON]);
@@ -36,7 +36,8 @@ pub fn everything(root: &Path, libraries: &[Library], programs: &[Program]) -> R
     Ok(built)
 }
 
-/// The commit for the version, with `.dirty` if files differ from it; empty if `root` is no git checkout.
+/// The commit that the programs show in their version: `EVENSONG_COMMIT` if that is set, and otherwise git's `HEAD`,
+/// with `.dirty` if tracked files differ from it. Empty if the variable is unset and `root` is not a git checkout.
 fn commit(root: &Path) -> String {
     let git = |arguments: &[&str]| {
         let output = Command::new("git").arg("--no-optional-locks").args(arguments).current_dir(root).output().ok()?;
@@ -90,7 +91,7 @@ pub fn run(cargo: &mut Command) -> Result<(Built, BTreeSet<PathBuf>), String> {
     }
 }
 
-/// A directory of the toolchain.
+/// The toolchain directory that `rustc --print` reports for `what`, such as `sysroot`.
 pub fn rustc_path(what: &str) -> Result<PathBuf, String> {
     let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let output = Command::new(rustc).args(["--print", what]).output().map_err(|e| format!("rustc: {e}"))?;

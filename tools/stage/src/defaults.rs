@@ -20,7 +20,8 @@ fn pairs(directories: &Directories) -> Result<Vec<(PathBuf, PathBuf)>, String> {
     Ok(files_below(&templates)?.into_iter().filter_map(pair).collect())
 }
 
-/// The files that are equal to their templates.
+/// The files in `/etc` that are equal to their installed templates. Call it before the templates are replaced or
+/// removed.
 pub fn unmodified(directories: &Directories) -> Result<Vec<PathBuf>, String> {
     let is_equal = |(template, copy): &(PathBuf, PathBuf)| fs::read(template).ok() == fs::read(copy).ok();
     Ok(pairs(directories)?.into_iter().filter(is_equal).map(|(_, copy)| copy).collect())

@@ -1,5 +1,6 @@
-//! Creates `libevensong_qb`, a stub library for evensong's pkg-config files. corosync's files pull in libqb, and some
-//! clients rely on that. The stub links libqb if a program calls it, and links nothing if libqb is not installed.
+//! Creates `libevensong_qb`, a stub library for evensong's pkg-config files. corosync's `.pc` files pull in libqb,
+//! and some clients rely on that. The stub links libqb if a program calls it, and links nothing if libqb is not
+//! installed.
 //!
 //! Linker scripts have no optional inputs, and only GNU ld and lld support `SEARCH_DIR`. So the stub is a linker script
 //! that names a harmless glibc archive (`libg.a` or `libc_nonshared.a`), and a symlink with that archive's name points
@@ -38,7 +39,8 @@ pub fn forwarders(path: &str) -> [(&'static str, Source); 2] {
 /// The files for programs that are compiled with `cc_flags`.
 pub fn items(cc_flags: &[&str]) -> Vec<Item> {
     let find = |name| find_library(name, cc_flags);
-    // If libqb is missing, link to libc's directory, where the distribution's libqb would be installed later.
+    // If libqb is missing, point the symlinks at `libqb.so` in libc's directory, where the distribution's libqb would
+    // be installed later.
     let shared = find("libqb.so").or_else(|| Some(find("libc.so")?.with_file_name("libqb.so")));
     let link = |path: PathBuf| Source::Link(path.to_string_lossy().into_owned());
     let empty_archive = || Source::Template("!<arch>\n".to_owned());
@@ -56,7 +58,8 @@ pub fn items(cc_flags: &[&str]) -> Vec<Item> {
     private.into_iter().chain(public).collect()
 }
 
-/// Where the C compiler finds a library; for libqb, pkg-config may know another directory.
+/// Where the C compiler finds a library. For libqb, the directory that pkg-config reports is tried first, unless there
+/// are `cc_flags` (the 32-bit build).
 fn find_library(name: &str, cc_flags: &[&str]) -> Option<PathBuf> {
     let output = |command: &mut Command| Some(String::from_utf8(command.output().ok()?.stdout).ok()?.trim().to_owned());
     let configured = (cc_flags.is_empty() && name.starts_with("libqb"))

@@ -129,6 +129,7 @@ fn run(cli: &Cli) -> Result<(), String> {
     let stage = root.join("target/stage");
     let staged = Directories::staged(stage.join("usr"));
     let generations = cli.generations;
+    // Puts a copy of this program into the staging tree, so that `make install` can run it without cargo.
     let copy_tool = || {
         let tool = std::env::current_exe().map_err(|e| e.to_string())?;
         put::replace_file(&stage.join("evensong-stage"), &tool, 0o755).map(drop)

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::libqb;
 use crate::plan::{files_below, read, Generations, Item, Library, Place, Source};
 
-/// The pkg-config files for the default directory. `Generations::Current` leaves out those of openais.
+/// The files for the main `pkgconfig` directory. `Generations::Current` leaves out those of openais.
 pub fn current(root: &Path, generations: Generations) -> Result<Vec<Item>, String> {
     let mut items = Vec::new();
     for path in files_below(&root.join("pkgconfig"))? {

@@ -220,7 +220,7 @@ pub fn on_disk(directories: &Directories, path: &Path) -> PathBuf {
     directories.destdir.join(path.strip_prefix("/").unwrap_or(path))
 }
 
-/// Fills in a template. A placeholder that is left over is a mistake in the template.
+/// Replaces the placeholders of a template, such as `@LIBDIR@`. An unknown placeholder is reported as an error.
 fn filled(text: &str, directories: &Directories) -> Result<String, String> {
     let mut text = text.replace("@VERSION@", env!("CARGO_PKG_VERSION"));
     for (mark, path) in [

@@ -11,7 +11,8 @@ use crate::{defaults, foreign, put, units, Directories};
 
 const STOP_FIRST: &str = "stop this node first (pcs cluster stop, or systemctl stop corosync)";
 
-/// Installs the items, unless that would damage a package or a running corosync.
+/// Installs the items. It refuses if a package owns one of their paths, if corosync is running, or if systemd would
+/// lose track of the running daemon of release 0.1.0.
 pub fn install(items: &[Item], directories: &Directories) -> Result<put::Report, String> {
     if is_live(directories) {
         if let Some(pid) = find_process(|program| program.ends_with("corosync")) {
@@ -76,7 +77,7 @@ fn is_live(directories: &Directories) -> bool {
     directories.is_system_wide() && put::on_disk(directories, Path::new("/")) == Path::new("/")
 }
 
-/// The id of a process whose executable matches, other than one in a container.
+/// The id of a process whose executable matches. Processes in other PID namespaces, such as containers, are ignored.
 fn find_process(matches: impl Fn(&Path) -> bool) -> Option<String> {
     let namespace = |process: &Path| fs::read_link(process.join("ns/pid")).ok();
     let executable = |process: &Path| {

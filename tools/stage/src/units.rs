@@ -17,7 +17,8 @@ const SEARCH_PATH: [&str; 4] =
 struct Link {
     path: PathBuf,
     target: PathBuf,
-    /// Whether the link is in a directory such as `multi-user.target.wants`. Otherwise it gives the unit a name.
+    /// Whether the link is in a directory such as `multi-user.target.wants`. Otherwise it is directly in `LINKS`, and
+    /// makes the unit known under the link's name.
     is_dependency: bool,
 }
 
@@ -48,7 +49,8 @@ pub fn is_alias_running_alone() -> bool {
     is_active(UNIT_ALIAS) && !is_active(UNIT)
 }
 
-/// Converts the links of release 0.1.0, in which unit and alias had each other's names and would now form a loop.
+/// Converts the links that were made for release 0.1.0. There, `evensongd.service` was the unit and `corosync.service`
+/// its alias. Now it is the other way round, so the old links would form a loop.
 pub fn migrate(directories: &Directories) -> Result<(), String> {
     let units = put::place(directories, Place::Unit);
     let unit = units.join(UNIT);

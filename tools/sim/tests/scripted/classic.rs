@@ -18,7 +18,7 @@ const STEP_MS: u64 = 20;
 enum Corosync {
     /// No host does. All have `fast_membership: no` instead.
     Nowhere,
-    /// The host at this offset from the bad host.
+    /// Only one host does: the one this many positions after the bad host. `After(0)` is the bad host itself.
     After(usize),
     Everywhere,
 }
@@ -41,13 +41,14 @@ struct Cost {
     runs: u64,
     /// The runs in which the healthy nodes did not stay in one ring.
     separations: u64,
-    /// The time with the fault, and the part of it in which some healthy node had delivered nothing for half a second.
+    /// The time during which the fault was applied.
     total_ms: u64,
+    /// The part of `total_ms` in which some healthy node had delivered nothing for more than half a second.
     stalled_ms: u64,
 }
 
 impl Case {
-    /// Every position of the bad node.
+    /// `seeds` cases for every position of the bad node (fewer in a debug build). Each case has its own seed.
     fn all(hosts: usize, seeds: u32, corosync: Corosync, knet: bool) -> impl Iterator<Item = Case> {
         (0..rounds(seeds) as usize * hosts).map(move |at| Case {
             seed: at as u64 + 1,
@@ -138,8 +139,9 @@ fn recovery_ms(scenario: &Scenario) -> u64 {
     (scenario.totem().token.0 + scenario.totem().consensus.0) / MILLI
 }
 
-/// Asserts that a fault costs no mixture of daemons more than it costs corosync alone. Runs vary at random, so the
-/// healthy nodes may be separated in an additional 20 % of the runs, and stall for an additional 10 % of the time.
+/// Asserts that a fault costs each of the `MIXTURES` no more than it costs a ring of only corosync nodes. Runs vary at
+/// random, so the healthy nodes may be separated in an additional 20 % of the runs, and stall for an additional 10 % of
+/// the time.
 fn assert_like_corosync(hosts: usize, seeds: u32, fault: impl Fn(Case, &mut Scenario)) {
     let mut worse = Vec::new();
     for knet in [false, true] {
@@ -210,9 +212,11 @@ fn trickle(case: Case, slow: &[usize]) {
     scenario.run(recovery_ms(&scenario) + 700);
     for host in 0..case.hosts {
         let members = scenario.members(host);
+        // `beside_slow` counts the slow hosts in this host's ring. A slow host's ring must have only slow hosts, and a
+        // healthy host's ring must have exactly the healthy ones.
         let beside_slow = members.iter().filter(|node| slow.contains(&(**node as usize - 1))).count();
         let expected = if slow.contains(&host) { (members.len(), members.len()) } else { (case.hosts - slow.len(), 0) };
-        assert_eq!((members.len(), beside_slow), expected, "{case:?}: host {host} is with {members:?}");
+        assert_eq!((members.len(), beside_slow), expected, "{case:?}: host {host} has the members {members:?}");
     }
 }
 
@@ -225,9 +229,9 @@ fn case_r02_old_frames_do_not_keep_a_node_on_its_ring() {
     }
 }
 
-/// A switch from corosync restarts one node after the other. Here hosts 0 and 1 have restarted after a crash, and so
-/// assume that their predecessors promised to wait for host 2, which emulates corosync. The ring of all nodes must have
-/// ended those promises, so that hosts 0 and 1 keep quorum when host 2 stops.
+/// A migration from corosync restarts one node after the other. Here hosts 0 and 1 have restarted after a crash, and so
+/// assume that their previous daemons promised not to remove host 2 yet, which emulates corosync. The ring of all nodes
+/// must have ended those promises, so that hosts 0 and 1 keep quorum when host 2 stops.
 #[test]
 fn a_classic_ring_of_all_nodes_ends_the_promises_that_a_restarted_daemon_has_inherited() {
     let options = Options { plain_hosts: 1, ..evensong_sim::failover::options(3, None) };

@@ -44,7 +44,8 @@ fn a_burst_of_large_knet_frames_on_slow_links_keeps_the_ring() {
     scenario.end();
 }
 
-/// An evensong node floods a knet ring with corosync, and another sends lightly.
+/// A knet ring in which host 0 emulates corosync and reads. Host 1 floods it with messages of `size` bytes, and host 2
+/// sends lightly to another group.
 fn beside_corosync(size: u32, links: Reshape) -> Options {
     let programs = vec![Spec::sender(1, 1, FLOOD, size), Spec::reader(0, 1), Spec::sender(2, 2, 20, 100)];
     over_knet(Options { plain_hosts: 1, ..shaped(3, programs, links) }, KnetOptions::new(1))
@@ -99,7 +100,7 @@ fn a_shallow_switch_queue_is_not_overrun() {
         let [bytes, corosync] = [&adaptive, &fixed].map(|scenario| scenario.program(1).stats.received);
         assert!(bytes * 100 > corosync * 95, "{mbit} Mbit/s: {bytes} bytes, {corosync} with corosync's window");
         let latency = adaptive.program(2).stats.latency_ms(99);
-        assert!(latency < 100.0, "{mbit} Mbit/s: the other group waits {latency} ms");
+        assert!(latency < 100.0, "{mbit} Mbit/s: the light sender waited {latency} ms");
         adaptive.end();
     }
 }
@@ -113,8 +114,8 @@ fn slowing_down(senders: usize, links: Reshape) -> Options {
     options
 }
 
-/// Sets a failure timeout that is longer than the queueing delay. Lease renewals wait in those queues too, and a node
-/// that receives only old frames cannot tell whether the others have removed it.
+/// Sets a failure timeout that is longer than the queueing delay. Lease renewals wait in the same queues as the data,
+/// and a node that receives only old frames cannot tell whether the others have removed it.
 fn outlasting_the_queues(mut options: Options) -> Options {
     options.totem.failure_timeout = Some(120_000);
     options
@@ -330,6 +331,6 @@ fn a_window_from_before_a_pause_is_not_used_on_a_slower_link() {
             options = over_knet(Options { plain_hosts: 1, ..options }, KnetOptions::new(1));
         }
         let latency = Scenario::loaded(options, 5000).program(2).stats.latency_ms(100);
-        assert!(latency < most_ms, "beside corosync {beside_corosync}: a light sender waits {latency} ms");
+        assert!(latency < most_ms, "mixed ring: {beside_corosync}, the light sender waited {latency} ms");
     }
 }

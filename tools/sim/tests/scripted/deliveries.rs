@@ -19,7 +19,7 @@ fn faults_strike_between_any_two_deliveries() {
     }
 }
 
-/// The first and third node deliver 10,000 messages per second.
+/// Hosts 0 and 2 deliver at most 10,000 messages per second (10 per millisecond).
 #[test]
 fn a_node_that_delivers_slowly_slows_the_senders_and_keeps_the_ring() {
     for loss in [0, 10_000] {

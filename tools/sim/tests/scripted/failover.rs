@@ -15,13 +15,14 @@ const MILLI: u64 = 1_000_000;
 #[derive(Clone, Copy, Debug)]
 struct Case {
     nodes: usize,
-    /// `failure_timeout_ms`.
+    /// The configured failure timeout in milliseconds; `None` for the default.
     setting: Option<u32>,
     bad: usize,
 }
 
 impl Case {
-    /// The bad host is the representative, or its successor.
+    /// Both cluster sizes with both failure timeouts. In each, the bad host is once the representative (host 0) and
+    /// once its successor.
     fn all() -> impl Iterator<Item = Case> {
         let clusters = [3, 16].into_iter().flat_map(|nodes| [None, Some(1000)].map(|setting| (nodes, setting)));
         clusters.flat_map(|(nodes, setting)| [0, 1].map(|bad| Case { nodes, setting, bad }))
@@ -141,8 +142,8 @@ fn a_large_ring_removes_a_node_that_flaps() {
     let (rings, mut flaps) = (scenario.rings(0), 0);
     while is_member(&scenario) {
         // Each outage exceeds the token timeout, but must not re-form the ring, because the silent node is known to be
-        // the cause. The contract removes such a node within 90 s at the default failure timeout of 6.6 s, and that
-        // limit scales with the setting.
+        // the cause. The contract requires such a node to be removed within 90 s at the default failure timeout, which
+        // is 6.6 s with a `token_coefficient` of 0. That limit scales with the setting of 30 s, and one flap takes 8 s.
         assert!(flaps * 8000 < 90_000_u64 * 30_000 / 6600 && scenario.rings(0) == rings, "after {flaps} outages");
         scenario.part(&[&[LARGE.bad]]);
         scenario.run(4000);
@@ -188,8 +189,8 @@ fn service_continues_while_a_node_loses_30_percent() {
     Case::all().for_each(|case| case.assert_service(NodeFault::Loss(30, Direction::In), 95));
 }
 
-/// Delivery may stop for the failure timeout plus 2 s. The rest of the 60 s is the required percentage, at 600 ms per
-/// percent.
+/// Delivery may stop for the failure timeout plus 2 s. The messages in the rest of the 60 s must arrive on time;
+/// dividing that rest by 600 ms gives their percentage.
 #[test]
 fn service_continues_while_a_node_receives_nothing() {
     for case in Case::all() {
@@ -267,8 +268,8 @@ fn seeds_that_once_failed() {
     let conflicts = [212, 234, 257, 277, 1038, 1087, 1121, 1757, 4238, 27_189, 29_822];
     // A tie-breaker kept an isolated node of three from giving up its ring.
     let ties = [7474, 7671, 9694];
-    // Periodic faults hit the token but never a status frame; packet loss was mistaken for two pauses; a node with too
-    // long a round trip was admitted.
+    // Each of these failed in one of three ways: periodic faults hit the token but never a status frame; packet loss
+    // was mistaken for two pauses; a node with too long a round trip was admitted.
     let stalls = [2934, 5351, 8115, 8440, 10_358, 10_368, 26_492, 48_275, 5849, 5990, 7360, 9603];
     // The three seeds in the next line: a foreign node withdrew from a merge; a join overtook a commit token; a merged
     // ring stalled but kept the node that had just joined.

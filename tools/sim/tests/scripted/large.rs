@@ -1,5 +1,5 @@
 //! Rings of many nodes form, deliver messages, lose and readmit a member, split and merge. In a debug build, the tests
-//! with 100 and 384 nodes use an eighth of them.
+//! with 100 and 384 nodes use an eighth as many nodes.
 
 use evensong_sim::failover;
 use evensong_sim::growth::Costs;

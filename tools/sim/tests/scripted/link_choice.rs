@@ -30,7 +30,7 @@ fn counters(scenario: &mut Scenario, host: usize) -> Vec<LinkCounters> {
 }
 
 /// Runs for some seconds, and returns the successive routes of host 0's data for host 2. A route says for each link
-/// whether it carried more than a third of the packets in one second.
+/// whether it carried more than a third of the packets in one second. Consecutive equal routes are listed once.
 fn routes(scenario: &mut Scenario, seconds: u64) -> Vec<[bool; 2]> {
     let mut routes = Vec::new();
     for _ in 0..seconds {
@@ -55,6 +55,7 @@ fn delivered(scenario: &mut Scenario) -> u64 {
 fn case_f04_data_leaves_a_congested_or_lossy_link_once_and_returns_once() {
     let congested =
         |ramp, delay| Lane { congestion: Congestion { from: 0, ramp, delay, until: NEVER }, ..Lane::default() };
+    // `loss` is in parts per million.
     let lossy = |loss| Lane { loss, loss_until: NEVER, ..Lane::default() };
     for (policy, healthy) in [(Policy::Passive, [true, false]), (Policy::RoundRobin, [true; 2])] {
         let faults = [

@@ -14,7 +14,8 @@ use evensong_sim::world::World;
 
 const SECOND: u64 = 1_000_000_000;
 
-/// Three nodes with two links survive one kind of fault, twice a second.
+/// Asserts that three nodes with two links survive one kind of fault, which strikes about twice a second. If
+/// `redundant` is set, every pair of hosts keeps a working link, and the membership must not change.
 fn survives(fault: LinkFault, policy: Policy, redundant: bool, seconds: u64) {
     let knet = KnetOptions { policy, faults: vec![fault], fault_every: SECOND / 2, redundant, ..KnetOptions::new(2) };
     let mut options = over_knet(Scenario::options(3), knet);
@@ -96,7 +97,8 @@ fn a_seed_determines_the_run() {
     }
 }
 
-/// Crashes, restarts that lose the state file, partitions and key rotations.
+/// Runs 900 s of crashes, restarts that lose the state file, partitions and key rotations. `rule_off` is a protocol
+/// rule to disable. `reverted` is a host that is restored from a snapshot.
 fn churn(seed: u64, rule_off: Option<Mutation>, reverted: Option<usize>) -> World {
     let knet =
         KnetOptions { reverted, faults: vec![LinkFault::Rekey], fault_every: 20 * SECOND, ..KnetOptions::new(1) };

@@ -15,7 +15,7 @@ fn merging() -> Scenario {
     scenario
 }
 
-/// Copies of that scenario, one stopped at each of the last 30 ms before the merged ring is installed.
+/// Runs of `merging`, one stopped at each of the last 30 ms before the merged ring is installed.
 fn moments() -> impl Iterator<Item = Scenario> {
     // A first run finds `installed`, the milliseconds until host 1 installs the merged ring.
     let (mut first, mut installed) = (merging(), 0_u64);

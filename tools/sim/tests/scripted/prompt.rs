@@ -7,7 +7,8 @@ use evensong_sim::run::{self, Outcome};
 use evensong_sim::scenario::{rounds, Scenario};
 use evensong_sim::world::World;
 
-/// A ring whose representative holds the token after this many idle rotations.
+/// A ring whose representative holds the token after `rotations` idle rotations. Every fifth seed also gets a small
+/// flow-control window.
 fn ring(hosts: usize, rotations: u32, seed: u64) -> Scenario {
     let mut options = Scenario::options(hosts);
     options.seed = seed;

@@ -140,7 +140,8 @@ fn a_fast_reader_paces_a_flood() {
     scenario.end();
 }
 
-/// Among many clients, a reader at 20 MB/s counts as fast, and a sender at 5 MB/s as flooding. With fixed rates, no
+/// The rates at which a reader counts as fast (50 MB/s) and a sender as flooding (10 MB/s) are lower when many clients
+/// compete. Here a reader at 20 MB/s must count as fast, and a sender at 5 MB/s as flooding. With fixed thresholds, no
 /// client would be fast enough for pacing, and the floods would take the reader to its soft limit.
 #[test]
 fn many_senders_are_paced_at_lower_rates() {

@@ -128,8 +128,8 @@ fn a_bad_member_in_the_chain_is_contained() {
     let mut violations = Vec::new();
     for fault in directed.into_iter().flatten().chain(others) {
         for (nodes, bad, failure_timeout) in [(3, 1, None), (3, 1, Some(1000)), (5, 1, None), (5, 3, Some(1000))] {
-            // The last host floods, and the `Trial` sends its own messages from the first host. The invariant bounds
-            // the delay of those.
+            // The last host floods, and the `Trial` sends its own messages from the first host. The checkers limit the
+            // delay of the trial's messages.
             let mut options = flood(nodes, 20, true);
             options.programs = vec![Spec::sender(nodes - 1, 1, FLOOD, 20_000), Spec::reader(0, 1)];
             options.totem.failure_timeout = failure_timeout;

@@ -25,7 +25,7 @@ fn record_and_replay(options: Options) -> World {
     world.crash(0);
     for recording in &world.recordings {
         if let Err(at) = recording.replay() {
-            panic!("call {at} had another result than {:?}", recording.calls[at]);
+            panic!("the replay of call {at} differs from the recorded {:?}", recording.calls[at]);
         }
     }
     world
@@ -44,7 +44,8 @@ fn a_node_under_faults_replays_to_the_same_outputs() {
     for profile in [Profile::Mixed, Profile::ReaderFaults, Profile::Saf] {
         let runs = (1..=3).map(|seed| record_and_replay(Options::draw(seed, profile, Some(3))));
         let recordings: Vec<Recording> = runs.flat_map(|world| world.recordings).collect();
-        // Without faults, a daemon installs only two or three rings, so more than ten show that faults have occurred.
+        // Without faults, the daemon of each of the three runs installs only two or three rings, so more than ten in
+        // total show that faults have occurred.
         assert!(outputs(&recordings, |output| matches!(output, Output::StoreRingSeq { .. })) > 10, "{profile:?}");
         assert!(count(&recordings, |call| matches!(call, Call::Submit { .. })) > 100, "{profile:?}");
         assert!(outputs(&recordings, |output| matches!(output, Output::Send { .. })) > 1000, "{profile:?}");
@@ -80,6 +81,8 @@ fn a_single_node_replays_bursts_that_flow_control_cuts_short() {
     options.fault_time = Spec::START + 1000 * MILLI;
     let mut world = record_and_replay(options);
     assert_eq!(world.burst_deliveries, 2 * 20_000);
+    // Counts the submissions that had to wait for the reason `wait`. `partly` says whether the node had executed some
+    // of their requests.
     let decided = |wait, partly| {
         let is = |call: &Call| {
             matches!(call, Call::Submit { admission, .. }

@@ -17,6 +17,8 @@ fn five(one_way_ms: u64, programs: Vec<Spec>) -> Scenario {
     scenario
 }
 
+/// Host `bad` loses its paths to the hosts `one` and `paused`. The pause begins `before_ms` before the failure timeout
+/// expires.
 #[test]
 fn a_node_with_two_broken_paths_does_not_take_a_paused_peer_with_it() {
     for (bad, one, paused) in [(1, 0, 2), (2, 1, 3), (3, 2, 4)] {

@@ -52,8 +52,9 @@ fn case_b34_data_that_is_late_costs_no_change() {
     }
 }
 
-/// B34: data is missing for longer than the limit. The node logs "FAILED TO RECEIVE" and leaves the ring, the others
-/// continue, and it rejoins when the network recovers. The checkers verify that no message is lost.
+/// B34: data is missing for longer than `fail_recv_const` rotations and `fail_recv_time`. The node logs "FAILED TO
+/// RECEIVE" and leaves the ring, the others continue, and it rejoins when the network recovers. The checkers verify
+/// that no message is lost.
 #[test]
 fn case_b34_a_node_that_receives_no_data_leaves_the_ring_and_rejoins() {
     for deaf_host in 0..3 {
