@@ -247,6 +247,7 @@ impl World {
     }
 
     fn act(&mut self, client: usize) {
+        // After the clients have stopped sending, a client only completes the large message that it has begun.
         if self.quiet && self.clients[client].fragments.0 == 0 {
             return;
         }
@@ -259,7 +260,7 @@ impl World {
         }
     }
 
-    /// Lets a client leave its group or just disconnect, and creates a replacement.
+    /// Lets a client leave its group or just disconnect, and creates a replacement unless the leave is rejected.
     fn replace_client(&mut self, client: usize) {
         let Client { host: at, channel, groups, .. } = self.clients[client];
         if channel != 0 && self.clients_rng.one_in(2) {
@@ -348,7 +349,7 @@ impl World {
         }
     }
 
-    /// Sends one message from a client.
+    /// Sends one message from a client, or one fragment of a large cpg message.
     pub fn send(&mut self, client: usize) {
         let channel = self.clients[client].channel;
         let len = self.length();

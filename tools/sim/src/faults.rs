@@ -38,7 +38,7 @@ pub enum Kind {
 /// Beginning or end of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// Injects a fault of a random kind, and schedules the next one.
+    /// Injects a fault of a random kind and schedules the next one, unless the fault phase is over.
     Random,
     /// Ends all network cuts, unless another cut has begun since the one with this number.
     Heal(u32),
@@ -260,7 +260,7 @@ impl World {
         self.network.for_all(|link| link.loss = loss);
     }
 
-    /// Cuts a host off from all others for `lasts` nanoseconds.
+    /// Cuts a host off from all others. After `lasts` nanoseconds all cuts end, unless another has begun meanwhile.
     pub fn isolate(&mut self, host: usize, lasts: u64) {
         self.cut_where(|a, b| a == host || b == host);
         self.cut_number += 1;

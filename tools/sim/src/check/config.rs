@@ -58,7 +58,8 @@ pub struct Config {
     pub ring: RingId,
     /// Members, sorted.
     pub members: Vec<NodeId>,
-    /// The regular configuration that this transitional one comes from.
+    /// The regular configuration that this transitional one comes from; `None` for a regular configuration, and for a
+    /// node's first transitional one.
     pub from: Option<usize>,
     /// Whether this one is transitional.
     pub transitional: bool,
@@ -70,7 +71,7 @@ pub struct Config {
     pub visits: Vec<Visit>,
     /// The members of each group after service synchronization, as the first node to finish it reported them.
     pub opening: BTreeMap<usize, Vec<(NodeId, u32)>>,
-    /// The host and incarnation of each member when the first member installed it.
+    /// The host and incarnation of each member when the first member installed it; empty if it is transitional.
     pub lives: Vec<(usize, u32)>,
 }
 
@@ -119,7 +120,8 @@ fn without(nodes: &[NodeId], others: &[NodeId]) -> Vec<NodeId> {
 }
 
 impl Checker {
-    /// Checks a configuration change that a host's evs observer receives.
+    /// Checks a configuration change that a host's evs observer receives. An empty regular configuration before the
+    /// node's first ring is ignored.
     pub fn on_config(&mut self, host: usize, change: &Arc<TotemConfchg>) -> Checked {
         self.drained(host)?;
         if self.views[host].config.is_none() && !change.transitional && change.members.is_empty() {

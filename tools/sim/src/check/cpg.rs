@@ -1,9 +1,9 @@
 //! Checks cpg groups as their members see them: the member lists, the reasons of changes, and one order of messages,
 //! joins and leaves for all members.
 //!
-//! A client's *stream* is the sequence of events that it receives, starting with its own join. The position of that
-//! join in the group's order is known only once another member has received it. Until then the client's events are
-//! buffered, and they are compared afterwards.
+//! A client's *stream* is the sequence of events that it receives, starting with its own join. Unless the group was
+//! empty, the position of that join in the group's order is known only once another member has received it. Until then
+//! the client's events are buffered, and they are compared afterwards.
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ pub struct Stream {
     pending: Vec<u64>,
     /// The latest member list that it received.
     pub members: Vec<(NodeId, u32)>,
-    /// Whether it has received its own leave.
+    /// Whether it has received its own leave. Later messages and group changes are not checked.
     ended: bool,
 }
 
@@ -175,6 +175,7 @@ impl Checker {
     }
 
     /// Checks a change during service synchronization, which adds or removes the processes of nodes that were absent.
+    /// It may also remove a process that has exited, whichever node it ran on.
     fn check_sync_reasons(&mut self, host: usize, client: u32, change: &CpgConfchg) -> Checked {
         let view = &self.views[host];
         let was_away = |member: &CpgMember| !view.together.contains(&member.node);
@@ -189,6 +190,7 @@ impl Checker {
             let text = format!("reasons do not fit; nodes {together:?} were there all the time");
             return self.bad(client, change, &text);
         }
+        // In one synchronization, a client must get at most one change for each reason.
         for member in change.joined.first().iter().chain(&change.left.first()) {
             let told = (client as usize, member.reason);
             if self.views[host].told.contains(&told) {

@@ -125,7 +125,8 @@ impl Checker {
         Ok(())
     }
 
-    /// Checks that all evs clients have received the host's last message. Call it once the node's outputs are drained.
+    /// Checks that the host's last evs message has reached all its evs clients in that message's groups. Call it once
+    /// the node's outputs are drained.
     #[inline]
     pub fn drained(&mut self, host: usize) -> Checked {
         let (key, _, due) = self.views[host].last;

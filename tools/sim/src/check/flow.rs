@@ -3,7 +3,8 @@
 //!
 //! A reader's *backlog* is its unread messages in the daemon. Above the soft limit, its node announces a *hold*, which
 //! blocks the group's heavy senders on all nodes. A *light* sender stays within a small allowance and is not blocked.
-//! Above the hard limit, the reader is disconnected.
+//! A reader is disconnected above the hard limit, or if it reads nothing for the reader timeout while it blocks
+//! senders.
 
 use evensong_core::config::ReaderLimits;
 use evensong_core::submit::Wait;
@@ -17,8 +18,9 @@ use crate::world::World;
 /// Nanoseconds between two audits.
 pub const AUDIT_EVERY: u64 = 10_000_000;
 
-/// The documented allowance of a light sender: its rate in bytes per second, and the lower bound of its burst size.
+/// The documented rate of a light sender's allowance, in bytes per second.
 const LIGHT_RATE: u64 = 100_000;
+/// The lower bound of that allowance's burst size, in bytes.
 const LIGHT_BURST_MIN: u64 = 256 * 1024;
 
 /// The history of one sender.
@@ -29,14 +31,14 @@ struct Watch {
     /// When a reader of its group was last over the soft limit. The time is also reset while the sender is exempt from
     /// the checks.
     over_limit_at: u64,
-    /// The messages that it had sent and the bytes that it had received when it was first seen blocked.
+    /// Its counts of sent messages and of received bytes when it was first seen blocked after its latest message.
     blocked_at: Option<(u64, u64)>,
 }
 
 /// Audits a run periodically.
 #[derive(Debug, Default)]
 pub struct Auditor {
-    /// The number of configurations when all nodes first shared a ring.
+    /// The number of configurations at the latest audit that found all running nodes in one ring.
     formed: Option<usize>,
     /// How long a sender may make no progress unless it has a valid reason to wait, in nanoseconds.
     progress_timeout: u64,
@@ -81,6 +83,8 @@ impl Auditor {
         for (program, watch) in world.workload.programs.iter().zip(&mut self.watches) {
             check_backlog(world, program)?;
             let level = program.unread.level();
+            // A sender's own unread messages block it once its backlog and its messages in flight reach the hard limit.
+            // It must then read first, so it is exempt from the checks below.
             let must_read = level.own > 0 && level.backlog + level.in_flight >= world.options.readers.hard;
             if must_read || !is_member(world, program) {
                 *watch = Watch { excused: world.now, over_limit_at: world.now, blocked_at: None };
@@ -98,6 +102,8 @@ impl Auditor {
 }
 
 impl Watch {
+    /// Checks that the sender's messages keep coming back to it, and that it is blocked only while a reader of its
+    /// group is over the soft limit. Such a reader excuses the wait for as long as it keeps reading.
     fn check_progress(&mut self, world: &World, sender: &Program, progress_timeout: u64) -> Checked {
         for reader in group_of(world, sender).filter(|reader| world.hosts[reader.spec.host].is_capable()) {
             if is_member(world, reader) && world.now - reader.over_at <= AUDIT_EVERY {
@@ -159,6 +165,7 @@ fn may_hold_token(world: &World) -> bool {
 fn check_light(world: &World, sender: &Program) -> Checked {
     let (size, stats) = (u64::from(sender.spec.size), &sender.stats);
     let light = sender.spec.rate.saturating_mul(size + 300) <= LIGHT_RATE / 10;
+    // The sender's own messages, if it does not read them, may fill its backlog to the hard limit and block it.
     let blocks_itself = stats.peak_backlog + stats.sent * size >= world.options.readers.hard;
     if light && stats.blocked && !blocks_itself {
         return wrong(Property::Backpressure, format!("{sender} was blocked, although it is a light sender"));
@@ -177,8 +184,9 @@ fn allowed_bytes(world: &World, sender: &Program) -> u64 {
     (sender.stats.sent * size).min(burst + earned)
 }
 
-/// Checks the bound on a reader's backlog. If all senders obey holds, it must stay near the soft limit, plus what light
-/// senders add. Otherwise it must stay near the hard limit.
+/// Checks the bound on a reader's backlog from other senders. If all senders obey holds, it must stay near the soft
+/// limit, plus what light senders add. Otherwise it must stay near the hard limit. The reader's own unread messages are
+/// counted separately, and must stay near the hard limit.
 fn check_backlog(world: &World, reader: &Program) -> Checked {
     let capable = |program: &Program| world.hosts[program.spec.host].is_capable();
     let ReaderLimits { soft, hard, slack, .. } = world.options.readers;
@@ -186,7 +194,7 @@ fn check_backlog(world: &World, reader: &Program) -> Checked {
     // ring's first messages.
     let obeys_holds =
         world.options.steady && group_of(world, reader).all(|other| other.spec.rate == 0 || capable(other));
-    // A sender whose own backlog is over the soft limit may send despite a hold, until it reaches the hard limit.
+    // A sender that is itself a reader over the soft limit may send despite a hold, until it reaches the hard limit.
     let exempt = |other: &Program| other.spec.rate > 0 && other.stats.peak_backlog > soft;
     let light: u64 = group_of(world, reader).map(|sender| allowed_bytes(world, sender)).sum();
     let limit = match obeys_holds {

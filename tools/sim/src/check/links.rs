@@ -25,7 +25,7 @@ impl Failover {
         self.formed.is_some()
     }
 
-    /// Fails if a node has left that ring since the last call.
+    /// Records the first ring of all running nodes. Once it has formed, any membership change is a violation.
     pub fn check(&mut self, world: &World) -> Checked {
         let (missing, configs) = (world.missing_ring(), world.checker.configs.len());
         if self.formed.is_some_and(|formed| formed != configs || missing.is_some()) {
@@ -53,8 +53,8 @@ fn finish_rotation(world: &mut World) -> Checked {
     world.wrong.clone().map_or(Ok(()), Err)
 }
 
-/// Runs the simulation after the faults until all nodes know the state and MTU of their links. An MTU search that the
-/// faults disturbed may have to end before the next search finds the right MTU.
+/// Runs the simulation after the faults until the key rotation is complete and all nodes know the state and MTU of
+/// their links. An MTU search that the faults disturbed may have to end before the next search finds the right MTU.
 pub fn converge(world: &mut World) -> Checked {
     finish_rotation(world)?;
     let Some(knet) = &world.knet else { return Ok(()) };
@@ -74,7 +74,8 @@ pub fn converge(world: &mut World) -> Checked {
     }
 }
 
-/// Compares every node's view of its links with the state of the simulated links.
+/// Compares every node's view of its links with the state of the simulated links. In a run with redundant links, no
+/// node may have received a datagram that it could not decrypt, or switched keys without confirmation.
 pub fn check(world: &World) -> Checked {
     let Some(knet) = &world.knet else { return Ok(()) };
     knet.failover.clone().check(world)?;
@@ -101,6 +102,7 @@ fn check_link(world: &World, knet: &Knet, at: usize, status: LinkStatus) -> Chec
     let (peer, link) = (world.host_of(status.path.node).expect("peers are hosts"), usize::from(status.path.link.0));
     let [out, back] = [(at, peer), (peer, at)].map(|(from, to)| knet.fabric.mtu(from, to, link, world.now));
     let spec = &knet.file.links[link];
+    // A link that carries packets both ways, but whose MTU is below the minimum, may be reported as up or as down.
     let answers = world.hosts[peer].daemon.is_some() && out > 0 && back > 0;
     let works = answers && out >= spec.minimum_mtu();
     let mtu = knet.rollout.latest().overhead().data_mtu(out, spec.ipv6);

@@ -1,9 +1,9 @@
 //! The checkers, which verify the guarantees of extended virtual synchrony (EVS) and of the services from the nodes'
 //! outputs.
 //!
-//! Each host has two *observers*: an evs client in all groups, and a cpg client in no group. A *channel* is one ordered
-//! sequence of deliveries: channel 0 is evs, and each cpg group has its own. A *key* identifies a delivered message or
-//! a group change; see [`order`].
+//! The checkers watch each host through three clients, its *observers*: an evs client in all groups, a cpg client in no
+//! group, and a quorum client. A *channel* is one ordered sequence of deliveries: channel 0 is evs, and each cpg group
+//! has its own. A *key* identifies a delivered message or a group change; see [`order`].
 //!
 //! Sources: Moser, Amir, Melliar-Smith, Agarwal, "Extended Virtual Synchrony" (ICDCS 1994),
 //! whose specifications are numbered below as in its section 3; Amir, Moser, Melliar-Smith,
@@ -141,7 +141,8 @@ pub struct Message {
     /// The regular configuration of the ring in which it was delivered. Deliveries in the transitional configurations
     /// that end this ring count too.
     pub regular: u32,
-    /// Its position in that configuration.
+    /// Its position in that configuration; `NO_POSITION` if it is undelivered, or was delivered only in transitional
+    /// configurations.
     pub at: Position,
     /// The last transitional configuration it was delivered in.
     pub transitional: u32,

@@ -129,7 +129,8 @@ impl Checker {
         self.check_sender_order(config, regular, channel, key)
     }
 
-    /// Checks that a sender's messages have no gaps within a ring and the transitional configuration that ends it.
+    /// Checks that a sender's messages have no gaps within a ring and the transitional configuration that ends it. Only
+    /// messages that some nodes may lose (`may_be_interrupted`) may be missing.
     fn check_sender_order(&mut self, config: usize, regular: usize, channel: usize, key: u64) -> Checked {
         let Message { sender, number, .. } = self.messages[key as usize];
         let known = &self.senders[sender as usize];

@@ -14,7 +14,8 @@ fn is_numbered(key: u64) -> bool {
 }
 
 impl Checker {
-    /// Checks the partitions of a regular configuration, at the end of the run.
+    /// Checks the partitions of a regular configuration, at the end of the run. Only the first segment of each channel
+    /// is compared.
     pub(super) fn check_parts(&self, config: usize) -> Checked {
         let regular = &self.configs[config];
         let went = regular.visits.iter().filter_map(|visit| match visit.next {
@@ -56,7 +57,8 @@ impl Checker {
         Ok(())
     }
 
-    /// A partition that delivers a message must have delivered all earlier messages that its own members sent.
+    /// A partition that delivers a message must have delivered all earlier messages that its own members sent. `order`
+    /// defines which are earlier: it is the sequence of deliveries in the ring `config` or in one of its partitions.
     fn check_gaps(&self, config: usize, part: usize, channel: usize, order: &[u64]) -> Checked {
         let partition = &self.configs[part];
         let Some(left) = self.configs[config].left_at.get(&(part, channel)).filter(|left| left.segment == 0) else {

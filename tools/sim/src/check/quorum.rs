@@ -58,7 +58,7 @@ impl Checker {
         self.verdicts.chosen.insert(ring);
     }
 
-    /// The latest verdict of a host.
+    /// Whether the latest verdict of a host is "quorate".
     pub fn is_quorate(&self, host: usize) -> bool {
         self.verdicts.last.get(&host).is_some_and(|last| last.quorate)
     }
@@ -150,6 +150,8 @@ impl Checker {
             let right = said.is_some_and(|said| {
                 // Only one ring is left, so it must have the device's vote.
                 let (present, majority) = (votes(&said.members, has_device), suffices(&said.members, has_device));
+                // With a tie-breaker, `two_node` or `last_man_standing`, a ring may be quorate without a majority. With
+                // `wait_for_all`, a majority may lack quorum while votes are missing.
                 let allowed = if said.quorate {
                     majority || !fixed
                 } else {
@@ -181,7 +183,7 @@ mod tests {
         let mut checker = Checker::new(&[1, 2, 3], 1, true, false);
         assert!(notify(&mut checker, 0, 4, &[1, 2], true).is_ok());
         assert!(notify(&mut checker, 2, 4, &[3], false).is_ok());
-        assert!(notify(&mut checker, 1, 8, &[2, 3], true).is_ok(), "quorate rings may share node 2");
+        assert!(notify(&mut checker, 1, 8, &[2, 3], true).is_ok(), "two quorate rings that share node 2 must pass");
         let is_fixed = |rule: &Rule| {
             let options = rule.options(&[1, 2, 3].map(NodeId), 0);
             !options.last_man_standing && !options.auto_tie_breaker

@@ -36,7 +36,7 @@ impl Checker {
         self.missing_since(0)
     }
 
-    /// Like [`Checker::missing`], but skips the self-delivery check for messages with numbers below `first`.
+    /// Like [`Checker::missing`], but skips the self-delivery check for `messages[..first]`.
     pub fn missing_since(&self, first: usize) -> Option<String> {
         if let Some(text) = self.missing_ring() {
             return Some(text);
@@ -62,7 +62,9 @@ impl Checker {
         self.missing_message(first)
     }
 
-    /// Finds a message that was not delivered back to its sender, although the sender still exists.
+    /// Finds a message that was not delivered back to its sender. A cpg message is exempt once its sender has
+    /// disconnected or, if it carries a number, has asked to leave. An evs message is exempt once its sender's daemon
+    /// has ended.
     fn missing_message(&self, first: usize) -> Option<String> {
         for sender in self.senders.iter().filter(|sender| !sender.gone && sender.channel != 0) {
             if sender.short.0 != sender.short.1 {
@@ -126,7 +128,8 @@ impl Checker {
         Ok(())
     }
 
-    /// A safe message that any node delivered in a regular configuration must reach all members that do not fail.
+    /// A safe message that any node delivered in a regular configuration must reach all members that do not fail. Only
+    /// evs messages that carry a number are checked.
     fn check_safe(&self, config: usize) -> Checked {
         let regular = &self.configs[config];
         let sequence = &regular.channels[0].segments[0];

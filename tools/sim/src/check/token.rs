@@ -9,10 +9,13 @@ use crate::trace::hash;
 
 /// The number of rings that are tracked at a time.
 const RINGS: usize = 64;
-/// The offsets in a token of the message sequence number, the hop counter and the ring id, and the token's frame type.
+/// The offset of the message sequence number in a token.
 const SEQ: usize = 13;
+/// The offset of the hop counter.
 const HOPS: usize = 17;
+/// The offset of the ring id.
 const RING: usize = 29;
+/// The frame type of a token.
 const TOKEN: u8 = 0;
 
 #[derive(Clone, Copy, Debug)]

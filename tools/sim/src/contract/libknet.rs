@@ -19,7 +19,7 @@ const PONG_COUNT: u64 = 2;
 /// The factor on the timeout of a link that has just timed out or been created. It falls by one each second.
 const BACKOFF: u64 = 10;
 
-/// The first byte of a packet. The second is the sending host.
+/// The packet types. A packet's first byte is its type, and its second byte is the sending host.
 const DATA: u8 = 0;
 const PING: u8 = 1;
 const PONG: u8 = 2;
@@ -32,9 +32,10 @@ struct Link {
     pongs: u64,
     last_ping: Option<u64>,
     last_pong: Option<u64>,
+    /// The shortest round-trip time of the pongs that `pongs` counts.
     round_trip: u64,
     backoff: u64,
-    /// The timeout with the backoff, as of the last full second.
+    /// The timeout multiplied by `backoff`, plus two round trips, as of the last full second.
     effective_timeout: u64,
 }
 
@@ -81,7 +82,7 @@ impl Libknet {
         }
     }
 
-    /// Returns the hosts to ping.
+    /// Updates the timeouts, takes silent links down, and returns the hosts to ping.
     fn advance(&mut self, now: u64) -> Vec<usize> {
         self.beats += 1;
         let mut due = Vec::new();

@@ -40,7 +40,7 @@ pub struct Player {
 }
 
 impl Player {
-    /// Plays a scenario.
+    /// Plays a scenario. `number` is the run number, which varies the timing between runs with the same seed.
     pub fn play(self, scenario: &Scenario, engine: Engine, number: u32) -> History {
         self.play_with_sends(scenario, engine, number).0
     }
@@ -155,6 +155,7 @@ impl<'a> Playback<'a> {
     fn run_until(&mut self, time: Duration) {
         let end = self.start + nanos(time);
         while self.world.now < end && self.world.wrong.is_none() && !witness(self.world).is_storm() {
+            // Retries are `RETRY` apart, counted back from the next probe.
             let next_retry = self.next_probe - (self.next_probe - self.world.now - 1) / RETRY * RETRY;
             let next = if self.is_due.contains(&true) { next_retry } else { self.next_probe };
             self.world.run_until(next.min(end));
@@ -170,8 +171,8 @@ impl<'a> Playback<'a> {
         }
     }
 
-    /// Sends a host's pending message. Returns true if the send queue is full, so that the client must retry. Without a
-    /// running daemon, the message is dropped.
+    /// Sends a host's pending message. Returns true if the send queue is full, so that the client must retry. If the
+    /// daemon is down or paused, the message is dropped.
     fn is_refused(&mut self, at: usize) -> bool {
         let world = &mut *self.world;
         let host = &world.hosts[at];

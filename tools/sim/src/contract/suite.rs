@@ -79,10 +79,12 @@ pub fn check(scenario: &Scenario, player: Player) -> Vec<Violation> {
     judge(scenario, Repeats::SIMULATOR, |engine, number| player.play(scenario, engine, number))
 }
 
+/// Applies only the checks that need a single run of evensong; see `judge_once`.
 fn check_once(scenario: &Scenario, player: Player) -> Vec<Violation> {
     judge_once(scenario, Repeats::SIMULATOR, |engine, number| player.play(scenario, engine, number))
 }
 
+/// Checks the emulated corosync against itself, which validates the checks.
 fn check_reference(scenario: &Scenario, player: Player) -> Vec<Violation> {
     judge_reference(scenario, Repeats::SIMULATOR, |number| player.play(scenario, Engine::Corosync, number))
 }
@@ -103,7 +105,8 @@ fn read(file: &Path) -> Result<Scenario, String> {
 }
 
 impl Contract {
-    /// Returns whether the violations are the known ones, or an error if a file is unusable.
+    /// Returns whether the violations are the known ones, or an error if a file is unusable. With `--record`, a suite
+    /// passes whatever it finds. The command `play` fails on any violation, even a known one.
     pub fn run(&self) -> Result<bool, String> {
         let numbered =
             |&Seeds { seed, seeds }: &Seeds| (seed..seed.saturating_add(seeds)).map(|seed| (seed, drawn(seed)));

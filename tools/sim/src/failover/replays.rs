@@ -12,7 +12,8 @@ use crate::world::World;
 /// How many status frames of daemons are kept.
 const KEPT: usize = 64;
 
-/// A sample of the frames that were sent, also of those that were lost, each with its addressee.
+/// A sample of the frames that were sent, also of those that were lost. Each has its destination host, or `None` if it
+/// was sent to all.
 #[derive(Debug)]
 pub struct Replays {
     is_recording: bool,
@@ -47,8 +48,9 @@ impl Replays {
         }
     }
 
-    /// Passes a recorded frame directly to a node, bypassing link faults and knet's duplicate filter. Returns the time
-    /// until the next replay, which is `mean` on average.
+    /// Passes a recorded frame directly to a node, bypassing link faults and knet's duplicate filter. The frame is
+    /// dropped if that node is busy or has unread packets. Returns the time until the next replay, which is `mean` on
+    /// average.
     pub(super) fn replay(world: &mut World, mean: u64) -> u64 {
         let Replays { rng, statuses, reports, .. } = &mut world.replays;
         let (frames, wait) = (if rng.one_in(3) { reports } else { statuses }, 1 + rng.around(mean));

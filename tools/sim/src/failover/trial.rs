@@ -58,8 +58,9 @@ impl<'a> Trial<'a> {
             trial.wait_for_ring()?;
         }
         let world = &mut *trial.world;
-        // Containment is checked only if the healthy nodes are a majority. It is not checked with randomly drawn quorum
-        // options, because the healthy nodes may then depend on the bad one's votes.
+        // Containment is checked only if the healthy nodes are a majority, and not if the whole network fails. Nor is
+        // it checked with randomly drawn quorum options, because the healthy nodes may then depend on the bad one's
+        // votes.
         let is_majority = 2 * (world.hosts.len() - 1 - usize::from(plan.second.is_some())) > world.hosts.len();
         let is_contained = is_majority && !matches!(world.options.quorum, Rule::Drawn(_));
         let is_contained = is_contained && plan.fault != NodeFault::Blackout;
@@ -80,7 +81,7 @@ impl<'a> Trial<'a> {
         Ok(trial)
     }
 
-    /// Starts the fault, runs for its duration, and ends it.
+    /// Starts the fault, runs for its duration, and ends it. An intermittent fault begins and ends once in each period.
     pub fn inject(&mut self) {
         let Plan { bad, fault, lasts, second, .. } = self.plan;
         if let Some((host, trap)) = second {
@@ -197,7 +198,7 @@ fn outvotes_the_rest(world: &World, host: usize) -> bool {
     2 * own > nodes.iter().map(|it| it.votes).sum()
 }
 
-/// Whether the plan is a single silence or stall that is too short to remove any node.
+/// Whether the plan must remove no node: it has no fault apart from replays, or a single short silence or stall.
 ///
 /// `alone` is whether the bad node has quorum by its own votes. If such a daemon hangs, it could remove the others when
 /// it resumes. They therefore leave the ring after the timeout for a silent node, and not after the longer stall limit.

@@ -10,7 +10,7 @@
 //!
 //! 1. `two_node` or `master_wins` is set, or *R* has no node of the majority (docs/QUORUM.md).
 //! 2. *R* or a later ring of the node has a member without fast membership.
-//! 3. The node's daemon is paused when the majority's ring is installed.
+//! 3. The node's daemon is paused when the majority's ring is installed. This ends shortly after the daemon resumes.
 //! 4. The node has installed a later ring, and waits for its quorum device.
 
 use evensong_core::service::votequorum::settings::Settings;
@@ -114,7 +114,8 @@ impl MinorityFirst {
         Ok(())
     }
 
-    /// The regular configuration in which a running host is quorate.
+    /// The regular configuration in which a running host is quorate. With a quorum device, it is `None` once the host
+    /// has installed a later configuration (exception 4).
     fn quorate_in(&self, checker: &Checker, at: usize) -> Option<usize> {
         let current = checker.views[at].config?;
         if self.has_provider {
@@ -130,6 +131,7 @@ impl MinorityFirst {
         };
         let Some(earlier) = self.quorate_in(checker, at).filter(|earlier| *earlier < later) else { return Ok(()) };
         let (ring, majority, host) = (&checker.configs[earlier], &checker.configs[later], &hosts[at]);
+        // Exception 2: a configuration of this host has a member without fast membership.
         let is_classic = |config: &Config| {
             config.members.contains(&host.id)
                 && hosts.iter().any(|other| !other.is_capable() && config.members.contains(&other.id))

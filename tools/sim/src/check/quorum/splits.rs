@@ -12,7 +12,7 @@ use evensong_core::config::quorum::QuorumOptions;
 use evensong_core::service::votequorum::settings::{Settings, TieBreaker};
 use evensong_proto::ids::{NodeId, RingId};
 
-/// A node and the number of its current start.
+/// A node, and a number that changes each time its daemon starts.
 pub type Incarnation = (NodeId, u32);
 
 /// A ring that was quorate on some member.
@@ -89,8 +89,11 @@ impl Splits {
 
     fn is_documented(&self, (one, other): (usize, usize), options: &QuorumOptions, settings: &Settings) -> bool {
         let size = options.nodes.len();
+        // Only the primaries since the last one that was quorate on all nodes can excuse the split.
         let since = self.primaries[..one].iter().rposition(|primary| primary.witnesses.len() == size).unwrap_or(0);
         let mut partial = (since..=other).filter(|at| self.primaries[*at].members.len() < size);
+        // The lowered threshold must come from a third primary. With `wait_for_all`, it is an excuse only if a member
+        // of that primary went directly to a ring that lost some members and gained others (`regrouped`).
         let may_have_lowered = |at: usize| settings.last_man_standing && at != one && at != other;
         settings.two_node
             || partial.any(|at| {
@@ -107,6 +110,7 @@ impl Splits {
             Some(TieBreaker::Nodes(list)) => BTreeSet::from_iter(list).len(),
             _ => 0,
         };
+        // With one id in `auto_tie_breaker_node` and an even number of votes, a tie-breaker is safe from restarts.
         let has_fixed_holder = listed == 1 && settings.expected.is_multiple_of(2);
         let needs_memory = settings.last_man_standing || settings.tie_breaker.is_some() && !has_fixed_holder;
         let voters = options.nodes.iter().filter(|listed| ring.nodes().any(|node| node == listed.node));
@@ -116,6 +120,7 @@ impl Splits {
         let remembered = earlier().rposition(|old| ring.members.iter().any(|member| old.witnesses.contains(member)));
         let restarted = |(node, life): &Incarnation| ring.members.iter().any(|now| now.0 == *node && now.1 != *life);
         let forgotten = earlier().rposition(|old| old.members.iter().any(restarted));
+        // If no member remembers a primary, only several tie-breaker ids without `wait_for_all` are an excuse.
         let has_claim = remembered.is_some() || listed > 1 && !settings.wait_for_all;
         needs_memory && (!is_majority || settings.wait_for_all) && has_claim && forgotten > remembered
     }
@@ -162,7 +167,8 @@ mod tests {
         let options = |wait| QuorumOptions { last_man_standing: true, wait_for_all: Some(wait), ..Default::default() };
         assert!(is_excused(&options(false), "12345 1234 123 12 3"));
         assert!(!is_excused(&options(false), "12345 12 345"));
-        assert!(is_excused(&options(true), "12345 123 12 345"), "node 3 may have missed the end of the window");
+        // Node 3 may have left the ring 123 just before `last_man_standing_window` expired on it.
+        assert!(is_excused(&options(true), "12345 123 12 345"), "node 3's regrouping must excuse the split");
         assert!(!is_excused(&options(true), "12345 1234 123 12 3"));
     }
 }
