@@ -101,6 +101,6 @@ impl Outcome {
 pub struct MemberFailure {
     /// Node ID.
     pub node: u32,
-    /// The first error there.
+    /// The first error that the reload reported on that node.
     pub error: String,
 }

@@ -10,7 +10,7 @@ pub struct Votes<'a> {
     pub provider: &'a str,
     /// Local node ID.
     pub node: u32,
-    /// Ring ID.
+    /// Ring ID: the representative's node ID in decimal, a dot, and the ring sequence number in hexadecimal.
     pub ring: String,
     /// Whether this partition has quorum.
     pub quorate: bool,

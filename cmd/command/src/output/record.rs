@@ -39,16 +39,18 @@ pub struct Daemon {
     pub implementation: String,
     /// Version and commit; null for corosync, which does not announce it.
     pub version: Option<String>,
-    /// Whether it reports its health. If not, its settings, reloads, clients and next start are unknown.
+    /// Whether the daemon sends health reports; corosync and evensong before 0.3 do not. Without them, the node's
+    /// settings, reload results and clients are unknown, as are problems that would affect the daemon's next start.
     pub reports: bool,
-    /// Its latest reload, if it has reported one.
+    /// The result of its latest configuration reload, if it has reported one.
     pub reload: Option<Reload>,
 }
 
 /// The result of a reload.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Reload {
-    /// The last request that it covers: a ring's sequence number, and the position on that ring.
+    /// ID of the latest reload request that this result answers: the ring sequence number, and the request's number
+    /// within that ring, counted from 1.
     pub request: [u64; 2],
     /// Why it failed; null if it succeeded.
     pub error: Option<String>,
@@ -57,35 +59,37 @@ pub struct Reload {
     pub not_applied: Option<String>,
 }
 
-/// Something that went wrong earlier.
+/// A past event: a node's departure from the ring, or an error on a link.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Incident {
     /// The kind of problem.
     pub kind: String,
     /// Details; may be empty.
     pub detail: String,
-    /// Time since.
+    /// Time since the event.
     pub ago_ms: u64,
 }
 
-/// What the local node has seen on a link.
+/// The local node's diagnostic data for a link to another node.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Evidence {
     /// Link number.
     pub link: u8,
-    /// The address in use; null while a name is unresolved.
+    /// The remote node's IP address on this link; null while its host name is unresolved.
     pub address: Option<IpAddr>,
     /// UDP port.
     pub port: Option<u16>,
-    /// Time since a packet of the node arrived, to about a second.
+    /// Time since the last packet from the remote node arrived, accurate to about a second; null if none has arrived.
     pub received_ago_ms: Option<u64>,
-    /// Time since the node last proved that it receives the local node's packets.
+    /// Time since the remote node last confirmed that it receives the local node's packets, for example by answering a
+    /// ping; null if it never has.
     pub answered_ago_ms: Option<u64>,
-    /// The share of recent pings that were lost; 0 without knet.
+    /// Percentage of recent pings that were lost; 0 without knet.
     pub loss_percent: u64,
-    /// Times that the link went down since the daemon started.
+    /// Number of times that the link has gone down since the local daemon started.
     pub failures: u64,
-    /// The last refused send, failed authentication and rejected packet.
+    /// The latest error of each kind: incompatible protocol, failed authentication, rejected packet, and a send that
+    /// the local kernel refused.
     pub errors: Vec<Incident>,
 }
 

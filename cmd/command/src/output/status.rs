@@ -38,7 +38,7 @@ pub struct Snapshot {
 /// A Totem ring.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Ring {
-    /// Representative and ring sequence number.
+    /// Ring ID: the representative's node ID in decimal, a dot, and the ring sequence number in hexadecimal.
     pub id: String,
     /// Transport; `none` on a single node.
     #[schemars(extend("enum" = ["none", "udp", "udpu", "knet"]))]
@@ -47,7 +47,8 @@ pub struct Ring {
     pub token_timeout_ms: u64,
     /// Time from the last contact with a silent node to its removal; null unless the ring uses fast membership.
     pub failure_timeout_ms: Option<u64>,
-    /// Whether the local sentinel runs, which reports a crash of the daemon at once; null if the daemon needs none.
+    /// Whether the local sentinel is running: a helper process that notifies the other nodes at once if the daemon
+    /// crashes. Null if the daemon needs none, as on a single node.
     pub sentinel: Option<bool>,
     /// UDP port of link 0.
     pub port: u64,
@@ -55,15 +56,16 @@ pub struct Ring {
     pub packet_bytes: u64,
     /// Congestion window: the bytes that all nodes may send in one token rotation. 0 if the daemon reports none.
     pub window_bytes: u64,
-    /// Whether the ring delivers messages: `running`, `interrupted` or `stalled`. Null if the daemon does not report it.
+    /// Whether the ring delivers messages: `running`, `interrupted` or `stalled`.
+    /// Null if the daemon does not report it.
     pub delivery: Option<String>,
-    /// Time since the token last proved that all members receive.
+    /// Time since the token last showed that all members had received every message or were catching up.
     pub since_progress_ms: u64,
     /// The cipher that encrypts packets; null if there is none.
     pub cipher: Option<String>,
     /// The hash that authenticates packets; null if there is none.
     pub hash: Option<String>,
-    /// The authenticated cipher that replaces both for the ring's messages and token; null if none is in use.
+    /// The authenticated cipher used instead of `cipher` and `hash` for messages and the token; null if none is in use.
     pub session_cipher: Option<String>,
 }
 
@@ -74,7 +76,7 @@ pub struct Quorum {
     pub provider: Option<String>,
     /// Whether this partition has quorum.
     pub quorate: bool,
-    /// Votes of the whole cluster.
+    /// Votes expected when the whole cluster is online.
     pub expected_votes: u32,
     /// Votes of this partition.
     pub total_votes: u32,
@@ -95,7 +97,7 @@ pub struct Device {
     pub votes: u32,
     /// Whether it is responding.
     pub alive: bool,
-    /// Whether it votes for this node.
+    /// Whether the device casts its votes for the local node.
     pub casts_vote: bool,
 }
 
@@ -125,15 +127,17 @@ pub struct Node {
     pub config_version: u64,
     /// Its transport or protocol, if incompatible with the local node.
     pub speaks: Option<String>,
-    /// Path MTU as known to the kernel.
+    /// Path MTU to the node's first address, as known to the kernel, including IP and UDP headers.
     pub path_bytes: Option<u32>,
-    /// Recent stalls of the ring that are charged to it.
+    /// Number of recent stalls in message delivery that are attributed to this node; 0 without fast membership.
     pub stalls: u64,
-    /// Their total length.
+    /// Stall time counted against this node's stall budget. Each stall adds its duration minus 300 ms, and the value
+    /// falls by 1 s in every 10 s without a stall.
     pub stalled_ms: u64,
-    /// The uninterrupted contact that it still needs to be admitted; 0 unless it is on probation.
+    /// Remaining time for which the node must stay reachable without interruption before it may rejoin the ring; 0
+    /// unless it is on probation after a removal.
     pub probation_ms: u64,
-    /// What it runs; null if it has not been a member, or if the local daemon is older than 0.3.
+    /// The daemon that the node runs; null if the node has not been a member, or if the local daemon is older than 0.3.
     pub daemon: Option<Daemon>,
     /// Why it last left the local node's ring.
     pub departure: Option<Incident>,
@@ -152,20 +156,20 @@ pub struct Link {
     pub latency_us: Option<u64>,
     /// Payload bytes per packet; null unless knet has discovered the path MTU.
     pub mtu: Option<u64>,
-    /// Why data prefers other links; null unless the link is up and impaired.
+    /// Why traffic avoids this link when a better one is available; null unless the link is up and impaired.
     pub impairment: Option<Impairment>,
-    /// What the local node has seen on it; null if the local daemon is older than 0.3.
+    /// The local node's diagnostic data for this link; null if the local daemon is older than 0.3.
     pub evidence: Option<Evidence>,
 }
 
 /// The state of a slow or lossy link.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Impairment {
-    /// `slow`, `lossy`, or `recovering` until the link has proved itself.
+    /// `slow`, `lossy` or `recovering`. A recovering link works again, but has not yet been stable for long enough.
     pub condition: String,
     /// The last round-trip time in microseconds.
     pub round_trip_us: u64,
-    /// The share of recent pings that were lost.
+    /// Percentage of recent pings that were lost.
     pub loss_percent: u64,
 }
 
@@ -200,7 +204,7 @@ pub struct Client {
     pub requests: u64,
     /// Events delivered since it connected.
     pub events: u64,
-    /// Events queued in the daemon because its ring buffer is full.
+    /// Events queued in the daemon because the client's ring buffer is full.
     pub waiting: u64,
     /// Whether flow control blocks it from sending.
     pub held_back: bool,
@@ -234,7 +238,7 @@ pub struct Problem {
     pub severity: Severity,
     /// Its cause, such as `wrong_key`. TROUBLESHOOTING.md lists the kinds; later releases may add some.
     pub kind: String,
-    /// The nodes to look at; empty if none stands out.
+    /// IDs of the nodes to investigate; empty if the problem points to no particular node.
     pub nodes: Vec<u32>,
     /// The link concerned.
     pub link: Option<u8>,
