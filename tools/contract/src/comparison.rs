@@ -115,11 +115,11 @@ impl Subject {
 
     fn name(self) -> String {
         match self {
-            Subject::Overlap => "seconds between the changes of the two sides".to_owned(),
-            Subject::Gap => "seconds of the longest gap".to_owned(),
-            Subject::Removed(nodes) => format!("nodes removed of {nodes}"),
-            Subject::LostQuorum(nodes) => format!("nodes that lose quorum of {nodes}"),
-            Subject::Out(nodes) => format!("seconds in contact without quorum on {nodes}"),
+            Subject::Overlap => "seconds for which both sides of a split are quorate".to_owned(),
+            Subject::Gap => "longest delivery gap in seconds".to_owned(),
+            Subject::Removed(nodes) => format!("number of removed nodes among {nodes}"),
+            Subject::LostQuorum(nodes) => format!("number of nodes that lose quorum among {nodes}"),
+            Subject::Out(nodes) => format!("seconds without quorum on nodes {nodes} despite enough reachable votes"),
         }
     }
 }
@@ -280,7 +280,7 @@ pub fn compare(
     let violation = |Suspect { subject, evensong, reference }: Suspect| Violation {
         property: subject.property(first),
         text: format!(
-            "{}: {} or more, and at most {} on corosync",
+            "{}: at least {} in the checked runs, but at most {} in corosync's reference runs",
             subject.name(),
             round(evensong.value),
             round(reference)
@@ -299,7 +299,7 @@ pub fn summary(scenario: &Scenario, history: &History) -> String {
     for subject in Subject::all(scenario) {
         let value = round(subject.measure(&run).value);
         if value > 0.0 {
-            writeln!(text, "  {}: {value}", subject.name()).expect("a string takes any text");
+            writeln!(text, "  {}: {value}", subject.name()).expect("writing to a String cannot fail");
         }
     }
     text

@@ -37,16 +37,16 @@ impl Expectation {
         let instead = match self.claim {
             Claim::Sees { at, node, members, quorate } => match run.view_at(node, at) {
                 Some(view) if (view.members, view.quorate) == (members, quorate) => return None,
-                Some(view) => format!("it sees {} {} quorum", view.members, with(view.quorate)),
-                None => "it has no ring".to_owned(),
+                Some(view) => format!("the node sees members {} {} quorum", view.members, with(view.quorate)),
+                None => "the node has no ring".to_owned(),
             },
             Claim::KeepsQuorum(node) => {
-                format!("it loses it at {}", seconds(run.losses_of_quorum(node).first()?.start))
+                format!("the node loses quorum at {}", seconds(run.losses_of_quorum(node).first()?.start))
             }
-            Claim::Stays(node) => format!("it is removed at {}", seconds(*run.removals(node).first()?)),
+            Claim::Stays(node) => format!("the node is removed at {}", seconds(*run.removals(node).first()?)),
             Claim::Gap(least, most) => {
                 let gap = Some(length(&run.longest_gap())).filter(|gap| !(least..=most).contains(gap))?;
-                format!("it is {}", seconds(gap))
+                format!("the longest delivery gap is {}", seconds(gap))
             }
         };
         Some(format!("\"{self}\", but {instead}"))

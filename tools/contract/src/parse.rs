@@ -32,7 +32,7 @@ impl fmt::Display for ParseError {
 /// The scenario files of the repository, sorted.
 pub fn scenario_files() -> Vec<PathBuf> {
     let entries = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios").read_dir().expect("the directory exists");
-    let mut files = Vec::from_iter(entries.map(|entry| entry.expect("it is readable").path()));
+    let mut files = Vec::from_iter(entries.map(|entry| entry.expect("the scenario directory is readable").path()));
     files.sort();
     files
 }

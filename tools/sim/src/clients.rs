@@ -68,7 +68,7 @@ pub struct Client {
 /// The name of a cpg group. Group 2 has a name of the maximum length, 128 bytes.
 pub fn group_name(channel: usize) -> GroupName {
     let name = if channel == 2 { vec![b'x'; 128] } else { format!("group {channel}").into_bytes() };
-    GroupName::new(&name).expect("short enough")
+    GroupName::new(&name).expect("the group name fits")
 }
 
 /// The evs groups of a set of bits.
@@ -223,7 +223,7 @@ impl World {
         let Client { host: at, channel, pid, groups, .. } = self.clients[client];
         if channel == 0 {
             if !self.checker.senders[client].told {
-                self.record_violation(Property::EvsClients, format!("client {client} was told of no configuration"));
+                self.record_violation(Property::EvsClients, format!("client {client} received no evs configuration"));
                 return;
             }
             self.ask(client, Request::EvsJoin { groups: evs_groups(groups) });
@@ -440,7 +440,7 @@ impl World {
                 if self.clients[observer].membership != expected {
                     let shown = &self.clients[observer].membership;
                     let text = format!(
-                        "node {} lists {shown:?} in group {channel}, there are {expected:?}",
+                        "node {} lists the members {shown:?} in group {channel}, expected {expected:?}",
                         self.hosts[at].id.0
                     );
                     self.record_violation(Property::Groups, text);

@@ -22,7 +22,7 @@ pub fn frame(bytes: &[u8]) -> String {
     let length = bytes.len();
     match bytes.get(3) {
         Some(0) => format!(
-            "token of {}, hop {}, seq {}, aru {} by {}, retransmit {}, {} wanted{}",
+            "token of ring {}, token_seq {}, seq {}, aru {}, aru_addr {}, retrans_flg {}, {} retransmit requests{}",
             ring(29),
             number(17),
             number(13),
@@ -33,19 +33,19 @@ pub fn frame(bytes: &[u8]) -> String {
             withholder(bytes)
         ),
         Some(1) => {
-            let copy = if bytes.get(4) == Some(&1) { " (copy)" } else { "" };
+            let copy = if bytes.get(4) == Some(&1) { " (encapsulated)" } else { "" };
             let chain = bytes.get(49..51).map_or(String::new(), |chain| match chain {
                 [0, 0] => String::new(),
-                [goes_on, comes_from] => format!(", chain {comes_from} to {goes_on}"),
+                [goes_on, comes_from] => format!(", continuation {comes_from}, fragmented {goes_on}"),
                 _ => String::new(),
             });
-            format!("mcast{copy} {} of {} from {}, {length} bytes{chain}", number(17), ring(25), number(13))
+            format!("mcast{copy} {} of ring {} from {}, {length} bytes{chain}", number(17), ring(25), number(13))
         }
         Some(2) => format!("merge detect from {}, ring {}", number(13), ring(17)),
         Some(3) => {
             let (members, failed) = (number(17), number(21));
             format!(
-                "join from {} (header {}), ring number {}, {:?} failed {:?}",
+                "join from {} (header {}), ring_seq {}, proc_list {:?}, failed_list {:?}",
                 number(13),
                 number(5),
                 number(25),
@@ -54,12 +54,12 @@ pub fn frame(bytes: &[u8]) -> String {
             )
         }
         Some(4) => {
-            format!("commit token of {}, hop {}, entry {} of {}", ring(17), number(13), number(33), number(37))
+            format!("commit token of {}, token_seq {}, entry {} of {}", ring(17), number(13), number(33), number(37))
         }
         Some(5) if is_status(bytes) => StatusFrame::decode(bytes).map_or("truncated status".to_owned(), status),
         Some(5) if evensong_core::wire::bundle::is_bundle(bytes) => format!("bundle of {length} bytes"),
         Some(5) => format!("hold cancel for {}", ring(13)),
-        _ => format!("{length} bytes of noise"),
+        _ => format!("unrecognized frame of {length} bytes"),
     }
 }
 
@@ -69,12 +69,12 @@ fn withholder(token: &[u8]) -> String {
     if node == 0 {
         String::new()
     } else {
-        format!(", no promise by {node}")
+        format!(", lease promise withheld by node {node}")
     }
 }
 
 fn status(StatusFrame { from, incarnation, ring, body, .. }: StatusFrame) -> String {
-    let start = format!("from {} ({:x}) of {}:{}", from.0, incarnation.0, ring.rep.0, ring.seq);
+    let start = format!("from {} (incarnation {:x}) of ring {}:{}", from.0, incarnation.0, ring.rep.0, ring.seq);
     let Body::Status(status) = body else { return format!("{body:?} {start}") };
     let mut text =
         format!("status {start}, flags {:#b}, {} replies, promise {}", status.flags, status.replies, status.promise_ms);
@@ -116,7 +116,7 @@ pub fn output<'a>(output: &Output, bytes: impl Fn(Payload) -> &'a [u8]) -> Optio
             format!("client {}: cpg message {} of {}.{pid}", to.0, message(*payload), node.0)
         }
         Output::CpgPartialDeliver { to, node, pid, payload, .. } => {
-            format!("client {}: piece {} of {}.{pid}", to.0, message(*payload), node.0)
+            format!("client {}: cpg fragment {} of {}.{pid}", to.0, message(*payload), node.0)
         }
         Output::EvsDeliver { to, node, payload } => {
             format!("client {}: evs message {} of {}", to.0, message(*payload), node.0)
@@ -132,7 +132,7 @@ pub fn output<'a>(output: &Output, bytes: impl Fn(Payload) -> &'a [u8]) -> Optio
                     .join(" ")
             };
             format!(
-                "client {}: group of [{}] left [{}] joined [{}]",
+                "client {}: cpg members [{}] left [{}] joined [{}]",
                 to.0,
                 list(&change.members),
                 list(&change.left),

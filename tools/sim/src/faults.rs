@@ -130,7 +130,7 @@ impl World {
             }
             Fault::Heal(number) => {
                 if number == self.cut_number {
-                    self.note("the network is whole again");
+                    self.note("all network partitions are healed");
                     self.network.heal();
                 }
             }
@@ -189,7 +189,7 @@ impl World {
     /// Injects the fault of a trap that was triggered.
     pub(crate) fn strike(&mut self, at: usize, trap: Trap) {
         let lasts = self.faults_rng.below(self.options.outage.max(1)) + 1_000_000;
-        self.note(&format!("trap on node {}: {trap:?}", self.hosts[at].id.0));
+        self.note(&format!("fault triggered on node {}: {trap:?}", self.hosts[at].id.0));
         match trap.strike {
             Strike::Crash => self.crash_daemon_or_host(at, lasts),
             Strike::Isolate => self.isolate(at, lasts),
@@ -224,7 +224,7 @@ impl World {
             Kind::Partition => {
                 let parts = if hosts > 3 && self.faults_rng.one_in(3) { 3 } else { 2 };
                 let part: Vec<usize> = (0..hosts).map(|_| self.faults_rng.index(parts)).collect();
-                self.note(&format!("cut into parts {part:?}"));
+                self.note(&format!("network split; partition of each host: {part:?}"));
                 self.cut_where(|a, b| part[a] != part[b]);
             }
             Kind::OneWay => match self.faults_rng.below(3) {
@@ -256,7 +256,7 @@ impl World {
             false if self.calm => return,
             false => self.options.link.loss,
         };
-        self.note(&format!("loss is {loss} in a million"));
+        self.note(&format!("packet loss is now {loss} ppm"));
         self.network.for_all(|link| link.loss = loss);
     }
 

@@ -38,7 +38,7 @@ impl World {
         (host.busy_until, host.paused_until, host.frozen_until) = (self.now, None, 0);
         host.trap = None;
         host.returns = true;
-        let text = format!("node {} starts, ring number {}", host.id.0, host.stored);
+        let text = format!("node {} starts, stored ring sequence number {}", host.id.0, host.stored);
         if self.listed[at] {
             self.lists[at] = self.listed.clone();
         }
@@ -168,7 +168,7 @@ impl World {
         let until = self.now + lasts;
         let host = &self.hosts[at];
         if host.daemon.is_some() && host.busy_until < until {
-            let text = format!("node {} stands still for {} ms", host.id.0, lasts / 1_000_000);
+            let text = format!("node {} is paused for {} ms", host.id.0, lasts / 1_000_000);
             Sentinel::block(self, at, until);
             self.note(&text);
         }
@@ -190,7 +190,7 @@ impl World {
     /// Ends the fault phase: repairs the network, restores the nodelist, resumes paused daemons, and starts most of
     /// those that are down. Over knet, only one link of each pair of hosts is certain to be repaired.
     pub fn end_faults(&mut self) {
-        self.note("the faults are over");
+        self.note("fault injection ends");
         self.calm = true;
         self.network.heal();
         if let Some(knet) = self.knet.as_deref_mut() {

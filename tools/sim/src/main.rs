@@ -38,7 +38,7 @@ struct Args {
     /// Fault profile.
     #[arg(long, value_enum, default_value = "mixed")]
     profile: Profile,
-    /// Run the profile over knet, with two encrypted links in passive mode (`links` draws its own).
+    /// Run the profile over knet, with two encrypted links in passive mode (profile `links` chooses its own).
     #[arg(long)]
     knet: bool,
     /// Nodes that emulate corosync (default: derived from the seed).
@@ -56,7 +56,7 @@ struct Args {
     /// Run each seed twice to check determinism.
     #[arg(long)]
     twice: bool,
-    /// Fail also for the kinds of faults that known-faults.txt tolerates.
+    /// Also fail on the kinds of violation that known-faults.txt tolerates.
     #[arg(long)]
     strict: bool,
     /// Continue after a failed seed.
@@ -79,7 +79,7 @@ struct Args {
 enum Command {
     /// Flood a shaped network and print throughput, drops and latency.
     Measure(Box<Measurement>),
-    /// Print how the costs of membership changes and of an idle ring grow with the nodes.
+    /// Print how the costs of membership changes and of an idle ring grow with the number of nodes.
     Growth(Growth),
     /// Play scenarios, and check them against the membership contract and against corosync.
     Contract(Contract),
@@ -162,7 +162,8 @@ fn main() -> ExitCode {
     }
     let wall = begun.elapsed().as_secs_f64();
     println!(
-        "{} seeds, {} failed: {} events, {} deliveries ({:.0} a second), {} configurations, {} starts, {} s of virtual time in {wall:.1} s",
+        "{} seeds, {} failed: {} events, {} deliveries ({:.0} a second), {} configurations, {} daemon starts, \
+         {} s of virtual time in {wall:.1} s",
         sums.seeds,
         sums.failed,
         sums.events,
@@ -206,7 +207,7 @@ fn mutations(only: Option<&str>, first: u64, most: u64) -> ExitCode {
 fn rule_named(name: &str) -> evensong_core::ring::mutation::Mutation {
     let all = evensong_core::ring::mutation::Mutation::ALL;
     let found = all.into_iter().find(|rule| format!("{rule:?}") == name);
-    found.unwrap_or_else(|| panic!("no rule is called {name}; there are {all:?}"))
+    found.unwrap_or_else(|| panic!("unknown rule {name}; choose from {all:?}"))
 }
 
 fn hash_of(text: &str) -> u64 {
@@ -238,7 +239,7 @@ fn run_seed(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
             args,
             seed,
             "LIMIT",
-            "the stand-ins for corosync overload the network, and fail in the same way without evensong",
+            "the emulated corosync nodes overload the network, and fail in the same way without evensong nodes",
             &report,
         );
         return 0;
@@ -246,7 +247,7 @@ fn run_seed(args: &Args, seed: u64, sums: &mut Sums) -> u8 {
     if args.twice && report.outcome == Outcome::Ok {
         let again = run::run(options, lines);
         if (again.hash, again.events, again.time) != (report.hash, report.events, report.time) {
-            let what = format!("two runs differ: {:x} and {:x}", report.hash, again.hash);
+            let what = format!("two runs of this seed differ: trace hashes {:x} and {:x}", report.hash, again.hash);
             print_failure(args, seed, "DIFFERENT", &what, &report);
             return NOT_DETERMINISTIC;
         }

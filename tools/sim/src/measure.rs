@@ -35,10 +35,10 @@ pub struct Measurement {
     /// Each switch port, as `MBIT,QUEUE_KB[,BURST_KB]`.
     #[arg(long, value_parser = shape)]
     port: Option<Shape>,
-    /// The uplinks in the second half of the run.
+    /// Replaces --uplink in the second half of the run.
     #[arg(long, value_parser = shape)]
     uplink_later: Option<Shape>,
-    /// The switch ports in the second half of the run.
+    /// Replaces --port in the second half of the run.
     #[arg(long, value_parser = shape)]
     port_later: Option<Shape>,
     /// Send each frame once (udp) instead of once per peer (udpu).

@@ -64,7 +64,7 @@ impl World {
             return;
         }
         self.listed[at] = on;
-        self.note(&format!("node {} is {} the list", self.hosts[at].id.0, if on { "back on" } else { "taken off" }));
+        self.note(&format!("node {} {} the nodelist", self.hosts[at].id.0, if on { "rejoins" } else { "leaves" }));
         if !on && self.faults_rng.one_in(2) {
             self.stop(at);
         }

@@ -49,7 +49,7 @@ pub enum Profile {
     Congestion,
     /// Slow and stalled readers under heavy load, with small reader limits; no faults.
     Readers,
-    /// The same with partitions, crashes and pauses.
+    /// Like `readers`, with partitions, crashes and pauses.
     ReaderFaults,
     /// Heavy senders behind slow uplinks, so that frames are relayed, with loss, partitions, crashes and pauses.
     Relay,
@@ -57,9 +57,9 @@ pub enum Profile {
     Links,
     /// Checkpoints, events, locks and messages under all kinds of faults.
     Saf,
-    /// One bad node of any kind in a ring with fast membership, and sometimes a second failure.
+    /// One faulty node of any kind in a ring with fast membership, and sometimes a second failure.
     Failover,
-    /// The same with 64 to 256 nodes.
+    /// Like `failover`, with 64 to 256 nodes.
     Large,
 }
 

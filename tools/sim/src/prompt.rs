@@ -127,7 +127,7 @@ impl World {
         if took > bound + step && self.wrong.is_none() {
             let lost = if loses { ", one frame lost" } else { "" };
             let text = format!(
-                "{action:?} on node {} after {} us of rest{lost}: {} us instead of {} at most; {missing:?}",
+                "{action:?} on node {} after {} us idle{lost}: took {} us, limit {} us; still pending: {missing:?}",
                 self.hosts[self.clients[client].host].id.0,
                 rest / 1000,
                 took / 1000,
@@ -165,7 +165,7 @@ impl World {
         if all && own {
             self.checker.missing_since(first)
         } else {
-            Some("not everyone was told".to_owned())
+            Some("not all group members have received the confchg".to_owned())
         }
     }
 

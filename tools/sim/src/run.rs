@@ -208,7 +208,7 @@ pub fn settle(world: &mut World, within: Span) -> Outcome {
             }
         }
         if world.events >= world.events_end {
-            missing = Some(format!("too much happens: {}", missing.unwrap_or_default()));
+            missing = Some(format!("event limit reached before the cluster settled: {}", missing.unwrap_or_default()));
             break;
         }
         if missing.is_none() && world.wrong.is_none() {
@@ -229,7 +229,7 @@ pub fn finish(world: &mut World) -> Outcome {
     world.probe();
     world.run_until(world.now + (2 * world.totem.token.0).max(promise_wait(world)));
     if world.wrong.is_none() && world.checker.configs.len() != before {
-        return Outcome::Stuck("the ring broke although nothing happened".to_owned());
+        return Outcome::Stuck("the membership changed after the cluster had settled, without a fault".to_owned());
     }
     let members = world.group_lists();
     if let Some(wrong) = world.wrong.clone() {
@@ -241,7 +241,7 @@ pub fn finish(world: &mut World) -> Outcome {
     for host in &world.hosts {
         let invalid = host.daemon.as_ref().map_or(0, |daemon| daemon.node.counters().bad_messages);
         if invalid > 0 {
-            let text = format!("node {} found {invalid} messages without sense in sound frames", host.id.0);
+            let text = format!("node {} received {invalid} malformed messages in valid frames", host.id.0);
             return Outcome::Wrong(Box::new(Wrong { property: Property::BasicDelivery, text }));
         }
     }

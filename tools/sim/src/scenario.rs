@@ -125,7 +125,7 @@ impl Scenario {
         for ms in (0..=within_ms).step_by(5) {
             match missing(self) {
                 None => return ms,
-                Some(text) => assert!(ms + 5 <= within_ms, "no {what} within {within_ms} ms: {text}"),
+                Some(text) => assert!(ms + 5 <= within_ms, "waited {within_ms} ms in vain for {what}: {text}"),
             }
             self.run(5);
         }
@@ -136,7 +136,7 @@ impl Scenario {
     pub fn wait_for_members(&mut self, host: usize, members: &[u32], within_ms: u64) -> u64 {
         self.wait_for(&format!("ring {members:?}"), within_ms, |scenario| {
             let actual = scenario.members(host);
-            (actual != members).then(|| format!("host {host} is with {actual:?}"))
+            (actual != members).then(|| format!("host {host} has the members {actual:?}"))
         })
     }
 

@@ -216,7 +216,7 @@ impl World {
     pub fn missing_ring(&self) -> Option<String> {
         self.checker.missing_ring().or_else(|| {
             let leaves = |host: &&Host| host.daemon.as_ref().is_some_and(|daemon| !daemon.node.is_on_ring());
-            self.hosts.iter().find(leaves).map(|host| format!("node {} is on the way to another ring", host.id.0))
+            self.hosts.iter().find(leaves).map(|host| format!("node {} is still forming a new ring", host.id.0))
         })
     }
 
@@ -480,7 +480,7 @@ impl World {
         }
         self.same_instant += 1;
         if self.same_instant > SPINNING {
-            let text = format!("node {} asks for ticks without end", self.hosts[at].id.0);
+            let text = format!("node {} busy-loops on an expired timer", self.hosts[at].id.0);
             self.wrong = Some(Box::new(Wrong { property: Property::Liveness, text }));
             return;
         }

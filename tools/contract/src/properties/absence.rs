@@ -38,7 +38,7 @@ fn check_quorum(run: &Run<'_>, node: usize) -> Option<String> {
             && run.conditions.during(since..loss.end).iter().all(|state| state.in_contact(after.members))
             && !after.members.iter().any(|member| may_have_old_promises(run, member, loss.start));
         is_avoidable.then(|| {
-            format!("node {node} loses quorum at {}, although {newcomers} had contact before", seconds(loss.start))
+            format!("node {node} loses quorum at {}, although nodes {newcomers} were reachable", seconds(loss.start))
         })
     })
 }
@@ -78,7 +78,7 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
         let is_late = is_needed_for > BACK_WITHIN || total > LONGEST_WAIT || undisturbed > BACK_WITHIN && !may_wait();
         if is_late {
             return Some(format!(
-                "node {node} is still outside the ring {} at {}, after {} of contact",
+                "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",
                 ring.members,
                 seconds(period.end),
                 seconds(total)

@@ -55,7 +55,7 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     };
     let Gap { sender, receiver, period } = long.iter().find(hits_the_others)?;
     Some(format!(
-        "node {receiver} gets nothing from node {sender} for {} after {}; the failure timeout is {}",
+        "node {receiver} receives no message from node {sender} for {}, starting at {}; the failure timeout is {}",
         seconds(length(period)),
         seconds(period.start),
         seconds(run.cluster.failure())

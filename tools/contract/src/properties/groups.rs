@@ -17,7 +17,7 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     run.cluster.all().iter().find_map(|witness| {
         let mut departures = run.record(witness).departures.iter();
         let (at, node) = departures.find(|(at, node)| are_on_one_side(run, witness, *node, *at))?;
-        Some(format!("node {witness} sees node {node} leave at {}, although they are on one side", seconds(*at)))
+        Some(format!("node {witness} sees node {node} leave at {}, although both are in one partition", seconds(*at)))
     })
 }
 

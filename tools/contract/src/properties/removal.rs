@@ -34,7 +34,7 @@ pub fn check(run: &Run<'_>) -> Option<String> {
             if ended.count() > FREE_STALLS && 2 * stalled >= limit && is_kept_and_to_blame(run, witness, node, &period)
             {
                 return Some(format!(
-                    "node {node} stalls the ring for {} of the {} after {}, and stays",
+                    "node {node} stalls the ring for {} of the {} starting at {}, but is not removed",
                     seconds(stalled),
                     seconds(limit),
                     seconds(period.start)

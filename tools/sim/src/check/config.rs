@@ -163,19 +163,19 @@ impl Checker {
         let before = view.config;
         let members = before.map_or(&[][..], |before| &self.configs[before].members);
         if before.is_some_and(|before| self.configs[before].transitional) {
-            return bad(self, "two transitional configurations");
+            return bad(self, "two transitional configurations in a row");
         }
         if change.left != without(members, &change.members) || !change.joined.is_empty() {
-            return bad(self, "who left does not add up");
+            return bad(self, "the left or joined list does not match the change of members");
         }
         if !without(&change.members, members).is_empty() {
-            return bad(self, "a member was not one before");
+            return bad(self, "a transitional member was not in the previous configuration");
         }
         if before.is_some() && !change.members.contains(&view.node) {
-            return bad(self, "the node itself is not in it");
+            return bad(self, "the member list lacks the local node");
         }
         if change.ring.seq <= before.map_or(view.floor, |before| self.configs[before].ring.seq) {
-            return bad(self, "ring numbers grow");
+            return bad(self, "the ring sequence number did not increase");
         }
         // Two transitional configurations between the same two rings must be equal or disjoint.
         let mut found = None;
@@ -184,7 +184,7 @@ impl Checker {
                 if other.members == change.members {
                     found = Some(at);
                 } else if without(&other.members, &change.members).len() != other.members.len() {
-                    return bad(self, "another member saw other members in it");
+                    return bad(self, "a member installed this transitional configuration with other members");
                 }
             }
         }
@@ -199,22 +199,22 @@ impl Checker {
         let bad = |checker: &Checker, text: &str| checker.bad_config(host, change, text);
         let view = &self.views[host];
         let Some(before) = view.config.map(|config| &self.configs[config]).filter(|config| config.transitional) else {
-            return bad(self, "no transitional configuration before it");
+            return bad(self, "a regular configuration without a preceding transitional one");
         };
         if before.ring != change.ring {
             return bad(self, "the transitional configuration led to another ring");
         }
         if change.joined != without(&change.members, &before.members) || !change.left.is_empty() {
-            return bad(self, "who joined does not add up");
+            return bad(self, "the joined or left list does not match the change of members");
         }
         if !without(&before.members, &change.members).is_empty() {
-            return bad(self, "a member of the transitional configuration is not in it");
+            return bad(self, "a member of the transitional configuration is missing from the regular one");
         }
         if !change.members.contains(&view.node) {
-            return bad(self, "the node itself is not in it");
+            return bad(self, "the member list lacks the local node");
         }
         if change.members.first() != Some(&change.ring.rep) {
-            return bad(self, "the representative is not the lowest member");
+            return bad(self, "the representative is not the member with the lowest node id");
         }
         let mut known = self.rings.get(&change.ring).copied();
         if self.wiping {
@@ -234,13 +234,13 @@ impl Checker {
         };
         let existing = &self.configs[config];
         if existing.members != change.members {
-            let text = format!("node {}: {change:?}, but that id is {}", self.views[host].node.0, existing.name());
+            let text = format!("node {}: {change:?} reuses the id of {}", self.views[host].node.0, existing.name());
             return wrong(Property::RingIds, text);
         }
         if existing.visits.iter().any(|visit| visit.host == host) {
             return wrong(
                 Property::RingIds,
-                format!("node {} was in {} before", self.views[host].node.0, existing.name()),
+                format!("node {} installed {} for the second time", self.views[host].node.0, existing.name()),
             );
         }
         self.install(host, config)
@@ -292,7 +292,8 @@ impl Checker {
             return Ok(());
         }
         let text = format!(
-            "node {} leaves {} for {} after {} deliveries of channel {channel} (segment {}), another one after {} ({})",
+            "node {} left {} for {} after {} deliveries on channel {channel} (segment {}), \
+             but another node did so after {} deliveries (segment {})",
             self.views[host].node.0,
             self.configs[from].name(),
             self.configs[to].name(),

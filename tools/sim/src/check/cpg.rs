@@ -90,17 +90,17 @@ impl Checker {
     fn on_own_join(&mut self, host: usize, client: u32, change: &CpgConfchg) -> Checked {
         let sender = &self.senders[client as usize];
         let own = (sender.node, sender.pid);
-        let [joined] = &change.joined[..] else { return self.bad(client, change, "the first change is not its join") };
+        let [joined] = &change.joined[..] else { return self.bad(client, change, "first confchg is not its own join") };
         if process(joined) != own || joined.reason != REASON_JOIN || !change.left.is_empty() {
-            return self.bad(client, change, "the first change is not its join");
+            return self.bad(client, change, "first confchg is not its own join");
         }
         let members: Vec<_> = change.members.iter().map(process).collect();
         if !members.contains(&own) || !members.is_sorted() {
-            return self.bad(client, change, "it is not in the list, or the list is not sorted");
+            return self.bad(client, change, "the member list lacks this process or is not sorted");
         }
         let view = &mut self.views[host];
         let Some(config) = view.config.filter(|_| view.synced) else {
-            return self.bad(client, change, "a join before the services have agreed");
+            return self.bad(client, change, "join delivered before service synchronization completed");
         };
         view.members.push(client);
         let channel_number = self.senders[client as usize].channel;
@@ -109,7 +109,7 @@ impl Checker {
         let mut position = channel.joins.get(&key).copied();
         if members.len() == 1 {
             channel.segments.push(vec![key]);
-            let segment = u32::try_from(channel.segments.len() - 1).expect("few segments");
+            let segment = u32::try_from(channel.segments.len() - 1).expect("the number of segments fits in a u32");
             position = Some(Position { segment, entries: 0 });
             channel.joins.insert(key, Position { segment, entries: 0 });
         } else if position.is_none() {
@@ -130,10 +130,10 @@ impl Checker {
         expected.extend(&joined);
         expected.sort_unstable();
         if left.iter().any(|gone| !before.contains(gone)) || joined.iter().any(|new| before.contains(new)) {
-            return self.bad(client, change, "who left was no member, or who joined was one");
+            return self.bad(client, change, "a process left without being a member, or joined while already a member");
         }
         if expected != members || members.windows(2).any(|pair| pair[0] == pair[1]) {
-            return self.bad(client, change, "the list is not the previous one less left plus joined");
+            return self.bad(client, change, "the member list is not the previous list minus left plus joined");
         }
         if self.views[host].synced {
             self.on_single_change(host, client, change)?;
@@ -161,7 +161,7 @@ impl Checker {
             ([], [left]) if left.reason == REASON_PROCDOWN && self.any_sender(left, |sender| sender.gone) => {
                 change_key(left, DIED)
             }
-            _ => return self.bad(client, change, "reasons do not fit what happened"),
+            _ => return self.bad(client, change, "the confchg matches no single join, leave or process exit"),
         };
         self.on_group_event(host, client, key)
     }
@@ -187,14 +187,14 @@ impl Checker {
             });
         if !fits {
             let together: Vec<u32> = view.together.iter().map(|node| node.0).collect();
-            let text = format!("reasons do not fit; nodes {together:?} were there all the time");
+            let text = format!("wrong reason code during synchronization; nodes {together:?} never left the ring");
             return self.bad(client, change, &text);
         }
         // In one synchronization, a client must get at most one change for each reason.
         for member in change.joined.first().iter().chain(&change.left.first()) {
             let told = (client as usize, member.reason);
             if self.views[host].told.contains(&told) {
-                return self.bad(client, change, "two changes where one would do");
+                return self.bad(client, change, "two confchgs with the same reason in one service synchronization");
             }
             self.views[host].told.push(told);
         }
@@ -210,16 +210,16 @@ impl Checker {
             wrong(Property::Groups, text)
         };
         let Some(stream) = self.streams[client as usize].as_deref() else {
-            return bad(self, "a message before its join");
+            return bad(self, "message delivered before the process's own join");
         };
         if stream.ended {
             return Ok(());
         }
         if stream.members.binary_search(&from).is_err() {
-            return bad(self, "a message of one who is no member");
+            return bad(self, "message delivered from a process that is not a group member");
         }
         if !self.views[host].synced {
-            return bad(self, "a message before the services have agreed");
+            return bad(self, "message delivered before service synchronization completed");
         }
         self.on_group_event(host, client, key)?;
         if self.newly_placed.is_empty() {
@@ -284,12 +284,12 @@ impl Checker {
             if view.synced_change.as_ref() == Some(change) {
                 return Ok(());
             }
-            let text = format!("client {client} is told {change:?}, the node agreed on {:?}", view.synced_change);
+            let text = format!("client {client} received {change:?}, but its node synced {:?}", view.synced_change);
             return wrong(Property::Groups, text);
         }
         let current = view.change.as_ref().is_some_and(|now| now.ring == change.ring && now.members == change.members);
         if !current || view.synced || change.transitional {
-            let text = format!("node {} agreed on {change:?} in {:?}", view.node.0, view.change);
+            let text = format!("node {}: unexpected end of sync for {change:?} in {:?}", view.node.0, view.change);
             return wrong(Property::Groups, text);
         }
         view.synced = true;
@@ -298,12 +298,12 @@ impl Checker {
         let Some(config) = view.config else { return Ok(()) };
         for client in view.members.clone() {
             let channel = self.senders[client as usize].channel;
-            let members = &self.streams[client as usize].as_deref().expect("members have streams").members;
+            let members = &self.streams[client as usize].as_deref().expect("each member has a stream").members;
             let opening = self.configs[config].opening.entry(channel).or_insert_with(|| members.clone()).clone();
             if opening != *members {
                 let sender = &self.senders[client as usize];
                 let text = format!(
-                    "process {} on node {} begins {} with {members:?}, another one with {opening:?}",
+                    "process {} on node {} entered {} with group members {members:?}, another process with {opening:?}",
                     sender.pid,
                     sender.node.0,
                     self.configs[config].name()

@@ -59,21 +59,21 @@ impl Checker {
     #[inline]
     fn key(&self, host: usize, origin: NodeId, pid: u32, bytes: &[u8]) -> Result<u64, Box<Wrong>> {
         let bad = |text: String| {
-            let text = format!("node {}: from node {} process {pid}: {text}", self.views[host].node.0, origin.0);
+            let text = format!("node {}: delivery from node {} pid {pid}: {text}", self.views[host].node.0, origin.0);
             Box::new(Wrong { property: Property::BasicDelivery, text })
         };
         let Some(number) = Content::number(bytes) else {
             return Ok(short_key(origin.0, pid, bytes));
         };
         let Some(message) = self.messages.get(number as usize).filter(|_| number < 1 << 40) else {
-            return Err(bad(format!("a message of {} bytes that nobody sent", bytes.len())));
+            return Err(bad(format!("a message of {} bytes that no client sent", bytes.len())));
         };
         let sender = &self.senders[message.sender as usize];
         if message.len as usize != bytes.len() || !self.content.is_intact(number, bytes) {
-            return Err(bad(format!("{} has other bytes", self.name_of(number))));
+            return Err(bad(format!("{} differs from the payload that was sent", self.name_of(number))));
         }
         if sender.node != origin || pid != 0 && sender.pid != pid {
-            return Err(bad(format!("{} has another sender", self.name_of(number))));
+            return Err(bad(format!("{} is attributed to the wrong sender", self.name_of(number))));
         }
         Ok(number)
     }
@@ -93,7 +93,7 @@ impl Checker {
         sender.serial = serial;
         let wanted = self.messages.get(key as usize).is_none_or(|message| message.groups & sender.groups != 0);
         if key != last || !fresh || !wanted {
-            let text = format!("client {client} gets {}, which is not for it now", self.name_of(key));
+            let text = format!("client {client} got {} out of order, twice or in the wrong group", self.name_of(key));
             return wrong(Property::EvsClients, text);
         }
         self.views[host].last.2 -= 1;
@@ -103,7 +103,7 @@ impl Checker {
     fn on_observed(&mut self, host: usize, key: u64) -> Checked {
         let view = &self.views[host];
         let Some(config) = view.config else {
-            let text = format!("node {} delivers before any configuration", view.node.0);
+            let text = format!("node {} delivered a message before its first configuration", view.node.0);
             return wrong(Property::Configuration, text);
         };
         let mut at = view.at;
@@ -143,7 +143,7 @@ impl Checker {
         if self.views[host].change.as_ref().is_some_and(|current| current == change) {
             return Ok(());
         }
-        let text = format!("client {client} is told {change:?}, the node is in {:?}", self.views[host].change);
+        let text = format!("client {client} received {change:?}, but its node is in {:?}", self.views[host].change);
         wrong(Property::EvsClients, text)
     }
 

@@ -71,7 +71,7 @@ impl Auditor {
         let (missing, configs) = (world.missing_ring(), world.checker.configs.len());
         if world.options.steady && self.formed.is_some_and(|formed| formed != configs || missing.is_some()) {
             let text = missing.unwrap_or_else(|| "a new ring has formed".to_owned());
-            return wrong(Property::StableMembership, format!("under load alone, {text}"));
+            return wrong(Property::StableMembership, format!("membership changed under load without a fault: {text}"));
         }
         if missing.is_none() {
             self.formed = Some(configs);
@@ -137,7 +137,7 @@ impl Watch {
         }
         let passed = stats.received - self.blocked_at.get_or_insert((stats.sent, stats.received)).1;
         if passed > limits.hard + 3 * limits.slack {
-            return wrong(Property::Starvation, format!("{sender} was blocked while its group carried {passed} bytes"));
+            return wrong(Property::Starvation, format!("{sender} was blocked while its group received {passed} bytes"));
         }
         Ok(())
     }
@@ -168,7 +168,7 @@ fn check_light(world: &World, sender: &Program) -> Checked {
     // The sender's own messages, if it does not read them, may fill its backlog to the hard limit and block it.
     let blocks_itself = stats.peak_backlog + stats.sent * size >= world.options.readers.hard;
     if light && stats.blocked && !blocks_itself {
-        return wrong(Property::Backpressure, format!("{sender} was blocked, although it is a light sender"));
+        return wrong(Property::Backpressure, format!("{sender} was blocked, although its low rate exempts it"));
     }
     Ok(())
 }
@@ -204,7 +204,7 @@ fn check_backlog(world: &World, reader: &Program) -> Checked {
     };
     let (foreign, own) = (reader.stats.peak_backlog, reader.unread.level().own);
     if capable(reader) && (foreign > limit || own > hard + slack) {
-        let text = format!("the backlog of {reader} reached {foreign} bytes of {limit}, and {own} of its own");
+        let text = format!("{reader} has a backlog of {foreign} bytes from others (limit {limit}) and {own} own bytes");
         return wrong(Property::BoundedBacklog, text);
     }
     Ok(())
@@ -226,14 +226,14 @@ pub fn check_disconnect(program: Option<&Program>, limits: &ReaderLimits, now: u
         return Ok(());
     }
     let ms = stalled / 1_000_000;
-    let text = format!("{program} was disconnected with a backlog of {backlog} bytes after {ms} ms: {reason}");
+    let text = format!("{program} was disconnected with a backlog of {backlog} bytes, stalled for {ms} ms: {reason}");
     wrong(Property::Disconnect, text)
 }
 
 /// Once every reader has caught up or is gone, no node may know of a hold.
 pub fn check_released(world: &World) -> Checked {
     match world.hosts.iter().find(|host| host.daemon.as_ref().is_some_and(|daemon| daemon.node.has_holds())) {
-        Some(host) => wrong(Property::Backpressure, format!("a hold on node {} has outlived its reader", host.id.0)),
+        Some(host) => wrong(Property::Backpressure, format!("node {} blocks senders, but no reader lags", host.id.0)),
         None => Ok(()),
     }
 }

@@ -83,7 +83,7 @@ pub fn check(world: &World) -> Checked {
         let Some(endpoint) = host.daemon.as_ref().and_then(|daemon| daemon.knet.as_ref()) else { continue };
         if knet.file.redundant && endpoint.unreadable + endpoint.unconfirmed > 0 {
             let text = format!(
-                "node {} could not open {} datagrams, and switched to {} keys without confirmation",
+                "node {} could not decrypt {} datagrams, and switched to {} keys without confirmation",
                 host.id.0, endpoint.unreadable, endpoint.unconfirmed
             );
             return wrong(Property::KeyRotation, text);
@@ -111,7 +111,7 @@ fn check_link(world: &World, knet: &Knet, at: usize, status: LinkStatus) -> Chec
     match status.connected {
         true if !answers => fail(Property::LinkState, "the link is down"),
         false if works => fail(Property::LinkState, "the link works"),
-        true if status.mtu != mtu => fail(Property::PathMtu, &format!("the data MTU is {mtu}")),
+        true if status.mtu != mtu => fail(Property::PathMtu, &format!("the actual data MTU is {mtu} bytes")),
         _ => Ok(()),
     }
 }

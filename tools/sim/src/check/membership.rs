@@ -102,7 +102,7 @@ impl Membership {
         }
         let new = self.complete_from.map_or(&[][..], |first| &checker.configs[first..]);
         if let Some(config) = new.iter().find(|config| config.members.len() < hosts.len()) {
-            return wrong(Property::EarlyRemoval, format!("{} follows a fault that is too short", config.name()));
+            return wrong(Property::EarlyRemoval, format!("{} excludes a node after too short a fault", config.name()));
         }
         match &mut self.containment {
             Some(containment) => containment.check(checker, self.service.as_ref(), &self.tolerated, at, now),

@@ -346,7 +346,7 @@ impl Checker {
     /// Records a new client and returns its index.
     pub fn connect(&mut self, host: usize, pid: u32, channel: usize, groups: u8) -> u32 {
         let view = &mut self.views[host];
-        let number = u32::try_from(self.senders.len()).expect("fewer clients than numbers");
+        let number = u32::try_from(self.senders.len()).expect("the number of clients fits in a u32");
         self.senders.push(Sender {
             host,
             life: view.life,
@@ -403,7 +403,7 @@ impl Checker {
     /// Checks a frame that a node sends.
     pub fn on_frame(&mut self, host: usize, to: NodeId, frame: &[u8]) -> Checked {
         if frame.get(3) == Some(&MCAST) && frame.len() > self.frame_size {
-            let text = format!("node {} sends a frame of {} bytes", self.views[host].node.0, frame.len());
+            let text = format!("node {} sent an oversized frame of {} bytes", self.views[host].node.0, frame.len());
             return wrong(Property::FrameSize, text);
         }
         self.relayed += u64::from(frame.get(3) == Some(&MCAST) && to != NodeId(0));

@@ -60,7 +60,7 @@ impl Checker {
             Some(recorded) => {
                 let recorded = *recorded;
                 let text = format!(
-                    "node {} delivers {} in {}, channel {channel}, place {}, where others delivered {}",
+                    "node {} delivered {} in {}, channel {channel}, position {}, where other nodes delivered {}",
                     self.views[host].node.0,
                     self.name_of(key),
                     self.configs[config].name(),
@@ -102,7 +102,7 @@ impl Checker {
         };
         let node = self.senders[message.sender as usize].node;
         if !self.configs[regular].members.contains(&node) {
-            return bad(self, "its sender is no member");
+            return bad(self, "its sender is not a member of the ring");
         }
         if message.regular != NONE && message.regular != regular as u32 {
             let text = format!("it was delivered in {} too", self.configs[message.regular as usize].name());
@@ -113,10 +113,10 @@ impl Checker {
                 || message.at != NO_POSITION
                     && self.configs[regular].left_at.get(&(config, channel)).is_some_and(|left| message.at < *left);
             if twice {
-                return bad(self, "it was delivered before");
+                return bad(self, "it was delivered twice");
             }
         } else if message.at != NO_POSITION {
-            return bad(self, "it was delivered before");
+            return bad(self, "it was delivered twice");
         }
         let message = &mut self.messages[key as usize];
         message.regular = regular as u32;
@@ -155,7 +155,7 @@ impl Checker {
             return Ok(());
         }
         let text = format!(
-            "{} in {} comes after number {} of the same sender",
+            "{} was delivered in {} directly after number {} of the same sender",
             self.name_of(key),
             self.configs[config].name(),
             before

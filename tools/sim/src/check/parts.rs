@@ -50,7 +50,7 @@ impl Checker {
             let Some(at) = places.get(key) else { continue };
             if before != NONE as usize && *at <= before {
                 let text = format!("{} and another message of {}", self.name_of(*key), self.configs[config].name());
-                return wrong(Property::TotalOrder, format!("parts of a ring differ in the order of {text}"));
+                return wrong(Property::TotalOrder, format!("partitions disagree on the delivery order of {text}"));
             }
             before = *at;
         }
@@ -71,7 +71,7 @@ impl Checker {
             if late.contains(&key) || message.regular == config as u32 && message.at < *left {
                 let Some(before) = missing else { continue };
                 let (name, before) = (self.name_of(key), self.name_of(before));
-                let text = format!("{} has {name}, but not {before}, which comes before it", partition.name());
+                let text = format!("{} delivered {name}, but skipped the earlier {before}", partition.name());
                 return wrong(Property::TotalOrder, text);
             }
             let sender = &self.senders[message.sender as usize];
@@ -98,7 +98,7 @@ impl Checker {
             None => Ok(()),
             Some(cause) => {
                 let (name, cause) = (self.name_of(key), self.name_of(*cause));
-                let text = format!("{} has {name}, but not {cause}, which its sender had", self.configs[config].name());
+                let text = format!("{} delivered {name} without its dependency {cause}", self.configs[config].name());
                 wrong(Property::CausalOrder, text)
             }
         }

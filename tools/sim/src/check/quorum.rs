@@ -99,7 +99,7 @@ impl Checker {
         let is_first = members.len() > 1 && before.is_none_or(|before| before.ring != *ring);
         let is_comparable = given_in.1.is_none_or(|config| !verdicts.interrupted.contains(&config));
         if is_first && is_comparable && verdicts.rings.entry((*ring, given_in.1)).or_insert(*quorate) != quorate {
-            let text = format!("node {node} says {quorate} in ring {}:{}, others did not", ring.rep.0, ring.seq);
+            let text = format!("node {node} has quorate={quorate} in ring {}:{}, unlike peers", ring.rep.0, ring.seq);
             return wrong(Property::Quorum, text);
         }
         if *quorate && verdicts.chosen.contains(&(*ring, members.clone())) {
@@ -160,7 +160,7 @@ impl Checker {
                 said.ring == config.ring && allowed && *settled.entry(said.ring).or_insert(said.quorate) == said.quorate
             });
             if !right {
-                let text = format!("node {} is in {}, and says {said:?} with {options:?}", view.node.0, config.name());
+                let text = format!("node {} in {}: wrong quorum {said:?} with {options:?}", view.node.0, config.name());
                 return wrong(Property::Quorum, text);
             }
         }
@@ -188,7 +188,7 @@ mod tests {
             let options = rule.options(&[1, 2, 3].map(NodeId), 0);
             !options.last_man_standing && !options.auto_tie_breaker
         };
-        let rule = (0..).map(Rule::Drawn).find(is_fixed).expect("some seed draws it");
+        let rule = (0..).map(Rule::Drawn).find(is_fixed).expect("some seed generates these options");
         assert!(checker.check_quorum(rule).is_ok());
         assert!(notify(&mut checker, 0, 8, &[1], true).is_ok());
         assert!(checker.check_quorum(rule).is_err());
@@ -198,7 +198,7 @@ mod tests {
     fn a_device_vote_that_outlives_its_ring_is_noticed() {
         let has_device =
             |rule: &Rule| rule.options(&[1, 2].map(NodeId), 0).device.is_some_and(|device| device.votes.is_none());
-        let rule = (0..).map(Rule::Drawn).find(has_device).expect("some seed draws it");
+        let rule = (0..).map(Rule::Drawn).find(has_device).expect("some seed generates these options");
         let mut checker = Checker::new(&[1, 2], 1, true, false);
         checker.on_device_vote((RingId { rep: NodeId(1), seq: 4 }, vec![NodeId(1)]));
         for (seq, allowed) in [(4, true), (8, false)] {

@@ -22,10 +22,10 @@ impl Checker {
             };
             if config.transitional || config.members != running {
                 let running: Vec<u32> = running.iter().map(|node| node.0).collect();
-                return Some(format!("node {node} is in {}, nodes {running:?} run", config.name()));
+                return Some(format!("node {node} is in {}, but the running nodes are {running:?}", config.name()));
             }
             if !view.synced {
-                return Some(format!("the services of node {node} have not agreed in {}", config.name()));
+                return Some(format!("node {node} has not completed service synchronization in {}", config.name()));
             }
         }
         None
@@ -55,7 +55,7 @@ impl Checker {
                 if position.is_some_and(|position| {
                     position.entries as usize != channel.segments[position.segment as usize].len()
                 }) {
-                    return Some(format!("process {} on node {node} is behind others of its group", sender.pid));
+                    return Some(format!("process {} on node {node} lacks events that its group received", sender.pid));
                 }
             }
         }
@@ -69,7 +69,7 @@ impl Checker {
         for sender in self.senders.iter().filter(|sender| !sender.gone && sender.channel != 0) {
             if sender.short.0 != sender.short.1 {
                 let (sent, back) = sender.short;
-                return Some(format!("process {} got {back} of its {sent} shortest messages", sender.pid));
+                return Some(format!("process {} received {back} of its own {sent} unnumbered messages", sender.pid));
             }
         }
         let lost = self.messages[first..].iter().position(|message| {
@@ -90,9 +90,9 @@ impl Checker {
             let seen = self
                 .configs
                 .get(message.regular as usize)
-                .map_or("nobody has it".to_owned(), |config| format!("others have it, in {}", config.name()));
+                .map_or("no node delivered it".to_owned(), |config| format!("others received it in {}", config.name()));
             let name = self.name_of(key as u64);
-            format!("{name}, channel {}, did not come back to its sender; {seen}", sender.channel)
+            format!("{name}, channel {}, was not delivered to its sender; {seen}", sender.channel)
         })
     }
 
@@ -105,7 +105,7 @@ impl Checker {
                 if members != actual.get(&sender.channel) {
                     let actual = actual.get(&sender.channel);
                     let text = format!(
-                        "process {} on node {}, group {}: members are {members:?}, there are {actual:?}",
+                        "process {} on node {}, group {}: the last confchg listed {members:?}, expected {actual:?}",
                         sender.pid, sender.node.0, sender.channel
                     );
                     return wrong(Property::Groups, text);
@@ -137,7 +137,7 @@ impl Checker {
         let Some(last) = sequence.iter().rposition(|key| is_safe(*key)) else { return Ok(()) };
         let missed = |host: usize, key: u64| {
             let node = self.views[host].node.0;
-            let text = format!("{}, safe in {}, is not delivered on node {node}", self.name_of(key), regular.name());
+            let text = format!("node {node} missed {}, delivered as safe in {}", self.name_of(key), regular.name());
             wrong(Property::SafeDelivery, text)
         };
         for (host, life) in &regular.lives {

@@ -101,7 +101,7 @@ impl Tokens {
                 return wrong(
                     Property::OneToken,
                     format!(
-                        "hop {number} of the token goes from {} to {}, and again, otherwise, from {} to {}",
+                        "two different tokens have token_seq {number}: from node {} to {}, and from node {} to {}",
                         same.from.0, same.to.0, from.0, to.0
                     ),
                 );
@@ -110,7 +110,7 @@ impl Tokens {
         }
         let last = hops.back().map_or(number, |hop| hop.number);
         if *is_complete && number.wrapping_sub(last) > 1 << 31 {
-            let text = format!("hop {number} of a token from {} comes behind hop {last}", from.0);
+            let text = format!("node {} sent a token with the old token_seq {number} after token_seq {last}", from.0);
             return wrong(Property::OneToken, text);
         }
         hops.push_back(hop);

@@ -52,14 +52,14 @@ impl Player {
             settle(&mut world, engine)?;
             Playback::new(&mut world, scenario).play();
             match witness(&mut world).is_storm() {
-                true => Err(format!("in run {number}, the nodes form rings without end")),
+                true => Err(format!("in run {number}, the membership never stops changing")),
                 false => Ok(()),
             }
         }));
         world.trace.lines().for_each(|line| println!("{line}"));
         let wrong = world.wrong.map(|wrong| format!("{:?}: {}", wrong.property, wrong.text));
         let broken = wrong.or(played.unwrap_or_else(|_| Err(last_panic())).err());
-        let (records, sends) = world.witness.expect("it was set").finish();
+        let (records, sends) = world.witness.expect("the world has a witness").finish();
         (History { records, resolution: Duration::ZERO, broken }, sends)
     }
 
@@ -103,14 +103,14 @@ fn nanos(time: Duration) -> u64 {
 }
 
 fn witness(world: &mut World) -> &mut Witness {
-    world.witness.as_mut().expect("a scenario has one")
+    world.witness.as_mut().expect("the world of a scenario has a witness")
 }
 
 /// Waits for the ring of all nodes, and then for a random time, so that faults hit its timers at a random phase.
 fn settle(world: &mut World, engine: Engine) -> Result<(), String> {
     while !witness(world).is_settled() {
         if world.now > FORMATION || world.wrong.is_some() {
-            return Err("no quorate ring of all nodes forms".to_owned());
+            return Err("the nodes formed no complete quorate ring before the scenario's first step".to_owned());
         }
         world.run_until(world.now + 100 * MILLI);
     }

@@ -39,22 +39,22 @@ struct Seeds {
 enum Suite {
     /// The files in tools/contract/scenarios.
     Scenarios,
-    /// Random schedules.
+    /// Random fault schedules.
     Search(Seeds),
     /// Random schedules that compare emulated corosync with itself, which must find no violation.
     SelfCheck(Seeds),
     /// Systematically try each fault and repair before each frame, in small clusters.
     Explore {
-        /// The number of changes in each schedule.
+        /// The number of faults or repairs in each schedule.
         #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=2))]
         depth: u8,
         /// Only the clusters whose name begins with this.
         #[arg(long, default_value = "")]
         cluster: String,
     },
-    /// One scenario file: print what each engine does, and every violation.
+    /// Run one scenario file on evensong and on emulated corosync, and print the events and every violation.
     Play {
-        /// The file.
+        /// The scenario file.
         file: PathBuf,
         /// The seed of the timing and of the lost packets.
         #[arg(long, default_value_t = 0)]
@@ -62,10 +62,10 @@ enum Suite {
         /// Which of the repeated runs is printed.
         #[arg(long, default_value_t = 0)]
         run: u32,
-        /// Hold the token after 3 idle rotations instead of 30, as the explorer does.
+        /// Hold the token after 3 idle rotations instead of 30, as `explore` and `search` do.
         #[arg(long)]
         rest_early: bool,
-        /// Print this many final trace lines of each engine.
+        /// Print this many final trace lines each for evensong and for emulated corosync.
         #[arg(long, default_value_t = 0)]
         trace: usize,
     },
@@ -134,13 +134,13 @@ impl Contract {
         let names = Vec::from_iter(clusters.iter().map(|(name, _)| *name)).join(", ");
         clusters.retain(|(name, _)| name.starts_with(prefix));
         if clusters.is_empty() {
-            return Err(format!("no cluster begins with {prefix:?}; choose from {names}"));
+            return Err(format!("no cluster name begins with {prefix:?}; choose from {names}"));
         }
         let mut passed = true;
         for (name, cluster) in clusters {
             let explorer::Exploration { schedules, unbounded, changes } = explorer::explore(cluster, depth, player);
             let suite = format!("depth{depth}/{name}");
-            println!("{suite}: {changes} changes at each moment make {unbounded} schedules");
+            println!("{suite}: {changes} faults or repairs, tried before each frame, give {unbounded} schedules");
             passed &= self.run_suite(&suite, (0..).zip(schedules.into_iter().map(|it| (it, player))), check_once)?;
         }
         Ok(passed)

@@ -123,7 +123,7 @@ impl<'a> Trial<'a> {
                 return Err(Outcome::Wrong(wrong.clone()));
             }
             let waits = world.membership.service.as_ref().is_some_and(|service| service.stall(world.now) > POLL);
-            let Some(text) = world.missing_ring().or(waits.then(|| "a message is not delivered".to_owned())) else {
+            let Some(text) = world.missing_ring().or(waits.then(|| "message delivery is stalled".to_owned())) else {
                 return Ok(());
             };
             if world.now > start + run::bound(world).0 + self.probation() {

@@ -20,7 +20,7 @@ impl Nonces {
     pub fn record(&mut self, key: SimSessionKey, counters: Range<u64>) -> Checked {
         self.packets += counters.end - counters.start;
         match self.used.insert(key, counters.end).filter(|end| counters.start < *end) {
-            Some(end) => wrong(Property::UniqueNonces, format!("counters {counters:?} after {end} under {key:?}")),
+            Some(end) => wrong(Property::UniqueNonces, format!("nonces {counters:?} start below {end} for {key:?}")),
             None => Ok(()),
         }
     }

@@ -30,14 +30,14 @@ impl Received {
     fn add(&mut self, what: &str, item: Item, is_ordered: bool) -> Checked {
         let (sender, number) = item;
         if !self.all.insert(item) {
-            return wrong(Property::SingleDelivery, format!("{what} {number} of program {sender} came twice"));
+            return wrong(Property::SingleDelivery, format!("{what} {number} of client {sender} arrived twice"));
         }
         if is_ordered {
             self.ordered.push(item);
             if let Some(last) = self.last.insert(sender, number).filter(|last| *last > number) {
                 return wrong(
                     Property::DeliveryOrder,
-                    format!("{what} {number} of program {sender} came after {last}"),
+                    format!("{what} {number} of client {sender} arrived after number {last}"),
                 );
             }
         }
@@ -70,7 +70,7 @@ impl Observations {
         self.holders.insert(program, new);
         for (other, old) in &self.holders {
             if *other != program && old.config == new.config && (old.exclusive || new.exclusive) {
-                let text = format!("programs {other} and {program} hold conflicting locks: {old:?}, {new:?}");
+                let text = format!("clients {other} and {program} hold conflicting locks: {old:?}, {new:?}");
                 return wrong(Property::LockExclusion, text);
             }
         }
@@ -97,7 +97,7 @@ impl Observations {
             for (other, second) in self.events.range(..*one) {
                 let common = first.ordered.iter().filter(|item| second.all.contains(*item));
                 if !common.eq(second.ordered.iter().filter(|item| first.all.contains(*item))) {
-                    let text = format!("programs {one} and {other} got events in different orders");
+                    let text = format!("clients {one} and {other} got events in different orders");
                     return wrong(Property::DeliveryOrder, text);
                 }
             }

@@ -125,7 +125,7 @@ impl Programs {
         let answer = match reply.body {
             ReplyBody::Control(answer) => match *answer {
                 ControlAnswer::Saf(answer) => Some(answer),
-                other => panic!("the answer of another service: {other:?}"),
+                other => panic!("a SAF client received a reply from another service: {other:?}"),
             },
             _ => None,
         };

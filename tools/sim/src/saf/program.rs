@@ -86,7 +86,7 @@ impl Program {
     pub fn missing(&self) -> Option<String> {
         let Program { index, unanswered, unechoed, .. } = self;
         (!unanswered.is_empty() || *unechoed > 0)
-            .then(|| format!("program {index} waits for {unechoed} of its events and for {unanswered:?}"))
+            .then(|| format!("client {index} waits for {unechoed} of its own events and for replies to {unanswered:?}"))
     }
 
     /// Its next requests, of which only the last may block. There are none while it awaits a reply. If `quiet` is set,
@@ -222,7 +222,7 @@ impl Program {
                     if !now.quorate {
                         return wrong(
                             Property::LockExclusion,
-                            format!("program {} got a lock without quorum", self.index),
+                            format!("client {} got a lock without quorum", self.index),
                         );
                     }
                     self.holds = Some(exclusive);

@@ -230,6 +230,6 @@ impl Program {
 impl fmt::Display for Program {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Spec { host, group, rate, size, .. } = self.spec;
-        write!(out, "the program on host {host} in group {group} ({rate} x {size} bytes per second)")
+        write!(out, "the client on host {host} in group {group} ({rate} x {size} bytes per second)")
     }
 }

@@ -137,7 +137,7 @@ fn the_quorum_device_keeps_one_half_quorate_and_moves_when_that_half_dies() {
             has_device && options.wait_for_all.is_none() && rule.master_wins() == master_wins
         };
         let mut options = Scenario::options(2);
-        options.quorum = (0..).map(Rule::Drawn).find(fits).expect("some seed draws it");
+        options.quorum = (0..).map(Rule::Drawn).find(fits).expect("some seed generates these options");
         let mut scenario = Scenario::with(options);
         scenario.wait_for_one_ring(1500);
         scenario.run(1000);

@@ -42,7 +42,7 @@ fn case_b12_a_node_that_joins_briefly_leaves_no_stale_group_members() {
             } else {
                 // Its `config_version` is older than that of the others, so it stops by itself.
                 scenario.wait_for("end of the daemon with the old file", 1500, |scenario| {
-                    scenario.world.hosts[2].daemon.as_ref().map(|_| "it runs".to_owned())
+                    scenario.world.hosts[2].daemon.as_ref().map(|_| "the daemon is running".to_owned())
                 });
             }
             scenario.wait_for_members(0, &[1, 2], scenario.settle_ms());
@@ -128,7 +128,7 @@ fn case_b32_after_a_pause_a_node_is_back_at_once() {
 /// The ring that the first host is on.
 fn ring(scenario: &Scenario) -> RingId {
     let checker = &scenario.world.checker;
-    checker.configs[checker.views[0].config.expect("it is on a ring")].ring
+    checker.configs[checker.views[0].config.expect("the node is in a ring")].ring
 }
 
 /// B40: ring sequence numbers near their maximum. The largest stored value that a node accepts leaves room for more

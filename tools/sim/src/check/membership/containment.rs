@@ -64,7 +64,7 @@ impl Containment {
         }
         match service.zip(self.limit) {
             Some((service, GapLimit { time, kind })) if service.gap(now) > time => {
-                known.or_wrong(kind, Property::Containment, || format!("nothing is delivered for {} ms", time / MILLI))
+                known.or_wrong(kind, Property::Containment, || format!("delivery stalled for over {} ms", time / MILLI))
             }
             _ => Ok(()),
         }

@@ -148,7 +148,7 @@ impl MinorityFirst {
         {
             return Ok(());
         }
-        let text = || format!("node {} is still quorate in {}, beside {}", host.id.0, ring.name(), majority.name());
+        let text = || format!("node {} is quorate in {} despite majority {}", host.id.0, ring.name(), majority.name());
         match (follows_restart, recent_pause) {
             (true, _) => known.or_wrong("quorate-after-restart", Property::MinorityFirst, text),
             (false, Some(_)) => known.or_wrong("quorate-after-pause", Property::MinorityFirst, text),

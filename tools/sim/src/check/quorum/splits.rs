@@ -157,9 +157,9 @@ mod tests {
         assert!(is_excused(&options, "12345 123 12 r3 345"));
         assert!(
             !is_excused(&options, "12345 12 r3 345"),
-            "the restart must be no excuse, because nodes 4 and 5 remember the primary that node 3 has forgotten"
+            "the restart must not explain the split: nodes 4 and 5 remember the primary that node 3 has forgotten"
         );
-        assert!(!is_excused(&options, "12345 123 12 r3 345 12345 12 345"), "a complete ring must end the excuse");
+        assert!(!is_excused(&options, "12345 123 12 r3 345 12345 12 345"), "a split after a full ring must fail");
     }
 
     #[test]
