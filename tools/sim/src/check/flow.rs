@@ -137,7 +137,10 @@ impl Watch {
         }
         let passed = stats.received - self.blocked_at.get_or_insert((stats.sent, stats.received)).1;
         if passed > limits.hard + 3 * limits.slack {
-            return wrong(Property::Starvation, format!("{sender} was blocked while its group received {passed} bytes"));
+            return wrong(
+                Property::Starvation,
+                format!("{sender} was blocked while its group received {passed} bytes"),
+            );
         }
         Ok(())
     }
