@@ -153,8 +153,8 @@ struct corosync_cfg_node_status_v1 {
    */
   unsigned int nodeid;
   /**
-   * Nonzero if the node is reachable: for a peer with knet, over any connected link, and
-   * otherwise as a member of the ring.
+   * Nonzero if the node is reachable. With knet, a peer is reachable if any link to it is
+   * connected. In all other cases, a node is reachable if it is a member of the ring.
    */
   uint8_t reachable;
   /**
@@ -250,7 +250,7 @@ cs_error_t corosync_cfg_local_get(corosync_cfg_handle_t handle, unsigned int *lo
  *
  * Stores the number of links in `interface_count` and allocates two arrays with one string per
  * link: `interface_names` with its address, and `status` with its state. The caller must `free`
- * both arrays and every string in them.
+ * both arrays and every string in them. In libcfg.so.7, the link number precedes the address.
  *
  * # Errors
  *

@@ -259,7 +259,7 @@ cs_error_t cmap_context_set(cmap_handle_t handle, const void *context);
  * # Errors
  *
  * - `CS_ERR_INVALID_PARAM`: `type` is unknown, the length does not match it or exceeds 16384
- *   bytes, or a string contains a NUL.
+ *   bytes, or a string contains a NUL before its last byte.
  * - `CS_ERR_TOO_BIG`: The length is about 1 MiB or more.
  * - `CS_ERR_ACCESS`: The key is read-only.
  * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
@@ -447,7 +447,7 @@ cs_error_t cmap_delete(cmap_handle_t handle, const char *key_name);
  * terminating NUL.
  *
  * Outputs that are not needed may be NULL. To size a buffer, call the function with a NULL `value`
- * first.
+ * first. A buffer of size 0 is treated like a NULL `value`.
  *
  * # Errors
  *

@@ -53,7 +53,7 @@ extern "C" {
  *
  * Call it once, then `sam_register` and `sam_start`. The process must then call `sam_hc_send` at
  * least every `time_interval` milliseconds; 0 disables that check. If it misses the interval, or
- * exits before `sam_stop` or `sam_finalize`, `recovery_policy` applies.
+ * exits between `sam_start` and `sam_stop` or `sam_finalize`, `recovery_policy` applies.
  *
  * Only the quorum and cmap policy flags need a running daemon.
  *
@@ -151,7 +151,8 @@ cs_error_t sam_hc_callback_register(sam_hc_callback_t cb);
  * Sets the signal for a process that misses its heartbeat.
  *
  * The supervisor sends `warn_signal` when the process first misses an interval, and SIGKILL when
- * it misses another. The default is SIGTERM.
+ * it misses another. With a quorum policy, a loss of quorum counts like a missed interval. The
+ * default signal is SIGTERM.
  *
  * # Errors
  *

@@ -230,7 +230,8 @@ SaAisErrorT saClmFinalize(SaClmHandleT clmHandle);
  * `saClmClusterTrackStop`.
  *
  * # Errors
- * - `SA_AIS_ERR_BAD_FLAGS`: there is no flag, an unknown flag, or both flags for changes.
+ * - `SA_AIS_ERR_BAD_FLAGS`: no flag is set, a flag is unknown, or both `SA_TRACK_CHANGES` and
+ *   `SA_TRACK_CHANGES_ONLY` are set.
  * - `SA_AIS_ERR_INIT`: the track callback is needed, and the handle has none.
  * - `SA_AIS_ERR_NO_SPACE`: the array is too small. `numberOfItems` is set to the size needed.
  */

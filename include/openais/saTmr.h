@@ -99,7 +99,7 @@ SaAisErrorT saTmrInitialize(SaTmrHandleT *tmrHandle,
 SaAisErrorT saTmrSelectionObjectGet(SaTmrHandleT tmrHandle, SaSelectionObjectT *selectionObject);
 
 /**
- * Runs the callback for expired timers, oldest first.
+ * Runs the callback for expired timers, the most overdue first.
  *
  * If several periods of a timer have passed, the callback runs only once for them.
  *

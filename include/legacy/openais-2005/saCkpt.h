@@ -137,7 +137,7 @@ typedef struct {
 } SaCkptCallbacksT;
 
 /**
- * Replication flags. Every node holds a replica, whichever are set.
+ * Replication flags. Every node holds a replica, whichever flags are set.
  */
 typedef SaUint32T SaCkptCheckpointCreationFlagsT;
 
@@ -396,7 +396,8 @@ SaAisErrorT saCkptCheckpointRetentionDurationSet(SaCkptCheckpointHandleT checkpo
  *
  * # Errors
  * - `SA_AIS_ERR_ACCESS`: the checkpoint is not open for writing.
- * - `SA_AIS_ERR_BAD_OPERATION`: the checkpoint is not collocated.
+ * - `SA_AIS_ERR_BAD_OPERATION`: the checkpoint is not collocated, or was created with
+ *   `SA_CKPT_WR_ALL_REPLICAS`.
  */
 SaAisErrorT saCkptActiveReplicaSet(SaCkptCheckpointHandleT checkpointHandle);
 
@@ -455,8 +456,8 @@ SaAisErrorT saCkptSectionExpirationTimeSet(SaCkptCheckpointHandleT checkpointHan
 /**
  * Starts an iteration over sections.
  *
- * `saCkptSectionIterationNext` reports the chosen sections as they are now, in creation order. Release the
- * iteration with `saCkptSectionIterationFinalize`.
+ * `saCkptSectionIterationNext` reports the chosen sections in creation order, as they were when the iteration
+ * started. Release the iteration with `saCkptSectionIterationFinalize`.
  */
 SaAisErrorT saCkptSectionIterationInitialize(SaCkptCheckpointHandleT checkpointHandle,
                                              SaCkptSectionsChosenT sectionsChosen,

@@ -64,7 +64,7 @@ enum confdb_reload_type_t {
  */
 enum confdb_track_depth_t {
   /**
-   * Direct children.
+   * The object's own keys, and the creation and deletion of its direct children.
    */
   CONFDB_TRACK_DEPTH_ONE,
   /**
@@ -253,7 +253,7 @@ cs_error_t confdb_object_create(confdb_handle_t handle,
 cs_error_t confdb_object_destroy(confdb_handle_t handle, hdb_handle_t object_handle);
 
 /**
- * Gets the parent of an object; 0 for `OBJECT_PARENT_HANDLE`.
+ * Gets the parent of an object. Stores 0 for the root object, `OBJECT_PARENT_HANDLE`.
  */
 cs_error_t confdb_object_parent_get(confdb_handle_t handle,
                                     hdb_handle_t object_handle,
@@ -275,7 +275,8 @@ cs_error_t confdb_object_find_start(confdb_handle_t handle, hdb_handle_t parent_
 /**
  * Gets the next child with the given name.
  *
- * Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_find_start` was not called.
+ * Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_find_start` was not called, and
+ * `CS_ERR_ACCESS` if no such child remains.
  */
 cs_error_t confdb_object_find(confdb_handle_t handle,
                               hdb_handle_t parent_object_handle,
@@ -298,7 +299,8 @@ cs_error_t confdb_object_iter_start(confdb_handle_t handle, hdb_handle_t parent_
 /**
  * Gets the next child and its name, not NUL-terminated. The buffer must hold 256 bytes.
  *
- * Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_iter_start` was not called.
+ * Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_object_iter_start` was not called, and
+ * `CS_ERR_ACCESS` if no child remains.
  */
 cs_error_t confdb_object_iter(confdb_handle_t handle,
                               hdb_handle_t parent_object_handle,
@@ -344,7 +346,7 @@ cs_error_t confdb_key_create_typed(confdb_handle_t handle,
                                    enum confdb_value_types_t type);
 
 /**
- * Deletes a key, regardless of its value.
+ * Deletes a key. `value` and `value_len` are ignored.
  */
 cs_error_t confdb_key_delete(confdb_handle_t handle,
                              hdb_handle_t parent_object_handle,
@@ -427,7 +429,8 @@ cs_error_t confdb_key_iter_start(confdb_handle_t handle, hdb_handle_t object_han
  * Gets the next key and its value. `key_name` must hold 257 bytes, and `value` 256.
  *
  * Returns `CS_ERR_CONTEXT_NOT_FOUND` if `confdb_key_iter_start` was not called, and
- * `CS_ERR_TOO_BIG` if the value is longer; the next call then continues with the following key.
+ * `CS_ERR_ACCESS` after the last key. A value of more than 256 bytes gives `CS_ERR_TOO_BIG`, and
+ * the next call continues with the following key.
  */
 cs_error_t confdb_key_iter(confdb_handle_t handle,
                            hdb_handle_t parent_object_handle,

@@ -141,7 +141,7 @@ typedef uint64_t cpg_handle_t;
  */
 struct cpg_name {
   /**
-   * Length of `value`, in bytes.
+   * Number of bytes of `value` that the name uses.
    */
   uint32_t length;
   /**

@@ -111,8 +111,9 @@ enum pload_error_t pload_finalize(pload_handle_t handle);
 enum pload_error_t pload_fd_get(pload_handle_t handle, int *fd);
 
 /**
- * Makes every node send `msg_count` messages of `msg_size` bytes (at most 1000000), and returns
- * when the test starts. Each node logs the duration. `code` has no effect on the test.
+ * Makes every node send `msg_count` messages of `msg_size` bytes, and returns when the test starts.
+ * The largest `msg_size` is 1000000. Each node logs the duration and the throughput. `code` has no
+ * effect on the test.
  *
  * Returns `PLOAD_ERR_NOT_SUPPORTED` if the ring includes a corosync node, because corosync's
  * daemon would exit after the test.

@@ -50,7 +50,7 @@
 #define VOTEQUORUM_NODEID_US 0
 
 /**
- * Node id of the quorum device in corosync 1.
+ * Node id of the quorum device in corosync 1. In evensong's node lists, the device has id 0.
  */
 #define VOTEQUORUM_NODEID_QDEVICE -1
 

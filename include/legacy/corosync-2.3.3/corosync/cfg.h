@@ -155,7 +155,7 @@ cs_error_t corosync_cfg_local_get(corosync_cfg_handle_t handle, unsigned int *lo
  *
  * Stores the number of links in `interface_count` and allocates two arrays with one string per
  * link: `interface_names` with its address, and `status` with its state. The caller must `free`
- * both arrays and every string in them.
+ * both arrays and every string in them. In libcfg.so.7, the link number precedes the address.
  *
  * # Errors
  *

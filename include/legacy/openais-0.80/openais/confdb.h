@@ -182,7 +182,8 @@ enum confdb_error_t confdb_object_find_start(confdb_handle_t handle,
                                              unsigned int parent_object_handle);
 
 /**
- * Gets the next child with the given name, newest first. The search restarts after the last match.
+ * Gets the next child with the given name, newest first. After the last match, one call fails, and the
+ * following call restarts the search.
  */
 enum confdb_error_t confdb_object_find(confdb_handle_t handle,
                                        unsigned int parent_object_handle,
