@@ -123,8 +123,13 @@ static void bad_fields(struct conn *conn)
 		put(conn, (struct record){140, CPG_JOIN, 0, 0, 1}, body, 140);
 		break;
 	}
-	default: /* an invalid iteration type */
-		request(conn, CPG_ITERATE, 0, 0, 1, 140);
+	default: /* an invalid iteration type; 1 to 3 are valid */ {
+		unsigned char body[140] = {0};
+		uint32_t type = 4 + random_below(100000);
+
+		memcpy(body, &type, 4);
+		put(conn, (struct record){140, CPG_ITERATE, 0, 0, 1}, body, 140);
+	}
 	}
 	publish(conn, conn->tail);
 	must_close(conn, "the connection stayed open after a request with an invalid field");
