@@ -4,8 +4,9 @@
 //!
 //! A direct sender transmits every frame once per peer, so a ring of n nodes carries 1 / (n - 1) of the sender's link
 //! rate. Relaying costs each link one copy, but adds every hop to the rotation and passes one member's loss on to the
-//! rest. So a heavy sender starts a *trial* of relaying when its load delays the token, and relaying continues only
-//! while it is clearly faster.
+//! rest. So a heavy sender starts a *trial* of relaying when its load delays the token. The trial succeeds if relaying
+//! is clearly faster, and relaying then continues until it is slower than direct sending was. The gap between these two
+//! thresholds keeps a busy CPU, which limits both ways of sending alike, from ending relaying.
 //!
 //! A rotation measures the network's capacity only if the traffic has made it slower than an idle rotation. Any other
 //! rotation shows how much the clients had to send, or how far the window has grown, and so decides nothing.
@@ -41,6 +42,8 @@ struct Sample {
 pub struct Relay {
     /// The value of the relay flag when the token last left this node.
     on: bool,
+    /// Whether this node has measured a clear gain since relaying began.
+    has_gained: bool,
     /// The value to which this node wants to set the flag at this visit.
     wish: Option<bool>,
     sample: Sample,
@@ -88,8 +91,9 @@ impl Relay {
             // A gain of more than 25 % suffices: three nodes can gain a factor of two at most, and busy CPUs take a
             // part of that.
             let pays = 4 * sample.rate > 5 * self.direct_rate;
-            self.wish = (!pays).then_some(false);
-            // If relaying is still faster after a second, the earlier failed trials no longer lengthen the backoff.
+            self.has_gained |= pays;
+            self.wish = (!self.has_gained || sample.rate < self.direct_rate).then_some(false);
+            // If relaying still pays after a second, the earlier failed trials no longer lengthen the backoff.
             if pays && now.since(self.changed_at) >= BACKOFF_MIN {
                 self.backoff = Span(0);
             }
@@ -117,7 +121,10 @@ impl Relay {
                 (false, true) => Span(4 * earlier.0).clamp(BACKOFF_MIN, BACKOFF_MAX),
                 (false, false) => Span(0),
             };
-            (self.on, self.changed_at, self.sample) = (on, now, Sample::default());
+            self.on = on;
+            self.changed_at = now;
+            self.sample = Sample::default();
+            self.has_gained = false;
         }
         on
     }
@@ -166,11 +173,21 @@ mod tests {
     }
 
     #[test]
+    fn relaying_that_has_gained_ends_only_if_it_becomes_slower_than_direct_sending() {
+        let mut relay = Relay::default();
+        assert_eq!(flood(&mut relay, 0, 400, [20, 40], 0), [30]);
+        assert_eq!(flood(&mut relay, 400, 2000, [20, 20], 0), [0; 0]);
+        // The next trial must show a clear gain again.
+        assert_eq!(flood(&mut relay, 2400, 100, [20, 19], 0), [2430]);
+        assert_eq!(flood(&mut relay, 2500, 2000, [20, 25], 0), [3430, 3470]);
+    }
+
+    #[test]
     fn a_dip_after_a_long_gain_costs_only_the_shortest_wait() {
         let mut relay = Relay::default();
         assert_eq!(flood(&mut relay, 0, 1000, [20, 20], 0), [30, 70]);
         assert_eq!(flood(&mut relay, 1000, 3000, [20, 40], 0), [1070]);
-        assert_eq!(flood(&mut relay, 4000, 100, [20, 20], 0), [4030]);
+        assert_eq!(flood(&mut relay, 4000, 100, [20, 19], 0), [4030]);
         assert_eq!(flood(&mut relay, 4100, 2000, [20, 40], 0), [5030]);
     }
 
