@@ -8,10 +8,14 @@
 //! is clearly faster, and relaying then continues until it is slower than direct sending was. The gap between these two
 //! thresholds keeps a busy CPU, which limits both ways of sending alike, from ending relaying.
 //!
+//! The direct rate changes with the senders and the links, and cannot be measured while the ring relays. Relaying
+//! therefore ends at regular intervals, and a new trial follows as soon as the direct rate is known again.
+//!
 //! A rotation measures the network's capacity only if the traffic has made it slower than an idle rotation. Any other
 //! rotation shows how much the clients had to send, or how far the window has grown, and so decides nothing.
 //!
-//! The choice is a flag in the token. It is the same for all members, because they share one window.
+//! The choice is a flag in the token. It is the same for all members, because they share one window. All members
+//! measure, so that each knows the direct rate if it becomes a heavy sender later.
 
 use super::congestion::{Rotation, DELAY_TARGET};
 use crate::time::{Instant, Span};
@@ -19,15 +23,17 @@ use crate::wire::token::RTR_MAX;
 
 /// A visit with at least this many frames is *large*. Such a visit is relayed while relaying is on.
 pub const LARGE_VISIT: u32 = 3;
-/// A rate is measured over this many consecutive delayed rotations in which this node had a large visit.
+/// A rate is measured over this many consecutive delayed rotations with a large visit.
 const SAMPLE_ROTATIONS: u32 = 4;
+/// Relaying ends after this many such rotations. Measuring the direct rate again then costs at most a few percent.
+const RELAY_ROTATIONS: u32 = 64 * SAMPLE_ROTATIONS;
 /// After a pause of the load that is longer than this, relaying ends and the measured rates are discarded.
 const IDLE: Span = Span::from_millis(1000);
 /// The wait after a failed trial, which quadruples with each further one.
 const BACKOFF_MIN: Span = Span::from_millis(1000);
 const BACKOFF_MAX: Span = Span::from_millis(64_000);
 
-/// The latest delayed rotations with a large visit of this node.
+/// The latest delayed rotations with a large visit.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sample {
     rotations: u32,
@@ -44,6 +50,8 @@ pub struct Relay {
     on: bool,
     /// Whether this node has measured a clear gain since relaying began.
     has_gained: bool,
+    /// The delayed rotations with a large visit since relaying began.
+    relayed_rotations: u32,
     /// The value to which this node wants to set the flag at this visit.
     wish: Option<bool>,
     sample: Sample,
@@ -66,16 +74,18 @@ impl Relay {
         if self.is_idle(took, now) {
             (self.sample, self.direct_rate, self.wish) = (Sample::default(), 0, Some(false));
         }
-        if load.largest >= LARGE_VISIT {
-            self.loaded_at = now;
+        if load.largest < LARGE_VISIT {
+            return;
         }
-        if load.own < LARGE_VISIT || hold.0 > 0 {
+        self.loaded_at = now;
+        if hold.0 > 0 {
             return;
         }
         if took.0.saturating_sub(base.0) < DELAY_TARGET.0 / 2 {
             self.sample = Sample::default();
             return;
         }
+        self.relayed_rotations += u32::from(self.on);
         let sample = Sample {
             rotations: self.sample.rotations + 1,
             rate: self.sample.rate.max(u64::from(load.frames) * 1_000_000_000 / took.0.max(1)),
@@ -87,19 +97,23 @@ impl Relay {
             return;
         }
         self.sample = Sample::default();
+        let wish = self.judge(sample, now);
+        // Only heavy senders act on a sample. In a large ring, some member's sample would always be an outlier.
+        if load.own >= LARGE_VISIT {
+            self.wish = Some(wish);
+        }
+    }
+
+    /// Records a complete sample, and returns whether the ring should relay.
+    fn judge(&mut self, sample: Sample, now: Instant) -> bool {
         if self.on {
             // A gain of more than 25 % suffices: three nodes can gain a factor of two at most, and busy CPUs take a
             // part of that.
-            let pays = 4 * sample.rate > 5 * self.direct_rate;
-            self.has_gained |= pays;
-            self.wish = (!self.has_gained || sample.rate < self.direct_rate).then_some(false);
-            // If relaying still pays after a second, the earlier failed trials no longer lengthen the backoff.
-            if pays && now.since(self.changed_at) >= BACKOFF_MIN {
-                self.backoff = Span(0);
-            }
+            self.has_gained |= 4 * sample.rate > 5 * self.direct_rate;
+            self.has_gained && sample.rate >= self.direct_rate
         } else {
             self.direct_rate = sample.rate;
-            self.wish = (!sample.lossy && now.since(self.changed_at) >= self.backoff).then_some(true);
+            !sample.lossy && now.since(self.changed_at) >= self.backoff
         }
     }
 
@@ -112,9 +126,11 @@ impl Relay {
     pub fn exchange(&mut self, flag: bool, missing: usize, now: Instant) -> bool {
         // This node's decision is out of date if another member has just changed the flag.
         let wish = self.wish.take().filter(|_| flag == self.on);
-        let on = wish.unwrap_or(flag) && missing <= RTR_MAX;
+        let on = wish.unwrap_or(flag) && missing <= RTR_MAX && self.relayed_rotations < RELAY_ROTATIONS;
         if on != self.on || on != flag {
-            let has_failed = !on && now.since(self.loaded_at) < Span(IDLE.0 / 2);
+            // The members' counts differ slightly, so half of the full count already shows that relaying has lasted.
+            let has_lasted = self.relayed_rotations >= RELAY_ROTATIONS / 2;
+            let has_failed = !on && !has_lasted && now.since(self.loaded_at) < Span(IDLE.0 / 2);
             let earlier = if now.since(self.changed_at) < BACKOFF_MAX { self.backoff } else { Span(0) };
             self.backoff = match (on, has_failed) {
                 (true, _) => self.backoff,
@@ -125,6 +141,7 @@ impl Relay {
             self.changed_at = now;
             self.sample = Sample::default();
             self.has_gained = false;
+            self.relayed_rotations = 0;
         }
         on
     }
@@ -151,9 +168,9 @@ mod tests {
     }
 
     #[test]
-    fn faster_relaying_lasts_as_long_as_the_load() {
+    fn faster_relaying_pauses_only_to_measure_the_direct_rate_and_ends_with_the_load() {
         let mut relay = Relay::default();
-        assert_eq!(flood(&mut relay, 0, 5000, [20, 40], RTR_MAX), [30]);
+        assert_eq!(flood(&mut relay, 0, 5000, [20, 40], RTR_MAX), [30, 2590, 2630]);
         assert_eq!(flood(&mut relay, 5000, 2000, [0, 0], 0), [6010]);
         assert_eq!(flood(&mut relay, 7000, 1000, [20, 40], 0), [7030]);
     }
@@ -176,19 +193,26 @@ mod tests {
     fn relaying_that_has_gained_ends_only_if_it_becomes_slower_than_direct_sending() {
         let mut relay = Relay::default();
         assert_eq!(flood(&mut relay, 0, 400, [20, 40], 0), [30]);
-        assert_eq!(flood(&mut relay, 400, 2000, [20, 20], 0), [0; 0]);
+        assert_eq!(flood(&mut relay, 400, 400, [20, 20], 0), [0; 0]);
+        assert_eq!(flood(&mut relay, 800, 100, [20, 19], 0), [830]);
         // The next trial must show a clear gain again.
-        assert_eq!(flood(&mut relay, 2400, 100, [20, 19], 0), [2430]);
-        assert_eq!(flood(&mut relay, 2500, 2000, [20, 25], 0), [3430, 3470]);
+        assert_eq!(flood(&mut relay, 900, 2000, [20, 25], 0), [1830, 1870]);
     }
 
     #[test]
-    fn a_dip_after_a_long_gain_costs_only_the_shortest_wait() {
+    fn a_dip_after_a_long_gain_causes_no_wait_and_clears_earlier_failures() {
         let mut relay = Relay::default();
         assert_eq!(flood(&mut relay, 0, 1000, [20, 20], 0), [30, 70]);
-        assert_eq!(flood(&mut relay, 1000, 3000, [20, 40], 0), [1070]);
-        assert_eq!(flood(&mut relay, 4000, 100, [20, 19], 0), [4030]);
-        assert_eq!(flood(&mut relay, 4100, 2000, [20, 40], 0), [5030]);
+        assert_eq!(flood(&mut relay, 1000, 2000, [20, 40], 0), [1070]);
+        assert_eq!(flood(&mut relay, 3000, 200, [20, 19], 0), [3030, 3070, 3110]);
+        assert_eq!(flood(&mut relay, 3200, 2000, [20, 40], 0), [4110]);
+    }
+
+    #[test]
+    fn relaying_ends_if_direct_sending_has_become_faster() {
+        let mut relay = Relay::default();
+        assert_eq!(flood(&mut relay, 0, 1000, [20, 40], 0), [30]);
+        assert_eq!(flood(&mut relay, 1000, 2000, [60, 40], 0), [2590, 2630, 2670]);
     }
 
     #[test]

@@ -70,6 +70,45 @@ fn nothing_is_relayed_if_it_gains_nothing_or_a_member_lacks_support() {
     assert_eq!(relayed(flood(2, 100, true)), 0);
 }
 
+fn set_uplink(scenario: &mut Scenario, host: usize, mbit: u64) {
+    scenario.world.hosts[host].uplink.shape = Some(link(mbit));
+}
+
+/// Host 0 relays over links of 30 Mbit/s until `change` makes direct sending much faster. Asserts that the ring
+/// delivers at least 90 % of the rate without relaying, from `settle_ms` after the change on.
+fn assert_returns_to_direct(extra: &[Spec], settle_ms: u64, change: impl Fn(&mut Scenario)) {
+    let [direct, relayed] = [false, true].map(|relay| {
+        let mut options = flood(3, 30, relay);
+        options.programs.extend(extra);
+        let mut scenario = Scenario::loaded(options, 1500);
+        assert_eq!(scenario.world.checker.relayed > 0, relay);
+        change(&mut scenario);
+        scenario.run(settle_ms);
+        delivery(&mut scenario, 2000).0
+    });
+    assert!(10 * relayed >= 9 * direct, "{relayed} bytes with relaying allowed, {direct} without");
+}
+
+#[test]
+fn relaying_ends_when_the_link_of_the_sender_becomes_the_fastest() {
+    assert_returns_to_direct(&[], 8000, |scenario| {
+        set_uplink(scenario, 1, 17);
+        scenario.run(500);
+        set_uplink(scenario, 0, 300);
+    });
+}
+
+/// Only the frames of the second sender, on host 1, are relayed over the slow uplink of host 2.
+#[test]
+fn relaying_ends_when_another_sender_takes_over_and_is_faster_without() {
+    let second = Spec { start: Spec::START + 1500 * MILLI, ..Spec::sender(1, 1, FLOOD, 20_000) };
+    assert_returns_to_direct(&[second], 2000, |scenario| {
+        set_uplink(scenario, 1, 300);
+        set_uplink(scenario, 2, 10);
+        scenario.world.workload.programs[0].spec.count = scenario.program(0).stats.sent;
+    });
+}
+
 /// The bytes delivered and the longest gap in the `ms` after a fault of host 2, first with direct sending and then with
 /// relaying.
 fn harm(seed: u64, ms: u64, fault: impl Fn(&mut Scenario)) -> [(u64, u64); 2] {
