@@ -39,8 +39,8 @@ fn invalid_handshakes_are_refused_without_leaks() {
     assert_eq!(done.code(), Some(0), "seed {seed}\n{}{}", done.stdout, done.stderr);
     until("the descriptors are closed", || daemon.descriptors() <= descriptors);
     assert!(finish(witness) > 0);
-    // Each of the 30 rounds makes five connections that merit a log line. The daemon logs only a few of those 150 per
-    // second, and counts the rest.
+    // Each of the 30 rounds makes five connections that merit a log line, 150 in all. The daemon logs only a few such
+    // lines per second, and counts the rest.
     assert!(lines_about_clients(&daemon) < 100, "{}", daemon.log());
     assert!(daemon.resident_kib() < RESIDENT_MAX);
 }

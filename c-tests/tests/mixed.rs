@@ -202,7 +202,8 @@ fn configurations_during_a_cut(engines: &[Engine]) -> Option<usize> {
 }
 
 /// The mixed ring may change at most twice as often as a ring of corosync alone, or four times in total if that is
-/// more. Corosync's gather phase admits every node from which any member receives joins, so any ring with corosync
+/// more. The test cannot require a stable ring: corosync's gather phase admits every node from which any member
+/// receives joins, even if another member cannot reach that node. During the cut, any ring with corosync therefore
 /// forms and breaks repeatedly.
 #[test]
 fn case_b30_a_broken_path_to_corosync_changes_the_ring_no_more_often_than_among_corosync_nodes() {
@@ -292,7 +293,8 @@ fn a_mixed_ring_forms_as_soon_as_a_pure_one_over_udp() {
     forms_in_time("udp");
 }
 
-/// Corosync exits after a load test of its pload service, so evensong starts no such test in a ring with corosync.
+/// Corosync exits after a load test of its pload service, so an evensong daemon refuses a client's request for such a
+/// test while the ring includes a corosync node.
 #[test]
 fn a_load_test_is_refused() {
     let Some((lab, _group)) = ring("udpu", &[Corosync, Evensong]) else { return };

@@ -89,7 +89,8 @@ fn case_b60_a_reload_applies_the_whole_file_or_nothing() {
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
 }
 
-/// The daemons keep listening on the old port, so none of them may start sending to the default port.
+/// A reload that removes `mcastport` from the file leaves the daemons listening on that port. None of them may
+/// therefore start sending to the default port.
 #[test]
 fn a_port_that_is_taken_out_of_the_file_stays_in_use() {
     let Some(lab) = lab(2) else { return };

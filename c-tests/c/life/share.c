@@ -1,10 +1,10 @@
 /*
  * share OTHERS
  *
- * Measures how many messages one connection may have queued, which depends on the number of connections. It joins a
- * group, opens OTHERS further connections, prints "ready" and waits for a line on standard input, which the test sends
- * once it has stopped the daemon with SIGSTOP. It then sends 64-byte messages until CS_ERR_TRY_AGAIN, and prints "took
- * N" with the number that were accepted.
+ * Measures how many messages one connection may have queued, which depends on the number of connections. The program
+ * joins a group, opens OTHERS further connections, prints "ready" and waits for a line on standard input. The test
+ * sends that line once it has stopped the daemon with SIGSTOP. The program then sends 64-byte messages until it gets
+ * CS_ERR_TRY_AGAIN, and prints "took N", where N is the number of accepted messages.
  */
 #include <corosync/cpg.h>
 #include <stdio.h>

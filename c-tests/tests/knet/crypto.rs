@@ -117,7 +117,7 @@ fn keys_rotate_when_each_node_reloads_by_itself() {
 #[test]
 fn every_compression_model() {
     let Some(mut cluster) = Cluster::form(&[Evensong, Corosync], config(&[0])) else { return };
-    // libknet's bzip2 cannot keep up with a higher rate.
+    // The members send only 20 messages per second, because libknet's bzip2 cannot keep up with more.
     cluster.group.talk(&[0, 1], 20, 4000);
     for model in ["zlib", "lz4", "lz4hc", "lzo2", "lzma", "zstd", "bzip2"] {
         let setting = format!("knet_compression_model: {model}");
@@ -153,8 +153,8 @@ fn send_workers_keep_the_order_of_large_messages() {
     }
 }
 
-/// Also covers the three sources of a key: the default file, `keyfile` and `key`. Corosync uses only the first 4096
-/// bytes of a key file.
+/// Also covers the three sources of a key: the default file, `keyfile` and `key`. The file named by `keyfile` has 5000
+/// bytes, of which corosync uses only the first 4096, so evensong must do the same to stay in the ring.
 #[test]
 fn keys_stay_out_of_logs_reports_and_the_blackbox() {
     const SECRET: &str = "Xq7secretZ";

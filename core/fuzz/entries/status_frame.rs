@@ -10,7 +10,7 @@ use evensong_core::wire::status::{Body, Incarnation, Mark, StatusFrame};
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
 
-/// The number of bytes of a status frame that precede the byte with the kind of its body.
+/// The offset, in a status frame, of the byte that gives the kind of the frame's body.
 const PREFIX: usize = 29;
 
 /// Passes `data` to each decoder. Returns whether any of them accepted it.

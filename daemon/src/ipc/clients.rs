@@ -115,7 +115,8 @@ impl Clients {
         }
     }
 
-    /// Marks a client for disconnection and frees its backlog. It gets no further event, so it never sees a gap.
+    /// Marks a client for disconnection and frees its backlog. The client gets no further event, so the dropped backlog
+    /// leaves no gap among the events that it receives.
     #[cold]
     pub fn close(&mut self, id: ClientId, fault: Fault) {
         let Some(client) = self.get(id).filter(|client| !client.closing) else { return };
@@ -158,8 +159,8 @@ impl Clients {
         !self.deferred.is_empty()
     }
 
-    /// Checks the wake-ups that have been deferred for `DEFERRAL`. Each connection sends, drops or again defers its
-    /// own.
+    /// Checks the wake-ups that have been deferred for at least `DEFERRAL`. Each connection decides whether to send its
+    /// wake-up, drop it or defer it again.
     pub fn poll_deferred(&mut self, now: Instant) {
         while let Some(&(id, _)) = self.deferred.front().filter(|(_, since)| now.duration_since(*since) >= DEFERRAL) {
             self.deferred.pop_front();

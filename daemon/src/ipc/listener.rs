@@ -1,8 +1,8 @@
 //! Listening sockets, the handshake interface that each IPC protocol ("dialect") implements, and the admission rules
 //! that all dialects share.
 //!
-//! Any process may connect, so that it can tell a refusal from a missing daemon. The peer's credentials
-//! (`SO_PEERCRED`) decide whether it is accepted.
+//! The sockets let any process connect, so that an unauthorized client gets a refusal, which it can tell from a missing
+//! daemon. The peer's credentials (`SO_PEERCRED`) then decide whether the daemon accepts the peer.
 
 use std::fmt::{Debug, Display};
 use std::io;
@@ -51,7 +51,8 @@ pub trait Dialect: Debug {
         None
     }
 
-    /// Answers an authorized peer. The acceptor closes `peer.stream`, so an accepted connection keeps a duplicate.
+    /// Answers an authorized peer. The acceptor closes `peer.stream` after the handshake, so a connection that needs
+    /// the socket must keep a duplicate of it.
     fn answer(&self, request: &[u8], peer: &Peer, gate: &Gate<'_>, now: Instant) -> Result<Answer, Refusal>;
 
     /// Encodes the reply to a refused peer.
@@ -87,7 +88,8 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Accepts it as a client. `pid`: its process id in its own namespace, if the dialect transmits that.
+    /// Accepts this peer as a client. `pid` is the peer's process id in its own pid namespace, if the dialect transmits
+    /// that.
     pub fn accept(&self, connection: impl Connection + 'static, service: Service, pid: Option<u32>) -> Answer {
         let (connection, peer_pid, uid) = (Box::new(connection), self.credentials.pid(), self.credentials.uid());
         let pid = pid.unwrap_or(peer_pid as u32);

@@ -63,7 +63,7 @@ pub trait Transport: AsFd + Debug + Send {
     /// Applies the settings that clients can change through cmap.
     fn apply_map(&mut self, map: &Map);
 
-    /// Sets the members of the ring, whose addresses must not change.
+    /// Sets the members of the ring. The transport must not change the addresses at which it reaches these nodes.
     fn set_members(&mut self, _members: &[NodeId]) {}
 
     /// Resolves all host names and checks the local addresses again. Working links keep their addresses.
@@ -78,8 +78,8 @@ pub trait Transport: AsFd + Debug + Send {
     /// How such a datagram reaches `peers` on each link. Valid until the next [`Event`] or reload.
     fn routes(&self, peers: &[NodeId]) -> Vec<Route>;
 
-    /// The buffer sizes granted to the sockets that carry frames (with knet, the send buffer's share for each peer);
-    /// `None` while no socket is bound. They change only together with an [`Event`].
+    /// The buffer sizes granted to the sockets that carry frames; `None` while no socket is bound. With knet, all peers
+    /// share one send buffer, and `send` is one peer's share. The sizes change only together with an [`Event`].
     fn socket_buffers(&self) -> Option<SocketBuffers>;
 
     /// Takes the send and receive failures observed since the last call.
@@ -134,7 +134,7 @@ pub enum Event {
     Fault(Option<String>),
     /// The new state of all links of all nodes, the local one included.
     Links(Vec<Link>),
-    /// The preferred frame size of a transport that fragments larger frames.
+    /// The frame size that the transport prefers. Only a transport that can fragment larger frames reports it.
     DatagramPayload(u32),
     /// This node has reached a phase of a key rotation.
     Crypto(CryptoPhase),

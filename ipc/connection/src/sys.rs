@@ -17,13 +17,15 @@ pub fn thread_id() -> usize {
     unsafe { libc::pthread_self() as usize }
 }
 
-/// The CPU that the thread runs on; a hint. If it is unknown, the result is `u32::MAX - 1`, so that 1 can be added.
+/// The CPU that the thread runs on, which is only a hint. If it is unknown, the result is `u32::MAX - 1` rather than
+/// `u32::MAX`, because the caller adds 1 before it stores the number in the shared memory.
 pub fn cpu() -> u32 {
     // SAFETY: takes no pointer.
     u32::try_from(unsafe { libc::sched_getcpu() }).unwrap_or(u32::MAX - 1)
 }
 
-/// A socket whose closing is not a cancellation point: any library call may drop the last reference to the connection.
+/// A socket whose closing is not a cancellation point. That is needed because any library call may drop the last
+/// reference to the connection, and so close its socket.
 pub struct Socket(RawFd);
 
 impl Socket {
@@ -106,7 +108,8 @@ pub fn secure_env(name: &CStr) -> Option<Vec<u8>> {
     std::env::var_os(OsStr::from_bytes(name.to_bytes())).filter(|_| !privileged).map(OsString::into_vec)
 }
 
-/// A value that changes in both processes at each fork after the first call; `None` if forks cannot be tracked.
+/// A value that changes at each fork, in both the parent and the child. The first call of this function starts the
+/// tracking of forks. Returns `None` if they cannot be tracked.
 pub fn fork_epoch() -> Option<u64> {
     static FORKS: AtomicU32 = AtomicU32::new(0);
     static REGISTERED: AtomicBool = AtomicBool::new(false);

@@ -51,8 +51,8 @@ pub struct Payloads<'a> {
     pub checker: &'a mut Checker,
     /// `None` for a request without a message.
     pub envelope: Option<Envelope>,
-    /// Whether the client is subject to flow control. The clients of nodes that emulate corosync or an old release are
-    /// not, nor are the SA Forum programs and the reload request.
+    /// Whether the client is subject to flow control. This is false for the clients of nodes that emulate corosync or
+    /// an old release, for the SA Forum programs, and for the reload request.
     pub flow_control: bool,
     /// The payloads so far, concatenated.
     pub bytes: Vec<u8>,

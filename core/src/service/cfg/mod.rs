@@ -32,7 +32,7 @@ use crate::wire::service::Incoming;
 const LOG: &str = "CFG";
 /// The daemon's exit status when an operator has killed the node, as in corosync.
 const KILLED: u8 = 255;
-/// This key is 1 while a reload changes the keys in cmap.
+/// This key is 1 only while a reload changes the keys in cmap, whereas `RELOADING` is 1 for the whole reload.
 const RELOAD_IN_PROGRESS: &str = "config.reload_in_progress";
 
 /// One client.
@@ -106,8 +106,8 @@ impl Cfg {
         }
     }
 
-    /// Issues a ticket for a client's request. The client id would not do, because a new client may have reused it by
-    /// the time that the result arrives.
+    /// Issues a ticket for a client's request. The client id cannot serve as the ticket, because a new client may have
+    /// reused that id by the time that the result arrives.
     fn ticket(&mut self, client: ClientId) -> u64 {
         self.last_ticket += 1;
         if let Some(client) = self.clients.get_mut(client) {
@@ -187,7 +187,8 @@ impl Cfg {
             _ if number == CryptoPhase::Activated as u32 => (CryptoPhase::Activated, activated, loaded),
             _ => return,
         };
-        // A node is in one phase at a time, so that a late announcement does not count for the next key rotation.
+        // Count a node for only one phase at a time. An announcement that arrived too late for its key rotation is thus
+        // removed by the node's announcement of the other phase, and does not count for the next rotation.
         other.remove(&from);
         let is_new = nodes.insert(from);
         nodes.retain(|node| context.members.contains(node));
@@ -227,7 +228,8 @@ fn answer(client: ClientId, status: Status, context: &mut Context<'_>) {
 }
 
 fn set(context: &mut Context<'_>, key: &str, value: Value) {
-    // This fails only if the map is full and the key is new. By then the important keys exist already.
+    // This fails only if the map is full and the key is new. The first reload creates these keys, so a map that fills
+    // up later still accepts their values.
     let _full = context.maps.config.set(key, value);
 }
 

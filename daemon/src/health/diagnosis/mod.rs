@@ -2,8 +2,8 @@
 //!
 //! Each member shares a [`Summary`] of its findings, which are its own observations. A [`Problem`] combines the
 //! findings of all members into a cause, the nodes to check and a remedy. The function does not know which member runs
-//! it, so all members reach the same result. Results can differ while the ring is stalled, because it then does not
-//! deliver summaries either.
+//! it, so all members reach the same result from the same summaries. Results can differ while the ring is stalled,
+//! because the summaries travel over the ring.
 
 mod absent;
 mod layout;
@@ -134,7 +134,7 @@ impl Cluster<'_> {
         self.findings().filter(move |(_, finding)| finding.kind == kind).map(|(node, _)| node)
     }
 
-    /// The links on which a member has a local fault.
+    /// The member and the link of each `Kind::LocalLink` finding, which reports a fault on the member's own side.
     fn broken_links(&self) -> Vec<(u32, Option<u8>)> {
         let local = self.findings().filter(|(_, finding)| finding.kind == Kind::LocalLink);
         local.map(|(node, finding)| (node, finding.link)).collect()

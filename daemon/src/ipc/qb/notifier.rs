@@ -15,8 +15,8 @@ use super::flood::FloodDetector;
 use crate::ipc::connection::Liveness;
 use crate::ipc::shared::{ready_events, EventSocket, HANG_UP};
 
-/// The polling interval. The socket holds about 280 one-byte writes, after which the client spins, so the interval must
-/// be too short for the socket to fill up.
+/// The polling interval. The socket holds about 280 one-byte writes, and a client spins while the socket is full. The
+/// interval must therefore be so short that the socket does not fill up.
 const INTERVAL: Duration = Duration::from_micros(200);
 
 /// Wake-ups in both directions.
@@ -61,9 +61,10 @@ impl Notifier {
         true
     }
 
-    /// Discards the client's bytes, even those of blocked requests, and decides whether to coalesce the next ones.
+    /// Discards the client's wake-up bytes, even those of blocked requests, and decides whether to coalesce the next
+    /// wake-ups.
     fn drain(&mut self) {
-        // An error counts as no bytes, because epoll reports a closed socket.
+        // An error counts as no bytes. If it means that the socket is closed, epoll reports that to `on_ready`.
         let count = recv(self.socket.stream.as_raw_fd(), &mut [0; 2048], MsgFlags::MSG_DONTWAIT).unwrap_or(0);
         let floods = self.detector.as_mut().is_some_and(|detector| detector.floods(count));
         // If the timer cannot be started, every request wakes the daemon, as it does without a flood.

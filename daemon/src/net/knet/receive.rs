@@ -19,7 +19,8 @@ use super::crypto::{EnvelopeKey, OpenError};
 use super::transmit::Counters;
 use crate::net::foreign;
 
-/// Most datagrams, and most bytes, kept during a reload. That is more than corosync sends in one token rotation.
+/// The maximum number of unreadable datagrams that are kept during a reload, and their maximum total size. Both limits
+/// exceed what corosync sends in one token rotation.
 const DEFERRED_MAX: (usize, usize) = (4096, 4 << 20);
 /// The time limit for decompression in one *read*, which takes a batch of datagrams from each link. A datagram of 100
 /// bytes can cost a millisecond, and a read can return thousands of datagrams.
@@ -60,8 +61,8 @@ pub struct Reception<'a> {
     pub now: CoreInstant,
 }
 
-/// Lays frames of equal size end to end, because the ring handles such a run at the cost of one frame. A shorter frame
-/// may end a run.
+/// Lays frames of equal size end to end, because the ring handles such a run as cheaply as a single frame. The last
+/// frame of a run may be shorter.
 #[derive(Debug, Default)]
 struct Collector {
     blocks: Blocks,

@@ -77,7 +77,8 @@ pub(crate) fn c_name(bytes: &[u8]) -> SaNameT {
     SaNameT { length, value }
 }
 
-/// A copy that the client releases with `free`. Zeros follow it, because clients treat bytes as a C string.
+/// Returns a copy of `items` that the client releases with `free`. One zeroed element follows the copy, because clients
+/// use a returned byte array as a C string.
 pub(crate) fn allocate<T: Copy>(items: &[T]) -> Result<*mut T> {
     // SAFETY: calloc has no preconditions.
     let copy = unsafe { libc::calloc(items.len() + 1, size_of::<T>()) }.cast::<T>();

@@ -25,7 +25,7 @@ const LOSS: &str = "table netdev lab {\n  chain loss { }\n  chain in {\n\
 const CUTS: &str = "table bridge lab {\n  set cuts { type ifname . ifname; }\n  chain paths { }\n  chain between {\n\
     type filter hook forward priority 0\n    iifname . oifname @cuts drop\n    jump paths\n  }\n}\n";
 
-/// Sender, receiver and link; no link means all links.
+/// The sender, the receiver and the link of a cut. `None` stands for all links.
 type Cut = (usize, usize, Option<u8>);
 
 /// One bridge per link, in a network namespace of their own.
@@ -221,8 +221,8 @@ impl Lab {
         Link { tc: Program::new("tc").at(&self.network.place), device: port(number, 0) }
     }
 
-    /// Adds permanent ARP entries on link 0. By default all namespaces share 1024 dynamic ones, too few beyond 32
-    /// nodes.
+    /// Adds permanent ARP entries on link 0. By default all namespaces together may have only 1024 dynamic entries.
+    /// Each node needs one for every peer, so they run out with more than 32 nodes.
     pub fn pin_neighbours(&self) {
         let entry = |peer| format!("neigh replace {} lladdr {} dev eth0\n", config::address(peer), mac(peer, 0));
         for node in &self.nodes {
@@ -242,9 +242,9 @@ impl Lab {
     /// (GRO).
     ///
     /// In a lab, a sender's system call also runs the switch and the receivers' network stacks. After
-    /// [`Lab::disable_gso`] it does so for each packet, which takes three times as long as the sender's own work. Here
-    /// the sender still segments every batch, but its switch port merges the packets again, and the bridge skips the IP
-    /// firewall. A loss then hits a whole batch. This needs ethtool.
+    /// [`Lab::disable_gso`] they run once for each packet, which takes three times as long as the sender's own work.
+    /// After this call, the sender still segments every batch, but its switch port merges the packets again, and the
+    /// bridge skips the IP firewall. A loss then hits a whole batch. This call needs ethtool.
     pub fn merge_on_arrival(&self) {
         self.disable_gso();
         let on_switch = |program: Program| _ = program.at(&self.network.place).run().expect_success();

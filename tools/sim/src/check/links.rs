@@ -54,7 +54,8 @@ fn finish_rotation(world: &mut World) -> Checked {
 }
 
 /// Runs the simulation after the faults until the key rotation is complete and all nodes know the state and MTU of
-/// their links. An MTU search that the faults disturbed may have to end before the next search finds the right MTU.
+/// their links. The time limit for the MTU covers two searches: one that the faults disturbed may have to end before
+/// the next finds the right MTU.
 pub fn converge(world: &mut World) -> Checked {
     finish_rotation(world)?;
     let Some(knet) = &world.knet else { return Ok(()) };
@@ -75,7 +76,8 @@ pub fn converge(world: &mut World) -> Checked {
 }
 
 /// Compares every node's view of its links with the state of the simulated links. In a run with redundant links, no
-/// node may have received a datagram that it could not decrypt, or switched keys without confirmation.
+/// node may have received a datagram that it could not decrypt, or switched to a key that not all members had
+/// confirmed.
 pub fn check(world: &World) -> Checked {
     let Some(knet) = &world.knet else { return Ok(()) };
     knet.failover.clone().check(world)?;

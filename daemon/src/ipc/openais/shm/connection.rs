@@ -40,7 +40,7 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// Bytes of the buffers and of the copy of a request.
+    /// The total size in bytes of the shared buffers and of the daemon's private copy of a request.
     pub fn memory(&self) -> u64 {
         u64::from(self.request.len + self.response.len + self.ring.capacity()) + REQUEST_MAX as u64
     }
@@ -125,8 +125,9 @@ impl SharedMemory {
         Ok(())
     }
 
-    /// Arms the waiter thread if there are several nodes or the client is blocked. The event loop may then sleep
-    /// without calling [`Connection::prepare_to_sleep`], and an unarmed waiter would delay every call.
+    /// Arms the waiter thread if there are several nodes or the client is blocked. In those cases the event loop may
+    /// sleep without calling [`Connection::prepare_to_sleep`], for example while it awaits the token. Only an armed
+    /// waiter ends that sleep when a request arrives, so each call would otherwise wait for the sleep to time out.
     fn arm_if_unpolled(&self) {
         if self.current.is_none() && (self.multi_node || self.blocked) {
             self.waiter.arm();
@@ -186,7 +187,8 @@ impl Connection for SharedMemory {
         incoming.transpose().or_else(|status| self.reply(&Reply::from(Err(status))).map(|()| None))
     }
 
-    /// Acknowledges a multicast. The node has already answered any other request of evs and cpg.
+    /// Acknowledges a multicast. For any other request of evs and cpg this does nothing, because the node's reply has
+    /// already ended the call.
     fn consume(&mut self, _backlog: &mut Backlog) -> Result<(), Fault> {
         self.reply(&Reply::from(Err(Status::Ok)))
     }
@@ -245,8 +247,8 @@ impl Connection for SharedMemory {
     fn level(&mut self) -> Result<QueueLevel, Fault> {
         let ring = &mut self.shared.ring;
         let unread = ring.unread()?;
-        // A blocked call fails once events pile up (see `Current::incoming`), so it never keeps the client from
-        // reading.
+        // `in_call` is always false, because no call keeps the client from reading events for long: a blocked call
+        // fails once events pile up (see `Current::incoming`).
         Ok(QueueLevel { unread, occupied: unread, quota: ring.capacity(), read: ring.read(), in_call: false })
     }
 

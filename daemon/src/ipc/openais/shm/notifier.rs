@@ -1,8 +1,9 @@
 //! The socket of a shared-memory openais or corosync 1 client, which carries one byte per event, and the descriptor
 //! that the event loop polls.
 //!
-//! The client reads an event's byte from the socket before it frees the event in the ring buffer. So the socket cannot
-//! signal that the space of the last event is free, and a timer makes the daemon check for that.
+//! The daemon normally learns of free space in the ring buffer when the client reads a byte from the socket. But the
+//! client reads an event's byte before it frees the event, and no read follows the last event. Once the client has read
+//! all bytes, a timer therefore makes the daemon check for free space.
 
 use std::io::{self, Read};
 use std::os::fd::AsFd;
@@ -23,8 +24,8 @@ const WAITER: u64 = EventSocket::TIMER + 1;
 /// The timer's first delay. The delay doubles at each expiry while the client stays in its callback, up to `DELAY_MAX`.
 const DELAY_MIN: Duration = Duration::from_micros(100);
 const DELAY_MAX: Duration = Duration::from_millis(500);
-/// Most reads of notices (reports of a new effective user) at a time. A client sends one notice and then waits for its
-/// effect, so more reads mean a flood.
+/// The maximum number of socket reads in one call of `read_notices`. A *notice* reports the client's new effective
+/// user. A client sends one notice and then waits for its effect, so a client that reaches the limit is flooding.
 const READS_MAX: usize = 64;
 
 /// Wake-ups in both directions.

@@ -109,6 +109,6 @@ pub unsafe fn send_receive(
     let (message, capacity) = unsafe { (outgoing(request)?, capacity(input(reply)?)) };
     let op = Op::SendReceive { to: to.into(), message, capacity, timeout: time::duration(timeout)? };
     let answer = Session::get(API, session)?.call_waiting(op.into(), timeout != 0)?;
-    // SAFETY: the client's pointers; `reply` was checked above.
+    // SAFETY: the client passes NULL or valid pointers, and `input` has checked above that `reply` is not NULL.
     unsafe { incoming(answer, &mut *reply, sent) }.map(drop)
 }

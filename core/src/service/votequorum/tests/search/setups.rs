@@ -115,8 +115,8 @@ impl Setup {
         let file = &self.files[0];
         let votes = |set| indexes(set).map(|at| file.nodes.get(at).map_or(1, |node| node.votes)).sum::<u32>();
         let may_wait = file.wait_for_all.unwrap_or(file.two_node && file.nodes.len() <= 2);
-        // The ring of all nodes must be quorate, unless `wait_for_all` may still be waiting for the device. So must a
-        // majority, in a setup that has neither `wait_for_all` nor a device.
+        // Two kinds of ring must be quorate. One is the ring of all nodes, unless `wait_for_all` may still be waiting
+        // for the device. The other is a ring with a majority, if the setup has neither `wait_for_all` nor a device.
         ring == self.all() && !(may_wait && file.device.is_some())
             || !may_wait && file.device.is_none() && 2 * votes(ring) > votes(self.all())
     }
