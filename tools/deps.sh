@@ -164,7 +164,7 @@ install_packages || { apt-get update -q </dev/null && install_packages; } || {
 	echo "deps: could not install$missing" >&2
 	exit 1
 }
-# these packages start and enable their services on installation, which the tests do not need
+# These packages start and enable their services when installed. The tests do not need those services, so stop them.
 for service in prometheus booth corosync-notifyd corosync-qdevice corosync-qnetd sbd pacemaker corosync; do
 	case "$missing " in *" $service "*) ;; *) continue ;; esac
 	if [ -d /run/systemd/system ]; then systemctl disable --now "$service"

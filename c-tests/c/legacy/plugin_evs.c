@@ -29,8 +29,8 @@ const char *plugin_run(void)
 	struct iovec part = {"message", 7};
 	uint64_t handle = 0;
 	/*
-	 * `first` is the error of initialize, or else the result of the first dispatch. `second` is the error of the
-	 * join, or else the result of the second dispatch. `third` is the result of the send.
+	 * `first` is the error of initialize if that fails, and otherwise the result of the first dispatch. `second`
+	 * is the same for the join and the second dispatch. `third` is the result of the send. 1 is EVS_OK.
 	 */
 	int first, second, third;
 	Dl_info library = {0};

@@ -3,8 +3,8 @@
  *
  * A stress test of the cmap configuration and statistics maps. Several processes concurrently iterate over random
  * prefixes, set, delete and track keys, and fork children that connect and exit without cmap_finalize. Prints "ok" if
- * every iteration ended, and if each tracker of track() received all its events and none after it was deleted. The
- * event mask 7 is CMAP_TRACK_ADD, _MODIFY and _DELETE.
+ * every iteration ended, and if each tracker that track() adds received all its events while it existed, and none
+ * afterwards. In the calls of cmap_track_add, the mask 7 stands for CMAP_TRACK_ADD, _MODIFY and _DELETE.
  */
 #include <corosync/cmap.h>
 #include <poll.h>

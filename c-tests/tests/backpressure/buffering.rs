@@ -33,7 +33,8 @@ fn case_p3_a_stalled_reader_delays_no_other_client_and_catches_up() {
     assert!(shown.contains("is behind") && !shown.to_lowercase().contains("restart"), "{shown}");
 }
 
-/// pmxcfs is the cluster file system of Proxmox VE. The stall is short here; the simulator tests one of 30 s.
+/// pmxcfs is the cluster file system of Proxmox VE. Its largest transfer must complete while one member of the group
+/// does not read. The stall is short here; the simulator tests one of 30 s.
 #[test]
 fn case_r03_the_largest_transfer_of_pmxcfs_passes_a_stalled_member() {
     let Some(lab) = ring(&[Evensong; 2], defaults()) else { return };
@@ -62,6 +63,7 @@ fn case_p4_a_slow_reader_does_not_delay_other_groups() {
         // To finish within `TIMEOUT`, the 600 round trips of the other group must average under 50 ms.
         sender.run("send 5000 10000 6000");
         light.pings(600, 100);
+        // Stop the sender, and let the reader continue at full speed.
         let sent = sender.run("send 0 0 0").sent;
         assert!(slow.run("read 0").received + 500 < sent, "the reader was at most 500 messages behind");
         slow.receives(sent);
@@ -99,6 +101,7 @@ fn memory_returns_when_a_backlog_drains_or_its_reader_exits() {
     drop(exiting);
     reader.run("read 0");
     reader.receives(1000);
-    // An idle daemon must release its cache of free chunks too, so the bound of 14 MiB is below that cache's size.
+    // The daemon caches up to 16 MiB of free chunks, and must release them too when it is idle. The bound is below
+    // 16 MiB in order to check that.
     until(&lab, "the memory returns", || grown_mib() < 14);
 }

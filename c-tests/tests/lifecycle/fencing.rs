@@ -39,8 +39,8 @@ fn case_a08_keepalives_stop_as_soon_as_the_loop_hangs() {
     let mut daemon = with_watchdog(faulty(&resume.to_string_lossy()), CONFIG);
     daemon.signal(SIGWINCH);
     logged(&daemon, "hanging");
-    // The watchdog thread checks that the loop responds before each keepalive. The loop may have responded just before
-    // it hung, which allows one more.
+    // Before each keepalive, the watchdog thread checks that the loop responds. The loop may have responded just before
+    // it hung, so one more keepalive may follow.
     let limit = keepalives(&daemon) + 1;
     logged(&daemon, "The event loop is stalled");
     std::thread::sleep(Duration::from_millis(1100));
@@ -97,8 +97,8 @@ fn case_a15_fatal_signals_leave_a_blackbox() {
     let sent = [SIGABRT, SIGSEGV, SIGBUS, SIGILL, SIGFPE].map(|signal| ("", signal));
     for (fault, signal) in sent.into_iter().chain([("abort", SIGABRT), ("null", SIGSEGV), ("overflow", SIGSEGV)]) {
         let mut daemon = faulty(fault).start();
-        // Wait until the daemon has logged its start. A fault inside a log call would leave the lock held that the
-        // crash report needs.
+        // Wait until the daemon has logged its start. A fault inside a log call would leave the log's lock held, and
+        // the crash report needs that lock.
         logged(&daemon, "Ready for clients");
         let state = format!("/proc/{}/stat", daemon.pid());
         until("the event loop sleeps", || fs::read_to_string(&state).is_ok_and(|stat| stat.contains(") S ")));

@@ -13,7 +13,8 @@ use evensong_client::{Error, Group, Replica, State};
 
 use crate::{cluster, on, single, TIMEOUT};
 
-/// Lets a test make snapshots fail or corrupt them, by setting `fails` or `garbles` to 1. `taken` counts the snapshots.
+/// Controls a journal's snapshots. They fail while `fails` is 1, and are corrupt while `garbles` is 1. `taken` counts
+/// the attempts to take one.
 #[derive(Default)]
 pub struct Script {
     fails: AtomicUsize,
@@ -124,11 +125,12 @@ fn a_change_of_membership_under_load_fails_no_update_and_needs_one_snapshot() {
     }
     assert!(pending.into_iter().zip(1..).all(|(pending, count)| pending.wait() == Ok(4 * count)));
     assert!(contents(&first) == Vec::from_iter((0..20_000u32).flat_map(u32::to_le_bytes)));
+    // One snapshot was for the second replica, in `pair`, and one for the third.
     assert_eq!(script.taken.load(Ordering::Relaxed), 2);
 }
 
 #[test]
-fn a_silent_member_on_a_node_that_is_needed_makes_calls_time_out() {
+fn calls_time_out_if_the_majority_depends_on_a_silent_member() {
     let Some(lab) = cluster() else { return };
     let (mut first, second, _) = pair(&lab, Vec::new());
     drop(second);

@@ -1,5 +1,5 @@
-//! Tests corosync-qdevice, which casts the quorum device's votes on behalf of an arbiter outside the cluster,
-//! corosync-qnetd.
+//! Tests corosync-qdevice, which casts the quorum device's votes on behalf of corosync-qnetd, an arbiter outside the
+//! cluster.
 
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::observer::{Observer, View};
@@ -66,6 +66,7 @@ fn every_cut(failure_timeout_ms: Option<u32>) {
     }
     let config = default_timers(with_device(2, "ffsplit", 1), failure_timeout_ms);
     let Some((lab, _arbiter, _devices)) = arbitrated(Engine::Evensong, 2, config) else { return };
+    // Each entry has the partitions and the node that must keep quorum. Node 3 is the arbiter.
     let cuts: [(&[&[usize]], usize); 3] = [(&[&[1], &[2]], 1), (&[&[1], &[2, 3]], 2), (&[&[1, 3], &[2]], 1)];
     for (parts, survivor) in cuts {
         (1..=2).for_each(|number| drop(await_output(&lab, number, STATUS, &["Nodes: 2", "Total votes: 3"])));
@@ -116,7 +117,7 @@ fn half_of_the_nodes(engine: Engine) {
 }
 
 #[test]
-fn one_half_of_two_nodes_stays_quorate_by_the_arbiters_vote() {
+fn one_of_two_nodes_stays_quorate_by_the_arbiters_vote() {
     if installed(&["corosync-qdevice", "corosync-qnetd"]) {
         half_of_the_nodes(Engine::Evensong);
     }

@@ -30,10 +30,10 @@ pub use packer::{chain_payload, frames_for, next_step, Packer};
 pub const PACK_HEADER: usize = 8;
 /// The overhead of each piece: its length field.
 pub const PIECE_COST: usize = 2;
-/// The lowest size limit for payloads that a packer uses.
+/// The lower bound of a packer's limit on the payload size. A lower limit is raised to this value.
 pub const PAYLOAD_MIN: usize = 64;
-/// The largest payload of a frame: 64 KiB, less the two headers that the frame has in recovery. The length of a piece
-/// thus fits its 16-bit field.
+/// The largest payload of a frame: 64 KiB, less two frame headers, because recovery wraps the frame in another one. A
+/// payload is below 64 KiB, so the length of any piece fits its 16-bit field.
 pub const PAYLOAD_MAX: usize = 65446;
 
 #[cfg(test)]

@@ -16,7 +16,8 @@ pub const SCHEDMISS: &str = "stats.schedmiss.";
 /// The mean token rotation time in nanoseconds. corosync's key, `stats.srp.mtt_rx_token`, has whole milliseconds, and
 /// so is 0 on a busy LAN.
 pub const TOKEN_ROTATION: &str = "stats.token.rotation_ns";
-/// More consecutive gathers without consensus than this suggest a firewall, as in corosync.
+/// If more than this many consecutive gathers fail to reach consensus, `stats.srp.firewall_enabled_or_nic_failure`
+/// is 1, as in corosync.
 const FAILED_GATHERS_MAX: u32 = 3;
 
 /// Whether a key or prefix covers only statistics of the ring.
@@ -32,7 +33,7 @@ pub fn cleared_by(key: &str) -> Option<Cleared> {
     (cleared != Cleared::default()).then_some(cleared)
 }
 
-/// Maps [`Stats`] to keys, counting from the last clear.
+/// Maps [`Stats`] to keys. Counters are reported relative to their values when the statistics were last cleared.
 #[derive(Debug, Default)]
 pub struct RingKeys {
     base: Stats,
@@ -84,7 +85,7 @@ impl RingKeys {
             long("rx_msg_dropped", now.bad_frames + now.foreign - before.bad_frames - before.foreign),
             long("time_since_token_last_received", stats.since_token.0 / 1_000_000),
             own("continuous_gather", Value::U32(now.consecutive_gathers)),
-            // The transport counts and logs failed sends itself.
+            // Always 0, because the transport counts and logs failed sends itself.
             own("continuous_sendmsg_failures", Value::U32(0)),
             own("firewall_enabled_or_nic_failure", Value::U8(u8::from(now.consecutive_gathers > FAILED_GATHERS_MAX))),
             own("mtt_rx_token", ms(stats.token_rotation)),

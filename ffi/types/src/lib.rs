@@ -17,8 +17,8 @@ use std::mem::MaybeUninit;
 pub use corotypes::{cs_dispatch_flags_t, cs_error_t};
 
 /// Exports an `*_initialize` function under a second name that identifies its ABI. Legacy headers redirect calls to
-/// that name, so linking their clients with a library of another ABI fails. `$form` is an extra argument for libraries
-/// that implement several ABIs.
+/// that name. A library of another ABI lacks the name, so linking such a client with it fails. A library that
+/// implements several ABIs gives `$form`, which is passed to `$initialize` as an extra argument to select the ABI.
 #[macro_export]
 macro_rules! abi_alias {
     ($alias:ident = $initialize:ident $(, $form:path)?) => {

@@ -34,7 +34,7 @@ words! {
     request_tail = REQUEST_TAIL;
     /// Requests: where the daemon reads next.
     request_head = REQUEST_HEAD;
-    /// Requests: 1 while the daemon needs a wake-up.
+    /// Requests: 1 while the daemon does not poll this ring buffer, so the client must wake it after a request.
     request_asleep = REQUEST_ASLEEP;
     /// Requests: 1 while a client thread waits for free space.
     request_space_wanted = REQUEST_ROOM_WANTED;
@@ -59,15 +59,16 @@ words! {
     reply_waiting = REPLY_WAITING;
     /// Sequence number of the last synchronous request that the client started; only the client uses it.
     call_seq = CALL_SEQ;
-    /// 1 while a client thread waits in a call.
+    /// 1 while a client thread waits in a synchronous call, so the client may be unable to dispatch.
     call_waits = CALL_WAITS;
     /// 1 while flow control blocks this client's messages.
     flow_state = FLOW_STATE;
-    /// CPU from which the client last woke the daemon, plus one; a hint.
+    /// One plus the number of the CPU on which the client last woke the daemon; 0: unknown. It is only a hint.
     client_cpu = CLIENT_CPU;
     /// 1 while the daemon can deliver the client's own messages back to it from the zero-copy area.
     zero_copy_enabled = LOANS_OPEN;
-    /// A counter that changes when at least half of a size class of zero-copy units is free and a client thread waits.
+    /// A counter that is incremented to wake a client thread that waits for zero-copy units, once at least half of the
+    /// units of one size are free.
     zero_copy_freed = LOANS_FREED;
     /// 1 while a client thread waits for `zero_copy_freed` to change.
     zero_copy_wanted = LOANS_WANTED;

@@ -1,8 +1,8 @@
 //! Negotiates, in the commit token, whether a new ring is *leased* (uses fast membership) and with which timeouts.
 //!
-//! The representative appends a `LeaseOffer` to the commit token, and each member raises the timeouts in it to its own.
-//! A daemon without fast membership forwards the token without the offer, so the second rotation tells all members
-//! whether the ring is leased. The agreed timeouts are the ring's `Terms`.
+//! The representative appends a `LeaseOffer` to the commit token, and each member raises any timeout in it that is
+//! below its own. A daemon without fast membership forwards the token without the offer. So the ring is leased if the
+//! token still has the offer in its second rotation, which all members see. The agreed timeouts are the ring's `Terms`.
 
 use evensong_proto::cursor::Order;
 use evensong_proto::ids::{NodeId, RingId};
@@ -14,7 +14,8 @@ use crate::time::{Instant, Span};
 use crate::wire::commit::{CommitToken, LeaseOffer};
 use crate::wire::status::{Body, Incarnation, StatusFrame};
 
-/// The delay before a lowered timeout is applied. The other nodes can reload meanwhile, so one new ring suffices.
+/// The delay before a new ring is formed to apply a lowered timeout. A ring uses the highest timeout of its members, so
+/// the delay gives the other nodes time to reload too, and one new ring then suffices.
 const RELOAD_SPREAD: Span = Span::from_millis(2000);
 
 /// The result of the negotiation for a leased ring that is in recovery.
@@ -47,17 +48,19 @@ pub struct Negotiation {
     pub owed: Span,
     /// The agreement for that ring, kept until its first regular token arrives.
     pub agreement: Option<Agreement>,
-    /// Whether every node that may be quorate with this one obeys its lease, so that leases may replace corosync's
-    /// timeouts.
+    /// Whether leases may replace corosync's timeouts. That requires every node that may be quorate with this one to
+    /// obey its lease. The flag is set when a leased ring is installed, and cleared as soon as a classic ring reaches
+    /// recovery. On a ring of one, it is set if this node has fast membership.
     pub is_leased: bool,
     /// Expires when a new ring must be formed to apply changed settings.
     pub renew: Timer,
 }
 
 impl Negotiation {
-    /// During the commit token's first rotation, adds this node's timeouts and incarnation (`run`) to the offer. If the
-    /// node has no terms of its `own`, it removes the offer. `extends_quorum` is true if the new ring contains a ring
-    /// in which this node is already quorate; the new ring then need not withhold quorum.
+    /// During the commit token's first rotation, adds this node's timeouts (`own`) and incarnation (`run`) to the
+    /// offer. A node without fast membership passes `None`, which removes the offer. `extends_quorum` is true if the
+    /// new ring includes all members of a ring in which this node is already quorate; the new ring then need not
+    /// withhold quorum.
     pub fn sign(&mut self, token: &mut CommitToken, own: Option<Terms>, run: Incarnation, extends_quorum: bool) {
         (self.offered, self.reloaded, self.renew, self.agreement) = (own, None, Timer::default(), None);
         if token.memb_index == 0 {

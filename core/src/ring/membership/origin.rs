@@ -1,8 +1,9 @@
 //! This node's entry in the commit token, which describes its old ring, and the entries that it reads for recovery.
 //!
 //! For each old ring, recovery needs only the lowest aru, the highest delivered frame, and whether any member lacks
-//! frames. So in evensong's compact form of the token, all members of an old ring share one entry, and a node that is
-//! the only one from its old ring has an empty entry.
+//! frames. So in evensong's compact form of the token, the entries of all members of an old ring hold the same summary
+//! of those values. A node that is the only one from its old ring leaves its entry empty, because no other node
+//! recovers frames of that ring.
 
 use evensong_proto::ids::NodeId;
 
@@ -47,8 +48,8 @@ impl Origin<'_> {
         }
     }
 
-    /// Whether all entries are filled in, and the one at index `at` is as this run of the daemon wrote it, judging by
-    /// its ring id.
+    /// Whether every member has signed the token, and this node's entry, at index `at`, has the ring id that `sign`
+    /// would write. An entry with another id was not written by this run of the daemon.
     pub fn is_complete(&self, token: &CommitToken, at: usize) -> bool {
         let ring = if self.needs_no_entry(token) { Default::default() } else { self.entry.ring };
         token.memb_index as usize == token.addrs.len() && token.entries[at].ring == ring

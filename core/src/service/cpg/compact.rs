@@ -27,7 +27,8 @@ pub fn encode(group: &GroupName, pid: u32, out: &mut Vec<u8>) {
     out.extend_from_slice(name);
 }
 
-/// Reads the start of a message: its group, sending process and data offset. `None` if it has another form.
+/// Reads a compact header. Returns the group's name, the sender's pid and the offset at which the data starts, or
+/// `None` if `head` does not start with a complete compact header.
 #[inline(always)]
 pub fn decode(head: &[u8]) -> Option<(&[u8], u32, usize)> {
     let (&[a, b, c, len, pid @ ..], rest) = head.split_first_chunk::<FIXED>()?;

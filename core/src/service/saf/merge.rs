@@ -1,8 +1,9 @@
 //! Merges the SA Forum replicas of the partitions that have joined in a new ring. `docs/SAF.md` states the rule.
 //!
 //! A *side* is a set of members with equal replicas. Sides are ranked, and the higher side wins a conflict. The handles
-//! and locks of a node are taken only from that node's own side, so the merge also releases those of nodes that have
-//! left or restarted. Only a lock that may become an orphan outlives its node.
+//! and locks of a node are taken only from that node's own side. A node that has left has no side, and the side of a
+//! restarted node has none of its old handles and locks, so the merge releases them. The exception is a lock that was
+//! requested with `SA_LCK_LOCK_ORPHAN`: it stays held without a handle, as an *orphan*.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -105,8 +106,8 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> (Replica, Merge)
     (merged, rest)
 }
 
-/// Removes each granted lock that a higher side has released, already has, or blocks with another lock, and closes its
-/// handle. `held` are the locks that the higher sides have on this resource.
+/// Removes each granted lock of `resource` that a higher side has released, has a copy of, or blocks with a conflicting
+/// lock. Also closes the handle that owns the removed lock. `held` are the higher sides' locks on this resource.
 fn revoke(resource: &mut Object, held: &[Lock], higher: &[SideState], local: &mut Local) {
     let Body::Resource { locks } = &mut resource.header.body else { return };
     let mut losers = Vec::new();
@@ -168,7 +169,8 @@ fn plan_events(winner: &Object, loser: &Object, local: &Local) -> (Content, [Aud
     (Content::Events { once: local.obeys(Rule::EventsOnce) }, readers)
 }
 
-/// Plans to keep the messages that neither side has consumed. If both sides have a reader, the lower side's is closed.
+/// Plans to keep the messages that neither side has consumed. If both sides have the queue open for reading, closes the
+/// lower side's handle.
 fn plan_messages(
     winner: &Object,
     winner_saw: &Seen,

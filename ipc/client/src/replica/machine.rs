@@ -7,7 +7,8 @@ use crate::Member;
 /// A value that a [`Replica`](crate::Replica) keeps identical on several nodes. Its methods run on the replica's
 /// thread.
 ///
-/// Implement [`StateMachine`] instead if the value has local parts, or depends on which replicas there are.
+/// Implement [`StateMachine`] instead if the value has parts that are not replicated, or depends on which replicas are
+/// in the group.
 pub trait State: Sized + Send + 'static {
     /// The result of an update, for the caller that made it.
     type Output: Send + 'static;
@@ -28,9 +29,9 @@ pub trait State: Sized + Send + 'static {
 /// It learns which replica has sent each update and which replicas have departed, in the same order on all replicas. It
 /// also loads a snapshot in place, so it can keep local parts, such as a channel that tells the program about changes.
 ///
-/// A replica of release 0.3.0 does not support these notifications. While one is in the group,
-/// [`StateMachine::set_members`] is not called, and senders and stamps may differ between replicas. Rely on them only
-/// after all replicas are upgraded.
+/// A replica of release 0.3.0 does not track senders and departures. While one is in the group,
+/// [`StateMachine::set_members`] is not called, and the sender and stamp of an update may differ between replicas. Rely
+/// on members, senders and stamps only after all replicas are upgraded.
 pub trait StateMachine: Send + 'static {
     /// The result of an update, for the caller that made it.
     type Output: Send + 'static;
@@ -111,8 +112,9 @@ impl fmt::Display for ReplicaId {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Stamp {
     /// Grows whenever the replicas may have [lost updates](crate::Loss). If no replica remembers the previous value,
-    /// the new one comes from the system clocks. It is then greater only if the clocks differ by less than the time
-    /// since the previous start.
+    /// the new one comes from the latest start time among the replicas, each measured by its own node's system clock.
+    /// It is then certain to be greater only if the nodes' clocks differ by less than the time between the starts of
+    /// the earlier replicas and of the current ones.
     pub history: u64,
     /// Grows with each update, read and change of the group.
     pub position: u64,

@@ -8,7 +8,7 @@ use crate::check::Property;
 use crate::options::{Corosync, Options};
 use crate::run::{run, Outcome};
 
-/// A failure that overload can cause, without the nodes, times and counts that differ between runs.
+/// A kind of failure that overload can cause. It omits node ids, times and counts, which differ between runs.
 #[derive(Debug, PartialEq, Eq)]
 enum Symptom<'a> {
     Violated(Property),

@@ -8,6 +8,8 @@ use evensong_sim::run::{run, Outcome};
 use evensong_sim::scenario::{rounds, Scenario};
 use evensong_sim::workload::{Spec, FLOOD};
 
+/// Every second host is limited to one output per 20 µs, or to eight per 300 µs. A random fault can therefore occur
+/// when a node has delivered only some of the ordered messages.
 #[test]
 fn faults_strike_between_any_two_deliveries() {
     for profile in [Profile::Mixed, Profile::Membership, Profile::Saf] {

@@ -100,7 +100,8 @@ fn b45_every_partition_of_a_cluster() {
 }
 
 /// Case B45: a partition keeps its quorum state when its ring forms again, even if synchronization is interrupted in
-/// between. The other members of the last quorate ring may still be quorate elsewhere.
+/// between. In particular, it must not gain quorum that way, because the other members of the last quorate ring may
+/// still be quorate in their own partition.
 #[test]
 fn b45_partitions_that_form_their_rings_again() {
     for (count, mixed) in (2..=6).map(|count| (count, false)).chain((2..=5).map(|count| (count, true))) {
@@ -163,9 +164,10 @@ fn random_history(count: u32) -> impl Strategy<Value = Vec<Step>> {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// In any history, no two partitions are quorate, and the members of a partition agree. With a tie-breaker, the
-    /// test merges the cluster after each split. Without that merge, halves that remember different memberships could
-    /// each contain the tie-breaker node that they remember.
+    /// In any history, at most one partition is quorate at a time, and the members of a partition agree. With a
+    /// tie-breaker, the test merges the cluster after each split. The tie-breaker node is chosen from the latest
+    /// quorate ring that a partition remembers. So without the merge, two halves could remember different rings, choose
+    /// different nodes, and both win the tie.
     #[test]
     fn never_two_with_quorum((count, which, random_history) in (2..=6_u32, 0..10_usize).prop_flat_map(|(count, which)| {
         (Just(count), Just(which), random_history(count))

@@ -10,8 +10,8 @@ use super::Job;
 
 /// The most jobs that are claimed but not yet consumed. It bounds each thread's memory.
 pub const LOOKAHEAD: usize = 8;
-/// How long the event loop spins for a worker's output before it repeats the job. This is about the time for sealing
-/// two bursts with aes256/sha256.
+/// How long the event loop spins for a worker's output before it runs that job itself. This is about the time that it
+/// takes to encrypt and authenticate two bursts with aes256/sha256.
 const STALL: Duration = Duration::from_micros(150);
 
 /// Jobs are claimed in order. The counters only divide the work; the mutexes publish the outputs.
@@ -35,7 +35,8 @@ impl<J: Job> Round<J> {
             return false;
         };
         let output = buffers.run(&self.jobs[index]);
-        // No worker touches the slot of a job that the event loop claimed, so this cannot block the event loop.
+        // The event loop calls this function too. It cannot block on this lock, because no worker touches the slot of a
+        // job that the event loop has claimed.
         if let Ok(mut slot) = self.outputs[index].lock() {
             *slot = Some(output);
         }
@@ -47,7 +48,8 @@ impl<J: Job> Round<J> {
     pub fn lead(&self, buffers: &mut Buffers, wake: impl Fn(), mut consume: impl FnMut(&J, J::Output)) -> bool {
         let (mut own, mut stalled) = (0, false);
         for (index, (job, slot)) in self.jobs.iter().zip(&self.outputs).enumerate() {
-            // Workers sleep at the end of the lookahead, and are woken once half of it is free.
+            // A worker sleeps when all jobs within the lookahead are claimed. Wake the workers once fewer than half of
+            // `LOOKAHEAD` jobs are claimed and not yet consumed, if any job is still unclaimed.
             if self.claimed.load(Relaxed) < self.jobs.len().min(index + LOOKAHEAD / 2) {
                 wake();
             }

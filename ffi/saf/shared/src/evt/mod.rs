@@ -42,8 +42,8 @@ impl Api for Events {
     }
 
     fn release(&self, is_closed: &dyn Fn(&Object) -> bool) {
-        // Use a timeout, because a signal handler that finalizes the session may have interrupted the holder of the
-        // lock.
+        // A signal handler that finalizes the session may have interrupted the thread that holds the lock. Waiting
+        // without a timeout would then deadlock.
         if let Some(mut inbox) = evensong_connection::lock_with_timeout(&self.inbox) {
             inbox.release(is_closed);
         }

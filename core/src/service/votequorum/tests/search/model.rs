@@ -19,7 +19,7 @@ const LATER: Instant = Instant(1 << 50);
 pub enum Action {
     /// A ring forms, and the device, if any, refuses its vote.
     Form,
-    /// A ring forms. The device votes on its first member and times out on the others.
+    /// A ring forms. The ring's first member gets the device's vote, and on the other members the device times out.
     FormWithVote,
     /// A ring forms and outlasts `last_man_standing_window`.
     FormAndExpire,
@@ -44,7 +44,8 @@ pub enum Action {
     CancelWait(u8),
 }
 
-/// The cases in "When two partitions can be quorate" in docs/QUORUM.md. None allows the members of a ring to disagree.
+/// The cases in "When two partitions can be quorate" in docs/QUORUM.md. Even in these cases, the members of one ring
+/// must agree on quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Exception {
     TwoNode,
@@ -104,7 +105,8 @@ impl Host {
         (!view.synchronizing).then(|| (view.ring, view.members.iter().map(|node| 1 << (node.0 - 1)).sum()))
     }
 
-    /// Whether no exception or change of configuration can justify a loss of quorum.
+    /// Whether nothing on this node can justify a loss of quorum: no exception other than `TwoNode` applies, the node
+    /// uses the initial configuration file, and it has no unsent messages.
     pub fn is_ordinary(&self) -> bool {
         matches!(self.exception, None | Some(Exception::TwoNode)) && self.file == 0 && self.queue.is_empty()
     }
@@ -385,8 +387,9 @@ impl<'a> Runner<'a> {
             return Some(Exception::LastManWithoutWait);
         }
         let is_low = file.nodes.is_empty() && file.expected_votes < Some(self.setup.nodes as u32);
-        // File 1 omits the last node. Two nodelists that differ by one node normally have overlapping majorities. In
-        // the cases below they may not, because the unlisted node can help to form a majority of the shorter list.
+        // File 1 omits the last node. If two nodelists differ by one node, a majority of one normally overlaps every
+        // majority of the other. But the unlisted node can help to form a majority of the shorter list. So two disjoint
+        // rings may be quorate if the number of nodes is even, or with `two_node`, a tie-breaker or a quorum device.
         let is_short = host.file == 1
             && (self.setup.nodes.is_multiple_of(2)
                 || file.two_node && file.nodes.len() <= 2
