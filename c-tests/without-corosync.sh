@@ -22,7 +22,8 @@ if [ "${1-}" != --inside ]; then
 fi
 account=$2 scratch=$3
 
-# Removes the files from an overlay of /usr, which only this namespace sees.
+# Mounts an overlay on /usr, which only this namespace sees, and removes the files of corosync, libqb and their
+# dependents from it.
 hide_corosync() {
 	local packages='^(corosync|libcorosync|lib(cfg|cmap|cpg|quorum|sam|votequorum|qb|knet)[0-9-]|pacemaker|dlm-|sbd$|booth)'
 	mkdir "$scratch/upper" "$scratch/work"

@@ -120,7 +120,7 @@ fn each_library_exports_exactly_what_is_listed() {
 fn each_function_of_a_library_with_a_development_link_has_a_manual_page() {
     for library in libraries().iter().filter(|library| library.link.is_some()) {
         for function in read(&stage::lib().join(&library.full_name)).exported.keys() {
-            // Legacy headers map the documented name to this symbol.
+            // Some legacy headers rename `evs_initialize` to `evs_initialize_2009_04`, which has no page of its own.
             let function = function.replace("evs_initialize_2009_04", "evs_initialize");
             let page = fs::read_to_string(stage::usr().join(format!("share/man/man3/{function}.3")));
             // `tools/headers` generates the pages.
@@ -143,7 +143,7 @@ fn manual_pages_are_indexed_and_format_without_warnings() {
         let entry = format!("{}: \"{} - ", page.display(), page.file_stem().expect("a name").display());
         assert!(index.stdout.contains(&entry), "lexgrog did not print the entry {entry}");
     }
-    // The formatter behind `man --warnings`, started once for all pages.
+    // `man --warnings` uses groff. Run groff directly, so that one process checks all pages.
     let formatted = run(Program::new("groff").args(["-man", "-t", "-Tutf8", "-ww", "-z"]));
     assert_eq!(formatted.expect_success().stderr, "");
 }
@@ -187,8 +187,8 @@ fn each_library_exports_the_symbols_of_every_upstream_release() {
             .unwrap_or_else(|| panic!("{} is not an upstream soname", library.soname));
         for (function, node) in wanted {
             let own = exported.get(*function);
-            // `node` is the symbol version that upstream had, or "-" for none. A default version also satisfies a
-            // program that was linked without symbol versions.
+            // `node` is the symbol version that upstream had, or "-" for none. For "-", any export without the `@`
+            // prefix will do, because a default version also satisfies a program that was linked without versions.
             let is_provided = own
                 .into_iter()
                 .flatten()
@@ -239,7 +239,7 @@ fn each_library_exports_the_symbols_of_the_installed_corosync_library() {
 }
 
 #[test]
-fn archives_hold_each_function_and_no_version() {
+fn archives_hold_each_function_without_symbol_versions() {
     for library in libraries() {
         let Some(archive) = &library.archive else { continue };
         let path = stage::lib().join(archive);
@@ -274,7 +274,7 @@ fn read_needed(program: &Path) -> BTreeSet<String> {
 }
 
 /// Compiles a program with the flags that pkg-config prints for `arguments`, and runs it. `name` goes into the
-/// program's file name, and "static" also selects static linking.
+/// program's file name. If `name` is "static", the program is linked statically.
 fn by_pkg_config(arguments: &[&str], name: &str) {
     let source = compile::source("harness/everything.c");
     let output = stage::scratch().join(format!("pkgconfig-{name}-{}", std::process::id()));

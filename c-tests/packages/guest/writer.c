@@ -1,9 +1,12 @@
 /*
  * writer FILE ACKNOWLEDGEMENTS - append numbered records to a file that all nodes share, until SIGTERM.
  *
- * A record takes its number from the file's size under a POSIX lock, which dlm_controld orders through CPG. If two
- * nodes ever hold that lock together, one overwrites the other's record. Each record is acknowledged after fsync.
- * A record fills a file system block, so that a node always has allocations in its GFS2 journal when it fails.
+ * The writer takes a POSIX lock, which dlm_controld grants in the order of its CPG messages, and derives the record's
+ * number and offset from the file's size. If two nodes ever hold that lock together, one therefore overwrites the
+ * other's record. After fsync, the writer acknowledges the record by writing its line to ACKNOWLEDGEMENTS.
+ *
+ * A record fills a file system block, so each append allocates a block. A node that fails therefore always has
+ * allocations in its GFS2 journal, which another node must replay.
  */
 #define _GNU_SOURCE
 #include <err.h>

@@ -82,7 +82,7 @@ fn receive(socket: &UdpSocket) -> Vec<u8> {
 }
 
 #[test]
-fn a_peer_with_other_crypto_is_dropped_counted_and_named() {
+fn packets_with_other_crypto_settings_are_dropped_counted_and_logged() {
     let encrypted = || config(&[0]);
     // Each case is evensong's configuration, corosync's configuration, and a word that evensong's log must contain.
     let cases = [
@@ -192,8 +192,8 @@ fn case_b77_impossible_and_unfinished_fragments() {
     cluster.assert_undisturbed();
 }
 
-/// Diverts every fifth large packet for node 1 to a relay socket, which truncates it and sends it on. `cause` is the
-/// counter of dropped packets that truncated headers must raise.
+/// Diverts every fifth large packet for node 1 to a relay socket, which truncates it and sends it on. Before that, it
+/// sends packets that end inside the knet header, which node 1 must count as dropped for `cause`.
 fn truncation(config: Config, cause: &str) {
     let Some(mut cluster) = pair(config) else { return };
     let sender = Sender::on(cluster.node(2));

@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 
 use crate::life::{config, logged, member, program, until};
 
-/// Starts clients of all kinds: 50 idle connections, five that send continuously, and one that is stopped.
+/// Starts clients of all kinds: 50 idle connections, five that send continuously, and one suspended by `SIGSTOP`.
 fn clients_of_all_kinds(daemon: &Daemon) -> Vec<Running> {
     let mut idle = daemon.client(&program("life/idle.c")).args(["40", "10"]).spawn();
     idle.expect_line("open 50");
@@ -65,7 +65,7 @@ fn case_b85_timed_a_stop_ends_with_success() {
         let mut daemon = Setup::default().config(&config("reader_timeout_ms: 60000")).start();
         let _deaf = member(&daemon, &["held", "deaf=1"]);
         let _sending = member(&daemon, &["held", "send=100000", "quiet=1"]);
-        // Let the member that does not read block the sender.
+        // Wait until flow control blocks the sender because the other member does not read.
         std::thread::sleep(Duration::from_millis(300));
         let (status, took) = daemon.stop();
         assert!(status.success() && took < Duration::from_secs(5), "{status} after {took:?}");
@@ -91,7 +91,8 @@ fn case_b85_a_start_while_the_old_one_stops_is_refused_or_serves() {
     for _ in 0..5 {
         let _clients = clients_of_all_kinds(&daemon);
         daemon.signal(Signal::SIGTERM);
-        // The new daemon is refused while the old one runs. If the old one has already exited, the new one starts.
+        // While the old daemon still runs, the new one exits with status 18 (`ALREADY_RUNNING`). If the old one has
+        // already exited, the new one starts.
         let mut early = daemon.program_line().spawn();
         let began = Instant::now();
         let refused = loop {

@@ -49,7 +49,8 @@ pub fn run(file: Option<&Path>, as_json: bool) -> Result<u8, Failure> {
     Ok(exit_status(&snapshot))
 }
 
-/// Replaces the secret key in the active configuration and in the changes from the file.
+/// Replaces the secret key with `MASK`: in the active configuration, of which `config` and `map` are two copies, and in
+/// the `changes` that a reload of the file would make.
 fn hide_secret(config: &mut [(String, Value)], map: &mut Map, changes: &mut [MapEdit]) {
     map.refresh(SECRET, Value::text(MASK));
     let in_file = changes.iter_mut().filter_map(|change| match change {
@@ -63,7 +64,7 @@ fn hide_secret(config: &mut [(String, Value)], map: &mut Map, changes: &mut [Map
     }
 }
 
-/// A key that a reload would change, with its active value and its value in the file.
+/// A cmap key that a reload would change, with its active value and its value in the file.
 fn difference<'a>(change: &'a MapEdit, map: &'a Map) -> Option<(&'a str, Option<&'a Value>, Option<&'a Value>)> {
     match change {
         MapEdit::Set { key, value } => Some((key, map.get(key), Some(value))),

@@ -1,8 +1,9 @@
 //! The interface between the node and its control services, which are all services except cpg and evs.
 //!
-//! A service is called for requests, ring messages, membership changes, cmap changes and timers. It reads from a
-//! [`Context`] and leaves its effects there. Services never call each other: they share only cmap, the quorum state
-//! ([`Verdict`]) and the ring's message order.
+//! A service is called for requests, ring messages, membership changes, cmap changes and timers. It reads the node's
+//! state from a [`Context`], and puts its outputs and messages into the same context.
+//!
+//! Services never call each other: they share only cmap, the quorum state ([`Verdict`]) and the ring's message order.
 
 use std::any::Any;
 use std::collections::VecDeque;
@@ -36,7 +37,7 @@ pub struct Outgoing {
 }
 
 impl Outgoing {
-    /// A message with neither flag set. `encode` starts with [`wire::begin`].
+    /// A message with neither flag set. `encode` writes the bytes, and must first call [`wire::begin`].
     pub fn new(encode: impl FnOnce(&mut Vec<u8>)) -> Outgoing {
         let mut bytes = Vec::new();
         encode(&mut bytes);
@@ -224,7 +225,7 @@ pub trait ControlService: Any + Debug + Send {
         0
     }
 
-    /// Service synchronization has ended. Lists the members that announced capabilities, with their flags.
+    /// Service synchronization has ended. `members` lists the nodes that announced capabilities, with their flags.
     fn on_synchronized(&mut self, _members: &[(NodeId, u64)], _context: &mut Context<'_>) {}
 
     /// What the service currently needs from the node.
@@ -232,7 +233,8 @@ pub trait ControlService: Any + Debug + Send {
         Demand::default()
     }
 
-    /// Takes the next message of about `size` bytes, when the ring can send one. Never called during synchronization.
+    /// Returns the service's next message, of about `size` bytes. The node calls this when the ring can send a message,
+    /// but never during synchronization.
     fn poll_message(&mut self, _size: usize, _now: Instant) -> Option<Outgoing> {
         None
     }
@@ -244,7 +246,8 @@ pub trait ControlService: Any + Debug + Send {
     }
 
     /// The fast path for requests without a reply. Returns true if the service appended the request to work that is
-    /// already pending, which must have no other effect. Otherwise the request goes to [`ControlService::on_request`].
+    /// already pending. Appending it must have no other effect. If the result is false, the request goes to
+    /// [`ControlService::on_request`].
     fn batch(&mut self, _client: ClientId, _request: &ControlRequest) -> bool {
         false
     }

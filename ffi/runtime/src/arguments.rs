@@ -31,7 +31,7 @@ pub unsafe fn array<'a, T>(start: *const T, len: usize) -> Result<&'a [T], Statu
     if start.is_null() || len > isize::MAX as usize / size_of::<T>() {
         return Err(Status::InvalidParam);
     }
-    // SAFETY: the caller guarantees that the pointers are valid.
+    // SAFETY: `start` is not NULL, so the caller guarantees that it points to `len` entries.
     Ok(unsafe { std::slice::from_raw_parts(start, len) })
 }
 
@@ -67,7 +67,8 @@ pub unsafe fn output<T>(out: *mut T, make: impl FnOnce() -> Result<T, Status>) -
 }
 
 /// Copies bytes for a callback into a buffer with 8-byte alignment, so that the client can cast it to any numeric type.
-/// A zero word follows them, so a client that reads from an empty value gets 0 instead of invalid memory.
+/// A zero word follows the bytes, so that a client that reads a number from an empty value gets 0 and stays within the
+/// buffer.
 pub fn aligned(bytes: &[u8]) -> Vec<u64> {
     let words = bytes.chunks(8).map(|chunk| {
         let mut word = [0; 8];

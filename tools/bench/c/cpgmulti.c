@@ -3,9 +3,9 @@
  * processes flood many cpg groups at once.
  *
  * Process i runs cpgbench's loop (see flood.h) in group i modulo GROUPS. It receives all messages of its group, but
- * counts only its own. The parent forks the processes, each of which makes its own connection. It waits until all have
- * joined, and starts and stops them at the same time, in one round per size. If one fails, dies or hangs, all are
- * killed and the run fails.
+ * counts only its own. The parent forks the processes, each of which makes its own connection. When all have joined,
+ * the parent runs one round per size, in which all processes start together and stop together. If a process fails, dies
+ * or hangs, all are killed and the run fails.
  *
  * The result is the total rate, and the slowest process's rate compared with the median and the fastest. The default is
  * 10 processes in 10 groups, with 64 bytes for ten seconds.
@@ -19,7 +19,7 @@
 #include <sys/wait.h>
 
 #define PROCESSES_MAX 4096
-/* The time limit for all processes to join, to receive their last messages, and to exit. */
+/* The time limit for each of three waits: until all processes join, receive their last messages, and exit. */
 #define TIMEOUT_SECONDS 60.0
 
 /* The state of one child, written only by that child. */
@@ -144,7 +144,7 @@ static void __attribute__((noreturn)) child(int index, pid_t parent)
 	signal(SIGINT, SIG_DFL);
 	signal(SIGTERM, SIG_DFL);
 	signal(SIGHUP, SIG_DFL);
-	/* Die when the parent exits, even if it is killed. */
+	/* Die when the parent ends, even if the parent is killed and cannot clean up. */
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
 		_exit(1);
 	if (data == NULL)

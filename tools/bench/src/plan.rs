@@ -125,7 +125,8 @@ pub struct Extent {
 }
 
 impl Extent {
-    /// Whether only the cases that the documentation shows are run, as in a plain `make bench` and with `--publish`.
+    /// Whether the run is limited to the cases that appear in the documentation. That is so for `make bench` without
+    /// options, and with `--publish`.
     pub fn is_selective(self) -> bool {
         matches!(self.level, Level::Default | Level::Publish)
     }
@@ -182,8 +183,9 @@ fn throughput(section: Section, program: &'static str, size: usize, extent: Exte
     }
 }
 
-/// Alternates plainloop and cpgbench, because a machine's speed drifts within minutes. The rate of a run depends on
-/// which CPUs its threads are placed on, so this section uses many short runs.
+/// Alternates plainloop and cpgbench, so that both are equally affected when the machine's speed drifts, as it does
+/// within minutes. The rate of a run depends on which CPUs its threads are placed on, so this section uses many short
+/// runs to sample many placements.
 fn plain(size: usize, extent: Extent) -> Vec<Test> {
     let once = Extent { runs: 1, ..extent };
     let pair = |_| {
@@ -217,8 +219,8 @@ fn multi(size: usize, processes: usize, groups: usize, extent: Extent) -> Test {
     }
 }
 
-/// Measures a group while a member of another group has stopped reading. The run is short, so that the daemon does not
-/// disconnect that member.
+/// Measures the throughput of a cpg group while a member of another group has stopped reading. The run is short, so
+/// that the daemon does not disconnect that member.
 fn beside(size: usize, extent: Extent) -> Test {
     let seconds = extent.seconds.min(3.0);
     Test {

@@ -25,7 +25,8 @@ pub struct Session {
     pub corosync: Option<Side>,
     /// Another evensong build, from `--baseline`.
     pub baseline: Option<Side>,
-    /// Whether to compare with corosync, which may be able to run in namespaces even if the field `corosync` is `None`.
+    /// Whether to compare with corosync; false with `--vs none`. This can be true while the field `corosync` is `None`,
+    /// because corosync may still be able to run inside network namespaces.
     pub compare: bool,
     pub realtime: bool,
     /// An error if this host cannot create the network namespaces for several nodes.
@@ -77,13 +78,13 @@ impl Session {
 
     /// Whether the baseline is release 0.1.0, which some goals are relative to.
     pub fn baseline_is_first_release(&self) -> bool {
-        // Later development builds have the same version number, so the release is recognized by its libraries.
+        // Later development builds have the same version number. The release differs from them in lacking libevs.so.3.
         let lacks_later_libraries =
             |usr: &Path| usr.join("lib/libevs.so.2").exists() && !usr.join("lib/libevs.so.3").exists();
         self.baseline.as_ref().and_then(Side::usr).is_some_and(lacks_later_libraries)
     }
 
-    /// Records a daemon's version and scheduling class, and checks that clients get its library.
+    /// Records a daemon's version and scheduling class, and checks that its clients would load the right libcpg.
     pub fn record_daemon(&self, side: &Side, pid: u32) -> Result<(), String> {
         if !self.daemons.borrow().contains_key(side.name) {
             let mut facts = facts(side, pid, &self.program("cpgbench"))?;
@@ -151,8 +152,8 @@ impl Session {
         report.rows.push(row);
     }
 
-    /// Runs one program once on one daemon and returns its last JSON line. If that line has a histogram of round-trip
-    /// times, the result has their percentiles.
+    /// Runs one program once as a client of `daemon`, and returns the last JSON line that it prints. If that line has a
+    /// histogram of round-trip times, the result has their percentiles.
     pub fn call(&self, daemon: &Daemon, program: &str, arguments: &[String], seconds: f64) -> Result<Value, String> {
         let client = daemon.client(&self.program(program)).args(arguments);
         let limit = Duration::from_secs_f64(seconds * 4.0 + 30.0);
@@ -265,7 +266,8 @@ fn facts(side: &Side, pid: u32, program: &Path) -> Result<Facts, String> {
     })
 }
 
-/// Turns a panic into an error with the first line of its message. Labs panic when a ring does not form.
+/// Turns a panic into an error with the first line of its message. This is needed because a `Lab`, the test
+/// cluster in network namespaces, panics when its ring does not form.
 pub fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(run)).map_err(|panic| {
         let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());

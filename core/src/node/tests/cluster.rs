@@ -252,7 +252,8 @@ fn three_nodes_form_a_ring_and_agree() {
     assert_eq!(first, cluster.take(3));
 }
 
-/// While `awaits_token` is true, the daemon may stop polling clients, so the token must then really come soon.
+/// While `awaits_token` is true, the daemon may sleep briefly without asking its clients to wake it, because their
+/// messages could not leave anyway. It must therefore be true only if the token comes soon.
 #[test]
 fn a_node_knows_whether_the_token_comes_soon() {
     let mut cluster = Cluster::new(&[1, 2, 3]);
@@ -260,7 +261,7 @@ fn a_node_knows_whether_the_token_comes_soon() {
     cluster.join(2);
     cluster.run(500);
     let waiting = |cluster: &Cluster| cluster.nodes.values().filter(|node| node.awaits_token()).count();
-    assert_eq!(waiting(&cluster), 0, "no node may await the token of an idle ring, which can stay away for long");
+    assert_eq!(waiting(&cluster), 0, "no node may await the token on an idle ring, where it can be held for long");
     cluster.mcast(2, &vec![7; 20_000], Guarantee::Agreed);
     assert!(cluster.nodes[&2].has_room());
     cluster.run(1);
@@ -294,8 +295,8 @@ fn an_idle_ring_takes_a_message_at_once() {
     }
 }
 
-/// Depending on the step in which frames are dropped, the sender's hold cancel is lost, or the token that the cancel
-/// has released.
+/// On an idle ring, a sender asks the holder for the token with a hold cancel frame. Depending on the step in which
+/// frames are dropped, either that frame is lost, or the token is lost after the holder has released it.
 #[test]
 fn an_idle_ring_takes_a_message_soon_when_frames_are_lost() {
     let ids = [1, 2, 3];
@@ -403,7 +404,8 @@ fn an_orderly_stop_is_seen_at_once() {
     assert_eq!(cluster.take(3).last().map(String::as_str), Some("[1/0 3/0] -2/3 +"));
 }
 
-/// A busy node reads the token that confirms a safe message and, in the same batch, another node's leave message.
+/// Node 2 reads a token and node 3's leave message in one batch, as a busy node would. The token may confirm a safe
+/// message. Nodes 1 and 2 must agree on whether they deliver that message before or after the configuration change.
 #[test]
 fn all_nodes_deliver_a_safe_message_on_the_same_side_of_a_change() {
     let frame_to_second = |cluster: &mut Cluster, kind: FrameType| {
@@ -447,7 +449,7 @@ fn all_nodes_deliver_a_safe_message_on_the_same_side_of_a_change() {
     assert!((1..20).contains(&before_change), "{before_change}");
 }
 
-/// Half of a cluster continues when its quorum device votes. Until then, or until the device times out, service
+/// After a cluster of two has split, each node waits until its quorum device votes or times out. Meanwhile, service
 /// synchronization does not complete and no client may send.
 #[test]
 fn even_a_ring_of_one_waits_for_its_quorum_device() {

@@ -5,12 +5,13 @@
 
 use crate::time::{Instant, Span};
 
-/// A ring without progress for this long has stalled. The value does not shrink with the failure timeout, because a
-/// busy machine can delay the token by more than the polling interval of a short timeout.
+/// A ring without progress for this long has stalled. The interval at which members are polled shrinks with the
+/// failure timeout, but this value does not: with a short timeout, a machine that is merely busy can delay the token by
+/// more than that interval.
 pub const STALL: Span = Span::from_millis(600);
 
-/// The part of each stall that is not charged. The token may have been held before the fault began, and is
-/// retransmitted only some time after the fault has ended.
+/// The part of each stall that is not charged, because a stall can be longer than the fault that caused it. The token
+/// may have been held before the fault began, and is retransmitted only some time after the fault has ended.
 pub const UNCHARGED: Span = Span::from_millis(300);
 
 /// One period without progress.
@@ -46,7 +47,8 @@ impl Stall {
 #[derive(Debug, Default)]
 pub struct StallClock {
     progress: Instant,
-    /// The stall limit counts from here, if that is after the last progress.
+    /// When `restart_wait` was last called. The *stall limit*, the longest that a single stall may last, counts from
+    /// this time or from `progress`, whichever is later.
     restarted: Instant,
     current: Option<Stall>,
 }
@@ -83,8 +85,8 @@ impl StallClock {
         now.since(self.progress.max(self.restarted))
     }
 
-    /// Restarts the time that counts towards the stall limit: after each rejection, while a quorum device is awaited,
-    /// and when the limit has been enforced.
+    /// Restarts the time that counts towards the stall limit. The monitor calls this when it rejects a member, while a
+    /// quorum device is awaited, and when it forms a new ring because the limit was reached.
     pub fn restart_wait(&mut self, now: Instant) {
         self.restarted = now;
     }

@@ -1,5 +1,5 @@
-//! The ring messages of the SA Forum services (service 21). Each node sends one stream of records per ring, which may
-//! be split into messages at any byte.
+//! The ring messages of the SA Forum services (service 21). On each ring, every node sends one stream of records. The
+//! stream may be split into messages at any byte.
 //!
 //! | offset | width | field |
 //! |---|---|---|
@@ -38,7 +38,7 @@ coded_struct! {
 }
 
 coded! {
-    /// A part of a state transfer. `now` is the sender's clock, to which the timers refer.
+    /// A part of a state transfer. `now` is the sender's current time; the transferred timers use the same clock.
     pub enum State {
         1 => Object { now: u64, header: Header, references: Vec<Reference> },
         /// An entry of the last object. The record's tail holds the start of its data.
@@ -63,10 +63,11 @@ coded! {
         /// The tail is a list of events that have no retention time. `session` and `handle` identify their publisher.
         6 => Events { session: u64, handle: u64 },
         7 => Expire { timers: Vec<Expired> },
-        /// Whether publishers must wait for a subscriber of this node.
+        /// Whether publishers must pause because the sending node has fallen behind: either one of its subscribers, or
+        /// its matching of events to subscriptions.
         8 => Pause { on: bool },
-        /// The fraction of the memory limits that the sender can hold has changed to `steps` 256ths. The record is sent
-        /// only if all participating nodes have announced such a fraction.
+        /// The sender now has enough memory for `steps` 256ths of the services' full memory limits. The record is sent
+        /// only if all participating nodes have announced such a fraction in their capability flags.
         9 => Share { steps: u32 },
     }
 }

@@ -12,7 +12,8 @@ use evensong_proto::Value;
 use super::compress::{Compression, Model};
 use crate::net::plan::{LinkConfig, NetConfig};
 
-/// The settings for the resolved `peers` and the active key.
+/// The engine's settings. `peers` have their addresses resolved, and `overhead` is the bytes that encryption with the
+/// active key adds to a packet.
 pub fn for_engine(config: &NetConfig, peers: Vec<PeerSettings>, overhead: Overhead) -> Settings {
     let span = |duration: Duration| Span(duration.as_nanos() as u64);
     let link = |link: &LinkConfig| LinkSettings {
@@ -34,7 +35,7 @@ pub fn for_engine(config: &NetConfig, peers: Vec<PeerSettings>, overhead: Overhe
     }
 }
 
-/// Takes over the values that clients can change at run time.
+/// Copies the settings that clients can change at run time from cmap into `config`.
 pub fn apply_map(config: &mut NetConfig, map: &Map) {
     let value = |name: &str| map.get(&format!("runtime.config.totem.{name}"));
     let number = |name: &str| value(name).and_then(Value::as_u64);
@@ -60,8 +61,8 @@ pub fn apply_map(config: &mut NetConfig, map: &Map) {
     }
 }
 
-/// The addresses whose packets are dropped. `evensong sandbox` lists them in a cmap key to simulate a partition. Only
-/// loopback addresses count, so that key cannot split a real cluster.
+/// The addresses whose packets are dropped. `evensong sandbox` lists them in a cmap key to simulate a partition. Any
+/// address other than a loopback address is ignored, so the key cannot split a real cluster.
 pub fn cut_off(map: &Map) -> Vec<IpAddr> {
     let words = map.get(DROP_FROM_KEY).and_then(Value::as_text).unwrap_or_default().split_whitespace();
     words.filter_map(|word| word.parse().ok()).filter(IpAddr::is_loopback).collect()

@@ -9,10 +9,10 @@
 //! | udp | send | own address, port - 1 | sends everything; multicast loopback is off |
 //!
 //! Frames to a host that is down count against their socket's send buffer for seconds. So with udpu each peer has its
-//! own socket, as in corosync, and a dead peer cannot block the others. corosync sends tokens from yet another socket;
-//! evensong does not, which is compatible because receivers check only the source address. From one socket, the frames
-//! and the token that follows them are one flow. They keep their order in a network that spreads flows over several
-//! paths, and can leave in one system call.
+//! own socket, as in corosync, and a dead peer cannot block the others. corosync sends tokens from yet another socket.
+//! Evensong sends them from the peer's socket, which is compatible because receivers do not check the source port. The
+//! frames and the token that follows them are then one flow, so they keep their order in a network that spreads flows
+//! over several paths. They can also leave in one system call.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::io;
@@ -169,8 +169,8 @@ fn join(socket: &Socket, config: &NetConfig, group: IpAddr, own: IpAddr, index: 
     }
     match (group, own) {
         (IpAddr::V4(group), IpAddr::V4(own)) => {
-            // Otherwise the socket also receives groups that other sockets have joined. Very old kernels lack the
-            // option.
+            // By default, a socket also receives the multicasts of groups that other sockets have joined. An error is
+            // ignored, because very old kernels lack the option that turns this off.
             let _old = socket.set_multicast_all_v4(false);
             socket.join_multicast_v4(&group, &own)
         }

@@ -1,5 +1,5 @@
-//! Adapts the shared libevs implementation to `libevs.so.4`, which has two callback ABIs. `Generation` is the trait for
-//! one ABI version of the library.
+//! Adapts the shared libevs implementation to `libevs.so.4`, which has two callback ABIs. The shared code calls each
+//! soname's callbacks through the trait `Generation`, and `Callbacks` implements it here for both ABIs.
 
 use std::thread::LocalKey;
 
@@ -62,7 +62,7 @@ impl Generation for Callbacks {
             Callbacks::Early(callbacks) => return unsafe { callbacks.on_message(message) },
         };
         if let Some(call) = callbacks.evs_deliver_fn {
-            // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
+            // SAFETY: the client supplied the callback, and the caller guarantees that the message is valid.
             FIRST_MESSAGE.run(|| unsafe { call(handle, message.node, message.start, message.len) });
         }
     }
@@ -76,7 +76,7 @@ impl Generation for Callbacks {
         let Some(call) = callbacks.evs_confchg_fn else { return };
         let ring = evs_ring_id { nodeid: change.ring.rep.0, seq: change.ring.seq };
         let Configuration { members, left, joined, .. } = change;
-        // SAFETY: the client supplied the callback, and the caller guarantees its arguments.
+        // SAFETY: the client supplied the callback, and the caller guarantees that the three lists are valid.
         FIRST_CONFIGURATION.run(|| unsafe {
             call(handle, members.start, members.len, left.start, left.len, joined.start, joined.len, &raw const ring);
         });

@@ -10,7 +10,7 @@ use crate::{Decode, Record, RingChange};
 /// An event of a cpg connection.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Event<'a> {
-    /// A message to the group of the latest [`Event::GroupChange`].
+    /// A message. It does not name its group, which is that of the latest [`Event::GroupChange`].
     Message(Message<'a>),
     /// Processes have joined or left the group.
     GroupChange(GroupChange<'a>),

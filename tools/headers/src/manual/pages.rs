@@ -1,4 +1,4 @@
-//! Composes the pages of one library.
+//! Composes the manual pages of one library from its C header: an overview, and a page for each function.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ impl Api {
         Ok(Api { library, title: title.to_owned(), functions, definitions, examples: root.join("examples") })
     }
 
-    /// The name and source of each page.
+    /// The name and the roff source of each page.
     pub fn pages(&self) -> Result<Vec<(String, String)>, String> {
         let mut pages = vec![(self.library.overview.to_owned(), self.overview()?)];
         for function in &self.functions {
@@ -56,7 +56,8 @@ impl Api {
         page.section("SYNOPSIS");
         page.code(&format!("#include <{}>", self.library.header));
         prototype.into_iter().for_each(|code| page.code(code));
-        // If the pages refer to `cs_strerror`, also name libcorosync_common, which has that function.
+        // If the library's text on return values mentions `cs_strerror`, the build flags must also cover
+        // libcorosync_common, which has that function.
         let common = if self.library.returns.contains("cs_strerror") { " libcorosync_common" } else { "" };
         page.text(&format!("Build with `pkg-config --cflags --libs {}{common}`.", self.library.name), &|_| false);
         page.section("DESCRIPTION");

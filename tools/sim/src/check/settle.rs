@@ -1,6 +1,6 @@
 //! The checks for the end of a run, when the faults are over. The cluster must *settle*: all running nodes form one
 //! ring, deliver all messages and agree on the group members. Safe messages must have reached all members that did not
-//! fail, and the partitions of each split ring must have kept one order.
+//! fail, and the partitions of a ring that has split must agree on the order of the messages that they share.
 
 use std::collections::BTreeMap;
 
@@ -62,9 +62,9 @@ impl Checker {
         self.missing_message(first)
     }
 
-    /// Finds a message that was not delivered back to its sender. A cpg message is exempt once its sender has
-    /// disconnected or, if it carries a number, has asked to leave. An evs message is exempt once its sender's daemon
-    /// has ended.
+    /// Finds a message that was not delivered back to its sender. Any cpg message is exempt once its sender has
+    /// disconnected. One that is long enough to carry its number is also exempt once its sender has asked to leave the
+    /// group. An evs message is exempt once its sender's daemon has ended.
     fn missing_message(&self, first: usize) -> Option<String> {
         for sender in self.senders.iter().filter(|sender| !sender.gone && sender.channel != 0) {
             if sender.short.0 != sender.short.1 {
@@ -129,7 +129,7 @@ impl Checker {
     }
 
     /// A safe message that any node delivered in a regular configuration must reach all members that do not fail. Only
-    /// evs messages that carry a number are checked.
+    /// evs messages that are long enough to carry their number are checked.
     fn check_safe(&self, config: usize) -> Checked {
         let regular = &self.configs[config];
         let sequence = &regular.channels[0].segments[0];

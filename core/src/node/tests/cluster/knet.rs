@@ -15,7 +15,8 @@ fn new_frames_follow_the_datagram_size() {
         cluster.join(id);
     }
     cluster.run(500);
-    // A queued message keeps its frame `size`. The new datagram size, `next`, applies from the following message on.
+    // Each round queues a message while the datagram size is `size`, and then changes the size to `next`. The queued
+    // message must keep its frame size; `next` applies from the following message on.
     for (size, next) in [(1409, 600), (600, 9000), (9000, 1409)] {
         cluster.mcast(1, &vec![7; 300_000], Guarantee::Agreed);
         cluster.feed(1, Input::DatagramPayload(next));
@@ -50,6 +51,8 @@ fn a_crypto_phase_is_confirmed_once_all_members_announce_it() {
     }
 }
 
+/// Node 1's announcement of `Activated` cancels its earlier `Loaded`. After nodes 2 and 3 have announced `Loaded`, that
+/// phase is therefore confirmed only when node 1 announces it again.
 #[test]
 fn an_announcement_does_not_count_for_the_next_key() {
     let mut cluster = Cluster::new(&[1, 2, 3]);

@@ -8,7 +8,7 @@ use ctr::CtrCore;
 use super::mode::{Mode, BLOCK};
 use crate::sys::secret::Secret;
 
-/// A key schedule in counter mode.
+/// A block cipher with its expanded key, used in counter mode.
 pub struct Ctr<C>(pub Secret<C>);
 
 impl<C: BlockCipherEncrypt<BlockSize = U16>> Ctr<C> {

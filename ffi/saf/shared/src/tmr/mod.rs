@@ -112,7 +112,7 @@ pub fn dispatch(handle: SaTmrHandleT, flags: u32) -> SaAisErrorT {
         let status = status(|| next_step(handle, mode, &mut began).map(|next| step = next));
         match step {
             Step::Call(Some(callback), id, timer) => {
-                // SAFETY: the client's function, with the client's pointer.
+                // SAFETY: the client supplied both the callback and the data pointer that is passed back to it.
                 unsafe { callback(id, timer.data as *const c_void, timer.expirations) };
                 if mode == Mode::One {
                     return SaAisErrorT::SA_AIS_OK;
@@ -135,8 +135,8 @@ fn next_step(handle: SaTmrHandleT, mode: Mode, began: &mut Option<[i64; 2]>) -> 
     let mut schedule = lock_with_timeout(&timers.schedule).ok_or(Status::TryAgain)?;
     let now = schedule.now();
     let began = *began.get_or_insert(now);
-    // SA_DISPATCH_ALL handles only the timers that were due when it began. Otherwise, a timer whose period is shorter
-    // than its callback's run time would keep the call from returning.
+    // SA_DISPATCH_ALL handles only the timers that were due when the call began. Otherwise, a timer whose period is
+    // shorter than its callback's run time would keep the call from returning.
     Ok(match schedule.expire(if mode == Mode::All { began } else { now }) {
         Some((id, timer)) => Step::Call(timers.callback, id, timer),
         None if mode == Mode::All => Step::Return,
