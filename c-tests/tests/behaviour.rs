@@ -1,8 +1,8 @@
 //! Runs the C programs of `c/behaviour` and `c/ours` on evensong, and compares their output with the recordings in
 //! `expected/`.
 //!
-//! The programs of `c/behaviour` were recorded on corosync, and may deviate only by their listed differences. Those of
-//! `c/ours` run only on evensong. `programs.in` lists them all.
+//! The output of the programs in `c/behaviour` was recorded on corosync. On evensong it may deviate only as listed in
+//! `expected/NAME.differences`. The programs in `c/ours` run only on evensong. `programs.in` lists all programs.
 
 use c_tests::compile::{self, compile, Against};
 use c_tests::expected::{self, Kind};

@@ -92,7 +92,8 @@ fn every_record_of_a_blackbox_file_is_read() {
     assert_eq!(records(&command.arg("--json").run().expect_success().stdout), records(&read("json/blackbox.json")));
 }
 
-/// Also covers fields that the recorded cluster did not have, such as those of a quorum device.
+/// Unlike the recorded output of the commands, the schema includes fields that the recorded cluster did not produce,
+/// such as those of a quorum device.
 #[test]
 fn the_schema_keeps_every_field() {
     let old = parse(&read("json/schema.json"));
@@ -145,7 +146,8 @@ fn record(directory: &Path, node: &Node, outputs: &[(&str, String)]) {
 #[test]
 fn commands_keep_every_json_field_and_cmap_key() {
     let Some(lab) = Lab::new(3) else { return };
-    // An absent node and an edited file fill the lists of problems and differences.
+    // Node 3 stays absent and `/run/edited.conf` differs from the running configuration, so that the lists of problems
+    // and differences in the JSON output have entries whose fields can be compared.
     let config = Config::default().token(5000).section(&format!("quorum {{\n  {TRACKING}\n}}"));
     let node = lab.node(1);
     node.write("/run/edited.conf", config.clone().token(6000).totem("unknown_key: 1").text(3));

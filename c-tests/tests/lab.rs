@@ -70,8 +70,8 @@ fn a_killed_test_leaves_nothing() {
     wait_until_gone(first);
 }
 
-/// The child process of `a_killed_test_leaves_nothing`. It prints the host's pid of its node's process 1, and holds the
-/// lab until it is killed.
+/// The child process of `a_killed_test_leaves_nothing`. It creates a lab of one node, prints the pid that the node's
+/// process 1 has on the host, and keeps the lab until it is killed.
 #[test]
 #[ignore = "runs as a child process of a_killed_test_leaves_nothing"]
 fn held() {

@@ -134,8 +134,8 @@ impl Watch {
         Some(Event::Member { name, node, ip, state: state.to_owned() })
     }
 
-    /// Handles the creation, deletion or change of a link's `connected` key. Only a change is an event. `now` is the
-    /// key's new value.
+    /// Handles the creation, deletion or change of a link's `connected` key. Creation and deletion only start and
+    /// stop the tracking of the key, whereas a change returns an `Event::Link`. `now` is the key's new value.
     fn link(
         &mut self,
         key: &str,

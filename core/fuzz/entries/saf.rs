@@ -43,8 +43,9 @@ pub fn requests() -> Vec<Request> {
     ops.into_iter().map(|op| Request::Submit { tag: Some(1), op }).chain(others).collect()
 }
 
-/// Runs a script of four bytes per step. The first byte selects the node and the action, and the second is its
-/// argument. If the action corrupts a byte, the second and third give the position, and the fourth the new value.
+/// Runs a script of four bytes per step. The first byte selects the node and the action, and the second is the
+/// action's argument. If the action corrupts a request or a ring message, the second and third bytes give the position
+/// in it, and the fourth is the value to write there.
 pub fn run(script: &[u8]) {
     if let Ok(answer) = saf::decode::<Answer>(script, Order::NATIVE) {
         assert_eq!(saf::encode(&answer), script);

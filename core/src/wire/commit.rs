@@ -6,14 +6,15 @@
 //! | 13 | 4 | token seq: the number of hops |
 //! | 17 | 12 | id of the new ring |
 //! | 29 | 4 | retransmit flag, not used |
-//! | 33 | 4 | number of entries that are filled in |
+//! | 33 | 4 | number of members that have had their turn to fill in an entry |
 //! | 37 | 4 | number n of members, 1 to 384 |
 //! | 41 | 4n | the members, ascending |
 //! | 41+4n | 24n | their entries: previous ring id 12, aru 4, high delivered 4, received flag 4 |
 //! | 41+28n | 17+4n | optional [`LeaseOffer`]: `evl2`, three durations in ms, a flag byte, the incarnations |
 //!
-//! The offer is an evensong extension that negotiates fast membership (see `ring::membership`). A member that
-//! overlooked the offer would wrongly fall back to corosync's rules, so a truncated offer is an error.
+//! The offer is an evensong extension that negotiates fast membership (see `ring::membership`). The decoder ignores
+//! unknown bytes after the entries, but a truncated offer is an error: a member that ignored it would wrongly fall back
+//! to corosync's rules.
 //!
 //! The compact token is another extension. It has 1 in the header's `encapsulated` field, or 2 if it has an offer. In
 //! place of the members and their entries, it has:
@@ -25,7 +26,7 @@
 //! | 8 each | ranges of consecutive ids that share an entry: first id u32, count u16, entry number u16 (0: empty) |
 //!
 //! An entry whose previous ring has the representative 0 is not filled in yet. Like corosync, the decoder does not
-//! convert the byte order of such an entry. Other bytes after the entries are ignored.
+//! convert the byte order of such an entry.
 
 use std::ops::RangeInclusive;
 
@@ -71,7 +72,8 @@ pub struct CommitToken {
     pub compact: bool,
 }
 
-/// The proposal to run a ring with fast membership. It carries the highest timeouts of the members so far.
+/// The proposal to run a ring with fast membership. Each of its durations is the highest among the members that have
+/// forwarded the token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaseOffer {
     /// The failure timeout.
@@ -79,7 +81,7 @@ pub struct LeaseOffer {
     /// How long a single member may stop the ring from delivering.
     pub stall_limit_ms: u32,
     /// How long the ring must withhold quorum, because a member, or an earlier run of its daemon, has promised an
-    /// absent node not to be quorate without it.
+    /// absent node that it will not be quorate without that node.
     pub owed_ms: u32,
     /// Whether the new ring includes all members of a quorate ring, so that no absent node can be quorate.
     pub extends_quorum: bool,

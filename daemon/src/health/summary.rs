@@ -19,7 +19,8 @@ const NAMED_MAX: usize = 4 * NODES_MAX;
 const TEXT_MAX: usize = 300;
 
 /// The kinds of evidence and of problems. The names are a stable interface; docs/TROUBLESHOOTING.md explains them. The
-/// order matters: of several faults on one link between two members, the diagnosis reports the first.
+/// order of the variants matters: of several faults on one link between two members, the diagnosis reports the one
+/// that is declared first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[allow(missing_docs, reason = "the manual describes each")]
@@ -120,7 +121,7 @@ pub struct Finding {
     /// An error or a name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub detail: String,
-    /// A measurement, whose unit depends on the kind; the worst among the peers.
+    /// A measurement, whose unit depends on the kind. With several peers, it is the worst of their values.
     pub figure: u64,
 }
 
@@ -148,8 +149,8 @@ impl Finding {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Reload {
-    /// The last reload request that this result answers: the ring sequence number, and the count of requests on that
-    /// ring.
+    /// The id of the last reload request that this result answers: the sequence number of the ring that delivered the
+    /// request, and the request's number on that ring, counted from 1.
     pub request: (u64, u64),
     /// Why the reload failed; `None` if it succeeded.
     pub error: Option<String>,
@@ -234,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_summary_is_bounded_in_both_directions() {
+    fn the_contents_and_the_encoded_size_of_a_summary_are_bounded() {
         let large =
             Finding { peers: (u32::MAX - 30..u32::MAX).collect(), ..Finding::new(Kind::Slow, "é".repeat(5000)) };
         let summary = Summary { findings: vec![large; 100], ..Summary::default() }.bounded();

@@ -57,7 +57,8 @@ impl Timeline {
             keyed.extend(
                 records.into_iter().zip(corrections).map(|(it, by)| (it.time_ms.saturating_add_signed(by), it)),
             );
-            // A record sorts no later than any that follow it, so one wrong time in the future displaces no others.
+            // Lower each sort key to the smallest key of the node's later records. The node's records then keep their
+            // order, and one that is wrongly dated in the future does not push its successors there too.
             for (key, _) in keyed[start..].iter_mut().rev() {
                 limit = limit.min(*key);
                 *key = limit;
@@ -91,8 +92,8 @@ fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Inserts a `crash` event before a start if the previous run ended without a record, or if the host was reset without
-/// a clean shutdown. The boot id tells a crash of the daemon from a reset of the host.
+/// Inserts a `crash` event before a start if the previous run recorded neither a stop nor a crash, or if the host was
+/// reset without a clean shutdown. A changed boot id distinguishes a reset of the host from a crash of the daemon.
 fn with_crashes(records: Vec<Record>) -> Vec<Record> {
     let (mut all, mut boot, mut end) = (Vec::<Record>::new(), None, None::<&str>);
     for record in records {

@@ -14,10 +14,10 @@ use crate::mutex::CheckedGuard;
 use crate::reassembly::Progress;
 use crate::{readiness, Connection};
 
-/// The maximum number of times that [`Mode::All`] continues because an event arrived just as it was about to end.
+/// How often a [`Mode::All`] call may continue because an event arrived just as the call was about to end.
 const EXTENSIONS_MAX: u32 = 64;
-/// Longest wait for the daemon's backlog before a recheck. The wait is limited because another thread may take the
-/// events meanwhile.
+/// How long a call waits for events from the daemon's backlog before it checks the backlog again. Another thread may
+/// take those events meanwhile, and an unlimited wait would then block although the backlog is empty.
 const BACKLOG_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// How many events a dispatch call delivers, and whether it waits for them.
@@ -82,7 +82,7 @@ pub struct Dispatch<'c> {
     current: Option<ClaimId>,
     /// Its body, if it was reassembled.
     reassembled: Option<Box<[u8]>>,
-    /// Whether the mode delivers only one event, and has done so.
+    /// Whether this call is limited to one event by its mode, and has delivered that event.
     complete: bool,
     /// Whether this call has taken some fragments of a message, and more are to come.
     in_message: bool,
@@ -127,7 +127,7 @@ impl<'c> Dispatch<'c> {
     }
 
     /// As [`Dispatch::next_event`], but passes the undecoded event to `inspect` while other threads are locked out. So
-    /// `inspect` sees all events in order, even if several threads dispatch. It must not wait for the daemon.
+    /// `inspect` sees all events in order, even if several threads dispatch. `inspect` must not wait for the daemon.
     #[inline(always)]
     pub fn next_record<'e, R>(&'e mut self, inspect: impl FnOnce(Record<'e>) -> R) -> Result<Next<R>, Status> {
         self.reassembled = None;
@@ -142,8 +142,9 @@ impl<'c> Dispatch<'c> {
                 Next::Done => return Ok(Next::Done),
             },
         };
-        // SAFETY: the range is `self.reassembled`, or shared memory that `self.current` claims from other threads and
-        // from the daemon. Both last until `self` is used again, which `'e` prevents, and `'c` keeps the memory mapped.
+        // SAFETY: the range is `self.reassembled`, or shared memory that the claim `self.current` protects from other
+        // threads and from the daemon. Both stay valid until `self` is used again, and `self` stays borrowed for `'e`.
+        // `'c` keeps the shared memory mapped.
         let body = unsafe { std::slice::from_raw_parts_mut(body.as_ptr(), header.len as usize) };
         Ok(Next::Event(inspect(Record { header, body })))
     }
@@ -199,7 +200,8 @@ impl<'c> Dispatch<'c> {
         }
     }
 
-    /// Claims the next event. If there is none, [`Mode::All`] finishes under the same lock.
+    /// Claims the next event. If there is none, a [`Mode::All`] call updates the socket's readiness here, while it
+    /// still holds the lock on `events`, instead of on drop.
     #[inline(always)]
     fn claim(&mut self, events: &mut EventQueue) -> Result<Option<Claimed>, Status> {
         let Connection { channel, zero_copy, .. } = self.connection;
@@ -234,7 +236,7 @@ impl<'c> Dispatch<'c> {
         let (part, len) = event::decode_partial(header.flags, body).map_err(|_| Status::Library)?;
         match events.reassembly.add(part, len, &body[event::PARTIAL_PREFIX..]) {
             Progress::Incomplete => self.in_message = true,
-            // A dropped fragment counts as the event of a mode that delivers only one.
+            // A dropped fragment counts as an event, so it ends a call that is limited to one event.
             Progress::Stray => self.count_event(),
             Progress::NoMemory => return Err(Status::NoMemory),
             Progress::Complete(message) => {
@@ -266,8 +268,8 @@ impl<'c> Dispatch<'c> {
         self.connection.events().is_none_or(|mut events| events.prepare_wait(&self.connection.channel))
     }
 
-    /// Waits for events that did not fit into the ring buffer; false if there are none. The daemon already has them, so
-    /// the modes that do not block may wait too.
+    /// Waits for events that did not fit into the ring buffer; false if there are none. Such events are already pending
+    /// in the daemon, so even the nonblocking modes are allowed to wait for them.
     fn await_backlog(&self) -> bool {
         let channel = &self.connection.channel;
         if channel.control().event_backlog().load(Ordering::Acquire) == 0 {

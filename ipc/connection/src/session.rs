@@ -1,4 +1,5 @@
-//! A connection to a control service, with a handshake timeout and owned events. The command-line tools use it.
+//! A connection to a control service, for the command-line tools. Its handshake has a timeout, and its events are owned
+//! values that do not borrow the shared memory.
 
 use std::os::fd::{AsFd, BorrowedFd, RawFd};
 use std::time::{Duration, Instant};
@@ -8,7 +9,8 @@ use evensong_proto::{Service, Status};
 
 use crate::{connect, Connection, Dispatch, Mode, Next};
 
-/// The handshake takes less than a millisecond, and a command should report a daemon that hangs.
+/// How long a command waits for the handshake before it reports that the daemon hangs. A handshake normally takes less
+/// than a millisecond.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One connection for one service.

@@ -2,12 +2,14 @@
 //!
 //! Records are contiguous, so that a consumer can hand out a pointer to a whole message. When
 //! the end is reached, or when the start is free and still warm in the cache, a filler record
-//! sends the consumer back to offset 0. Positions are offsets; head == tail means empty, so
-//! the producer never lets the tail catch up with the head from behind.
+//! sends the consumer back to offset 0.
+//!
+//! The producer writes at the offset `tail`, and the consumer reads at the offset `head`. Equal offsets mean that the
+//! buffer is empty, so the producer never lets the tail catch up with the head from behind.
 
 use evensong_proto::RECORD_HEADER;
 
-/// Bytes that a record with a body of `len` takes in a ring buffer. Saturates at a size that fits no area.
+/// Bytes that a record with a body of `len` takes in a ring buffer. Saturates at a size that no buffer can hold.
 #[inline]
 pub const fn record_size(len: u32) -> u32 {
     len.saturating_add(2 * RECORD_HEADER - 1) / RECORD_HEADER * RECORD_HEADER

@@ -1,7 +1,8 @@
 /*
- * copybench SECONDS SPAN SIZE[,SIZE]... ROUTINE... - the rate of routines of copy.h, as one JSON line each.
+ * copybench SECONDS SPAN SIZE[,SIZE]... ROUTINE... - measures the throughput of the copy routines in copy.h.
  *
- * Messages of SIZE bytes are copied between two buffers of SPAN bytes, laid out as in a ring buffer.
+ * Messages of SIZE bytes are copied between two buffers of SPAN bytes, laid out as in a ring buffer. The output has
+ * one JSON line for each size and routine.
  */
 #include "copy.h"
 #include <stdio.h>
@@ -35,7 +36,7 @@ static int is_correct(copy_fn *copy, size_t size)
 
 static double bytes_per_second(copy_fn *copy, size_t size, double seconds)
 {
-	/* Continues where the last run ended, so that a large span is never cached. */
+	/* Each call continues where the last one ended, so that it finds no cached data if the span is large. */
 	static size_t at;
 	size_t stride = HEADER + (size + HEADER - 1) / HEADER * HEADER, batch = 1 + 1000000 / stride;
 	double start = now(), bytes = 0, elapsed;

@@ -119,7 +119,8 @@ impl Cluster<'_> {
         let joiner = lab.node(self.nodes);
         joiner.stop();
         lab.wait_for_ring(&Vec::from_iter(1..self.nodes));
-        // Token losses are counted from the logs. Leave out the joining node's, because the restart clears its log.
+        // Token losses are counted from the logs, before and after the transfer. The first count leaves out the joining
+        // node's log, because the restart clears it.
         let losses = lab.token_losses() - joiner.log().matches("A processor failed").count();
         let mut watcher = self.target.client(1, &format!("ckptbench -w {}", self.nodes)).spawn();
         watcher.expect_line("watching");

@@ -37,7 +37,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
         }
         let row = |(name, unit)| Row::new(SPEC.key, &format!("{case}: {name}"), unit, "corosync");
         let mut rows = [("round trip p50 on the idle ring", "us"), ("one sender's share of the link", "%")].map(row);
-        // A flood leaves messages queued, so every run has a new ring.
+        // Each run starts a new cluster, because the previous run's flood leaves messages queued.
         for build in session.builds().repeat(extent.runs) {
             session.sample(&mut rows, build, report, || run(session, build, nodes, extent.seconds))?;
         }

@@ -2,9 +2,9 @@
 //!
 //! Evensong's headers, libraries, pkg-config files and commands have corosync's names. A test with an incomplete search
 //! path would therefore find corosync's file, and pass without testing evensong. To prevent that, every compiler and
-//! program of a test searches a directory of decoys after the test's own directories and before the system's. A decoy
-//! fails whatever uses it, and the error shows its path. The search paths are environment variables, so this also
-//! covers build systems and the children of a shell.
+//! program of a test searches a directory of decoys after the test's own directories and before the system's. Any tool
+//! that uses a decoy fails with an error that shows the decoy's path. The search paths are environment variables, so
+//! they also apply to build systems and to the children of a shell.
 //!
 //! A test opts out by naming corosync as its peer: with `Against::System`, `Engine::Corosync`, `CorosyncDaemon`,
 //! [`Program::corosync_peer`](crate::Program::corosync_peer), or the absolute path of one of corosync's files.
@@ -38,7 +38,7 @@ pub fn guard(command: &mut Command) {
     let set: BTreeMap<OsString, Option<OsString>> =
         command.get_envs().map(|(name, value)| (name.to_owned(), value.map(OsStr::to_owned))).collect();
     // PKG_CONFIG_LIBDIR replaces pkg-config's system directories. A command that sets it gets no decoys in
-    // PKG_CONFIG_PATH, because they would take precedence over that directory.
+    // PKG_CONFIG_PATH, because they would take precedence over the directory in PKG_CONFIG_LIBDIR.
     let replaces_system_packages = matches!(set.get(OsStr::new("PKG_CONFIG_LIBDIR")), Some(Some(_)));
     for (variable, subdirectory) in SEARCH_PATHS {
         if variable == "PKG_CONFIG_PATH" && replaces_system_packages {
@@ -102,7 +102,7 @@ fn create(directory: &Path, files: &BTreeMap<String, String>) -> io::Result<()> 
         path.ancestors().take_while(|path| path.starts_with(partial.path())).try_for_each(open)?;
     }
     // For each entry of LIBRARY_PATH, gcc searches only one of `../lib`, `../lib32` and `../lib64` before the system's
-    // directories, so all three must lead to the decoys.
+    // directories. Its target determines which one, so all three must lead to the decoys.
     for alias in ["lib32", "lib64"] {
         symlink("lib", partial.path().join(alias))?;
     }

@@ -48,7 +48,7 @@ impl Pair {
 }
 
 #[test]
-fn data_leaves_a_queue_that_fills_gradually_or_at_once_in_either_direction() {
+fn data_leaves_a_link_whose_queue_fills_gradually_or_at_once_in_either_direction() {
     for policy in [Policy::Passive, Policy::RoundRobin] {
         // The delay of the packets from `side` grows by `step` ms every 100 ms, until it reaches `full` ms.
         for (side, step, full) in [(0, 2, 200), (1, 2, 200), (0, 1200, 1200), (1, 1200, 1200), (0, 120, 120)] {
@@ -171,7 +171,7 @@ fn outages_and_pauses_of_the_peer_impair_no_link() {
         pair.run(ms);
         pair.path_mtu = [1500; 2];
         pair.run(4000);
-        // A paused peer answers all pings when it resumes.
+        // The shrinking delay simulates a paused peer, which answers all pings at once when it resumes.
         for left in (0..ms as u64 / 10).rev() {
             pair.delay = [[left * 10 * MS, 0]; 2];
             pair.run(10);
@@ -246,7 +246,7 @@ fn a_link_with_moderate_loss_stays_up() {
 }
 
 #[test]
-fn a_link_is_up_three_pongs_after_a_clean_outage() {
+fn after_a_total_outage_three_pongs_bring_a_link_up() {
     for ms in [2000, 30_000] {
         let mut pair = lossy_pair([100; 2], 1);
         pair.run(ms);
@@ -343,14 +343,15 @@ fn pings_per_second(peers: u8, silent: bool) -> usize {
 }
 
 #[test]
-fn extra_pings_do_not_add_to_an_overload_of_many_peers() {
+fn extra_pings_are_throttled_when_there_are_many_peers() {
     // With up to 16 peers, each silent peer gets a ping every 50 ms.
     assert_eq!([1, 16].map(|peers| pings_per_second(peers, true)), [20, 320]);
     // Each of the 100 token retransmissions per second triggers a ping to all 16 peers.
     assert!(pings_per_second(16, false) >= 1500);
     // With 63 silent peers, each gets only one or two pings per second.
     assert!((63..=126).contains(&pings_per_second(63, true)));
-    // Extra pings help to choose among links, and here each of the many peers has only one link.
+    // A late token triggers pings to help choose among links. A node with more than 16 peers and only one link omits
+    // them, because they would just add load.
     assert!(pings_per_second(63, false) <= 63, "a late token must cause no extra pings");
 }
 
@@ -381,6 +382,6 @@ fn path_mtu_discovery_does_not_count_as_loss() {
         assert_eq!(pair.quality(0).loss_percent, 0, "at {:?}", pair.now);
         pair.run(100);
     }
-    // One ping per interval of 750 ms, and a few with each search.
+    // One ping per interval of 750 ms, and a few with each search for the path MTU.
     assert!(pair.engines[0].stats().links[0].2.ping.tx_packets < 120);
 }

@@ -8,7 +8,8 @@ use crate::time::{Instant, Span};
 
 /// The amount that one miss adds to [`Responses::loss`], which is a fixed-point number.
 const ONE_MISS: u32 = 1 << 16;
-/// This much recent loss is not accidental. If the fault is the member's own, all other members have seen it too.
+/// The `loss` from which a member counts as evidently faulty. So many recent misses are not accidental,
+/// and if the member itself causes them, all other members have noticed its fault too.
 const EVIDENT: u32 = 5 * ONE_MISS;
 
 /// The status requests to one member, and their outcome.
@@ -20,7 +21,7 @@ pub struct Responses {
     asked: Instant,
     /// When the first request after `answered` was sent.
     first_asked: Instant,
-    /// When the oldest request was sent that `judge` has yet to count as answered or missed.
+    /// The send time of the oldest open request: one that `judge` has not yet counted as answered or missed.
     awaited: Option<Instant>,
     /// When the last miss was noticed.
     missed_at: Instant,
@@ -50,7 +51,7 @@ impl Responses {
     }
 
     /// Counts the oldest open request as answered or missed, unless its reply may still arrive within the `allowance`.
-    /// `replied` is the time of the latest request to which the member has replied.
+    /// `replied` is the send time of the latest request to which the member has replied.
     pub fn judge(&mut self, replied: Instant, allowance: Span, now: Instant) {
         let Some(asked) = self.awaited.take_if(|asked| replied >= *asked || now.since(*asked) > allowance) else {
             return;
@@ -145,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn six_misses_are_evident_and_answers_erase_them() {
+    fn six_misses_make_a_member_evidently_faulty_and_answers_erase_the_loss() {
         assert_eq!([".....", "......"].map(|pattern| after(pattern).0.is_evidently_faulty()), [false, true]);
         assert_eq!(after(&["......", &"x".repeat(400)].concat()).0.loss(), 0);
     }

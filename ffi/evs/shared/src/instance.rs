@@ -12,8 +12,8 @@ use evensong_runtime::{DispatchSlots, Handles};
 use crate::dispatch::{Configuration, DispatchState, Message};
 use crate::joined::Joined;
 
-/// One ABI version of libevs, implemented on its callback structure. Generic code cannot have a `static` per type, so
-/// the implementation also supplies the handle table and the dispatch slots.
+/// One ABI version of libevs. Each version implements this trait for its callback structure. Generic code cannot have a
+/// `static` per type, so the implementation also supplies the handle table and the dispatch slots.
 pub trait Generation: Copy + Send + Sync + 'static {
     /// The result of a dispatch call whose handle is finalized during a callback.
     const FINALIZED: Status = Status::BadHandle;

@@ -55,7 +55,8 @@ impl Checker {
         }
     }
 
-    /// Verifies a delivered message and returns its key. `pid` is 0 for evs, which does not report the sending process.
+    /// Verifies a delivered message and returns the key that identifies it: its number, or its `short_key` if it is too
+    /// short to carry one. `pid` is 0 for evs, which does not report the sending process.
     #[inline]
     fn key(&self, host: usize, origin: NodeId, pid: u32, bytes: &[u8]) -> Result<u64, Box<Wrong>> {
         let bad = |text: String| {
@@ -110,7 +111,8 @@ impl Checker {
         self.follow(host, config, 0, &mut at, key)?;
         let view = &mut self.views[host];
         view.at = at;
-        // A message without a record is too short to carry a number. Those are sent only to the first group (mask 1).
+        // Only messages that are too short to carry a number are missing from `messages`. Clients send such messages
+        // only to the first group (mask 1).
         let groups = match self.messages.get_mut(key as usize) {
             Some(message) => {
                 let sender = &self.senders[message.sender as usize];

@@ -27,8 +27,8 @@ pub fn over_knet(mut options: Options, knet: KnetOptions) -> Options {
     Options { knet: Some(knet), link, multicast: false, frame_size: FRAME_MAX as u32, ..options }
 }
 
-/// The options of a run of [`Profile::Links`]. The load is light, so that the event limit allows for many ping
-/// timeouts.
+/// The options of a run of [`Profile::Links`]. The load is light, so that many ping timeouts can pass before the run
+/// reaches `events_max`, which ends its faults.
 pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let rng = &mut Rng::new(seed, 20);
     let nodes = nodes.unwrap_or(rng.pick(&[2, 2, 2, 2, 3, 3, 3, 3, 4, 5]));
@@ -75,8 +75,8 @@ fn draw_knet(rng: &mut Rng, token: u64) -> KnetOptions {
     }
     rng.shuffle(&mut kinds);
     kinds.truncate(1 + rng.index(kinds.len()));
-    // In a redundant run (`KnetOptions::redundant`), every datagram must decrypt, but congestion can delay one until
-    // its key has been dropped.
+    // A redundant run (`KnetOptions::redundant`) fails if a node cannot decrypt a datagram. Congestion can delay a
+    // datagram until a key rotation has dropped its key, so such a run does not combine the two faults.
     if redundant && kinds.iter().any(|kind| matches!(kind, Rekey | RekeyEach)) {
         kinds.retain(|kind| *kind != Congestion);
     }
