@@ -36,8 +36,8 @@ impl Device {
         bytes
     }
 
-    /// Whether the daemon has ever opened the write end. Call it after the daemon has exited: a writer shows only by
-    /// unread bytes or by its hangup.
+    /// Whether the daemon has ever opened the write end. Call it after the daemon has exited, because `poll` detects a
+    /// writer only if that writer has left unread bytes or has closed the FIFO.
     fn was_opened(&self) -> bool {
         let mut fds = [PollFd::new(self.0.as_fd(), PollFlags::POLLIN)];
         poll(&mut fds, PollTimeout::ZERO).expect("a descriptor") > 0
@@ -71,7 +71,8 @@ fn a_daemon_that_is_killed_leaves_the_watchdog_armed() {
     assert!(!device.take_written().contains(&b'V'));
 }
 
-/// A FIFO cannot answer the ioctls for the timeout. A preloaded library does, like a driver whose minimum is 5 s.
+/// A FIFO cannot answer the ioctls for the timeout, so a preloaded library answers them. It imitates a driver whose
+/// minimum timeout is 5 s.
 #[test]
 fn the_timeout_that_the_driver_reports_is_used() {
     let shim = compile_as(&source("life/watchdog.c"), "shared", |command| _ = command.args(["-shared", "-fPIC"]));
@@ -84,7 +85,7 @@ fn the_timeout_that_the_driver_reports_is_used() {
 }
 
 #[test]
-fn case_f23_a_file_with_errors_never_arms_the_watchdog() {
+fn case_f23_a_configuration_with_errors_never_arms_the_watchdog() {
     let daemon = Setup::default().config(&config("").replace("version: 2", "version: 3")).prepare();
     let device = Device::new(daemon.dir());
     for options in [&["-t"][..], &[]] {

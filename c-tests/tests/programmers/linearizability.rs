@@ -1,5 +1,6 @@
-//! Checks that `Replica` is linearizable. Clients use replicated registers during partitions, kills, stops and joins,
-//! and the Wing-Gong-Lowe checker verifies the recorded history.
+//! Checks that `Replica` is linearizable. Clients use replicated registers while the network is partitioned, daemons
+//! are killed, the threads of replicas are stopped, and replicas leave and join. The Wing-Gong-Lowe checker then
+//! verifies the recorded history.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,7 +16,8 @@ use todc_utils::specifications::Specification;
 
 use crate::{cluster, on, while_stopped, TIMEOUT};
 
-/// The number of registers. Register 0 is written only once, so that any loss of state shows in it.
+/// The number of registers. Register 0 is written only once, at the start, so that no later write can hide a loss of
+/// state.
 const REGISTERS: usize = 16;
 const CLIENTS_PER_NODE: usize = 2;
 

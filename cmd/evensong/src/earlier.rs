@@ -47,7 +47,7 @@ pub fn problems(snapshot: &Snapshot, statistics: &Keys, votes: &Votes, has_devic
 
 fn layout(snapshot: &Snapshot) -> Layout {
     let listed = |node: &Node| {
-        // The snapshot has no links for the local node, so that node's addresses are numbered from 0.
+        // The snapshot has no link numbers for the local node, so the local addresses are numbered from 0.
         let links = node.links.iter().map(|link| link.link).chain(0..);
         (node.node, Listed { name: node.name.clone(), hosts: links.zip(node.addresses.iter().cloned()).collect() })
     };

@@ -9,8 +9,8 @@ use crate::time::{Instant, Span};
 
 /// [`Heartbeat::on_late_token`] calls that are closer together than this belong to the same delay of the token.
 const SAME_TOKEN_DELAY: Span = Span::from_millis(500);
-/// The longest interval between pings on a link that is down while its peer has no good link. In a large cluster,
-/// `PingThrottle::early` is added to it.
+/// The longest interval between pings on a link that is down while its peer has no *good* link: one that is usable, and
+/// neither suspect nor impaired. In a large cluster, `PingThrottle::early` is added to this interval.
 const SEARCH_INTERVAL: Span = Span::from_millis(1000);
 /// The shortest interval between pings.
 const SPACING: Span = Span::from_millis(10);
@@ -65,8 +65,8 @@ pub(super) struct Stamp {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Answer {
     pub round_trip: Span,
-    /// Pings that were skipped since the previous pong, at most [`GAP_MAX`]. They are lost rather than delayed, because
-    /// a queue keeps pings in order.
+    /// The number of unanswered pings between the previous answered ping and this one, at most [`GAP_MAX`]. They are
+    /// lost rather than delayed, because a queue keeps pings in order.
     pub lost: u32,
     /// Whether the link carried enough of the ring's own data to overflow a queue, which would explain the loss.
     pub loaded: bool,
@@ -78,8 +78,9 @@ pub(super) struct Heartbeat {
     up: bool,
     /// Timely pongs since the last timeout.
     pongs: u32,
-    /// Whether the peer has lacked a good link at some time since this one went down; false once it is up again. The
-    /// `knet_pong_count` pongs that bring the link up are then collected without waiting for the ping interval.
+    /// Whether the peer has lacked a good link at some time since this link went down; false once this link is up
+    /// again. While it is true, the `knet_pong_count` pongs that bring the link up are collected without waiting for
+    /// the ping interval.
     needed: bool,
     /// Whether an early ping is pending.
     early_ping: bool,
@@ -119,8 +120,9 @@ impl Heartbeat {
         self.overdue
     }
 
-    /// Whether the link is down because it loses most pings. Repeated pings would otherwise keep it up, and the ring
-    /// would keep trying to include a peer that it can hardly reach.
+    /// Whether the link is down because it loses most pings. The ping timeout alone would leave such a link up, because
+    /// some of the repeated pings are answered. The ring would then keep trying to include a peer that it can hardly
+    /// reach.
     pub fn is_failing(&self) -> bool {
         self.failing
     }
@@ -241,7 +243,8 @@ impl Heartbeat {
         self.up &= !self.failing;
     }
 
-    /// Takes the link down if it has lost more pings than one outage explains. Returns whether it did.
+    /// Takes the link down if its loss score has reached [`GAP_MAX`], which a single gap in the pongs cannot cause.
+    /// Returns whether it took the link down.
     pub fn fail_if_lossy(&mut self) -> bool {
         let is_lossy = self.up && self.loss_score >= GAP_MAX;
         if is_lossy {

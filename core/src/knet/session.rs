@@ -65,7 +65,8 @@ pub struct Sealer<S> {
 }
 
 impl<S: SessionKey> Sealer<S> {
-    /// The bytes that sealing adds. libknet's format adds more with any cipher, so a packet fits the MTU in both.
+    /// The bytes that sealing adds. Packets are sized for libknet's format, which adds more with any cipher, so they
+    /// also fit the MTU when they are sealed with a session key.
     pub const OVERHEAD: Overhead = Overhead { header: NONCE, block: 0, tag: TAG };
 
     /// The key, and the counters that are reserved for the batch.
@@ -125,8 +126,9 @@ impl<K: PacketKey + PartialEq> Session<K> {
         }
     }
 
-    /// Whether this node seals the ring's frames with session keys. It does not while it also sends to a node outside
-    /// the ring: that node must be able to read the frames, or two busy rings would not find each other.
+    /// Whether this node seals the ring's frames with session keys. The result is false while broadcasts also go to a
+    /// node outside the ring, because that node must be able to read the frames. Otherwise two busy rings would not
+    /// find each other and merge.
     pub fn is_in_use(&mut self, engine: &Engine, keys: &Keyring<K>) -> bool {
         self.started && engine.recipients().all(|node| self.position(node).is_some()) && self.own_key(keys).is_some()
     }
@@ -231,7 +233,8 @@ fn salt_input(ring: RingId, salts: &[(NodeId, Salt)]) -> Vec<u8> {
     bytes
 }
 
-/// Whether a datagram starts with [`MAGIC`]. In libknet's format, one random IV in four billion does too.
+/// Whether a datagram starts with [`MAGIC`]. A datagram in libknet's format starts with a random IV, so one in four
+/// billion of those matches too.
 #[inline]
 pub(super) fn is_marked(datagram: &[u8]) -> bool {
     datagram.starts_with(&MAGIC)

@@ -81,7 +81,8 @@ fn key(root: &Section, cause: &Entry, source: &KeySource<'_>, problems: &mut Pro
     let path = named.map_or_else(|| PathBuf::from(DEFAULT_KEY_FILE), |entry| source.state_dir.join(&entry.value));
     let entry = named.unwrap_or(cause);
     let report = |reason| {
-        // A very long file name may be the key itself, so it must not be printed. `quoted` shows only its length.
+        // A very long file name may be a key that was put into `keyfile` by mistake, so it must not be printed.
+        // `quoted` shows only its length.
         let name = if entry.value.len() > QUOTED_MAX { quoted(&entry.value) } else { path.display().to_string() };
         let text = format!("key file {name}: {reason}");
         problems.error(&entry.at, &format!("totem.{}", entry.key), text).hint(KEYGEN_HINT);

@@ -1,8 +1,8 @@
 //! Writes a problem to the log and the history once it has lasted for a grace period, and again when it ends.
 //!
 //! The diagnosis of an incident can change while it lasts: a stalled ring waits first for one node and then for
-//! another, or an absent node is first frozen and then silent. Each incident must still end only once. A ring-wide
-//! problem is therefore identified by its kind alone, and an absence by the absent node.
+//! another, or an absent node is first frozen and then silent. The end of each incident must nevertheless be reported
+//! only once. A ring-wide problem is therefore identified by its kind alone, and an absence by the absent node.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -85,7 +85,8 @@ impl Alarms {
         }
         let mut ended: Vec<(Instant, Problem)> = Vec::new();
         for (since, cause) in before.into_values().filter_map(|(since, cause)| Some((since, cause?))) {
-            // A cause that several nodes share ends with the last of them.
+            // If several nodes are absent for the same cause, that cause ends only when none of them is absent any
+            // more.
             let lasts = self.absences.values().any(|(_, other)| other.as_ref() == Some(&cause));
             if !lasts && !ended.iter().any(|(_, other)| *other == cause) {
                 ended.push((since, cause));
@@ -142,8 +143,8 @@ mod tests {
     fn case_vm_7_a_stall_has_one_begin_and_one_end_with_its_whole_duration() {
         let waits_for: [&[u32]; 3] = [&[], &[3], &[2, 3]];
         let recorded = play(|at| ((2..17).contains(&at).then(|| (Kind::Delivery, waits_for[at as usize / 6])), &[]));
-        // The stall is noticed at second 2 and recorded at the next update. Its duration counts from the last delivery,
-        // at second 0.
+        // The stall is noticed at second 2 and recorded at the next update. Its duration counts from
+        // `Circumstances::progress`, which is second 0.
         assert_eq!(recorded, ["3 problem delivery 0", "17 resolved delivery 17000"]);
     }
 

@@ -18,7 +18,7 @@ const KEYS: [(&str, &str); 6] = [
     ("totem.token_coefficient", "650"),
     ("totem.consensus", "unset"),
     ("totem.link_mode", "passive"),
-    // Nodes whose dlm_controld has chosen different protocols hang in mount.
+    // dlm_controld chooses between TCP and SCTP by this key. Nodes that choose differently hang in `mount`.
     ("totem.rrp_mode", "none"),
     ("evensong.failure_timeout_ms", "unset"),
 ];

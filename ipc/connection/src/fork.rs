@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 
-/// How long a child waits for a lock. Its own threads hold none that long, except in a call that waits for the daemon.
+/// How long a forked child waits for a lock. The child's own threads never hold a lock for this long, except during a
+/// call that waits for the daemon.
 pub const CHILD_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Locks a mutex that is only ever held briefly. In any process, this gives up after a second and returns `None`: so
-/// long a wait suggests that this is a forked child and the mutex was locked at the fork.
+/// Locks a mutex that is only ever held briefly. In any process, this gives up after a second and returns `None`,
+/// because such a long wait suggests that the process is a forked child and that the mutex was locked at the fork.
 pub fn lock_with_timeout<T>(mutex: &Mutex<T>) -> Option<MutexGuard<'_, T>> {
     mutex.try_lock().or_else(|| mutex.try_lock_for(CHILD_TIMEOUT))
 }

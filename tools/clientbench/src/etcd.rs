@@ -19,7 +19,8 @@ impl Client {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
         let stream = runtime.block_on(tokio::net::TcpStream::connect(address))?;
         stream.set_nodelay(true)?;
-        // The budget for DATA frames is large, because all pipelined responses may be unread at once.
+        // h2 closes the connection if too many small DATA frames are unread. Its budget for them is raised, because all
+        // pipelined responses may be unread at once.
         let (requests, connection) =
             runtime.block_on(h2::client::Builder::new().data_frame_budget(1 << 24).handshake(stream))?;
         runtime.spawn(connection);

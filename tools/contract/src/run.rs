@@ -107,8 +107,8 @@ impl<'a> Run<'a> {
         self.longest_stall_where(|_, _| true)
     }
 
-    /// The longest of the stalls that end in a quorate ring. This leaves out the stalls of a node that is being
-    /// removed.
+    /// The longest of the stalls that end in a quorate ring. A node that is being removed ends its stall in a ring
+    /// without quorum, so that stall does not count.
     pub fn longest_gap(&self) -> Period {
         let is_quorate = |node: usize, time: Duration| self.view_at(node, time).is_some_and(|view| view.quorate);
         self.longest_stall_where(|node, stall| is_quorate(node, stall.end + self.resolution()))
@@ -126,7 +126,8 @@ impl<'a> Run<'a> {
     }
 
     /// Whether a ring has removed one end of a bad link, and the scenario has another fault after the link went bad.
-    /// Neither evensong nor corosync can know in advance which end is better to keep.
+    /// The effect of that later fault depends on which end was kept, and neither evensong nor corosync can know in
+    /// advance which end is the better one.
     pub fn has_fault_after_link_choice(&self) -> bool {
         let mut departures = self.history.records.iter().flat_map(|record| &record.departures);
         let is_choice = |at: Duration| {
@@ -135,8 +136,9 @@ impl<'a> Run<'a> {
         self.conditions.has_fault_after_choice() && departures.any(|(at, _)| is_choice(*at))
     }
 
-    /// The time until which a restarted daemon among `nodes` may delay quorum; zero if none may. Its predecessor may
-    /// have promised not to be quorate without a node that is now unreachable.
+    /// The time until which a restarted daemon among `nodes` may withhold quorum; zero if none may. A node that is now
+    /// unreachable may still report quorum because it counts on a promise that the daemon made before its restart (see
+    /// "Quorum after a restart" in docs/FAILOVER.md).
     pub fn promises_end(&self, nodes: Nodes, time: Duration) -> Duration {
         let state = self.conditions.at(time);
         let is_partitioned = (self.cluster.all() - nodes).iter().any(|it| !state.in_contact(nodes | Nodes::one(it)));
@@ -151,7 +153,8 @@ impl<'a> Run<'a> {
         for witness in self.cluster.all().without(node).iter() {
             let record = self.record(witness);
             for (at, _) in record.departures.iter().filter(|(_, left)| *left == node) {
-                // A departure and its view are reported in either order.
+                // The view that results from a departure can be reported just before or after that departure, so the
+                // search starts slightly earlier.
                 let next = record.views.iter().find(|view| view.at + self.resolution() >= *at);
                 let heard = record.deliveries.iter().rfind(|(time, from)| *from == node && time < at);
                 let has_same_daemon = self.conditions.life_end(node, heard.map_or(Duration::ZERO, |it| it.0)) > *at;

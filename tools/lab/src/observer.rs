@@ -82,14 +82,14 @@ impl History {
     }
 }
 
-/// The running client. It needs a quorum provider, and ends with its daemon.
+/// The running client. It needs a quorum provider, and exits when its daemon does.
 pub struct Observer {
     running: Running,
     history: History,
 }
 
 impl Observer {
-    /// Starts it on a node whose daemon accepts clients.
+    /// Starts an observer on a node. The node's daemon must already accept clients.
     pub fn start(node: &Node) -> Observer {
         let program = node.client(compile(&source("lab/observer.c"), Against::Staged));
         Observer { running: program.timeout(Duration::from_secs(3600)).spawn(), history: History::default() }
@@ -100,12 +100,12 @@ impl Observer {
         self.running.say(&probes.to_string());
     }
 
-    /// Whether it is still connected to its daemon.
+    /// Whether the observer is still connected to its daemon.
     pub fn is_running(&mut self) -> bool {
         self.running.ended().is_none()
     }
 
-    /// All that it has reported so far.
+    /// All events that the observer has reported so far.
     pub fn history(&mut self) -> &History {
         while let Some(line) = self.running.line_within(Duration::ZERO) {
             self.history.take(&line).unwrap_or_else(|| panic!("unexpected output of the observer: {line}"));

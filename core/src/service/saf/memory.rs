@@ -85,8 +85,8 @@ impl Guard {
         self.memory.is_none_or(|memory| held <= memory / 4 * 3)
     }
 
-    /// Whether the allocator can supply `more` bytes beyond the `held` ones. It returns true without a trial allocation
-    /// until their sum has grown by a quarter of `RESERVE`.
+    /// Whether the allocator can supply `more` bytes beyond the `held` ones. It makes a trial allocation only if their
+    /// sum exceeds `probed` by at least a quarter of `RESERVE`, and otherwise returns true.
     pub fn can_allocate(&mut self, held: u64, more: u64) -> bool {
         self.probed = self.probed.min(held + more);
         if held + more < self.probed + RESERVE / 4 {
@@ -96,8 +96,8 @@ impl Guard {
         has_spare(more)
     }
 
-    /// Whether a write can allocate `bytes`. Filling a gap in a sparse section needs memory although the accounted size
-    /// of the replica stays the same.
+    /// Whether a checkpoint write can allocate `bytes`. Writes need this check besides `can_allocate`, because filling
+    /// a gap in a sparse section takes memory although the accounted size of the replica stays the same.
     pub fn can_fill(&mut self, bytes: u64) -> bool {
         self.filled += bytes;
         self.filled < RESERVE / 4 || has_spare(std::mem::take(&mut self.filled))

@@ -2,8 +2,9 @@
 //! failure.
 //!
 //! It has three buffers: log records of every level, whatever the logging settings; membership frames; and tokens, each
-//! with the number of data messages since the previous one. The buffers are separate so that the tokens of a busy ring
-//! do not displace older log records and membership frames. `frames` describes the frames, and `dump` writes the file.
+//! with the number of data messages since the previous token. The buffers are separate so that the tokens of a busy
+//! ring do not displace older log records and membership frames. The module `frames` turns a frame into a line of text,
+//! and the module `dump` writes the file.
 
 mod dump;
 mod frames;
@@ -197,7 +198,7 @@ mod tests {
 
     /// This is a single test because the recorder is global.
     #[test]
-    fn keeps_the_last_of_each_kind() {
+    fn each_buffer_keeps_its_entries_up_to_its_own_limit() {
         switch(false);
         crate::log::at!(Level::Debug, Subsystem::Main, "not evaluated: {}", never());
         note(Level::Error, Subsystem::Main, "while it is off");

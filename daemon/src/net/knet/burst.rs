@@ -45,7 +45,7 @@ pub struct Burst {
 }
 
 impl Burst {
-    /// Adds the packets of `batch` to the last burst, and to new ones as that fills up.
+    /// Adds the packets of `batch` to the last of `bursts`, and starts a new burst whenever the last one is full.
     pub fn append(
         bursts: &mut Vec<Burst>,
         batch: &Batch,
@@ -146,7 +146,7 @@ impl Sealed {
         Sealed { datagrams: buffer.split().freeze(), packets: count, plain_bytes, nanos }
     }
 
-    /// Adds the cost to `handle` and returns the datagrams.
+    /// Adds the time, packet count and overhead of sealing to the knet handle's counters, and returns the datagrams.
     pub fn record(self, handle: &mut HandleCounters) -> Bytes {
         if let Some(nanos) = self.nanos {
             handle.tx_crypt_time.record(nanos, self.packets);

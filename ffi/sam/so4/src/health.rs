@@ -1,7 +1,8 @@
 //! The health check thread that `sam_hc_callback_register` starts in the supervised process.
 //!
-//! It sends four heartbeats per interval, and runs the client's callback after every fourth. If the callback reports a
-//! failure, the thread exits. The heartbeats then stop, and the supervisor applies the recovery policy.
+//! It sends four heartbeats in each interval that the client passed to `sam_initialize`, and runs the client's callback
+//! after every fourth heartbeat. If the callback reports a failure, the thread exits. The heartbeats then stop, and the
+//! supervisor applies the recovery policy.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};

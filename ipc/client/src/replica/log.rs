@@ -9,7 +9,8 @@ use super::ReplicaId;
 /// The memory that an entry needs in addition to its update, in bytes.
 const ENTRY_OVERHEAD: usize = 64;
 
-/// The member list, which is the first entry of a view. It is not sent: every member derives it from the reports.
+/// The member list, which is the first entry of a view. It is not sent: every member derives it from the reports that
+/// the members send at the start of the view (see `protocol`).
 #[derive(Debug, PartialEq, Eq)]
 pub struct Roster {
     pub history: u64,
@@ -30,13 +31,13 @@ pub enum Content {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Unique among all replicas, because each counts from a random number.
+    /// Unique among the entries of all replicas, because each replica counts its ids up from a random number.
     pub id: u64,
     pub content: Content,
 }
 
 impl Entry {
-    /// An update or, without one, a barrier.
+    /// An update entry, or a barrier if `update` is `None`.
     pub fn new(id: u64, sender: ReplicaId, update: Option<&[u8]>) -> Entry {
         Entry { id, content: update.map_or(Content::Barrier, |data| Content::Update { sender, data: data.to_vec() }) }
     }
@@ -82,12 +83,12 @@ impl Log {
         self.entries.back().map_or(self.start.position, |(position, _)| *position)
     }
 
-    /// Its size in memory.
+    /// The memory that the entries use, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// The position after the entry with this index, if the log starts there or has that entry.
+    /// The position after the entry with this index. `None` unless that entry is in the log or directly precedes it.
     pub fn position(&self, index: u64) -> Option<Position> {
         match usize::try_from(index.checked_sub(self.start.position.index)?).ok()? {
             0 => Some(self.start.position),

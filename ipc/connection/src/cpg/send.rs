@@ -1,4 +1,4 @@
-//! Multicast: one record for a message up to the atomic limit, fragments for a larger one.
+//! Sends cpg messages: as one record up to `Connection::max_atomic` bytes, and in fragments above that size.
 
 use std::io::IoSlice;
 use std::sync::atomic::Ordering;
@@ -123,10 +123,10 @@ fn send_fragment(connection: &Connection, request: Request<'_>) -> Result<(), St
     Err(Status::TryAgain)
 }
 
-/// Splits a message into fragments of `limit` bytes, and a shorter last one.
+/// Splits a message into fragments of `limit` bytes. The last fragment may be shorter.
 struct Fragments<'a> {
     parts: &'a [IoSlice<'a>],
-    /// Bytes of the first part that are in earlier fragments.
+    /// The number of bytes of `parts[0]` that are already in earlier fragments.
     offset: usize,
     limit: usize,
 }

@@ -55,8 +55,9 @@ pub struct Cpg {
 }
 
 impl Cpg {
-    /// The format of a socket-based client. `flow_control` is true for openais 0.80.2 and later. It must be configured,
-    /// because earlier releases send identical requests.
+    /// The format of a socket-based client. `flow_control` is true for openais 0.80.2 and later. The daemon cannot
+    /// detect the release, because earlier releases send identical requests, so the value comes from the setting
+    /// `openais_cpg_flow_control`.
     pub fn new(headers: Headers, flow_control: bool) -> Cpg {
         let fields = match (headers, flow_control) {
             (Headers::Wide, true) => Fields::FlowControl,
@@ -124,7 +125,7 @@ impl Cpg {
                 (payload.map(|payload| Request::CpgMcast { guarantee, payload }), self.flow_control_size())
             }
             // From corosync 1.2.3 the request has space for a group name, but the library does not fill it in. The
-            // session supplies the name.
+            // daemon's session for this client supplies the name of the group that the client joined last.
             Kind::Membership if self.is_corosync() && frame.len() == header + self.name_size() => {
                 (Ok(Request::CpgMembership { group: unnamed() }), (1 + 3 * NODES_MAX) * self.stride())
             }

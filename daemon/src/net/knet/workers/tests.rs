@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::*;
 
-/// Calls the hook with its number, and yields that number.
+/// A test job with a number and a hook. It passes the number to the hook, and returns the number as its output.
 struct Numbered(usize, Arc<dyn Fn(usize) + Send + Sync>);
 
 impl Job for Numbered {

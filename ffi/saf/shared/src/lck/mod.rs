@@ -28,7 +28,8 @@ struct Lock {
     unlocks: usize,
 }
 
-/// Whether the client still expects callbacks for the lock: its id is known, and no asynchronous unlock is pending.
+/// Whether the client still expects callbacks for the lock: the lock is still in `LOCKS`, and no asynchronous unlock is
+/// pending.
 fn is_wanted(lock: SaLckLockIdT) -> bool {
     LOCKS.with(lock, |lock| Ok(lock.unlocks == 0)).unwrap_or(false)
 }
@@ -68,8 +69,9 @@ pub struct LockRequest {
 }
 
 impl LockRequest {
-    /// Validates the request, creates the lock's id, and returns it with the operation to send. The id is stored for
-    /// the client before the request is sent, because another thread may run the lock's callbacks at once.
+    /// Validates the request, creates the lock's id, and returns it with the operation to send. The id is written to
+    /// the client's output pointer before the request is sent, because another thread may run the lock's callbacks at
+    /// once.
     unsafe fn register(&self, resource: &Object, timeout: u64) -> Result<(SaLckLockIdT, Op)> {
         let exclusive = self.mode == SA_LCK_EX_LOCK_MODE as u32;
         ensure(exclusive || self.mode == SA_LCK_PR_LOCK_MODE as u32, Status::InvalidParam)?;
@@ -127,7 +129,8 @@ fn settle(lock: SaLckLockIdT, status: LockStatus) -> SaLckLockStatusT {
     refusal
 }
 
-/// Runs `body` with a lock. A lock id is not a handle in this API, so an unknown one gives `SA_AIS_ERR_NOT_EXIST`.
+/// Calls `body` with the entry for `lock`. A lock id is not a handle in this API, so an unknown id gives
+/// `SA_AIS_ERR_NOT_EXIST` instead of `SA_AIS_ERR_BAD_HANDLE`.
 fn with_lock<T>(lock: SaLckLockIdT, body: impl FnOnce(&mut Lock) -> T) -> Result<T> {
     let result = LOCKS.with(lock, |lock| Ok(body(lock)));
     result.map_err(|error| if error == Status::BadHandle { Status::NotExist } else { error })

@@ -38,7 +38,7 @@ impl Primary {
 
 #[derive(Debug, Default)]
 pub struct Splits {
-    /// In the order of their first verdicts.
+    /// In the order of their first verdicts. A *verdict* is a node's notification that its ring is quorate, or is not.
     primaries: Vec<Primary>,
     /// The primary of each node whose latest verdict is "quorate".
     current: BTreeMap<NodeId, usize>,
@@ -69,8 +69,8 @@ impl Splits {
         }
     }
 
-    /// Whether a primary is still quorate on all its members. It is not if one of them is also in a later primary,
-    /// because that member's notification is then stale.
+    /// Whether a primary is still quorate on all its members. The result is false if one of them also belongs to a
+    /// later primary: that member has left this ring, so its latest verdict is stale.
     fn is_intact(&self, at: usize) -> bool {
         let primary = &self.primaries[at];
         primary.nodes().all(|node| self.current.get(&node) == Some(&at))
@@ -92,8 +92,9 @@ impl Splits {
         // Only the primaries since the last one that was quorate on all nodes can excuse the split.
         let since = self.primaries[..one].iter().rposition(|primary| primary.witnesses.len() == size).unwrap_or(0);
         let mut partial = (since..=other).filter(|at| self.primaries[*at].members.len() < size);
-        // The lowered threshold must come from a third primary. With `wait_for_all`, it is an excuse only if a member
-        // of that primary went directly to a ring that lost some members and gained others (`regrouped`).
+        // `last_man_standing` excuses the split only if a primary other than the two of the split may have lowered the
+        // votes needed for quorum. With `wait_for_all`, a member of that primary must also have gone directly to a ring
+        // that lost some members and gained others (`regrouped`).
         let may_have_lowered = |at: usize| settings.last_man_standing && at != one && at != other;
         settings.two_node
             || partial.any(|at| {
@@ -102,15 +103,17 @@ impl Splits {
             })
     }
 
-    /// Whether this primary can owe its quorum to a restart: a member has forgotten a primary that is later than any
-    /// that the members still remember, and the quorum options depend on that memory.
+    /// Whether this primary can owe its quorum to a restart. That requires quorum options that depend on the members'
+    /// memory of the latest primary. A member must also have forgotten a primary in a restart, and no member may still
+    /// remember that primary or a later one.
     fn follows_forgotten_primary(&self, at: usize, options: &QuorumOptions, settings: &Settings) -> bool {
         let ring = &self.primaries[at];
         let listed = match &settings.tie_breaker {
             Some(TieBreaker::Nodes(list)) => BTreeSet::from_iter(list).len(),
             _ => 0,
         };
-        // With one id in `auto_tie_breaker_node` and an even number of votes, a tie-breaker is safe from restarts.
+        // With one id in `auto_tie_breaker_node` and an even number of votes, the winner of a tie does not depend on
+        // earlier primaries, so a restart cannot change it.
         let has_fixed_holder = listed == 1 && settings.expected.is_multiple_of(2);
         let needs_memory = settings.last_man_standing || settings.tie_breaker.is_some() && !has_fixed_holder;
         let voters = options.nodes.iter().filter(|listed| ring.nodes().any(|node| node == listed.node));
@@ -159,7 +162,7 @@ mod tests {
             !is_excused(&options, "12345 12 r3 345"),
             "the restart must not explain the split: nodes 4 and 5 remember the primary that node 3 has forgotten"
         );
-        assert!(!is_excused(&options, "12345 123 12 r3 345 12345 12 345"), "a split after a full ring must fail");
+        assert!(!is_excused(&options, "12345 123 12 r3 345 12345 12 345"), "a ring of all nodes must end the excuse");
     }
 
     #[test]
