@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_daemon_is_named() {
+    fn a_connection_failure_has_the_given_message_and_then_a_hint() {
         let failure = Failure::connect("Could not start", Status::Library);
         assert!(failure.text.starts_with("Could not start\nCannot connect to /"), "{}", failure.text);
         assert_eq!((failure.status, failure.status(2).status), (1, 2));

@@ -68,7 +68,8 @@ pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &m
         }
         Ok((_, remarks)) => {
             super::votes::check(root, options, problems);
-            // If `compared` is true, `votes::check` has already compared `two_node` with the nodelist.
+            // If `compared` is true, `votes::check` has already compared `two_node` with the nodelist, so the remark
+            // `TwoNodeOutgrown` would only repeat its finding.
             let compared = !options.nodes.is_empty() && !options.auto_tie_breaker;
             for remark in remarks.into_iter().filter(|remark| !compared || *remark != Remark::TwoNodeOutgrown) {
                 let at = place(root, remark.key()).unwrap_or(&section.at);
@@ -78,7 +79,7 @@ pub fn check(root: &Section, node: NodeId, options: &QuorumOptions, problems: &m
     }
 }
 
-/// The line of a key below `quorum`.
+/// The file position of the key `quorum.KEY`, if it is set.
 fn place<'a>(root: &'a Section, key: &str) -> Option<&'a Place> {
     root.find(&format!("quorum.{key}")).map(|entry| &entry.at)
 }

@@ -113,8 +113,8 @@ impl Peer {
         is_new
     }
 
-    /// Called when the peer is a member of a new ring. A peer that has `joined` may have restarted, so its daemon and
-    /// summary are forgotten.
+    /// Called when the peer is a member of a new ring. `joined` is true if it was not in the previous ring. It may then
+    /// have restarted, so its daemon and summary are forgotten.
     pub fn on_ring(&mut self, joined: bool, ring_seq: u64, now: Instant) {
         let left = self.left.take();
         if joined {
@@ -132,7 +132,7 @@ impl Peer {
         self.left.as_ref().zip(self.joined).is_some_and(is_early)
     }
 
-    /// Whether it sends summaries.
+    /// Whether the peer's daemon multicasts a `Summary` of its findings.
     pub fn reports(&self) -> bool {
         matches!(self.daemon, Some(Daemon::Evensong(flags)) if flags & SUMMARY != 0)
     }
@@ -140,8 +140,8 @@ impl Peer {
     /// Adds the findings about this peer, which is `node`.
     pub fn add_findings(&self, node: u32, is_member: bool, view: &Viewpoint<'_>, findings: &mut Vec<Finding>) {
         let mut add = |finding: Finding| Finding { peers: vec![node], ..finding }.merge_into(findings);
-        // Ignore packets from just after a departure: the peer's last ones are still being counted, and its links stay
-        // up for a while.
+        // Evidence from the first `SETTLING` after a departure does not show that the peer still runs: the packet
+        // counters report its last packets late, and its links stay up for a while.
         let is_recent = |at: &Instant| {
             view.now - *at < view.fresh && self.left.as_ref().is_none_or(|left| *at > left.at + SETTLING)
         };
@@ -150,8 +150,9 @@ impl Peer {
         let runs = sign == Some(Sign::Running) || (sign.is_none() && view.watched && has_pinged);
         for (number, link) in self.links.iter().filter(|_| view.watched || !is_member) {
             let Some(own) = view.links.get(number) else { continue };
-            // The links to a stopped node are down anyway. So for an absent node, a down, flapping or recovering link
-            // is not reported, and a degraded link is reported only if the node is running.
+            // A node outside the ring may have stopped, and its links are then down without being faulty. For such a
+            // node, a down, flapping or recovering link is therefore never reported, and a degraded link only if the
+            // node is known to be running.
             let counts = |finding: &Finding| match finding.kind {
                 _ if is_member => true,
                 Kind::OneWay | Kind::Lossy | Kind::Slow | Kind::DataPath => runs,

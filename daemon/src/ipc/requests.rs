@@ -21,10 +21,10 @@ use super::fault::Fault;
 use super::reassembly::Fragment;
 use super::server::Server;
 
-/// A batch ends with the request or burst that reaches this many requests. Without the limits of a batch, busy clients
-/// would delay the token until it counts as lost.
+/// A batch ends once it has this many requests; its last burst may exceed the limit. Without this limit and
+/// `BATCH_BYTES`, busy clients would delay the token until it counts as lost.
 const BATCH_REQUESTS: u32 = 128;
-/// A batch ends with the request or burst that reaches this many bytes.
+/// A batch also ends once it has this many bytes in total; its last request or burst may exceed the limit.
 const BATCH_BYTES: u32 = 128 * 1024;
 /// A client whose call was refused with `Wait::Blocked` stays in flow control for this long, so that flow control does
 /// not end between its retries.
@@ -37,7 +37,8 @@ pub struct Served {
     pub requests: u32,
     /// Their bytes.
     pub bytes: u32,
-    /// What the next request waits for. It is also `Wait::Blocked` during `REFUSED_FOR`, even without a request.
+    /// What the next request waits for. For `REFUSED_FOR` after a call was refused with `Wait::Blocked`, this defaults
+    /// to `Wait::Blocked`, even if the client has no request queued.
     pub wait: Option<Wait>,
 }
 
@@ -55,7 +56,7 @@ pub trait Router {
     /// Drains the node's outputs.
     fn route(&mut self, node: &mut Node, server: &mut Server, submitted: Submitted<'_>);
 
-    /// An input that updates the statistics whose keys start with `prefix`.
+    /// Returns an input for the node that updates the statistics whose keys start with `prefix`.
     fn refresh_stats(&mut self, prefix: &str, node: &mut Node, server: &mut Server, now: CoreInstant) -> Input;
 }
 
@@ -93,7 +94,7 @@ impl Requests {
         }
         server.clients.update_flow(id, |client| client.wait = served.wait);
         if served.requests > 0 {
-            // Consuming a request may have added to the backlog.
+            // Consuming a request may have added an event to the client's backlog: the return of a zero-copy buffer.
             server.poll_reader(id);
         }
         served
@@ -177,8 +178,8 @@ impl Requests {
             let update = router.refresh_stats(prefix, node, server, now);
             node.handle(update, now);
         }
-        // A process that has closed an earlier connection stays in the group until that connection's messages are sent,
-        // so its new join must be retried.
+        // A process that has closed an earlier connection stays in the group until that connection's queued messages
+        // are sent. Until then, its join through a new connection gets `CS_ERR_TRY_AGAIN`.
         if node.earlier_join(request).and_then(|other| server.clients.get(other)).is_some_and(|it| it.has_hung_up()) {
             return refuse(id, server).map(|()| None);
         }
@@ -190,7 +191,7 @@ impl Requests {
         let request = std::mem::replace(request, Request::CpgLocalGet);
         match node.submit(id, Submission::Request(request, &mut source), now).decision {
             Decision::Accept => {
-                // The server stores one copy of a fragment for all recipients anyway.
+                // A fragment needs no private copy here, because the server stores one copy for all recipients.
                 let body = if part.is_none() { stable(body, source.recipients, &mut self.message) } else { body };
                 router.route(node, server, Submitted { body, lens: &[] });
             }

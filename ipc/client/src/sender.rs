@@ -13,12 +13,12 @@ use crate::{Error, Result};
 /// The largest message that can be sent, in bytes. Larger ones from C programs are received whole.
 pub const MAX_MESSAGE_SIZE: usize = MAX_ATOMIC as usize;
 
-/// A blocked sender retries after a pause that doubles from the first value to the second. A blocked thread is woken
-/// earlier if the daemon takes messages.
+/// A blocked sender retries after a pause that doubles from `FIRST_PAUSE` up to `LONGEST_PAUSE`. A synchronous send
+/// also retries as soon as the daemon takes messages from the queue.
 const FIRST_PAUSE: Duration = Duration::from_micros(400);
 const LONGEST_PAUSE: Duration = Duration::from_millis(10);
 
-/// Sends to a [`Group`](crate::Group) from any thread, while another one receives.
+/// Sends to a [`Group`](crate::Group) from any thread, while another thread receives the group's events.
 ///
 /// Once the group is dropped, sends return [`Error::Disconnected`].
 ///
@@ -63,8 +63,8 @@ impl Sender {
         self.wait_and_send(message, true)
     }
 
-    /// Queues a message if that needs no waiting. After [`Error::Full`], receive and try again in about a millisecond;
-    /// the descriptor does not signal free space.
+    /// Queues a message if that needs no waiting. After [`Error::Full`], receive the group's pending events and try
+    /// again in about a millisecond; the group's descriptor does not signal free space.
     #[inline]
     pub fn send_now(&self, message: &[u8]) -> Result<()> {
         match self.offer(message)? {
@@ -102,7 +102,7 @@ impl Sender {
     }
 
     /// Repeats `offer` until it succeeds or times out. `has_reader` is true if another thread can receive the group's
-    /// events meanwhile.
+    /// events meanwhile. If it is false and unread events block the send, the call fails with `Error::Unread`.
     #[cold]
     pub(crate) fn wait_and_send(&self, message: &[u8], has_reader: bool) -> Result<()> {
         let (start, mut pause) = (Instant::now(), FIRST_PAUSE);

@@ -27,7 +27,7 @@ impl Calls {
         let deadline = channel.deadline();
         let guard = self.0.lock(&channel.creator);
         // A signal handler that has interrupted a call proceeds without the lock. Its reply may overwrite that of the
-        // interrupted call, which then fails. That rarely matters, because most such handlers exit.
+        // interrupted call, which then fails. That rarely matters, because most such handlers end the process.
         let nested = guard.is_none();
         if nested && !self.0.is_held_by_this_thread() {
             // This is not a signal handler, but a forked child that has timed out waiting for the lock.
@@ -37,9 +37,10 @@ impl Calls {
         let next = || channel.control().call_seq().fetch_add(1, Ordering::Relaxed).wrapping_add(1);
         let number = Some(next()).filter(|number| *number != 0).unwrap_or_else(next);
         request.header.b = number;
-        // This may be the only thread that dispatches, and the events of earlier requests may not fit into the ring
-        // buffer. The flag `call_waits` makes the daemon queue those events in its backlog instead of waiting for the
-        // client to read.
+        // This request waits behind the client's earlier ones, whose events might not fit into the event ring buffer.
+        // If this is the only thread that dispatches, the client cannot read events until the call returns. The flag
+        // `call_waits` therefore makes the daemon queue those events in its backlog instead of waiting for the client
+        // to read.
         let waits = channel.control().call_waits();
         waits.store(1, Ordering::Relaxed);
         let reply = requests.send_blocking(channel, request, deadline).and_then(|()| {
@@ -70,7 +71,8 @@ fn wait_for_reply(channel: &Channel, number: u32, deadline: Deadline) -> Result<
         futex_wait(seq, now, LIVENESS_INTERVAL);
         if !is_answered(seq.load(Ordering::Acquire), number) {
             channel.check_alive().then_some(()).ok_or(Status::Library)?;
-            // A late reply carries this call's number, so the next call cannot mistake it for its own.
+            // Timing out is safe: a late reply carries this call's number, so the next call cannot mistake it for its
+            // own.
             deadline.check()?;
         }
     }

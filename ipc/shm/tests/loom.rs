@@ -175,8 +175,9 @@ fn descriptor_is_readable_while_an_event_is_pending() {
 }
 
 /// A model of the client's side of the socket (`ipc/connection/src/readiness.rs`). The client publishes its head, reads
-/// the wake-up byte, and arms the socket. If an event arrives in between, the socket has no byte for it, and
-/// `byte_missing` is set. The descriptor is "exact" if it is readable just when an event is pending.
+/// the wake-up byte, and arms the socket. If a new event arrives before the socket is armed, the daemon sends no byte
+/// for it, and the client sets `byte_missing`. The descriptor is "exact" if it is readable whenever an event is
+/// pending, and at no other time.
 struct Descriptor {
     head: u32,
     byte_missing: bool,
@@ -227,9 +228,9 @@ impl Descriptor {
         }
     }
 
-    /// Reads the wake-up byte, which the daemon has sent or is about to send. False if the daemon has set the `armed`
-    /// flag again instead. The client must then not set it too, because the daemon may already have cleared it once
-    /// more.
+    /// Reads the wake-up byte, which the daemon has sent or is about to send. Returns false if the daemon has instead
+    /// set the `armed` flag again, because it found that the client had read all events. The client must then leave the
+    /// flag alone: the daemon may already have cleared it for a newer event, and setting it could cause a second byte.
     fn drain(&self, words: &Words) -> bool {
         loop {
             if words.bytes.load(Ordering::Acquire) != 0 {
@@ -342,8 +343,8 @@ fn descriptor_is_exact_during_a_callback() {
     });
 }
 
-/// The client offers a buffer that holds 7, and overwrites it with 8 as soon as it may. The daemon must read either 7
-/// or nothing.
+/// The client offers the daemon a zero-copy buffer that holds 7. It overwrites the buffer with 8 as soon as it has
+/// withdrawn the offer or the daemon has completed it. The daemon must read either 7 or nothing.
 #[test]
 fn an_offered_buffer_is_read_or_withdrawn_and_its_sender_is_woken() {
     loom::model(|| {

@@ -17,7 +17,8 @@ const LEGEND_HEIGHT: f64 = 18.0;
 /// The Okabe-Ito palette, which colour-blind readers can tell apart.
 const COLOURS: [&str; 7] = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000"];
 
-/// An x axis. The y axis is logarithmic where the values span more than a decade, and otherwise starts at zero.
+/// The x axis of a plot. The y axis is chosen automatically: it is logarithmic if a panel's values span more than a
+/// factor of ten, and otherwise starts at zero.
 #[derive(Clone, Copy)]
 pub struct Axis {
     pub label: &'static str,

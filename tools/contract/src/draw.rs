@@ -8,7 +8,8 @@ use crate::nodes::Nodes;
 use crate::rng::Rng;
 use crate::scenario::{Action, Paths, Scenario, Step};
 
-/// The milliseconds from the last repair to the end. They cover the longest wait that the contract allows, 15 s.
+/// The milliseconds from the last repair to the end of the scenario. They cover the longest time that the contract
+/// allows for a node's return, 15 s.
 const AFTERMATH: u64 = 18_000;
 
 /// The scenario of a seed.
@@ -107,7 +108,8 @@ impl Script {
         }
     }
 
-    /// Takes a node out of the ring, and returns a time by which the rest has settled.
+    /// Takes a node out of the ring, by stopping it, isolating it or cutting one link. Returns a time by which the
+    /// other nodes have settled.
     fn degrade(&mut self) -> u64 {
         let (node, (one, other)) = (self.node(), self.pair());
         let isolated = Paths::between(Nodes::one(node), self.hosts().without(node));
@@ -131,7 +133,7 @@ impl Script {
         self.rng.between(self.timeout + 1000, 3 * self.timeout + 1000)
     }
 
-    /// A cut or loss between two sides, in one direction or both.
+    /// Total or partial packet loss between two sides, in one direction or both.
     fn impairment(&mut self, (one, other): (Nodes, Nodes)) -> Action {
         let both = Paths::between(one, other);
         let paths = self.rng.pick(&[both, both, Paths::one_way(one, other), Paths::one_way(other, one)]);
@@ -172,8 +174,8 @@ impl Script {
         start + times * (lasts + calm) - calm
     }
 
-    /// Adds a series of short faults between the two sides, with or without pauses between them, and then a long cut.
-    /// Returns when that cut ends.
+    /// Adds a series of short network faults between the two sides, each followed by up to 0.7 s without a fault, and
+    /// then a long cut. Returns when that cut ends.
     fn changing(&mut self, start: u64, sides: (Nodes, Nodes)) -> u64 {
         let mut now = start;
         for _ in 0..self.rng.between(1, 4) {
@@ -186,7 +188,8 @@ impl Script {
         now + lasts
     }
 
-    /// Adds a second event, which can overlap the main fault: another fault, or the `repair` of an earlier one.
+    /// Adds a second event, which can overlap the main fault. It is either another fault or `repair`, which undoes the
+    /// fault that `degrade` has added.
     fn second_fault(&mut self, at: u64, repair: Option<Action>) {
         let (node, (one, other), lasts) = (self.node(), self.pair(), self.short_time());
         match (repair.filter(|_| self.rng.one_in(2)), self.rng.below(4)) {

@@ -8,7 +8,7 @@ use crate::plan::{files_below, read};
 
 /// The name of the generated file with the crates' notices.
 pub const CRATES: &str = "THIRD-PARTY";
-/// The notices of Rust's standard library, which not every toolchain has.
+/// The name of the file with the notices of Rust's standard library. Not every toolchain has this file.
 pub const STANDARD_LIBRARY: &str = "COPYRIGHT-library.html";
 
 const INTRODUCTION: &str = "

@@ -1,8 +1,9 @@
 //! Defers the token while this node's deliveries lag behind the ring, which slows the senders down.
 //!
-//! The token waits until at most corosync's default window of frames is undelivered, but only for this node's share of
-//! the token timeout. It waits longer only if the backlog would otherwise grow from one token visit to the next. That
-//! bounds the memory, and takes no longer than delivering the frames of one rotation.
+//! The token waits while more than `WINDOW_SIZE` frames (corosync's default window) are undelivered. Normally it waits
+//! at most for this node's share of the token timeout. If the backlog is then larger than at the previous token visit,
+//! the token waits until that is no longer so, which bounds the memory for undelivered frames. This extra wait takes no
+//! longer than delivering the frames of one rotation.
 
 use crate::config::WINDOW_SIZE;
 use crate::seq::Seq;
@@ -36,7 +37,8 @@ impl CatchUp {
         self.backlog.is_some_and(|before| backlog > before).then(|| now.after(share))
     }
 
-    /// Records the backlog when the token at `seq` proceeds. It is compared with later ones only if clients `may_send`.
+    /// Called when the token at `seq` proceeds. Records the backlog, which `wait` compares with that of the next visit.
+    /// If `may_send` is false, the ring takes no client messages, and no backlog is recorded.
     pub fn on_visit(&mut self, seq: Seq, may_send: bool) {
         self.arrived = None;
         self.backlog = self.backlog_at(seq).filter(|_| may_send);

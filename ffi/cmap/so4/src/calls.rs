@@ -48,7 +48,7 @@ pub fn value(kind: u32, bytes: &[u8]) -> Result<Value, Status> {
     }
 }
 
-/// Sends a request and returns the value in the reply.
+/// Sends a request and returns the cmap answer in the reply.
 fn ask(handle: u64, request: Request) -> Result<Answer, Status> {
     match Instance::<Cmap>::get(handle)?.ask(request)? {
         Some(ControlAnswer::Cmap(answer)) => Ok(answer),

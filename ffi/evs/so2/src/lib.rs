@@ -16,7 +16,8 @@ use libc::iovec;
 
 type Callbacks = evs_callbacks_t;
 
-/// The dispatch flags start at 0 or 1, depending on the release that this environment variable names.
+/// The dispatch flags are numbered from 0 or from 1, depending on the release that the program was built for. This
+/// environment variable names that release.
 static NUMBERING: DispatchNumbering = DispatchNumbering::new(c"EVENSONG_EVS2_RELEASE");
 
 /// Connects to the daemon and stores the new handle. `callbacks` and its members may be NULL.

@@ -10,8 +10,8 @@
 //! history 2         x - y
 //! ```
 //!
-//! A history without an update of its own is only as recent as its branch point. So until `x` is applied, a copy with
-//! `c` that returns late replaces history 2.
+//! A history without an update of its own is only as recent as its branch point, here `b`. So if a replica returns with
+//! `c` before `x` is applied, its copy is the most recent one, and the other replicas adopt it.
 
 use std::fmt;
 use std::str::FromStr;
@@ -21,14 +21,15 @@ use super::wire::take_u64;
 use super::Stamp;
 use crate::Error;
 
-/// How many branch points a version records. A copy that predates them all is assumed to have updates that were lost.
+/// How many branch points a version records. If a copy's last update is from a history older than all of them,
+/// `includes` cannot tell whether the version has that update, and assumes that it was lost.
 const ANCESTORS_MAX: usize = 8;
 /// The first word of the text form, which names its format.
 const FORMAT: &str = "v1";
 
-/// Orders the views of one history that have had a majority. Any two such views share a node, and a node's ring
-/// sequence numbers only increase. `ring` is the highest ring sequence number that the view's members know, and `count`
-/// orders the views with the same `ring`.
+/// Orders the views (memberships of the replicas) of one history that have had a majority. Ring sequence numbers can
+/// order them because any two such views share a node, and a node's ring sequence numbers only increase. `ring` is the
+/// highest ring sequence number that the view's members know, and `count` orders the views with the same `ring`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Epoch {
     pub ring: u64,
@@ -54,7 +55,7 @@ impl Position {
 /// The last view and the last update that a version has from one history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Tip {
-    /// 0 if it is unknown: replicas of release 0.3.0 have no histories.
+    /// The history's id, or 0 if it is unknown: replicas of release 0.3.0 have no histories.
     history: u64,
     epoch: Epoch,
     /// The position of the last update, or the default if there was none. Until the history has an update of its own,
@@ -75,7 +76,8 @@ pub struct Version {
 }
 
 impl Version {
-    /// The position of the last update, read or change of the group that the state has seen.
+    /// The position of the last log entry that the state has seen. An entry is an update, a read or a change of the
+    /// group.
     pub fn stamp(&self) -> Stamp {
         Stamp { history: self.tip.history, position: self.position.index }
     }
@@ -91,7 +93,7 @@ impl Version {
         self.tip.history
     }
 
-    /// The last view whose first entry it has.
+    /// The epoch of the last view whose first log entry this version contains.
     pub(super) fn epoch(&self) -> Epoch {
         self.tip.epoch
     }
@@ -159,7 +161,8 @@ impl Version {
     /// applied.
     pub(super) fn includes(&self, applied: &Version) -> bool {
         let last = applied.last_written();
-        // A longer log of an earlier view may end in entries that a later view has replaced.
+        // A higher index shows that `tip` has the updates of `last` only if its epoch is not lower: a longer log of an
+        // earlier view may end in entries that a later view has replaced.
         let extends = |tip: &Tip| {
             tip.history == last.history && tip.epoch >= last.epoch && tip.written.index > last.written.index
         };
@@ -232,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_branch_includes_only_what_precedes_it() {
+    fn a_branch_includes_only_the_updates_before_its_branch_point() {
         let (early, fork) = (view(&initial(), 1, 4, &[1]), view(&initial(), 1, 4, &[1, 2]));
         let (late, branch) = (view(&fork, 1, 8, &[3]), view(&fork, 2, 4, &[4, 5, 6]));
         let idle = view(&fork, 1, 8, &[]);

@@ -2,8 +2,10 @@
 //! counted from the last delivery, and a hung daemon for at most *S* + 2 s. *F* is the failure timeout, and *S* the
 //! timeout for a hung daemon.
 //!
-//! Proxmox HA resets a node that delivers nothing for 50 s. With several faults, or with a quorum device (whose arbiter
-//! has timeouts of its own), the bound is instead the gap that corosync has in the same scenario.
+//! The bound matters because Proxmox HA resets a node that delivers nothing for 50 s.
+//!
+//! With several faults, or with a quorum device (whose arbiter has timeouts of its own), the bound is instead the gap
+//! that corosync has in the same scenario. The `comparison` module checks those cases.
 
 use std::time::Duration;
 
@@ -19,7 +21,8 @@ struct Gap {
 }
 
 impl Gap {
-    /// The part of the gap that the contract allows. A later fault neither causes nor excuses the rest of the gap.
+    /// The period, from the start of the gap, for which the contract allows the gap to last. The check ignores faults
+    /// that begin after this period, because they cannot explain why the gap has exceeded it.
     fn allowed(&self, run: &Run<'_>) -> Period {
         let until = |timeout: Duration| self.period.start..self.period.start + timeout + GAP_MARGIN;
         let silence = until(run.cluster.failure());
@@ -44,8 +47,9 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     };
     let is_too_long = |gap: &Gap| gap.period.end > gap.allowed(run).end;
     let long = Vec::from_iter(run.cluster.all().pairs().flat_map(of_pair).filter(is_too_long));
-    // Either end of a bad link may be the one that is removed. A gap therefore counts only if, whichever end is blamed,
-    // two nodes that remain have a long gap at the same time.
+    // The ring may remove either end of a bad link, so a single fault can have two explanations, which each blame one
+    // end. A gap is a violation only if some explanation blames neither of its nodes, and if every explanation leaves
+    // two unblamed nodes with a long gap that overlaps the allowed period of this one.
     let hits_the_others = |gap: &&Gap| {
         let simultaneous = || long.iter().filter(|other| !overlap(&other.period, &gap.allowed(run)).is_zero());
         run.causes(&gap.allowed(run)).single().is_some_and(|explanations| {

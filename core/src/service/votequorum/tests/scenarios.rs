@@ -34,7 +34,7 @@ fn b52_a_node_that_has_not_seen_the_other_since_its_start_has_no_quorum() {
     cluster.start(2, &options);
     cluster.ring(&[1]);
     assert_eq!((cluster.quorate(1), cluster.quorate(2)), (true, false));
-    // The ring with node 1 is lost before its synchronization completes.
+    // Node 2 joins node 1, but is alone again before their ring has completed its synchronization.
     cluster.begin(&[1, 2]);
     cluster.ring(&[2]);
     assert!(!cluster.quorate(2));
@@ -66,7 +66,7 @@ fn b47_two_nodes_wait_for_each_other_also_when_they_were_three() {
 }
 
 #[test]
-fn an_operator_ends_the_wait() {
+fn an_operator_can_cancel_wait_for_all() {
     let mut cluster = Cluster::new(&QuorumOptions { wait_for_all: Some(true), ..listed(1..=3) });
     cluster.ring(&[1, 2]);
     assert!(!cluster.quorate(1));
@@ -98,8 +98,8 @@ fn last_man_standing_lowers_the_expected_votes() {
     }
 }
 
-/// The window of an earlier failure expires while the cluster splits further. No node may be dropped from the expected
-/// votes before it is known which partition is still quorate.
+/// The `last_man_standing_window` that an earlier failure has started expires while the cluster splits further. The
+/// expected votes must not be lowered until synchronization has shown which partition is still quorate.
 #[test]
 fn last_man_standing_waits_for_synchronization() {
     let mut cluster = Cluster::new(&QuorumOptions { last_man_standing: true, ..listed(1..=8) });
@@ -150,7 +150,8 @@ fn nodes_that_shut_down_cleanly_are_no_longer_expected() {
     assert_eq!((votes(&mut cluster, 1).0, cluster.quorate(1)), (6, false));
 }
 
-/// A node's stored expected votes apply only while it is not quorate. They must not take quorum from the ring it joins.
+/// A restarted node uses the expected votes that it has stored only while it is not quorate. They must not make the
+/// ring that it joins lose quorum.
 #[test]
 fn a_node_that_remembers_more_votes_comes_back_to_a_cluster_with_quorum() {
     let options = QuorumOptions { allow_downscale: true, ..listed(1..=3) };
@@ -199,7 +200,7 @@ fn b49_expected_votes_are_checked() {
 }
 
 #[test]
-fn votes_of_a_node() {
+fn a_client_can_set_the_votes_of_a_node() {
     let mut cluster = Cluster::new(&listed(1..=3));
     cluster.ring(&[1, 2, 3]);
     let set = |cluster: &mut Cluster, node, votes| cluster.ask(1, Request::SetVotes { node: NodeId(node), votes });
@@ -235,7 +236,7 @@ fn tracking_clients_receive_events() {
     cluster.finish(&[1, 2]);
     // State 1 is a member, and state 2 a dead node.
     let state = |node, state| NodeState { node: NodeId(node), state };
-    // The nodes are in corosync's order, which inserts a new highest id before the last entry.
+    // Node 2 comes first as on corosync, which inserts a node with a new highest id before the last entry of its list.
     let nodes = vec![state(2, 1), state(1, 1)];
     assert_eq!(cluster.events(1), [Event::Quorum { context: 7, quorate: true, ring, nodes }]);
     cluster.ask(1, Request::SetExpected { votes: 2 }).expect("the votes present are a valid value");
@@ -247,7 +248,8 @@ fn tracking_clients_receive_events() {
     assert_eq!(cluster.events(1), []);
     assert_eq!(cluster.ask(1, Request::Info { node: NodeId(5) }), Err(Status::NotExist));
     assert_eq!((cluster.info(1, 2).state, cluster.info(1, 0).node), (2, NodeId(1)));
-    // Flag 2 is `CS_TRACK_CHANGES`, so the client gets one event for the current state and one for the new ring.
+    // Flag 2 is `CS_TRACK_CHANGES`, which also reports the current state at once. The client therefore gets two events:
+    // one for that state and one for the new ring.
     cluster.ask(1, Request::TrackStart { context: 9, flags: 2, lists: false }).expect("the client is not tracking");
     cluster.ring(&[1, 2]);
     let events_received = cluster.events(1);

@@ -51,7 +51,7 @@ fn stream(headers: Headers, evs: &evs::Evs, mut cpg: cpg::Cpg, event_max: usize,
             let (mut reply, mut event) = (Vec::new(), Vec::new());
             headers.status(&mut reply, call.reply, 6);
             assert_eq!(reply.len(), call.reply.size);
-            // A message that is accepted can be delivered to its sender.
+            // Every message that a decoder accepts must also fit into a delivery event for the same library.
             let (payload, delivered) = match call.request {
                 Ok(Request::CpgMcast { payload, .. }) => {
                     (payload, cpg.deliver(&mut event, &group, (NodeId(1), 1), call.message))

@@ -8,9 +8,10 @@
 //!
 //! The exceptions, for a node that is quorate in the ring *R*:
 //!
-//! 1. `two_node` or `master_wins` is set, or *R* has no node of the majority (docs/QUORUM.md).
+//! 1. `two_node` or `master_wins` is set, or *R* shares no node with the majority's ring (docs/QUORUM.md).
 //! 2. *R* or a later ring of the node has a member without fast membership.
-//! 3. The node's daemon is paused when the majority's ring is installed. This ends shortly after the daemon resumes.
+//! 3. The node's daemon is paused when the majority's ring is installed. This exception ends shortly after the daemon
+//!    resumes.
 //! 4. The node has installed a later ring, and waits for its quorum device.
 
 use evensong_core::service::votequorum::settings::Settings;
@@ -29,11 +30,12 @@ pub struct MinorityFirst {
     expected: u32,
     has_provider: bool,
     has_device: bool,
-    /// Configurations examined so far.
+    /// The number of configurations examined so far.
     seen: usize,
-    /// By host: the latest majority, if it omits that host.
+    /// For each host, the latest majority ring, or `None` if the host is a member of that ring.
     omitted_by: Vec<Option<Majority>>,
-    /// The majority rings that withhold quorum. Each counts once it reports quorum.
+    /// The rings that have a majority of the votes but withhold quorum. Such a ring counts as a majority only after it
+    /// has reported quorum.
     suspended: Vec<usize>,
 }
 
@@ -43,7 +45,7 @@ struct Majority {
     config: usize,
     installed_at: u64,
     /// Whether a member's daemon was restarted so recently that its predecessor's promises may still be valid. It is
-    /// always false with a quorum provider.
+    /// always false with a quorum provider, because such a ring is then `suspended` until it reports quorum.
     follows_restart: bool,
 }
 
@@ -88,8 +90,9 @@ impl MinorityFirst {
             let is_member = |host: &Host| config.members.contains(&host.id);
             let memory = self.timeouts.failure + self.timeouts.guard;
             let forgot = |host: &Host| is_member(host) && host.ended_at.is_some_and(|ended| now < ended + memory);
-            // Nodes without quorum may merge while their promises last, and then withhold quorum. So a ring without any
-            // quorate member is suspended too.
+            // With a quorum provider, a ring is suspended if a member has restarted recently, or if no member is
+            // quorate. The reason for the second case is that nodes without quorum may merge before their promises
+            // expire, and then withhold quorum.
             let is_quorate = |(at, host): (usize, &Host)| is_member(host) && checker.is_quorate(at);
             match hosts.iter().any(forgot) || self.has_provider && !hosts.iter().enumerate().any(is_quorate) {
                 true if self.has_provider => self.suspended.push(index),
