@@ -114,8 +114,8 @@ pub struct Spec {
     pub needs: &'static [Need],
     /// The number and length of the runs at each [`Level`], in the order quick, default, publish and full.
     pub paces: [Pace; 4],
-    /// Whether the default level leaves `Extent::quick` unset. If false, that level has the few cases of `--quick`. In
-    /// both cases, a section can omit further cases through `Extent::is_selective`.
+    /// If false, the default level sets `Extent::quick`, as `--quick` does. The two levels can still run different
+    /// cases, because a section may also choose its cases by `Extent::is_selective`.
     pub all_cases_by_default: bool,
     /// The x axis of its plot, if it has one.
     pub axis: Option<Axis>,

@@ -337,8 +337,8 @@ impl Monitor {
         let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
         let lapsing = |(_, member): &(NodeId, &Member)| {
             let has_missed = member.responses.has_missed_within(terms.late(), now);
-            // Keep the members that will promise again: a reinstated one with the token of the new ring, and a hung one
-            // when it resumes.
+            // Reinstated and hung members are kept, because they will renew their promises. A reinstated member does so
+            // when it forwards the new ring's token, and a hung one does so when it resumes.
             !member.reinstated
                 && !member.is_hung(terms, now)
                 && Leases::lapses_at(member, terms) <= if has_missed { now + terms.late() } else { now }

@@ -90,8 +90,10 @@ fn the_most_specific_end_of_a_link_explains_it() {
     expect(3, 3, &[others[0], others[1], (3, LocalLink, Some(1), &[])], LocalLink, &[3], "Link 1 is unusable on n3");
 }
 
+/// A fault is blamed on the smaller side, even if only one path shows it. A stopped node counts for neither side, and
+/// in a tie the absent node is blamed.
 #[test]
-fn a_node_that_is_alone_blames_itself_for_a_fault_that_showed_on_one_path() {
+fn a_lone_node_blames_itself_if_both_other_nodes_may_be_behind_the_fault() {
     for kind in [DataPath, Lossy] {
         let blamed = |seen: &[Seen<'_>]| {
             let problems = diagnose_summaries(&layout(3), &summaries(1, seen));

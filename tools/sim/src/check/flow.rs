@@ -118,8 +118,8 @@ impl Watch {
             return wrong(Property::Backpressure, format!("{sender} is blocked, but no reader is over its limit"));
         }
         let since = self.excused.max(sender.returned_at);
-        // A stalled reader may block the sender for the reader timeout. The start and the end of the hold each take a
-        // message, so `progress_timeout` is added once more.
+        // A stalled reader may block the sender for the reader timeout. The messages that announce and release the hold
+        // take time too, and one extra `progress_timeout` covers both.
         let stalled = if self.over_limit_at > since { world.options.readers.timeout.0 + progress_timeout } else { 0 };
         if world.now - since > progress_timeout + stalled {
             let (ms, wait) = ((world.now - since) / 1_000_000, sender.wait);
@@ -164,7 +164,8 @@ fn may_hold_token(world: &World) -> bool {
 }
 
 /// Checks that backpressure has never blocked a very light sender. Such a sender uses at most a tenth of the light
-/// rate, counting 300 bytes of overhead per message, so that it can catch up after any outage.
+/// rate, counting 300 bytes of overhead per message. The rate is that low because after an outage a sender sends all
+/// its overdue messages at once, and that burst must fit into its allowance.
 fn check_light(world: &World, sender: &Program) -> Checked {
     let (size, stats) = (u64::from(sender.spec.size), &sender.stats);
     let light = sender.spec.rate.saturating_mul(size + 300) <= LIGHT_RATE / 10;
