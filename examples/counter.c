@@ -3,10 +3,11 @@
  *
  * cc -o counter counter.c $(pkg-config --cflags --libs libcpg libvotequorum libcorosync_common)
  *
- * After each change of the group, every member sends its state, and all adopt the latest. Only a quorate
- * partition with counters on most of all nodes adds, so after a merge the latest is the quorate side's.
- * Unlike the Rust version, it does not wait for a majority to hold an update: one that is made just as the
- * network fails can be lost.
+ * After each change of the group, every member sends its state, and all adopt the latest. A member sends an update
+ * only if its partition is quorate, and its group has members on more than half of the cluster's nodes. After a
+ * merge, the latest state is therefore that of the quorate side.
+ * Unlike the Rust version, this program does not wait until a majority has an update, so an update that is made
+ * just as the network fails can be lost.
  */
 #include <corosync/corotypes.h>
 #include <corosync/cpg.h>
@@ -21,7 +22,10 @@
 
 enum { STATE, ADD };
 
-/* Little-endian on the network. A state is later if it was changed in a later ring, or more often. */
+/*
+ * The fields are little-endian on the network. Of two states, the later is the one that was last changed in the later
+ * ring or, if the ring is the same, the one with more changes.
+ */
 struct message {
 	uint64_t type, ring, changes, value;
 };
@@ -64,7 +68,7 @@ static void on_message(cpg_handle_t handle, const struct cpg_name *name, uint32_
 		}
 		return;
 	}
-	/* All members drop an update that arrives before the last state. */
+	/* All members drop an update that arrives while any member's state is still missing. */
 	if (missing_states == 0 && in.value != 0)
 		state = (struct message){ STATE, ring, state.changes + 1, state.value + in.value };
 	if (is_mine && missing_states == 0)
@@ -139,7 +143,10 @@ int main(void)
 		usleep(10000);
 	must(error, "cpg_join");
 	for (;;) {
-		/* A state that is still in flight counts for the new membership, since nothing has changed it. */
+		/*
+		 * If the group changes again while this member's state is in flight, that message counts for the new
+		 * membership. It is still current, because updates are dropped while any state is missing.
+		 */
 		if (state_is_due && !state_in_flight)
 			state_in_flight = try_send(state);
 		ready[1].fd = member_nodes > 0 && missing_states == 0 && !add_in_flight ? STDIN_FILENO : -1;

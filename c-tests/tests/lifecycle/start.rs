@@ -196,7 +196,7 @@ fn case_b05_symlinks_in_the_run_directory_are_replaced_or_refused_and_never_foll
     daemon.client(&program("harness/hello.c")).run().expect_success();
     assert!(daemon.stop().0.success());
     // The daemon writes to its pid file, so it refuses a symbolic link there.
-    std::fs::remove_file(run.join("evensongd.pid")).expect("the daemon left it");
+    std::fs::remove_file(run.join("evensongd.pid")).expect("the pid file remains after a stop");
     link("evensongd.pid");
     let refused = daemon.program_line().run();
     assert_eq!(refused.code(), Some(17), "{}", refused.stderr);

@@ -78,8 +78,8 @@ impl Listener {
 }
 
 /// Takes a cluster through joins, crashes and partitions, and returns the notifications on node 1. `fast` enables
-/// evensong's fast membership, which detects every crashed daemon at once. On corosync, `fast` selects the steps that
-/// match such a run.
+/// evensong's fast membership, which detects every crashed daemon at once. Corosync has no fast membership, so there
+/// `fast` only delays the restart of node 4, to get the same sequence of rings as on evensong.
 fn notifications(engine: Engine, fast: bool) -> Option<String> {
     let lab = Lab::new(4)?;
     lab.configure(if fast { config("") } else { config("").section("evensong {\nfast_membership: no\n}") });
@@ -112,8 +112,8 @@ fn notifications(engine: Engine, fast: bool) -> Option<String> {
     first.await_ring(lab.wait_for_ring(&[1, 3, 4]));
     lab.heal();
     first.await_ring(lab.wait_for_ring(&[1, 2, 3, 4]));
-    // Node 3 stops cleanly. Node 4 crashes, and restarts before a timeout could reveal that. Fast membership removes it
-    // anyway, so with `fast`, the corosync run delays the restart until it has removed node 4 too.
+    // Node 3 stops cleanly. Node 4 crashes, and restarts before a timeout could reveal the crash. Fast membership still
+    // forms a ring without node 4. With `fast`, the corosync run therefore waits for such a ring before the restart.
     assert!(lab.node(3).stop().0.success());
     first.await_ring(lab.wait_for_ring(&[1, 2, 4]));
     lab.node(3).restart();

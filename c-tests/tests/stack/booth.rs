@@ -7,7 +7,7 @@ use c_tests::lab::Engine;
 use crate::pacemaker::pacemaker;
 use crate::{await_output, cluster, installed, program, quorum, serve};
 
-/// Two sites and an arbitrator. The second site does not run, but the other two are a majority.
+/// Two sites and an arbitrator. The second site does not run, but the first and the arbitrator are a majority.
 const CONFIG: &str = "transport = UDP
 port = 9929
 site = 10.88.0.1

@@ -191,8 +191,8 @@ fn shown_node(node: &Node) -> Peer<'_> {
     Peer { node: node.id, links: links.collect() }
 }
 
-/// A node's character in the brief format: `n` for the local node, and otherwise a digit that adds 1 if the link is
-/// enabled and 2 if it is connected.
+/// A node's character in the brief format: `n` for the local node, and otherwise a digit. The digit is the sum of 1
+/// if the link is enabled and 2 if it is connected.
 fn digit(end: &Endpoint) -> char {
     match end.own {
         true => 'n',

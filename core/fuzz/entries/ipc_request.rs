@@ -327,7 +327,7 @@ fn well_formed(script: &mut Script<'_>, service: Service) -> (RecordHeader, Vec<
 /// Subtracts `to` from the recipients that the node counted for a message of `sender`.
 fn count_recipient((sender, recipients): &mut (ClientId, Recipients), to: ClientId) {
     if to == *sender {
-        assert!(std::mem::take(&mut recipients.sender), "the sender was not counted");
+        assert!(std::mem::take(&mut recipients.sender), "the sender got a delivery that the node did not count");
     } else {
         recipients.others = recipients.others.checked_sub(1).expect("a recipient was not counted");
     }

@@ -1,10 +1,11 @@
 //! Decides whether the event loop should spin for a client that waits for a reply to each message (a "call"), as the
 //! openais and corosync 1 libraries do.
 //!
-//! A spin on a client's CPU only delays that client. Native clients report their CPU, so the loop can avoid this (see
-//! `neighbour`), but a client that makes calls does not. It sends its next message right after the reply, so a spin
-//! finds nothing only if the client has paused or if the spin itself keeps the client off the CPU. After such failures,
-//! the loop skips the spin for an exponentially growing number of calls.
+//! Spinning on a client's CPU gains nothing, and delays that client. Native clients report their CPU, so the loop can
+//! avoid such a spin (see `neighbour`). A client that makes calls reports no CPU, but it normally sends its next
+//! message right after the reply. If a spin finds no message, the client has therefore either paused or been kept off
+//! the CPU by the spin itself. After such failed spins, the loop skips the spin for an exponentially growing number of
+//! calls.
 
 /// The fewest calls for which the loop skips the spin after spins have failed repeatedly.
 const BACKOFF_MIN: u32 = 4;
@@ -16,7 +17,7 @@ const BACKOFF_MAX: u32 = 256;
 pub struct Calls {
     /// Whether the last request was a call, so that its client is due to send the next one.
     due: bool,
-    /// The remaining number of calls after which the loop does not spin.
+    /// The number of further calls for which the loop skips the spin.
     skip: u32,
     /// The value that `skip` gets when the next spin fails. It starts at 0, so a single failure skips no spin.
     backoff: u32,

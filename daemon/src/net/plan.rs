@@ -37,8 +37,8 @@ pub enum IpVersion {
 }
 
 impl IpVersion {
-    /// The address to use among those of a name. Loopback and link-local addresses are the last resort, because
-    /// a host often resolves its own name to one while its peers do not.
+    /// Chooses one of the addresses that a name resolves to. Loopback and link-local addresses are the last resort: a
+    /// host often resolves its own name to such an address, while its peers resolve that name to a different one.
     pub fn choose(self, addresses: &[IpAddr]) -> Option<IpAddr> {
         let is_second_choice =
             |address: &IpAddr| address.is_ipv4() != matches!(self, IpVersion::V4 | IpVersion::V4First);
@@ -63,7 +63,7 @@ pub struct Peer {
 pub struct NetConfig {
     /// The transport.
     pub transport: TransportKind,
-    /// Address or name of this node on the lowest link.
+    /// Address or name of this node on the link with the lowest number.
     pub own: String,
     /// The other nodes.
     pub peers: Vec<Peer>,

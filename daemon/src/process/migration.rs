@@ -8,8 +8,8 @@ use crate::log::{self, Subsystem};
 /// `previous` is the default directory if that is a different one.
 ///
 /// Until `state` has a higher ring sequence number than `previous`, each result is the higher of the two directories'
-/// values. From then on `previous` is ignored, so that an operator can lower or reset the tracked votes. Its files are
-/// kept for a downgrade.
+/// values. From then on `previous` is ignored, so that an operator can lower or reset the tracked votes. The files in
+/// `previous` are kept for a downgrade.
 pub fn restore(state: &State, previous: Option<&State>) -> (u64, u32) {
     previous.into_iter().chain([state]).for_each(State::migrate_expected_votes);
     let (seq, votes) = (state.ring_seq(), state.expected_votes());
@@ -19,7 +19,8 @@ pub fn restore(state: &State, previous: Option<&State>) -> (u64, u32) {
         return (seq, votes);
     }
     let merged_votes = votes.max(previous.expected_votes());
-    // Stored at once, because `previous` is ignored as soon as the writer has advanced the ring sequence number.
+    // Store the merged votes now. Once the daemon has stored a higher ring sequence number in `state`, later starts
+    // ignore `previous`.
     if merged_votes > votes {
         state.store_expected_votes(merged_votes);
     }

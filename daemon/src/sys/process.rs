@@ -7,7 +7,7 @@ use nix::unistd::Pid;
 
 /// A descriptor that becomes readable when all threads of the process have exited.
 pub fn pidfd(pid: Pid) -> nix::Result<OwnedFd> {
-    // SAFETY: takes no pointer.
+    // SAFETY: the system call takes no pointer.
     let fd = Errno::result(unsafe { libc::syscall(libc::SYS_pidfd_open, pid.as_raw(), 0) })?;
     // SAFETY: the descriptor is new, and nothing else owns it.
     Ok(unsafe { OwnedFd::from_raw_fd(fd as RawFd) })

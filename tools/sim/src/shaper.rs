@@ -53,7 +53,7 @@ impl Queued {
 /// One direction of a link.
 #[derive(Debug, Default)]
 pub struct Shaper {
-    /// Its capacity; none: unlimited. A change also applies to the frames that are queued.
+    /// Its capacity, or `None` if it is unlimited. A change also applies to the frames that are queued.
     pub shape: Option<Shape>,
     /// Frames that found the queue full.
     pub dropped: u64,
@@ -104,7 +104,8 @@ mod tests {
     /// One frame of 1000 bytes per millisecond.
     const SHAPE: Shape = Shape { mbit: 8, queue: 4000, burst: 0 };
 
-    /// Departures in milliseconds of five frames offered at 10 ms, and the drops. `later` applies once they are queued.
+    /// Offers five frames at 10 ms to a link with `shape`, and then changes the link to `later`. Returns the departure
+    /// times in milliseconds, and the number of dropped frames.
     fn departures(shape: Shape, later: Shape) -> (Vec<u64>, u64) {
         let mut shaper = Shaper { shape: Some(shape), ..Shaper::default() };
         // With `HEADERS`, a frame has 1000 bytes.

@@ -7,14 +7,17 @@
 //! to libqb. If libqb is missing, the symlink dangles, and linkers skip it and find glibc's real archive. Linkers
 //! search differently, so there are two such symlinks, in the directories `by-script` and `by-path`:
 //!
-//! - Most linkers look beside a script first, and so reach `by-script`. It must not be a `-L` directory, because gold
-//!   fails on a dangling link in one.
-//! - mold 1 and GNU ld before 2.35 search only the `-L` directories, of which `by-path` is the first.
+//! - Most linkers look for a script's input in the script's own directory first. Beside the stub they find a `libg.a`
+//!   that is another script, and that leads them through `by-script/link.ld` to the symlink
+//!   `by-script/libc_nonshared.a`. `by-script` must not be a `-L` directory, because gold fails on a dangling symlink
+//!   in such a directory.
+//! - mold 1 and GNU ld before 2.35 search only the `-L` directories. The first of these is `by-path`, where they find
+//!   the symlink `by-path/libg.a`.
 //!
 //! Many builds drop the `-L` options, because they expect libraries in a default directory. So `libdir` has a
 //! `libevensong_qb` too, which forwards to the one in `evensong/libqb`. The flags name `evensong/libqb` before
-//! `libdir`, because CMake and meson pass a library by its full path. If they found the forwarder first, mold 1 could
-//! not follow the relative path in it.
+//! `libdir`, because CMake and meson search for a library themselves and give its full path to the linker. If they
+//! found the forwarder first, mold 1 could not follow the relative path in the forwarder.
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -9,8 +9,9 @@ use crate::time::Span;
 /// The input of a congestion controller.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rotation {
+    /// The duration of the rotation.
     pub took: Span,
-    /// The longest part of `took` for which the representative may have held the token.
+    /// An upper bound of the time within `took` for which the representative held the token.
     pub hold: Span,
     /// The number of the rotation, which is the same on all members.
     pub number: u32,
@@ -34,7 +35,8 @@ pub struct RotationLoad {
     pub own: u32,
     /// Frames of the largest visit, including an estimate of its lost ones.
     pub largest: u32,
-    /// The number of other nodes that compete for the window: each has sent more than a quarter of a share.
+    /// The number of other nodes that compete for the window. A node competes if it has sent more than a quarter of the
+    /// frames that this node may send per visit.
     pub competitors: u32,
     /// Bytes that arrived, of all visits.
     pub bytes: u64,
@@ -63,7 +65,7 @@ impl RotationLoad {
             }
         }
         load.frames = frames.max(seen);
-        // The senders of lost frames are unknown, so assume that the competitors sent equal parts.
+        // The senders of lost frames are unknown, so assume that each competitor sent an equal part of them.
         load.largest += (load.frames - seen) / load.competitors.max(1);
         load
     }

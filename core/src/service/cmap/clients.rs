@@ -21,7 +21,8 @@ pub const STATS: u32 = 1;
 /// The maximum number of open iterations of one client.
 const ITERATIONS_MAX: usize = 4096;
 
-/// A bulk reply takes no further entry once it has reached this size, which leaves room for the largest possible entry.
+/// A bulk reply takes no further entry once it has reached this size. Below this size, even the largest possible entry
+/// still fits into the reply.
 const BULK_BYTES: usize = REPLY_SIZE as usize / 2;
 const ENTRY_OVERHEAD: usize = 16;
 const _: () = assert!(BULK_BYTES + VALUE_MAX + 1024 < REPLY_SIZE as usize);

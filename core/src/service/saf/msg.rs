@@ -21,7 +21,8 @@ use super::store::Store;
 const RECEIVERS_MAX: usize = 256;
 /// The maximum number of senders in the cluster that wait for a reply.
 const SENDERS_MAX: usize = 16_384;
-/// A client that opens a queue is notified of each message in it. This limits the notifications per loop iteration.
+/// A client that opens a queue is notified of each message in it. At most this many of those notifications are sent at
+/// once, and the rest in later loop iterations.
 const ANNOUNCED_MAX: usize = 8192;
 
 coded_struct! {

@@ -43,8 +43,8 @@ impl evs_callbacks_t {
         }
     }
 
-    /// Calls the client's configuration change callback. An IPv4 address has the size of a node id, so the lists are
-    /// converted in place.
+    /// Calls the client's configuration change callback. `address` converts each node id in the lists to an IPv4
+    /// address. Both have the same size, so the lists are converted in place.
     ///
     /// # Safety
     ///

@@ -38,8 +38,8 @@ pub unsafe extern "C" fn votequorum_initialize(
     // SAFETY: the client passes NULL or a valid callback structure.
     let callbacks = unsafe { callbacks.as_ref() }.copied().unwrap_or_default();
     let callbacks = Callbacks {
-        // Node id 0 is the quorum device. For real nodes, corosync 1 numbers the states one higher, because
-        // NODESTATE_JOINING comes first.
+        // Node id 0 is the quorum device. For real nodes, corosync 1 numbers the states one higher than the daemon
+        // does, because its list of states begins with NODESTATE_JOINING.
         state: |node| if node.node == NodeId(0) { node.state | IS_DEVICE } else { node.state + 1 },
         ..callbacks.into()
     };

@@ -15,7 +15,7 @@ coded_struct! {
     pub struct Member {
         pub node: NodeId,
         pub address: Option<IpAddr>,
-        /// The time since the local node saw it join.
+        /// The nanoseconds since the local node saw it join.
         pub age: u64,
         /// The number of the view in which it joined.
         pub initial_view: u64,

@@ -1,8 +1,8 @@
 //! Tests of the contract's five properties, just inside and just outside each bound.
 //!
-//! With the default timers, the timeouts *F* and *S* are both 6.6 s for two nodes and 8.03 s for three.
-//! `failure_timeout 1` lowers only *F*. The histories have a message every 0.25 s, so gaps differ in steps of that
-//! size.
+//! *F* is the failure timeout, and *S* the limit for a hung daemon. With the default timers, both are 6.6 s for two
+//! nodes and 8.03 s for three. `failure_timeout 1` lowers only *F*. The histories have a message every 0.25 s, so gaps
+//! in delivery differ in steps of that size.
 
 use super::Story;
 use crate::Property::*;
@@ -16,7 +16,7 @@ fn the_loser_must_lose_quorum_first() {
 }
 
 #[test]
-fn only_a_daemon_that_does_not_run_may_keep_quorum() {
+fn a_removed_node_may_keep_quorum_only_while_it_is_paused() {
     let paused = |lasts| {
         let story = Story::of(&format!("nodes 3; at 0: pause 3 for {lasts}; end at 10"));
         story.ring(8.0, &[1, 2], true).ring(9.0, &[3], false)
@@ -26,7 +26,7 @@ fn only_a_daemon_that_does_not_run_may_keep_quorum() {
 }
 
 #[test]
-fn two_nodes_change_together_or_as_close_as_on_corosync() {
+fn two_nodes_change_rings_within_half_a_second_or_no_further_apart_than_on_corosync() {
     let start = Story::of("nodes 2; two_node; at 0: cut 1 - 2; end at 20").ring(6.0, &[1], true);
     let apart = |seconds: f64| start.clone().ring(6.0 + seconds, &[2], true);
     assert_eq!(apart(0.5).beside(&apart(0.0)), []);
@@ -35,7 +35,7 @@ fn two_nodes_change_together_or_as_close_as_on_corosync() {
 }
 
 #[test]
-fn a_gap_ends_two_seconds_after_the_timeout() {
+fn a_gap_must_end_within_two_seconds_after_the_timeout() {
     let gap = |fault, seconds| {
         Story::of(&format!("nodes 3; failure_timeout 1; at 0: {fault}; end at 20")).stall(0.0, seconds).violated()
     };
@@ -72,7 +72,7 @@ fn removed_after(times: u32, lasts: f64, back_after: f64) -> Story {
 }
 
 #[test]
-fn stalls_of_under_twenty_seconds_remove_nobody() {
+fn stalls_that_total_under_twenty_seconds_do_not_justify_a_removal() {
     assert!(removed_after(4, 4.75, 1.0).beside(&pauses(4, 4.75)).contains(&NoNeedlessRemoval));
     assert_eq!(removed_after(4, 5.0, 1.0).beside(&pauses(4, 5.0)), []);
     assert_eq!(removed_after(4, 4.75, 1.0).violated(), [], "a removal is allowed if corosync removes the node too");
@@ -163,7 +163,8 @@ fn a_harmless_second_fault_does_not_hide_a_long_gap() {
     assert_eq!(gap(14.0).beside(&gap(9.0)), [BoundedGap]);
 }
 
-/// The setting of 8 s is just below corosync's 8.03 s, so a fault of *F* / 2 = 4 s or more excuses a removal.
+/// If *F* is shorter than corosync's timeout, the contract allows a removal for a fault that lasts *F* / 2 or more.
+/// Here *F* is 8 s, just below corosync's 8.03 s, so that bound is 4 s.
 #[test]
 fn a_shorter_failure_timeout_excuses_only_a_fault_that_comes_near_it() {
     let removed = |lasts: f64| {

@@ -1,8 +1,8 @@
 //! A thread that lives in its own Linux namespaces, and runs jobs there.
 //!
 //! A process that it starts runs in those namespaces as a direct child of the test, so signals, exit codes and pipes
-//! work as for any other program. When the thread ends, its children are killed. With the last process, the kernel
-//! removes the namespaces' network, mounts and memory.
+//! work as for any other program. When the thread ends, its children are killed. When the last process has
+//! exited, the kernel removes the namespaces with their network, mounts and memory.
 
 use std::path::Path;
 use std::sync::mpsc::{self, Sender};
@@ -72,7 +72,7 @@ pub fn enter_network() -> Result<(), String> {
 }
 
 /// Moves the calling thread into the namespaces of a new node with this host name. The next process that it starts
-/// becomes the node's process 1, and must never exit.
+/// becomes the node's process 1. That process must never exit.
 pub fn enter_machine(name: &str, hosts: &str) -> Result<(), String> {
     let all = CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWUTS | CloneFlags::CLONE_NEWIPC;
     unshare(all).map_err(|e| format!("no namespaces: {e}"))?;
