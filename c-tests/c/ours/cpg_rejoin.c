@@ -1,7 +1,7 @@
 /*
  * Joins a group again after cpg_leave, on the same handle and on another handle of the same process. On corosync,
- * cpg_join never returns on the same handle, and is rejected on the other. The program also calls cpg_leave with the
- * name of a group that the handle is not in.
+ * such a second cpg_join never returns if it uses the same handle, and is rejected if it uses the other. The program
+ * also calls cpg_leave with the name of a group that the handle is not in.
  */
 #include "../behaviour/observe.h"
 

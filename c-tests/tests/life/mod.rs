@@ -49,7 +49,7 @@ pub fn number(line: &str, word: &str) -> u64 {
     found.unwrap_or_else(|| panic!("no number after {word:?} in {line:?}"))
 }
 
-/// A timeout for what normally takes a moment. Only a fault reaches it, even on a busy machine.
+/// A timeout for steps that normally take a moment. Even on a busy machine, it expires only if something is broken.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 /// The margin for `c_tests::timed` in tests whose time limits are a second or more: a stall of the host this long could
 /// break such a limit.

@@ -48,7 +48,7 @@ pub fn connected(node: u8, settings: Settings) -> (Engine, Instant) {
 }
 
 /// Answers an engine's pings and probes as its peers would. A probe above 1500 bytes is reported as too big instead, as
-/// the kernel would do. Returns all other control packets.
+/// the kernel would do. Returns all control packets that the engine sent, except those oversized probes.
 pub fn answer(engine: &mut Engine, now: Instant) -> Vec<Control> {
     let mut sent = Vec::new();
     while let Some(control) = engine.poll_control() {

@@ -6,8 +6,8 @@
 //!    token is also delayed if the senders ignore holds, as those on corosync do.
 //! 3. The client is disconnected at the hard limit, or when it blocks senders without reading for the timeout.
 //!
-//! A client's own messages do not count towards these stages. They only stop the client itself from sending at the hard
-//! limit.
+//! A client's own messages do not count towards these stages. Their only effect is that the client itself must stop
+//! sending when its backlog, including those messages, reaches the hard limit.
 
 use super::meter::{Meter, Rate};
 use crate::config::ReaderLimits;
@@ -83,10 +83,10 @@ impl Reader {
 
     /// A hold has stopped a message of this client's process. Returns true if `bytes` must be let through anyway.
     ///
-    /// A process that sends from a callback cannot read until the send succeeds. It would wait for its own hold until
-    /// the timeout, or two processes would wait for each other's holds. The exemption ends when the exempted bytes and
-    /// the backlog together reach the hard limit. It needs that bound because the sender may be another thread, with no
-    /// backlog of its own that would stop it.
+    /// A process that sends from a callback cannot read until the send succeeds. Without an exemption, its own hold
+    /// would block it until the timeout, or two such processes would block each other. The exemption ends when the
+    /// exempted bytes and the backlog together reach the hard limit. That bound is needed because the sender may be
+    /// another thread of the process, which has no backlog of its own that would stop it.
     pub fn claim_exemption(&mut self, bytes: u64, limits: &ReaderLimits, now: Instant) -> bool {
         let unable = now.since(self.progressed) >= UNABLE_AFTER.min(Span(limits.timeout.0 / 16));
         let exempt = unable && self.pressure == Some(Pressure::Block) && self.foreign() + self.exempted < limits.hard;
@@ -95,9 +95,9 @@ impl Reader {
     }
 
     /// Whether senders that ignore the hold keep the backlog from draining, which would block all other senders
-    /// forever. The backlog is compared at intervals of `slack / 2` bytes read, and must shrink by at least half of the
-    /// bytes read. The first interval after the hold began, or after a true result, is skipped, because messages that
-    /// were accepted earlier are still arriving.
+    /// forever. An interval ends when the client has read more than `slack / 2` bytes in it. The reader is outrun if
+    /// its backlog has then shrunk by less than half of the bytes read. The first interval after the hold began, or
+    /// after this function returned true, is skipped, because messages that were accepted earlier are still arriving.
     pub fn is_outrun(&mut self, limits: &ReaderLimits) -> bool {
         if self.pressure != Some(Pressure::Block) {
             self.interval = None;
@@ -208,13 +208,13 @@ mod tests {
 
     /// The client starts to block senders at 100 ms, so `UNABLE_AFTER` has passed at 350 ms.
     #[test]
-    fn only_a_client_that_blocks_without_reading_passes_holds() {
+    fn only_a_client_that_blocks_senders_without_reading_is_exempt_from_holds() {
         let exempt = |(mib, ms)| after(&[unread(mib)]).claim_exemption(1, &ReaderLimits::default(), at(ms));
         assert_eq!([(161, 349), (161, 350), (160, 9000)].map(exempt), [false, true, false]);
     }
 
     #[test]
-    fn an_exemption_ends_at_the_hard_limit_until_it_reads() {
+    fn an_exemption_ends_at_the_hard_limit_and_is_renewed_after_the_client_reads() {
         let (mut reader, limits) = (after(&[unread(161)]), ReaderLimits::default());
         assert_eq!([94, 1, 1].map(|mib| reader.claim_exemption(mib * MIB, &limits, at(350))), [true, true, false]);
         reader.update(ReaderLevel { read: 1, ..unread(161) }, &limits, 1, at(1000));

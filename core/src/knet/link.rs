@@ -15,8 +15,9 @@ use crate::time::{Instant, Span};
 /// A node with n times this many peers probes each link n times less often than `knet_pmtud_interval` says. That limits
 /// its probe traffic.
 const PEERS_PER_MTU_INTERVAL: usize = 64;
-/// The grace period, in ping timeouts. Data is still exchanged with a peer without a usable link for this long after
-/// its last data or pong. Pings share their queues with data, and load alone must not cut a peer off.
+/// The grace period, in ping timeouts. If no link to a peer is usable, data is still exchanged for this long after the
+/// peer's last data or pong. Pings wait in the same queues as data, so load alone can take a link down, and that must
+/// not cut the peer off.
 const GRACE_TIMEOUTS: u64 = 8;
 /// A link counts as loaded if it carries more than one byte of the ring's data in this time (2 µs), which is 4 Mbit/s.
 const LOADED: Span = Span(2000);
@@ -225,7 +226,8 @@ impl Link {
     pub fn advance(&mut self, seq: u16, local: &mut Local, now: Instant) {
         self.report(local);
         let mut ping = self.heartbeat.next_ping(&self.settings) <= now;
-        // Pings that measure link quality are frequent, and an MTU probe with each would itself load the link.
+        // Pings that measure link quality are frequent, and an MTU probe with each would itself load the link. Such
+        // pings therefore trigger at most one check of the MTU per `ping_interval`.
         let may_verify = !self.heartbeat.is_measuring() || now.since(self.verified) >= self.settings.ping_interval;
         if ping && may_verify && std::mem::take(&mut self.sent_large) {
             self.verified = now;

@@ -5,8 +5,8 @@ use evensong_proto::ids::NodeId;
 
 use super::connection::QueueLevel;
 
-/// With several nodes, a reader with at least this many unread bytes counts as behind. A longer queue no longer fits
-/// the CPU cache. A limit of 1 MB would slow the senders too early, and cost up to a third of the rate.
+/// With several nodes, a reader with at least this many unread bytes counts as behind. A longer queue does not fit into
+/// the CPU cache. A limit of 1 MB would slow the senders too early, and cost up to a third of the throughput.
 const BEHIND: u32 = 3_000_000;
 /// Delivered bytes between two checks for space in the event queue.
 const PROBE: u32 = 4096;
@@ -37,8 +37,9 @@ impl Lag {
         self.behind
     }
 
-    /// If the event queue is due for a check after an event of `len` bytes, returns the free space that it should have.
-    /// No check is due while the reader is behind. Call this before [`Lag::delivered`].
+    /// If the event queue is due for a check after an event of `len` bytes, returns a number of bytes. The queue counts
+    /// as full if it has no space for that many more. No check is due while the reader is behind. Call this before
+    /// [`Lag::delivered`].
     #[inline]
     pub fn probe(&self, len: u32) -> Option<u32> {
         (!self.behind && self.unmeasured % PROBE + len + EVENT_OVERHEAD >= PROBE).then_some(len + PROBE)

@@ -16,7 +16,7 @@ use socket2::{Domain, SockAddr, Socket, Type};
 const SOCKET: &str = "/dev/log";
 /// The maximum budget for waiting.
 const BUDGET_MAX: Duration = Duration::from_millis(500);
-/// The budget is refilled by the time between two sends, divided by this.
+/// Each send first adds to the budget the time since the previous send, divided by this number.
 const REFILL_DIVISOR: u32 = 4;
 /// The minimum interval between two reports of dropped lines.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);

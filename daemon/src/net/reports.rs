@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn unlisted_senders_are_logged_once_and_a_crowd_once_a_minute() {
+    fn unlisted_senders_are_logged_once_and_those_beyond_the_limit_once_a_minute() {
         let (mut reports, start) = (Reports::default(), Instant::now());
         for host in 0..REJECTED_MAX as u8 {
             for (seconds, logged) in [(0, true), (600, false)] {

@@ -1,6 +1,7 @@
 //! Lists network interfaces and their addresses, and monitors changes to them, through rtnetlink(7).
 //!
-//! getifaddrs(3) does not say which interface has an IPv4 address: it reports the address label, which may be any text.
+//! getifaddrs(3) is no alternative, because it does not say which interface an IPv4 address belongs to. It reports the
+//! address's label instead, which may be any text.
 
 use std::net::IpAddr;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
@@ -74,7 +75,8 @@ impl Subscription {
         Ok(Subscription { fd, buffer: vec![0; DATAGRAM_MAX] })
     }
 
-    /// Appends the changes in the next datagram. `EAGAIN` if there is none; after any other error, changes are lost.
+    /// Appends the changes in the next datagram, or fails with `EAGAIN` if none is waiting. Any other error means that
+    /// some changes have been lost.
     pub fn read(&mut self, updates: &mut Vec<Update>) -> nix::Result<()> {
         receive(&self.fd, &mut self.buffer, updates).map(drop)
     }

@@ -22,7 +22,7 @@ impl fmt::Display for Member {
     }
 }
 
-/// An event of a [`Group`](crate::Group). It borrows the group's buffer until the next one is received.
+/// An event of a [`Group`](crate::Group). It borrows the group's buffer until the next event is received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event<'a> {
@@ -30,8 +30,8 @@ pub enum Event<'a> {
     Message(Message<'a>),
     /// Processes have joined or left. The first event of a group is the caller's own join.
     Membership(Membership),
-    /// The current ring. This event comes after the caller's own join, and for each new ring after the membership
-    /// events that the ring has caused.
+    /// The current ring. This event first comes after the caller's own join. It comes again for each new ring, after
+    /// the membership events that the change of ring has caused.
     Ring(Ring),
 }
 

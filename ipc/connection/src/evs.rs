@@ -37,8 +37,8 @@ impl<'a> Decode<'a> for Event<'a> {
 /// Sends a message to `groups`, or with `None` to the groups that the connection has joined.
 ///
 /// # Errors
-/// [`Status::TooBig`] if the message exceeds the atomic limit (evs does not fragment), or if message and groups
-/// together exceed `EVS_BYTES_MAX`. [`Status::TryAgain`] under backpressure.
+/// [`Status::TooBig`] if the message exceeds `Connection::max_atomic` (evs does not fragment), or if message and
+/// groups together exceed `EVS_BYTES_MAX`. [`Status::TryAgain`] under backpressure.
 #[inline(always)]
 pub fn send(
     connection: &Connection,

@@ -66,7 +66,7 @@ impl Scenario {
         scenario
     }
 
-    /// Starts with these options and lets their programs send for `ms`.
+    /// Starts with these options, and runs until the client programs that they define have been sending for `ms`.
     pub fn loaded(options: Options, ms: u64) -> Scenario {
         let mut scenario = Scenario::with(options);
         scenario.run((Spec::START - scenario.world.now) / MILLI + ms);

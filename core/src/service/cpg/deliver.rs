@@ -37,7 +37,7 @@ impl Cpg {
         }
     }
 
-    /// Completes the join of the local client that sent it. The client receives the group's messages from now on.
+    /// Completes the join for the local client that requested it. The client receives the group's messages from now on.
     fn complete_join(&mut self, index: GroupIndex, origin: NodeId, pid: u32) {
         if origin != self.me {
             return;
@@ -67,7 +67,7 @@ impl Cpg {
         self.groups.close_if_unused(index);
     }
 
-    /// Completes the leave of the local client that sent it. The client gets no more messages and may join again.
+    /// Completes the leave for the local client that requested it. The client gets no more messages and may join again.
     fn complete_leave(&mut self, index: GroupIndex, pid: u32) {
         let left = |joined: &super::Joined| joined.pid == pid && joined.state == State::LeaveStarted;
         let clients = &mut self.clients;

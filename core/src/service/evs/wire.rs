@@ -1,4 +1,4 @@
-//! The ring message of the evs service. corosync has no service 20 and ignores it.
+//! The ring message of the evs service, whose id is 20. corosync has no service with that id, and ignores the message.
 //!
 //! | offset | width | field |
 //! |---|---|---|

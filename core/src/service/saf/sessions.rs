@@ -53,7 +53,7 @@ pub struct Connection {
 pub struct Session {
     /// The connection that gets its events.
     pub client: ClientId,
-    /// Whether it has made a call and has not finalized since, so that the replicas may hold state for it.
+    /// Whether it has made a call and has not finalized since. If so, the replicas may hold state for it.
     pub used: bool,
 }
 
@@ -89,7 +89,7 @@ impl Sessions {
         self.sessions.insert(self.last, Session { client, used: false });
     }
 
-    /// Returns the connection, and its session if that ends with it.
+    /// Removes and returns the connection. If the connection owns its session, the session is removed and returned too.
     pub fn disconnect(&mut self, client: ClientId) -> Option<(Connection, Option<Session>)> {
         self.end_transfer(client);
         let connection = self.connections.remove(client)?;
@@ -154,8 +154,8 @@ impl Sessions {
             self.connection(client)?.transfer = Transfer::Request(Vec::new());
             self.uploading.push_back(client);
         }
-        // The oldest request may continue beyond the limit for all transfers. Otherwise many large ones could displace
-        // each other forever.
+        // The oldest request may continue beyond the limit for all transfers. Otherwise many large requests could keep
+        // filling that limit together, and none of them would ever complete.
         let has_room = self.buffered + part.len() <= self.buffered_max() || self.uploading.front() == Some(&client);
         let Transfer::Request(request) = &mut self.connection(client)?.transfer else {
             return Err(Status::InvalidParam);

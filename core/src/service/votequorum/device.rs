@@ -99,12 +99,14 @@ impl Device {
         Ok(true)
     }
 
-    /// The ring has delivered a registration, and the first name delivered wins. `own` is true if this node sent it. If
-    /// this completes a pending local registration, returns its client and the reply.
+    /// Handles a registration that the ring has delivered. `own` is true if this node sent it. The first name that is
+    /// delivered becomes the cluster-wide name. If the message completes a pending local registration, returns that
+    /// registration's client and the reply.
     pub fn on_registered(&mut self, name: &[u8], own: bool) -> Option<(ClientId, Result<(), Status>)> {
         // This sets the name only if it is still empty.
         self.on_renamed(&[], name);
-        // Without a pending registration, this node's message only repeated the name for new members.
+        // Only this node's own message completes a pending registration. If none is pending, an own message has only
+        // repeated the name for new members, or its client has disconnected.
         let (Phase::Registering(client), true) = (self.phase, own) else { return None };
         let accepted = self.name == name;
         self.enter(if accepted { Phase::Silent } else { Phase::Unregistered });
@@ -139,7 +141,7 @@ impl Device {
         }
     }
 
-    /// Casts or withdraws the vote, until `deadline`.
+    /// Casts or withdraws the vote. The device times out unless it polls again before `deadline`.
     pub fn poll(&mut self, name: &[u8], vote: bool, deadline: Instant) -> Result<(), Status> {
         self.authorize(name)?;
         self.enter(Phase::Alive { vote, awaited: false, deadline });

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 
 use evensong_shm::Body;
 
-/// Small replies and events share a block, and so a system call, up to this size.
+/// Small replies and events are collected in blocks of up to this size, so that one system call writes many of them.
 const BLOCK: usize = 64 * 1024;
 
 /// A byte queue that frees its memory as it drains.

@@ -1,4 +1,5 @@
-//! The `SA_TRACK_*` flags and notification buffers, which membership and queue groups share.
+//! The `SA_TRACK_*` flags and notification buffers, which the membership service and the message service's queue groups
+//! both use.
 
 use evensong_proto::saf::clm::NO_CHANGE;
 use evensong_proto::Status;

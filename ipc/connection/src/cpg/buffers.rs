@@ -1,7 +1,7 @@
 //! The buffers of `cpg_zcb_alloc`: long-lived blocks in a connection's zero-copy area, identified by their address.
 //!
-//! After a fork, parent and child share them. Neither process can then tell when the other has finished with a buffer,
-//! so its memory is not reused for the life of the connection.
+//! Parent and child share the buffers that exist at a fork. Neither process can tell when the other has finished with
+//! such a buffer, so its memory is never reused while the connection exists.
 
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -81,8 +81,8 @@ impl<'c> SharedBuffer<'c> {
             .then_some(SharedBuffer { block: Block { len: len as u32, ..self.block }, ..self })
     }
 
-    /// Lets the daemon read the buffer as a message, and returns once the daemon has read it. False: the caller must
-    /// send a copy.
+    /// Lets the daemon read the buffer as a message, and returns once the daemon has read it. Returns false if the
+    /// message cannot be sent in place, in which case the caller must send a copy.
     #[inline]
     pub fn send_in_place(self, guarantee: Guarantee) -> Result<bool, Status> {
         let least = self.connection.channel.control().offer_min().load(Ordering::Relaxed);

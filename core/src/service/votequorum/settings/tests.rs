@@ -34,8 +34,9 @@ fn votes_come_from_the_list_or_are_set() {
 #[test]
 fn votes_of_the_device() {
     assert_eq!(votes(&with_device(&[1, 1, 1], None)), Ok((1, 5, Some(2))), "the default is the nodes' votes minus one");
-    // Configured device votes are expected from the start only if they raise the threshold, which here is 2 either way.
-    // So the expected votes start at 2, and rise to 3 when both nodes have joined.
+    // Configured device votes are part of the initial expected votes only if they raise the quorum threshold. Here the
+    // threshold is 2 with or without the device's vote. So the expected votes start at 2, and rise to 3 when both nodes
+    // have joined.
     assert_eq!(votes(&with_device(&[1, 1], Some(1))), Ok((1, 2, Some(1))), "the device's votes are added later");
     assert_eq!(votes(&with_device(&[2, 1], None)), Err(Conflict::DeviceVotesWithUneven));
     let expected = |device, expected| QuorumOptions { expected_votes: Some(expected), ..with_device(&[1, 1], device) };
@@ -79,8 +80,8 @@ fn wait_for_all_follows_two_node_unless_it_is_set() {
 }
 
 /// Case B45 of docs/CASES.md: a tie-breaker could make two partitions of an odd-sized cluster quorate. With node 5 of
-/// five down, nodes 1 and 2 win the tie against nodes 3 and 4. Node 5 then starts and joins those two, which makes them
-/// a majority.
+/// five down, nodes 1 and 2 win the tie against nodes 3 and 4. Node 5 then starts and joins nodes 3 and 4, and these
+/// three are a majority.
 #[test]
 fn b45_no_tie_breaker_for_odd_clusters_without_wait_for_all() {
     for nodes in 2..=7 {
