@@ -25,7 +25,7 @@ block() {
 # the test fails if dpkg asks about a changed configuration file.
 to_evensong='apt install /mnt/evensong_*.deb /mnt/libevensong_*.deb'
 to_0_2_0='apt install /mnt/0.2.0/evensong_*.deb /mnt/0.2.0/libevensong_*.deb'
-# The libraries of 0.2.0 are too old for pacemaker in Debian 13.
+# The libraries of 0.2.0 are too old for pacemaker in Debian 13, so libevensong 0.2.0 is installed only on bookworm.
 [ "$release" = bookworm ] || to_0_2_0='apt install /mnt/0.2.0/evensong_*.deb'
 
 # is_intact NODE: checks that no package is half installed or lacks a file, and that no temporary file is left

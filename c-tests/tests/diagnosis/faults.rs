@@ -28,8 +28,8 @@ pub struct Fault {
     pub logged: Option<&'static str>,
     /// Other kinds of problem that the fault may cause.
     pub also: &'static [&'static str],
-    /// What node 3 must list. With `None` it must list the same problems as the others. Otherwise it is outside the
-    /// ring and must list the given problem, or, with `Some(None)`, it cannot be queried.
+    /// What node 3 must list. With `None` it must list the same problems as the others. With `Some(Some(problem))` it
+    /// is outside the ring and must list that problem. With `Some(None)` it cannot be queried.
     pub third: Option<Option<Shown>>,
 }
 
@@ -67,7 +67,7 @@ const RELOAD: Fault = Fault {
     },
     ..RESTART
 };
-/// The template for a configuration change that is kept, and applied in the way that status advises.
+/// The template for a configuration change that is kept, and applied in the way that `evensong status` advises.
 const ADVISED: Fault = Fault { repair: Scene::apply_as_advised, ..RESTART };
 const NETWORK: Fault = Fault {
     repair: |scene| {

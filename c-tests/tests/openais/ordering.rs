@@ -1,4 +1,5 @@
-//! Static and native clients share one group and one order on three nodes, also through a partition.
+//! Statically linked ("static") clients and those that use evensong's libraries ("native") share one group and one
+//! order on three nodes, also through a partition.
 
 use c_tests::compile::source;
 use c_tests::lab::stream::Event;

@@ -10,7 +10,7 @@ use c_tests::{compile, stage, Against};
 use crate::{client, debian, lab, outcome, paused, single};
 
 #[test]
-fn only_the_default_instance_with_foreign_ipc_takes_the_names() {
+fn only_the_default_instance_with_foreign_ipc_listens_on_the_libqb_sockets() {
     let Some(lab) = single("foreign_ipc: no") else { return };
     let node = lab.node(1);
     assert_eq!(outcome(client(node, "connect").spawn()), "CS_ERR_LIBRARY");
@@ -31,7 +31,7 @@ fn a_name_in_use_is_a_warning() {
 }
 
 #[test]
-fn socket_files_are_served_where_libqb_asks_for_them() {
+fn the_daemon_listens_on_socket_files_if_libqb_is_configured_to_use_them() {
     let Some(lab) = lab(1) else { return };
     let (node, program) = (lab.node(1), compile(&source("qb/client.c"), Against::System));
     // The node needs a /tmp of its own, which may hide the build tree, so the programs are copied to /run.
@@ -65,7 +65,8 @@ fn case_b05_uidgid_decides_access_and_files_are_private() {
     let modes = node.shell("stat -c '%a %u:%g' /dev/shm/* /dev/shm/*/* | sort -u");
     assert_eq!(modes, "600 0:0\n600 4001:0\n700 0:0\n710 0:4002\n");
 
-    // Request 9 names a file as a zero-copy buffer. The daemon must refuse these files, and leave root's file intact.
+    // Request 9 names a file as a zero-copy buffer. The daemon must refuse a file of root, a symlink to it and a file
+    // with the wrong name, and must leave root's file intact.
     let (canary, link, text) = ("/dev/shm/corosync_zerocopy-root", "/dev/shm/corosync_zerocopy-link", "x".repeat(99));
     node.write(canary, &text);
     node.shell(&format!("ln -s {canary} {link} && chown -h 4001 {link}"));

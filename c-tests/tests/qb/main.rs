@@ -1,5 +1,6 @@
-//! Clients that use Debian's corosync libraries, and so libqb's IPC protocol, on the evensong daemon. Their abstract
-//! socket names are global to a network namespace, so every test runs in a lab.
+//! Clients that use Debian's corosync libraries, and so libqb's IPC protocol, on the evensong daemon. That protocol's
+//! abstract socket names are global to a network namespace, so every test runs in a lab, where each node has a
+//! namespace of its own.
 
 mod admission;
 mod bad_input;
@@ -24,7 +25,8 @@ fn single(settings: &str) -> Option<Lab> {
     Some(lab)
 }
 
-/// A program that uses the system's corosync libraries. If it loaded evensong's by mistake, those would find no daemon.
+/// A program that uses the system's corosync libraries. Its `EVENSONG_RUN_DIR` does not exist, so that it finds no
+/// daemon if it loads evensong's libraries by mistake.
 fn debian(node: &Node, path: impl AsRef<OsStr>) -> Program {
     let program = node.program(path).corosync_peer().env("EVENSONG_RUN_DIR", "/nonexistent");
     program.timeout(Duration::from_secs(90))

@@ -49,7 +49,8 @@ impl Client {
         steps.split(", ").for_each(|step| self.during(step, || ()));
     }
 
-    /// Starts a step, calls `action` while the step waits for its effect, and waits until the step is done.
+    /// Starts a step, calls `action`, and waits until the step is done. This is for a step that waits for the effect of
+    /// `action`.
     pub fn during(&mut self, step: &str, action: impl FnOnce()) {
         println!("process {}: {step}", self.0.pid());
         self.0.say(step);

@@ -482,8 +482,9 @@ fn is_classic_join(frame: &[u8]) -> bool {
         && Mark::decode(frame).is_none()
 }
 
-/// Whether a unicast frame may be a token, rather than relayed data: a multicast frame, or a bundle of them, which has
-/// the type of a hold cancel. A compressed frame cannot be inspected, so it counts as a possible token.
+/// Whether a unicast frame may be a token rather than relayed data. Relayed data is either a multicast frame or a
+/// bundle of such frames, and a bundle has the frame type `HoldCancel`. A compressed frame cannot be inspected, so it
+/// counts as a possible token.
 #[inline]
 fn is_token(frame: &[u8], compression: u8) -> bool {
     compression != 0

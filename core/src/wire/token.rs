@@ -18,10 +18,11 @@
 //!
 //! - Congestion feedback, in four words: the tag 0x45564c31; the `node` of a [`Limit`] (0: no limit); its `bytes`; and
 //!   a node with a light sender (0: none). A light sender is a client that sends little and needs low latency.
-//! - An optional word of flags: 1 while frames are relayed from member to member, and 2 if the next word is present.
+//! - An optional word of flags: 0x1 is set while frames are relayed from member to member, and 0x2 if the next word is
+//!   present.
 //! - The [`Token::withholder`]. With fast membership, forwarding the token is a promise not to remove any member for a
 //!   while, and this word names a member that has not made that promise. Such a token also has 1 in the header's
-//!   `encapsulated` field, so that truncation cannot turn it into a promise.
+//!   `encapsulated` field, so that a receiver rejects it if this word is cut off, and does not take it for a promise.
 //!
 //! Other bytes after the requests are ignored, as in corosync. A frame above 1500 bytes is rejected, as in corosync's
 //! later versions.
@@ -72,7 +73,7 @@ pub struct Token {
     pub seq: Seq,
     /// Hops so far.
     pub token_seq: Seq,
-    /// Every member has all frames up to here, as far as this rotation knows.
+    /// "All received up to": no member has reported in this rotation that it lacks a frame up to this number.
     pub aru: Seq,
     /// The member that lowered `aru`, or 0.
     pub aru_addr: NodeId,
@@ -84,7 +85,7 @@ pub struct Token {
     pub fcc: u32,
     /// In recovery, not 0 while a member has old-ring frames left to retransmit.
     pub retrans: u32,
-    /// Frames that members miss; at most [`RTR_MAX`].
+    /// The retransmit requests, which name frames that members lack; at most [`RTR_MAX`].
     pub rtr: Vec<(RingId, Seq)>,
     /// Extension: the lowest window limit of any member. corosync never receives this field or the following ones.
     pub limit: Option<Limit>,

@@ -46,8 +46,9 @@ impl RingTimes {
 
     /// The clock correction for each record of one node.
     ///
-    /// A record gets the correction of the next shared ring in the same run of the daemon, because the events between a
-    /// pause and that ring matter most. Records after the last shared ring get the correction of that ring.
+    /// A record gets the correction of the next ring with a reference time in the same run of the daemon. If a pause
+    /// has shifted the clock, that correction fits the records between the pause and that ring, which matter most.
+    /// Records after the last such ring get the correction of that ring.
     pub fn corrections(&self, records: &[Record]) -> Vec<i64> {
         let mut corrections = Vec::with_capacity(records.len());
         for run in records.chunk_by(|_, next| next.event != event::START) {

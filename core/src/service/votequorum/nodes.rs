@@ -1,4 +1,5 @@
-//! The vote table: every node that has ever sent a nodeinfo message, and the votes of the quorum device.
+//! The vote table: the nodes that have sent a nodeinfo message, whether or not they are still members, and the votes of
+//! the quorum device.
 
 use evensong_proto::ids::NodeId;
 
@@ -13,7 +14,7 @@ pub mod flag {
     pub const FIRST: u32 = 8;
     /// A quorum device is registered on the node.
     pub const DEVICE: u32 = 16;
-    /// The device polls.
+    /// The device has called `votequorum_qdevice_poll` within its timeout.
     pub const DEVICE_ALIVE: u32 = 32;
     /// The device votes for the node's ring.
     pub const DEVICE_VOTES: u32 = 64;
@@ -67,7 +68,7 @@ impl Votes {
     }
 
     /// The votes needed for quorum. With `two_node` and at most two voters, that is 1. Otherwise it is a majority of
-    /// both the expected and the present votes, but at least `least`.
+    /// the expected or the present votes, whichever are more, but at least `least`.
     pub fn needed(self, least: u32, two_node: bool) -> u32 {
         if two_node && self.voters <= 2 {
             return 1;
@@ -129,7 +130,8 @@ impl Nodes {
         let at = self.list.iter().position(|voter| voter.node == node).unwrap_or_else(|| self.insert(node));
         let old = self.list[at];
         let presence = if flags & flag::LEAVING != 0 { Presence::Leaving } else { Presence::Member };
-        // The local flags may be newer than the message.
+        // The local node ignores the flags in its own message, because they may have changed since it sent that
+        // message.
         let flags = if own { old.flags } else { flags };
         self.list[at] = Voter { node, presence, votes, expected: expected.unwrap_or(old.expected), flags };
         own || flags & flag::FIRST != 0 || self.list[at] != old

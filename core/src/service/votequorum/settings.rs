@@ -2,8 +2,8 @@
 //!
 //! Most options are read once, at the start. The nodelist and its votes, `expected_votes`, `two_node` and the quorum
 //! device can change at run time. Conflicting options prevent the start. At run time, a conflict with the quorum device
-//! disables the device instead. The exception is a conflict between `two_node` and a registered device, which disables
-//! `two_node`.
+//! disables the device, except that a conflict between `two_node` and a registered device disables `two_node`. After
+//! any other conflict at run time, the old settings stay in effect.
 
 use evensong_proto::ids::NodeId;
 
@@ -282,8 +282,9 @@ impl Settings {
         let listed = inputs.listed.saturating_add(of_device);
         self.expected = inputs.expected.unwrap_or(listed);
         if self.tracking {
-            // With tracking, corosync ignores `expected_votes`. If this node expected fewer votes than the nodelist
-            // has, it could be quorate while corosync members of its ring are not.
+            // With tracking, corosync ignores `expected_votes`. That option therefore must not lower the expected votes
+            // below the total of the nodelist here, or this node could be quorate while corosync members of its ring
+            // are not.
             self.expected = self.expected.max(listed).max(inputs.tracked);
         }
         remarks
@@ -319,7 +320,7 @@ impl Settings {
         }
     }
 
-    /// Derives the device's settings. Returns how many of its votes are expected from the start.
+    /// Derives the device's settings. Returns the device votes to add to the nodelist's total for the expected votes.
     fn derive_device(&mut self, inputs: &Inputs<'_>, remarks: &mut Vec<Remark>) -> u32 {
         let Inputs { options, expected, listed, registered, .. } = *inputs;
         let Some(device) = &options.device else {
@@ -353,8 +354,9 @@ impl Settings {
         };
         remarks.extend(found.into_iter().map(Remark::Conflict));
         // Corosync adds a configured `device.votes` to the expected votes only once enough nodes have joined that the
-        // ring's total exceeds the expected votes. If the device's votes raise the threshold, a majority of the nodes
-        // and a minority with the device could both be quorate until then, so such votes are expected from the start.
+        // ring's total exceeds the expected votes. Until then, a majority of the nodes and a minority with the device
+        // could both be quorate, if adding the device's votes would raise the quorum threshold. In that case evensong
+        // adds them at once.
         derived.or(device.votes.filter(|votes| listed.saturating_add(*votes) / 2 > listed / 2)).unwrap_or(0)
     }
 }

@@ -147,7 +147,8 @@ mod tests {
         assert_eq!(try_receive(&parent), Received::Nothing);
         send_reply(&parent, Err(Status::NoMemory));
         assert_eq!(receive_reply(child.as_raw_fd()), Err(Status::NoMemory));
-        // Closing is not enough: a process that another test forks at this moment briefly inherits the descriptor.
+        // Shut the socket down instead of closing it, because a process that another test forks at this moment inherits
+        // the descriptor and briefly keeps the socket open.
         nix::sys::socket::shutdown(child.as_raw_fd(), nix::sys::socket::Shutdown::Both).expect("it is connected");
         assert_eq!(try_receive(&parent), Received::End);
     }

@@ -28,7 +28,7 @@ coded_struct! {
     pub struct Expiry {
         /// The wall-clock time, which a section iteration reports and filters by.
         pub time: i64,
-        /// The duration from now, or `FOREVER`.
+        /// The time from the call until the expiry, or `FOREVER`. The section's timer is set from this value.
         pub after: u64,
     }
 }

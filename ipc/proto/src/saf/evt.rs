@@ -13,8 +13,9 @@ pub const DATA_MAX: usize = 64 * 1024;
 pub const PATTERNS_MAX: usize = 64 * 1024;
 /// The lowest priority; 0 is the highest.
 pub const LOWEST_PRIORITY: u8 = 3;
-/// `SA_EVT_EVENTID_LOST`, and the pattern of that event.
+/// `SA_EVT_EVENTID_LOST`: the id of the event that tells a subscriber of lost events.
 pub const LOST_ID: u64 = 1;
+/// The pattern of the event with `LOST_ID`.
 pub const LOST_PATTERN: &[u8] = b"SA_EVT_LOST_EVENT_PATTERN";
 
 /// Values of `SaEvtEventFilterTypeT`.
@@ -47,7 +48,7 @@ pub fn matches<'a>(filters: &[Filter], patterns: impl Iterator<Item = &'a [u8]>)
 }
 
 impl Filter {
-    /// The form that [`matches()`] takes.
+    /// This filter with its pattern cut at the first NUL, as [`matches()`] requires.
     pub fn trimmed(&self) -> Filter {
         Filter { kind: self.kind, pattern: text(&self.pattern).into() }
     }

@@ -1,7 +1,7 @@
 //! The five properties of the membership contract. Their time limits come from what clients need, and are fixed.
 //!
-//! Some properties are relative to corosync. The `comparison` module checks those, with measurements from these
-//! modules.
+//! Some properties also require a comparison with corosync. The `comparison` module makes it, with measurements from
+//! the modules below.
 
 pub mod absence;
 pub mod gap;

@@ -150,8 +150,8 @@ impl Group {
     }
 
     /// Stops these members' sending, and waits until all their messages are delivered. Each sends a marker message,
-    /// which all the others must receive. A member misses markers that are sent while it is on another ring, so they
-    /// are sent again after each ring change.
+    /// which all the others must receive. A member misses markers that are sent while it is on another ring, so all
+    /// members send new markers after each ring change.
     pub fn settle(&mut self, members: &[usize]) {
         members.iter().for_each(|member| self.say(*member, "rate 0"));
         let (mut rings, mut text, mut missing) = (Vec::new(), String::new(), Vec::new());

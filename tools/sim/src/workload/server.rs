@@ -19,7 +19,7 @@ const POLL: u64 = 1_000_000;
 const POLL_URGENT: u64 = 150_000;
 /// The most messages of one client in a pass. A host that emulates corosync or an old release takes only one.
 const PASS_MESSAGES: u32 = 128;
-/// A client's part of a pass ends with the message that reaches this many bytes.
+/// A client's part of a pass ends with the message that brings its total to at least this many bytes.
 const PASS_BYTES: u32 = 128 * 1024;
 /// As in evensong's own IPC protocol, messages below this size are batched into bursts of up to `BURST_BYTES`.
 const BURST_BELOW: u32 = 4096;
@@ -46,8 +46,8 @@ impl Server<'_> {
         }
         let capable = host.is_capable();
         loop {
-            // A fixed order is the worst case for the node's scheduler. Hosts that emulate a daemon without that
-            // scheduler rotate the order instead.
+            // Every pass visits the clients in the same order, because that is the worst case for the node's scheduler.
+            // Hosts that emulate a daemon without that scheduler rotate the order instead.
             let first = self.world.workload.first[self.host];
             let (mut active, mut accepted) = (0, false);
             for index in (first..programs).chain(0..first) {

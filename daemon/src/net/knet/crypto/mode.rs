@@ -16,7 +16,8 @@ pub const BLOCK: usize = 16;
 /// How many IVs one system call fetches.
 const IV_POOL: usize = 64;
 
-/// An AES key schedule, zeroized on drop, in a mode of operation. A message is an IV and the packet, padded if need be.
+/// An AES key schedule, zeroized on drop, in a mode of operation. A message consists of an IV followed by the packet,
+/// which is padded if the mode requires it.
 pub trait Mode: Send + Sync {
     /// Encrypts each message in place, except for its leading IV, which stays unchanged.
     fn encrypt(&self, messages: &mut [&mut [u8]]);
@@ -50,7 +51,8 @@ pub fn fresh_iv() -> [u8; BLOCK] {
 
 thread_local!(static POOL: RefCell<Vec<[u8; BLOCK]>> = const { RefCell::new(Vec::new()) });
 
-/// Takes an IV for CBC from a pool. In CBC, a repeated IV reveals only whether two packets begin alike.
+/// Takes an IV for CBC from a pool. The risk that a snapshot repeats it is acceptable, because in CBC a repeated IV
+/// reveals only whether two packets begin alike.
 pub fn pooled_iv() -> [u8; BLOCK] {
     POOL.with_borrow_mut(|pool| {
         if pool.is_empty() {
@@ -74,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_key_2_a_snapshot_of_the_process_determines_no_iv_of_ctr() {
+    fn case_key_2_reverting_to_a_snapshot_does_not_repeat_a_ctr_iv() {
         // Whether sealing yields the same datagram twice if the pool of IVs is restored in between, as by a snapshot.
         let repeats = |cipher| {
             let config = CryptoConfig::new(cipher, Hash::Sha256, Key::new(&[7; Key::MIN]).expect("long enough"));
