@@ -1,7 +1,8 @@
 //! Builds clients with the pkg-config files, as cc, CMake, meson and cgo use them.
 //!
-//! Some clients call libqb but ask pkg-config only for libcpg, which works with corosync. Most tests therefore build
-//! two programs: `plain`, which must not depend on libqb, and `qb`, which calls it.
+//! Some clients call libqb but ask pkg-config only for libcpg. Such a build works with corosync, whose pkg-config files
+//! pull in libqb. Most tests therefore build two programs: `plain`, which must not depend on libqb, and `qb`, which
+//! calls it.
 
 use std::fs;
 use std::path::Path;
@@ -126,8 +127,9 @@ fn case_api_1_cmake_with_only_the_library_names() {
 }
 
 /// The pkg-config flags reach libqb through a linker script (see `tools/stage/src/libqb.rs`). CMake passes that script
-/// by its path, and mold 1 does not search a script's directory for the files that the script names. `plain` must link
-/// all the same; `qb` is built without CMake and mold.
+/// by its path, and mold 1 does not search a script's directory for the files that the script names. This test checks
+/// that `plain` links all the same. It builds `qb` with a plain cc command, only because `check` requires both
+/// programs.
 #[test]
 fn cmake_links_with_mold() {
     let files = [("CMakeLists.txt", &*CMAKE.replace("name plain qb", "name plain"))];

@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_have_rules() {
+    fn invalid_names_and_oversized_values_are_rejected() {
         let mut map = Map::default();
         for bad in ["", "ab", "a b c", "totem.tok\u{e9}n", &"x".repeat(256)] {
             assert_eq!(map.set(bad, Value::U8(1)), Err(Refused::Name), "{bad}");

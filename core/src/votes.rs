@@ -80,9 +80,10 @@ impl QuorumRule {
         !has_claim && self.could_suffice(u64::from(self.total).saturating_sub(votes), |node| !has(node))
     }
 
-    /// Whether a node outside these sorted `members` could rely on their promises not to be quorate without it. That is
-    /// not so if the outside nodes have a claim to quorum of their own, and the members could be quorate too. Promises
-    /// of members with too few votes for quorum still matter, since one of those members may know of a lower threshold.
+    /// Whether an outside node could rely on the promises of these sorted `members` that they will not be quorate
+    /// without it. The result is false if no node is outside. It is also false if the members could be quorate and the
+    /// outside nodes have their own claim to quorum (see `is_outvoted`). If the members have too few votes under this
+    /// rule, their promises still matter, because one of them may know of a lower threshold.
     pub(crate) fn may_be_relied_on(&self, members: &[NodeId]) -> bool {
         let is_outside = |node: NodeId| members.binary_search(&node).is_err();
         let rest = u64::from(self.total).saturating_sub(self.sum(members.iter().copied()));
@@ -128,14 +129,14 @@ mod tests {
     }
 
     #[test]
-    fn the_half_without_the_tie_breaker_gives_way_and_in_doubt_both_do() {
+    fn the_half_without_the_tie_breaker_gives_up_quorum_and_in_doubt_both_do() {
         assert_eq!(halves(Some(&[1])), [(true, false), (false, true)]);
         assert_eq!(halves(Some(&[1, 3])), [(true, true); 2]);
         assert_eq!(halves(Some(&[])), [(true, true); 2]);
     }
 
     #[test]
-    fn with_a_device_neither_half_gives_way() {
+    fn with_a_device_neither_half_must_give_up_quorum() {
         assert_eq!(halves(None), [(true, false); 2]);
     }
 }

@@ -4,7 +4,7 @@
 //! the hard limit it disconnects the reader (docs/FLOW-CONTROL.md).
 //!
 //! The tests wait for counts and states, and their only upper bound on time is the generous `TIMEOUT`. To show that an
-//! operation does not wait for some event, they delay that event for longer than the test runs.
+//! operation does not wait for something, such as a timeout, they make sure that it cannot happen before the test ends.
 
 mod blocking;
 mod buffering;

@@ -1,9 +1,9 @@
 //! The functions of the symbol version `COROSYNC_VOTEQUORUM_1.1`, with which a quorum device attaches extra information
 //! to its node.
 //!
-//! The client prints results as numbers: 1 is `CS_OK`, 7 is `CS_ERR_INVALID_PARAM` and 12 is `CS_ERR_NOT_EXIST`. `get
-//! NODE` also prints the size and whether the node has the flag for extra information. Node 0 means the local node. An
-//! event is `NODE SIZE`.
+//! The client prints results as numbers: 1 is `CS_OK`, 7 is `CS_ERR_INVALID_PARAM` and 12 is `CS_ERR_NOT_EXIST`. For
+//! the command `get NODE`, it also prints the size of that node's extra information, and whether the node has the flag
+//! for it. Node 0 means the local node. The client prints each callback as `event NODE SIZE`.
 
 use c_tests::compile::{compile, source, Against};
 use c_tests::lab::{Engine, Lab};

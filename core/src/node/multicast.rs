@@ -147,7 +147,8 @@ impl Multicast {
             _ => return false,
         };
         let headers = empty.wire_len();
-        // `number_next` can fail only for the first message, because a numbered message leaves nothing queued.
+        // The burst is never numbered in part: `number_next` fails only if other messages are queued, and it queues
+        // none itself, so it can fail only for the first message.
         if !burst.lens.iter().all(|len| shared.ring.number_next(headers + u64::from(*len))) {
             return false;
         }

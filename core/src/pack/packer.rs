@@ -2,8 +2,9 @@
 //! is full or the token arrives. The parent module describes the payload and its *pieces*.
 //!
 //! If all receivers run evensong, frames are *filled*: a fragment may share a frame with other messages. Otherwise a
-//! frame holds either complete messages or one fragment. A corosync node that joins in the middle of a fragmented
-//! message discards frames until one ends at a message boundary, and would lose all messages packed into those.
+//! frame holds either complete messages or one fragment. The reason is that a corosync node that joins in the middle of
+//! a fragmented message discards frames until one ends at a message boundary. With filled frames, it would also lose
+//! the other messages in the discarded frames.
 
 use bytes::BytesMut;
 use evensong_proto::cursor::{Order, Writer};
@@ -151,7 +152,8 @@ impl Packer {
     }
 
     /// Adds a message that consists of `head` and `len` further bytes. `fill` is called for each fragment to write the
-    /// next of those bytes directly into the frame. The name refers to that callback, and not to filled frames.
+    /// next of those bytes directly into the frame. The "filled" in this method's name refers to that callback, and not
+    /// to filled frames.
     pub fn push_filled(
         &mut self,
         mut head: &[u8],
@@ -218,7 +220,7 @@ impl Packer {
     }
 
     /// Reserves space for the headers of the next payload. If the whole payload would not fit into the current block,
-    /// the batch is emitted first, because it would otherwise be copied to the next block.
+    /// the closed payloads are emitted first, because they would otherwise be copied to the next block.
     fn begin(&mut self, emit: &mut impl FnMut(Batch)) {
         let space = self.head + PACK_HEADER + PIECE_COST * self.ahead;
         if !self.blocks.has_room(space + self.limit) {

@@ -1,8 +1,8 @@
 //! The size of data frames over a transport that fragments them.
 //!
 //! knet carries frames of up to 64 KiB, but one lost datagram loses the whole frame. A ring of evensong nodes
-//! therefore sends many frames of one datagram each. With corosync in the ring the window is a few frames of any
-//! size, so congestion control chooses a size up to `netmtu`.
+//! therefore sends many frames of one datagram each. With corosync in the ring, the window allows only a few frames,
+//! however large they are. Congestion control then chooses the size of the frames, up to `netmtu`.
 
 use crate::wire::frame::MCAST_HEADER;
 
@@ -20,7 +20,7 @@ pub struct FrameSize {
 
 impl FrameSize {
     /// The largest frame on a ring with or without corosync nodes. Without them, an ordinary frame fills one datagram.
-    /// Its copy in recovery is then fragmented, but that is rare.
+    /// The copy that recovery sends has a second header and is therefore fragmented, but such copies are rare.
     pub fn on_ring(self, only_evensong: bool) -> u32 {
         let compact = self.datagram.filter(|_| only_evensong).map(|size| size.saturating_add(MCAST_HEADER as u32));
         compact.unwrap_or(u32::MAX).min(self.configured).max(1)

@@ -1,8 +1,9 @@
 //! Codecs for the control services, such as cmap, cfg, quorum and votequorum.
 //!
 //! Their requests, answers and events are plain enums, declared once with `coded!`: a number for each variant, and its
-//! fields, which are written consecutively without padding. The declaration is the layout. Lists and text start with a
-//! count of 32 bits. A later version may add variants; a variant that changes gets a new number.
+//! fields, which are written consecutively without padding. The declaration alone therefore determines the encoding.
+//! Lists and text start with a count of 32 bits. A later version may add variants; a variant that changes gets a new
+//! number.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

@@ -1,8 +1,8 @@
 //! The gather state: which ring this node proposes in its joins, and when that ring may be formed.
 //!
 //! A *classic* gather finds the members from the joins, as corosync does. In a *closed* gather, this node proposes the
-//! members that it has not rejected, plus the guests of a merge. Either kind of ring needs a `Permit`, which states
-//! that it breaks none of this node's promises. The parent module defines these terms.
+//! members that it has not rejected, plus the guests of a merge. In both kinds of gather, the proposed ring needs a
+//! `Permit`, which states that the ring breaks none of this node's promises. The parent module defines these terms.
 
 use bytes::Bytes;
 use evensong_proto::cursor::Order;
@@ -26,7 +26,7 @@ use crate::wire::status::Mark;
 const BACKOFF: Span = Span::from_millis(8000);
 
 impl Membership {
-    /// Enters gather, a closed one if possible, and sends the first join.
+    /// Enters gather, a closed one if possible, and sends the first join if it is due.
     pub(super) fn enter_gather(&mut self, call: &mut Call<'_>) -> Transition {
         self.shift_to_gather(call);
         self.announce(call)
@@ -79,7 +79,8 @@ impl Membership {
     pub(super) fn resign(&mut self, call: &mut Call<'_>) -> Transition {
         let me = call.env.me;
         self.give_up(|_| true, Cause::Resigned, call);
-        // A merge must not delay the ring of one, which may be the only way to tell clients that this node is cut off.
+        // A merge must not delay the ring of one, because installing that ring may be the only way to tell clients that
+        // this node is cut off.
         self.abort_merge(call.env);
         if !self.is_closed() {
             self.send_withdrawal(false, me, call.outputs);
@@ -123,9 +124,9 @@ impl Membership {
 
     /// Sends this node's join. Joins from all nodes to all others have a quadratic cost, so a closed gather broadcasts
     /// only two: the representative's, which starts the gather, and that of a merge's proposer, which invites the
-    /// guests. Any other join goes to the representative, and to its sender's successor in case that node has received
-    /// neither broadcast. In a classic gather, and in a closed one that has lasted `Env::gather_timeout`, every join is
-    /// broadcast.
+    /// guests. Every other node sends its join to the representative. It also sends it to its own successor, in case
+    /// the successor has received neither broadcast. In a classic gather, and in a closed one that has lasted
+    /// `Env::gather_timeout`, every join is broadcast.
     pub(super) fn send_join(&mut self, call: &mut Call<'_>) {
         let env @ &Env { me, .. } = call.env;
         let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers).map(Lists::into_parts) else {
@@ -167,7 +168,7 @@ impl Membership {
     }
 
     /// Requests the permit for a ring of these sorted members. If promises to other nodes forbid the ring, this node
-    /// rejects the members outside it, and tries again when the promises have expired.
+    /// rejects those of its current members that are not in `members`, and tries again when the promises have expired.
     pub(super) fn permit(&mut self, members: &[NodeId], call: &mut Call<'_>) -> Option<Permit> {
         let permit = self.ask_permit(members, call.env);
         if let Err(from) = permit {

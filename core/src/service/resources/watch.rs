@@ -24,7 +24,8 @@ pub struct Watch(BTreeMap<String, Resource>);
 #[derive(Clone, Copy, Debug)]
 struct Resource {
     period: Span,
-    /// When to check the resource next; `None` after a failed check, until the resource is reconfigured.
+    /// When to check the resource next; `None` from the check that finds the resource failed until the resource is
+    /// reconfigured.
     due: Option<Instant>,
     /// When the resource's monitor last wrote `last_updated`. Before the first write, it is the time at which watching
     /// began.
@@ -113,7 +114,8 @@ impl Resource {
     }
 }
 
-/// Logs the failure of a resource, and asks the daemon for its `recovery` action. An unknown action is only logged.
+/// Logs the failure of a resource, and tells the daemon to carry out the resource's `recovery` action. An unknown
+/// action is only logged.
 fn recover(prefix: &str, why: &str, context: &mut Context<'_>) {
     let recovery = context.maps.config.get(&format!("{prefix}recovery")).and_then(Value::as_text).unwrap_or_default();
     let done = match recovery {

@@ -44,7 +44,7 @@ impl Parts {
         parts
     }
 
-    /// The bytes that have not been taken.
+    /// The number of bytes that `take` has not returned yet.
     pub fn len(&self) -> usize {
         self.len
     }

@@ -21,8 +21,8 @@ coded_struct! {
     /// Describes a replica. The members compare their versions after a membership change.
     #[derive(Copy)]
     pub struct Version {
-        /// A hash of the applied records that can change the replica, so replicas with the same history are equal. It
-        /// is 0 before the first use.
+        /// A hash of all records that were applied and can change the replica. Replicas with the same hash therefore
+        /// have the same contents. The hash is 0 before the first use.
         pub history: u64,
         /// The sequence number of the last ring on which a quorum provider reported quorum.
         pub quorate_ring: u64,
@@ -132,7 +132,8 @@ impl Replica {
         });
     }
 
-    /// Times out a call if it is still blocked. It waits on `handle`, or for a message reply if that is `None`.
+    /// Times out a call if it is still blocked. The call waits on the object of `handle`, or for a message reply if
+    /// `handle` is `None`.
     pub fn time_out(&mut self, call: Call, handle: Option<u64>, local: &mut Local) {
         match handle.map(|handle| self.store.of_handle(call.handle(handle))) {
             None => drop(self.senders.remove(&msg::sender_id(call.id))),

@@ -59,7 +59,8 @@ struct Cluster {
     nodes: BTreeMap<u32, TestNode>,
     now: Instant,
     seq: u64,
-    /// Whether to strip evensong's report from nodeinfo messages, so that nodes count as in a ring with corosync.
+    /// Whether to strip evensong's report from nodeinfo messages, so that the nodes count votes as they do in a ring
+    /// with corosync.
     mixed: bool,
 }
 
@@ -202,7 +203,7 @@ impl Cluster {
         one.service.state.quorate
     }
 
-    /// The events that a node's client has received since the last call.
+    /// The events that a node's client has received since the last call of `events` or `ask` for that node.
     fn events(&mut self, node: u32) -> Vec<Event> {
         let outputs = std::mem::take(&mut self.nodes.get_mut(&node).expect("a started node").outputs);
         let event = |output| match output {

@@ -27,7 +27,8 @@ pub struct Outcome {
     pub figure: Result<f64, String>,
     /// Additional results, in seconds.
     pub extras: Vec<(Extra, f64)>,
-    /// The observers' records at the end of the main measurement. They omit the later repair for `Extra::Return`.
+    /// The observers' records at the end of the main measurement. They do not cover the repair of the network that
+    /// follows it to measure `Extra::Return`.
     pub histories: Histories,
 }
 
@@ -54,8 +55,8 @@ impl<'a> Trial<'a> {
         Trial { case, ring, lab, observers, logged: [(1, 0), (VICTIM, 0)], interrupt }
     }
 
-    /// Applies the fault after `delay` seconds. `window` is the usual number of seconds for which service is measured;
-    /// the flapping case measures for longer, and the idle case for less.
+    /// Applies the fault after `delay` seconds. `window` is the usual number of seconds for which timely probes are
+    /// counted; the flapping case measures for longer, and the idle case for less.
     pub fn run(&mut self, delay: f64, window: f64) -> Result<Outcome, String> {
         self.interrupt.sleep(delay)?;
         self.observers.iter_mut().for_each(Observer::forget);

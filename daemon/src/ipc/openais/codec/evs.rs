@@ -21,14 +21,15 @@ const CONFCHG: u32 = 1;
 const GROUP_SIZE: usize = 32;
 /// Capacity of node lists in the openais of 2005.
 const ADDRESS_LIST: usize = 16;
-/// Capacity of node lists from openais 0.76 until 0.80.1 enlarged them.
+/// Capacity of node lists since openais 0.76. Release 0.80.1 enlarged them.
 const SHORT_LIST: usize = 32;
 
 /// The evs format of one client.
 ///
 /// The socket-based libraries with wide headers have node lists of either 32 entries (the short form) or 384 (the long
-/// form), and send identical requests. Until the form is known, frames have the long form, with the fields of the short
-/// form in the unused tail of the first list.
+/// form), and send identical requests. Until the form is known, a frame has the long form and, if its lists are short
+/// enough, also serves as the short form: the fields whose offsets differ are repeated at the short form's offsets,
+/// which lie in the unused tail of the first long list.
 #[derive(Clone, Debug)]
 pub struct Evs {
     headers: Headers,
@@ -57,8 +58,8 @@ impl Evs {
 
     /// Sets the nodes' addresses, by which the openais of 2005 identifies nodes.
     pub fn set_addresses(&mut self, addresses: &[(NodeId, IpAddr)]) {
-        // Old addresses are kept until the table grows too large, because a node that was removed from the
-        // configuration may still have to be reported as left.
+        // Old addresses are kept, because a node that was removed from the configuration may still have to be reported
+        // as having left. They are dropped only when the table grows too large.
         if self.addresses.len() > 2 * NODES_MAX {
             self.addresses.clear();
         }
@@ -144,7 +145,8 @@ impl Evs {
         self.capacity.unwrap_or(NODES_MAX)
     }
 
-    /// The list capacities for which a frame with lists of these lengths is laid out.
+    /// The list capacity of each form in which to write lists of these lengths. Both forms are written while the form
+    /// of the client is unknown, if the lists fit the short one.
     fn forms(&self, lengths: &[usize]) -> impl Iterator<Item = usize> {
         let both = self.capacity.is_none() && expect_capacity(lengths, SHORT_LIST).is_ok();
         both.then_some(SHORT_LIST).into_iter().chain([self.capacity()])
