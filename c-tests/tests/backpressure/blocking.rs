@@ -98,7 +98,7 @@ fn a_hold_ends_when_the_reader_dies_or_leaves_the_group() {
 }
 
 #[test]
-fn a_hold_reaches_a_new_node_and_ends_with_the_node_of_its_reader() {
+fn a_hold_reaches_a_new_node_and_ends_when_the_node_of_its_reader_dies() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config().token(1000));
     lab.form(&[Evensong; 2]);
@@ -110,6 +110,7 @@ fn a_hold_reaches_a_new_node_and_ends_with_the_node_of_its_reader() {
     late.run("stall");
     assert_eq!(late.run("join").result, CS_OK);
     late.flood(1024, MIB / 16);
+    // The line says that the new client cannot send until the reader has read its backlog.
     lab.node(3).wait_for_log("on node 2 has read its backlog");
     drop(late);
     assert!(sender.is_refused().sent < 1024);

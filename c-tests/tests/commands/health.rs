@@ -108,7 +108,8 @@ fn stuck_synchronization_names_what_it_waits_for() {
         lab.node(node).wait_for_log(cause);
         await_problem(&lab, node, cause);
     }
-    // Each run of the program polls once, and synchronization is waiting for such a poll.
+    // Each run of the device program calls `votequorum_qdevice_poll` once, and synchronization is waiting for that
+    // call.
     device.run().expect_success();
     lab.node(2).wait_for_log("Message delivery resumed");
 }
@@ -120,7 +121,8 @@ fn case_s1_a_stray_node_does_not_disturb_a_cluster() {
     let open = || udp().totem("block_unlisted_ips: no");
     let second_pair = |config: Config| config.members(&[3, 4]).id(3, 1).id(4, 2);
     let udpu = || udp().transport("udpu").members(&[1, 2, 3]);
-    // Each case is the configuration of nodes 1 and 2, the configuration of the stray nodes, and their numbers.
+    // Each case is the configuration of nodes 1 and 2, the configuration of the stray nodes, and the stray nodes'
+    // numbers in the lab.
     for (cluster, stray, strays) in [
         (udp().members(&[1, 2]), udp().members(&[1, 2, 3]), &[3][..]),
         (udp().members(&[1, 2]), second_pair(udp()), &[3, 4]),

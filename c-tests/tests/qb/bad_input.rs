@@ -22,6 +22,7 @@ fn case_b01_dead_clients_and_daemons_leave_nothing_behind() {
         shared_files(node) == 0 && descriptors() <= before && !maps().contains("/dev/shm")
     });
 
+    // The daemon removes a client's files at its first request. `deaf` has sent a join, but `connect` has sent nothing.
     let clients = ["connect", "deaf a"].map(|line| paused(node, line));
     node.kill();
     assert_eq!(shared_files(node), 1, "only the client that has sent no request may still have files");

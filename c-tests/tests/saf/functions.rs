@@ -90,7 +90,7 @@ fn sonames_share_checkpoints() {
 }
 
 #[test]
-fn an_unlock_that_overtakes_its_lock_keeps_the_id() {
+fn an_unlock_that_overtakes_its_lock_request_leaves_the_lock_id_valid() {
     let Some(lab) = crate::stable_cluster() else { return };
     Client::on(&lab, 1, "lck", "overtake");
 }

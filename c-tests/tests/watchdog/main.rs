@@ -1,5 +1,5 @@
-//! Tests the watchdog with a real kernel in an emulated machine. A running daemon arms it, and a clean stop disarms it.
-//! The watchdog resets the machine when the daemon hangs or dies.
+//! Tests the watchdog with a real kernel in an emulated machine. A running daemon arms the watchdog, and a clean stop
+//! disarms it. The watchdog resets the machine when the daemon hangs or dies.
 //!
 //! `make watchdog` downloads a kernel and an emulator (90 MB) and runs this test.
 

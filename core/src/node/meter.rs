@@ -105,7 +105,7 @@ mod tests {
     use crate::wire::status::{Body, Incarnation, StatusFrame};
 
     #[test]
-    fn status_frames_are_no_hold_cancels() {
+    fn status_frames_are_not_counted_as_hold_cancels() {
         let (mut meter, from, ring) = (Meter::default(), NodeId(1), RingId::default());
         let status = StatusFrame { from, to: NodeId(0), incarnation: Incarnation(1), ring, body: Body::Stalled };
         for frame in [status.encode(Order::Little), hold_cancel(from, ring).to_vec()] {

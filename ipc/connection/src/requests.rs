@@ -20,7 +20,7 @@ const WARM: Return = Return::within(256 * 1024);
 /// How many times a ping-pong client (one that waits for an event after each message) checks for the next event in
 /// shared memory.
 const EVENT_SPINS: u32 = 200;
-/// How many times that client then polls the socket for the daemon's byte, if the event has arrived.
+/// How many times that client then polls the socket for the daemon's wake-up byte, if the event has arrived.
 const EVENT_POLLS: u32 = 40;
 
 /// The total length of a message; `CS_ERR_TOO_BIG` at 4 GiB or more.
@@ -118,8 +118,8 @@ impl RequestQueue {
         message: &[IoSlice<'_>],
     ) -> Result<(), Status> {
         if must_dispatch_first(channel) {
-            // Do not poll the socket here, which would cost more than sending the message. `try_send` checks
-            // periodically that the daemon is alive.
+            // Do not poll the socket here to check that the daemon is alive, because that would cost more than sending
+            // the message. `try_send` makes that check periodically.
             return Err(if channel.is_disconnected() { Status::Library } else { Status::TryAgain });
         }
         let deadline = Instant::now() + SPACE_TIMEOUT;
@@ -212,8 +212,9 @@ impl RequestQueue {
 }
 
 /// Whether waiting for free space is probably futile, because the daemon is waiting for this thread to dispatch. That
-/// is assumed if this thread dispatched last, and the unread events fill a quarter of the event ring buffer or wrap
-/// around to its start. Clients that send in a loop and dispatch on `CS_ERR_TRY_AGAIN` would lose the whole timeout
+/// is assumed if this thread dispatched last, and the unread events span a quarter of the event ring buffer. If they
+/// wrap around to its start, the span includes the space that the daemon has skipped at its end. Without this check, a
+/// client that sends in a loop and dispatches on `CS_ERR_TRY_AGAIN` would wait in vain for the whole `SPACE_TIMEOUT`
 /// each time. If another thread dispatches, waiting is better: an immediate retry would only compete with it.
 pub fn must_dispatch_first(channel: &Channel) -> bool {
     if !channel.activity.this_thread_dispatches() {

@@ -114,7 +114,7 @@ fn a_block_is_not_reused_after_a_failed_send_that_the_daemon_can_see() {
 }
 
 #[test]
-fn a_generic_request_cannot_name_a_block() {
+fn a_request_from_connection_send_cannot_refer_to_a_zero_copy_block() {
     let (daemon, connection) = connect();
     assert_eq!(connection.send(request::kind::CPG_MCAST, &[IoSlice::new(&[0xff; 32])]), Ok(()));
     assert_eq!(request::lent(&daemon.first_request()), Ok(None));

@@ -1,18 +1,20 @@
 //! The stall budget: how much a node may stall the ring before it is removed, and how long it is then kept out.
 //!
 //! A *stall* is a period in which the ring cannot deliver. The budget is a leaky bucket. Each stall that a node causes
-//! adds its duration, including a stall that ends in the node's removal and a failed merge. A node is removed when its
-//! bucket reaches the size of the budget, unless the ring needs it for a majority. To be readmitted, a removed node
-//! must stay in unbroken two-way contact for a while: its *probation*. A restart of the node's daemon empties its
-//! bucket.
+//! adds its duration to the node's bucket, even if it ends in the node's removal. A failed merge counts as a stall too.
+//! A node is removed when its bucket reaches the size of the budget, unless the ring needs it for a majority. To be
+//! readmitted, a removed node must stay in unbroken two-way contact for a while: its *probation*. A restart of the
+//! node's daemon empties its bucket.
 
 use crate::time::{Instant, Span};
 
-/// The probation of any removed node. It keeps out a node whose link works only intermittently.
+/// The probation of a removed node that has not used up its budget. It keeps out a node whose link works only
+/// intermittently.
 pub const SHORT_WAIT: Span = Span::from_millis(1000);
 /// The probation of a node that has used up its budget.
 pub const LONG_WAIT: Span = Span::from_millis(10_000);
-/// The bucket leaks a tenth of the time between stalls, so a node may stall the ring for about 1/11 of all time.
+/// Between stalls, the level of the bucket falls by 1 s every 10 s. A node can therefore stall the ring for about 1/11
+/// of all time without filling its bucket.
 const LEAK_DIVISOR: u64 = 10;
 /// Two stalls alone, such as the two pauses of a VM snapshot, never use up the budget: the stalls other than the two
 /// longest must add up to a tenth of the budget.
@@ -103,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn short_stalls_rare_ones_and_any_two_are_free() {
+    fn a_few_short_stalls_rare_stalls_and_any_two_stalls_stay_within_the_budget() {
         assert_eq!(exhausted_at(&[(2000, 2500); 7]), None);
         assert_eq!(exhausted_at(&[(41_000, 4000); 100]), None);
         assert_eq!(exhausted_at(&[(1000, 25_000); 2]), None);
@@ -116,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn the_wait_has_two_lengths() {
+    fn the_probation_becomes_long_once_the_budget_is_used_up() {
         let mut budget = Budget::default();
         let waits = [1, 2, 3, 4, 5].map(|cut| {
             budget.charge(Span::from_millis(8000), BUDGET, Instant(0) + Span::from_millis(cut * 15_000));

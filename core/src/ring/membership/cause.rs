@@ -22,8 +22,9 @@ pub enum Cause {
     Reported(NodeId),
     /// The member has not answered for this long, and this node's promise to it has expired.
     Silent(Span),
-    /// This node is the one that is outvoted: its lease has expired, so the nodes whose promises it no longer holds
-    /// could be quorate without it. The member is one of those, and has not answered for this long.
+    /// This node, not the member, is outvoted. Its lease has expired, which means that the nodes whose promises have
+    /// lapsed could be quorate without it. The member's promise has lapsed or is about to, and the member has not
+    /// answered for this long.
     Outvoted(Span),
     /// The member has rejected this node. Rejection is mutual.
     RejectsThisNode,
@@ -31,7 +32,7 @@ pub enum Cause {
     Conflict(NodeId),
     /// The member has stalled the ring too often or for too long.
     Stalls { count: u32, total: Span },
-    /// This node leaves its ring.
+    /// This node leaves its ring, and so rejects all other members.
     Resigned,
     /// The nodes agreed on a ring without the member, or abandoned the ring that it was to join.
     Omitted,

@@ -3,7 +3,7 @@
 //! A member is removed when this node's promise to it expires (see `promises`), so the main decision is how far each
 //! answer to a status request extends that promise. If every answer earned a full promise, a link that fails
 //! intermittently could stop the ring for much longer than the failure timeout. So during a *stall*, a period without
-//! delivery, an answer earns less. The member that causes the stall must be out about one failure timeout after the
+//! delivery, an answer earns less. The member that causes the stall must be removed about one failure timeout after the
 //! stall began, however often it answers meanwhile. A member that is not suspected gets as much time as corosync would
 //! give it.
 //!
@@ -52,7 +52,8 @@ pub struct Evidence {
 pub fn trust(evidence: Evidence) -> Trust {
     let Evidence { waited, worst, has_missed_lately, is_waiting, is_explained } = evidence;
     match worst >= SUSPECT_AFTER {
-        // All members answer this node, so the fault lies between two other members, and either can be the cause.
+        // No member has kept this node waiting for long, but this member is waiting for another one. So the fault lies
+        // between those two, and either can be the cause.
         false if is_waiting => Trust::Doubted,
         true if waited >= worst * 3 / 4 && has_missed_lately && !is_explained => Trust::Failing,
         true if waited >= worst / 2 => Trust::Doubted,
@@ -70,7 +71,8 @@ pub struct Answer {
     pub stall_began: Instant,
     /// The expiry of the last promise that the member got while it was `Trust::Clear`.
     pub term: Instant,
-    /// What a long path and the rare requests of a large ring add to the time between two answers.
+    /// The extra time between two answers. A long path delays each answer, and a large ring sends its requests less
+    /// often.
     pub delay: Span,
 }
 
@@ -115,8 +117,8 @@ pub struct Record {
     pub is_faulty: bool,
     /// Its recently missed status requests; see `Responses::loss`.
     pub loss: u32,
-    /// True if the party has not rejected any node for stalls. A faulty node spreads its blame over all peers, so it is
-    /// rarely the first to reject one.
+    /// True if the party has not rejected any node for stalls. This counts against the party, because a faulty node is
+    /// rarely the first to reject a peer: it spreads the stalls that it sees over the budgets of all its peers.
     pub is_no_accuser: bool,
     /// The stall time charged to the party, which is the level of its bucket in `budget`.
     pub stalled: Span,
@@ -138,10 +140,11 @@ pub fn evident_losers(pairs: &Conflicts, records: &BTreeMap<NodeId, Record>) -> 
     both_ways.filter(|(node, other)| evidence(node) > evidence(other)).collect()
 }
 
-/// How many margins to wait before the remaining conflicts are settled. Members may judge a single pair differently, so
-/// they decide in turn, and the status of the first breaks the tie for the others. A member that finds a party faulty
-/// goes first, then the uninvolved member with the lowest id (`is_lowest`), then the rest. With more than two parties,
-/// all members wait equally long.
+/// How many margins to wait before the remaining conflicts are settled. If there are only two parties, the members may
+/// disagree on the loser, so they decide in turn. The first member to decide reports its rejection in its status. That
+/// gives the loser a second conflict, which makes the other members choose the same loser. A member that finds a party
+/// faulty goes first, then the uninvolved member with the lowest id (`is_lowest`), then the rest. With more than two
+/// parties, all members wait equally long.
 pub fn margins_to_wait(records: &BTreeMap<NodeId, Record>, is_lowest: bool) -> u64 {
     match records.len() {
         2 if records.values().any(|record| record.is_faulty) => 1,
@@ -182,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_guest_loses_at_once_even_against_a_silent_host_that_it_has_reported() {
+    fn a_guest_loses_at_once_even_against_a_silent_member_that_it_has_rejected() {
         let (host, guest) = (NodeId(1), NodeId(2));
         let silent = Record { is_silent: true, ..Record::default() };
         let records = [(host, silent), (guest, Record { is_guest: true, ..Record::default() })].into();
@@ -207,7 +210,7 @@ mod tests {
 
     /// Each answer earns `SHORT_PROMISE`, up to two margins of 200 ms beyond the last full promise.
     #[test]
-    fn a_failing_member_cannot_outlast_the_clock_of_the_stall() {
+    fn answers_extend_the_promise_to_a_failing_member_only_up_to_a_limit() {
         assert_eq!([1000, 10_000, 11_000, 30_000].map(|ms| end(Trust::Failing, ms)), [2150, 11_150, 11_650, 11_650]);
     }
 

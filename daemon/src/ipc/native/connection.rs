@@ -34,8 +34,8 @@ const QUOTA_MULTI_NODE: u32 = 2 << 20;
 /// With more senders than this, zero-copy buffers are disabled because they bypass the quota.
 const ZERO_COPY_SENDERS: usize = 4;
 /// The smallest `cpg_zcb_*` message that a client should offer. From this size, waiting until the daemon has built the
-/// frames is faster than a copy. On a single node offers never pay: the sender's copy also serves as the delivery, and
-/// runs in parallel with the daemon.
+/// frames is faster than a copy. On a single node an offer is never faster. There, the client copies the message into a
+/// zero-copy buffer while the daemon does other work, and receives it back from that buffer without another copy.
 const OFFER_MIN: u32 = 512 * 1024;
 
 /// The zero-copy buffer of the request that is being executed.
@@ -228,7 +228,8 @@ impl Connection for NativeConnection {
             let deferred = if control.event_polling().load(Ordering::Relaxed) != 0 {
                 self.wakeup.defer(control.event_head().load(Ordering::Relaxed))
             } else {
-                // With several nodes, the token already batches deliveries.
+                // Holding the wake-up collects deliveries into a batch. With several nodes, the token already does
+                // that.
                 !self.load.multi_node && self.coalescing.try_hold(Instant::now)
             };
             if self.coalescing.is_holding() {
@@ -269,7 +270,7 @@ impl Connection for NativeConnection {
     }
 
     /// Limits each sender to a part of its ring buffers. Without that limit, the client that happens to be running
-    /// could queue several seconds' worth of its fair share of the throughput.
+    /// could queue so much that sending it would take several seconds at its fair share of the throughput.
     fn set_load(&mut self, load: Load) {
         if std::mem::replace(&mut self.load, load) == load {
             return;

@@ -21,7 +21,7 @@ pub fn duration(time: SaTimeT) -> Result<u64> {
     u64::try_from(time).map_err(|_| Status::InvalidParam)
 }
 
-/// Fails with `SA_AIS_ERR_TIMEOUT` if the timeout is 0. It is used in the calls that fail in this way in openais.
+/// Fails with `SA_AIS_ERR_TIMEOUT` if the timeout is 0. A call makes this check if it does so in openais.
 pub fn nonzero_timeout(timeout: SaTimeT) -> Result {
     ensure(timeout != 0, Status::Timeout)
 }

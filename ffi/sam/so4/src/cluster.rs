@@ -118,7 +118,7 @@ impl Cluster {
         self.ask(Request::Set { key, value }).map(|_| ())
     }
 
-    /// Publishes the child's state. Does nothing without the cmap policy flag.
+    /// Publishes the child's state. Does nothing unless the recovery policy includes `SAM_RECOVERY_POLICY_CMAP`.
     pub fn state(&self, state: &str) -> Result<(), Status> {
         self.map.map_or(Ok(()), |_| self.set("state", Value::text(state)))
     }

@@ -19,9 +19,9 @@ fn a_loss_of_quorum_counts_however_short_it_is() {
 }
 
 /// In every run but one, evensong loses quorum and corosync does not. The exception is the last run that `Repeats::LAB`
-/// plays of an engine: run 2 of evensong, or run 5 of corosync.
+/// plays of an engine: run 2 of evensong, or run 5 of corosync, counted from 0.
 #[test]
-fn one_run_in_which_the_engines_agree_clears_a_measure() {
+fn one_run_in_which_the_engines_agree_keeps_a_measure_from_counting_as_worse() {
     for (agreeing, number) in [(Engine::Evensong, 2), (Engine::Corosync, 5)] {
         let is_bad = |engine, run| (engine == Engine::Evensong) != ((engine, run) == (agreeing, number));
         let play = |engine, run| if is_bad(engine, run) { blip() } else { cut() }.history;
@@ -30,7 +30,7 @@ fn one_run_in_which_the_engines_agree_clears_a_measure() {
 }
 
 #[test]
-fn either_end_of_a_bad_link_may_go_whatever_follows() {
+fn either_end_of_a_bad_link_may_be_removed_whatever_fault_follows() {
     for later in ["", "at 15: kill 1;"] {
         let start = Story::of(&format!("nodes 3; at 0: cut 1 - 2; {later} end at 15.1"));
         let without_1 = start.clone().ring(7.0, &[1], false).ring(8.0, &[2, 3], true);
@@ -40,7 +40,7 @@ fn either_end_of_a_bad_link_may_go_whatever_follows() {
 }
 
 #[test]
-fn the_self_check_can_raise_an_alarm() {
+fn comparing_corosync_with_itself_can_raise_an_alarm() {
     let alarms =
         judge_reference(&cut().scenario, Repeats::LAB, |run| if run % 2 == 0 { blip() } else { cut() }.history);
     assert!(!alarms.is_empty() && alarms.iter().all(|alarm| alarm.property == Property::Reference));

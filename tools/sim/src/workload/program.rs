@@ -89,7 +89,7 @@ pub struct Stats {
     pub blocked: bool,
     /// Whether it was ever delayed briefly so that a fast reader could catch up.
     pub paced: bool,
-    /// For each delivery of its messages to any program, the nanoseconds since it first tried to send.
+    /// For each delivery of its messages to any program, the nanoseconds since it first tried to send that message.
     pub latencies: Vec<u64>,
 }
 
@@ -203,7 +203,7 @@ impl Program {
         (self.spec.rate > 0 && self.stats.sent < self.spec.count).then_some(self.due)
     }
 
-    /// The daemon accepted a message. Returns when it was first offered.
+    /// Records that the daemon has accepted a message. Returns the time at which the program first tried to send it.
     pub(super) fn accepted(&mut self, now: u64) -> u64 {
         self.stats.sent += 1;
         self.unread.expect(self.spec.size.into());

@@ -1,7 +1,8 @@
 //! AES-CBC over several packets at once.
 //!
 //! CBC encryption is serial within a packet, which leaves the CPU's AES pipeline mostly idle. Taking one block from
-//! each of several packets in turn fills it and yields the same bytes. The `cbc` crate has no such interface.
+//! each of several packets in turn fills the pipeline, and yields the same ciphertext as encrypting the packets one
+//! after another. The `cbc` crate has no such interface.
 
 use aes::cipher::consts::U16;
 use aes::cipher::{
@@ -45,9 +46,10 @@ impl BlockCipherEncClosure for Interleaved<'_, '_> {
     fn call<B: BlockCipherEncBackend<BlockSize = U16>>(self, backend: &B) {
         let lengths = || self.0.iter().map(|message| message.len() / BLOCK);
         let (shortest, longest) = (lengths().min().unwrap_or(0), lengths().max().unwrap_or(0));
-        // The backend can encrypt `width` blocks in one call. Without AES instructions, such a call takes no longer
-        // than encrypting one block. So full groups of `width` messages go first, up to the length of the shortest
-        // message. Block 0 is the IV.
+        // The backend can encrypt `width` blocks in one call. The software backend, which is used without AES
+        // instructions, takes no longer for such a call than for one block. So the messages are first encrypted in full
+        // groups of `width`, with one block of each per call, up to the length of the shortest message. Block 0 is the
+        // IV.
         let width = ParBlocks::<B>::default().len();
         for group in self.0.chunks_exact_mut(width) {
             for index in 1..shortest {
