@@ -1,6 +1,7 @@
 /*
- * Tests the limits on evs groups. A message carries the names of its groups and may take 1 MiB including those names,
- * which also limits how many groups a handle can join. A call that exceeds a limit must return an error.
+ * Tests the limits on evs groups. A message carries the names of its groups and may take 1 MiB including those names.
+ * evs_mcast_joined names all groups of the handle, so that size also limits how many groups a handle can join. A call
+ * that exceeds a limit must return an error.
  */
 #include <corosync/evs.h>
 #include <stdio.h>

@@ -21,7 +21,7 @@ fn join(daemon: &Daemon) -> Replica<Journal> {
         .expect("a replica")
 }
 
-/// Ready replicas on all nodes of a cluster with these further settings.
+/// Starts a cluster with these further settings. Returns it together with one ready replica on each node.
 fn replicas(nodes: usize, settings: &str) -> Option<(Lab, Vec<Replica<Journal>>)> {
     let lab = Lab::new(nodes)?;
     lab.configure(config().section(&format!("evensong {{\n{settings}\n}}")));
@@ -51,6 +51,7 @@ fn case_api_5_a_stopped_replica_is_disconnected_instead_of_blocking_the_senders(
         let limits = format!("reader_backlog_soft: 8M\nreader_timeout_ms: 600000\n{setting}");
         let Some((lab, replicas)) = replicas(3, &limits) else { return };
         let (start, update) = (Instant::now(), vec![7; 500_000]);
+        // The replica on node 3 is stopped while the closure runs, because `read_local` holds the lock of its state.
         replicas[2].read_local(|_| (0..60).for_each(|_| _ = replicas[0].update(&update).expect("a majority")));
         assert!(start.elapsed() >= limit, "{:?}", start.elapsed());
         lab.node(3).wait_for_log("(evensong.replica_timeout_ms)");

@@ -26,7 +26,8 @@ fn cargo(what: &str) -> Program {
     line.env("CARGO_TARGET_DIR", scratch()).env("RUSTFLAGS", flags).timeout(BUILD)
 }
 
-/// Fetches the crate and its dependencies. If that fails, calls `missing` and returns false.
+/// Fetches the crate and its dependencies. If that fails, returns false after `missing` has reported the test as
+/// skipped. With `EVENSONG_REQUIRE_LAB=1`, the test fails instead.
 fn fetched() -> bool {
     let fetched = cargo("fetch").run();
     let here = fetched.code() == Some(0);

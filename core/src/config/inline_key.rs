@@ -23,7 +23,7 @@ impl InlineKey {
 
 impl PartialEq for InlineKey {
     fn eq(&self, other: &InlineKey) -> bool {
-        // `memcmp` would leave parts of the key in vector registers.
+        // Compare byte by byte, because `memcmp` would leave parts of the key in vector registers.
         (*self.0).as_ref().iter().map(std::hint::black_box).eq((*other.0).as_ref())
     }
 }

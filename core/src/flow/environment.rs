@@ -24,7 +24,8 @@ pub(crate) struct Environment<'a> {
 }
 
 impl Environment<'_> {
-    /// The groups whose messages a client receives.
+    /// The groups whose messages a client receives. `GroupKey::ALL_EVS` replaces a list of more than `EVS_GROUPS_MAX`
+    /// evs groups.
     pub fn groups_of(&self, client: ClientId) -> Vec<GroupKey> {
         match self.evs.groups(client) {
             Ok(groups) if groups.len() > EVS_GROUPS_MAX => vec![GroupKey::ALL_EVS],

@@ -6,8 +6,8 @@
 //!
 //! Status and sentinel frames are hold cancel frames whose ring id is all zeros. No such ring exists, so corosync and
 //! earlier evensong releases ignore them. Those daemons also ignore the [`Mark`] at the end of a join or merge-detect.
-//! The magic tags of release 0.3.0 end in 1 instead of 2. Daemons of that release and of this one therefore treat each
-//! other as daemons without fast membership.
+//! In evensong 0.3.0, the tags `MAGIC` and `MARK_MAGIC` end in 1 instead of 2. Daemons of that release and of this one
+//! therefore treat each other as daemons without fast membership.
 
 use evensong_proto::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
@@ -32,9 +32,10 @@ pub mod flag {
     pub const DEVICE: u16 = 1 << 4;
     /// The addressee has passed the sender's admission check.
     pub const READY: u16 = 1 << 5;
-    /// The sender wants to join the addressee's ring, and has passed the admission check of all its members.
+    /// The sender wants to join the addressee's ring, and has passed the admission check of all members of that ring.
     pub const ACCEPTED: u16 = 1 << 6;
-    /// Only statuses of full size, which is that of a full data frame, prove contact with the sender.
+    /// The sender accepts a status as proof of contact only if it is padded to *full size*, the size of a full data
+    /// frame.
     pub const FULL_SIZE: u16 = 1 << 7;
     /// This frame is padded to full size.
     pub const PADDED: u16 = 1 << 8;
@@ -77,7 +78,7 @@ pub struct Status {
     /// The members of the sender's ring; empty if the addressee is one of them.
     pub members: Vec<NodeId>,
     /// The nodes outside that ring with which the sender has two-way contact. The list is empty unless the addressee is
-    /// on the sender's ring or on a higher-ranked one.
+    /// on the sender's ring or on a higher-ranked one, which the sender's ring would join in a merge.
     pub hears: Vec<NodeId>,
 }
 

@@ -3,8 +3,9 @@
 //! Such a daemon sends its pings and pongs late, so healthy links look slow or lossy from both ends. The diagnosis then
 //! reports the overload instead of those links.
 //!
-//! A link counts as slow only if every pong is late for seconds, so only a daemon that waits for a CPU much of the time
-//! has that effect. Occasional late wake-ups are normal in a virtual machine, and must not hide a real link fault.
+//! A link counts as slow only if all its pongs are late throughout a period of several seconds. So a daemon makes a
+//! link look slow only if it waits for a CPU much of the time. Occasional late wake-ups are normal in a virtual
+//! machine, and must not hide a real link fault.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -19,7 +20,7 @@ const LATE: Duration = Duration::from_millis(25);
 const VERY_LATE: Duration = Duration::from_millis(100);
 /// The number of late wake-ups from which the lost time is estimated.
 const WAKEUPS: usize = 16;
-/// An overload counts as lasting this long after it was last measured, so that its report does not flap.
+/// An overload counts as ongoing for this long after it was last measured, so that its report does not flap.
 const LASTS: Duration = Duration::from_secs(20);
 
 /// The findings about a link that overload can cause.
@@ -72,8 +73,8 @@ impl OverloadWatch {
 mod tests {
     use super::*;
 
-    /// Lets the loop wake up every `period` ms for 100 s, as many ms late as `delay` returns for the time in ms. A link
-    /// is slow during the seconds that `is_slow` accepts. Returns the seconds in which an overload is reported.
+    /// Lets the loop wake up every `period` ms for 100 s. `delay` maps the time of a wake-up to its delay, both in ms.
+    /// A link is slow during the seconds that `is_slow` accepts. Returns the seconds in which an overload is reported.
     fn reported(period: usize, delay: impl Fn(u64) -> u64, is_slow: impl Fn(u64) -> bool) -> Vec<u64> {
         let (mut watch, start, slow) = (OverloadWatch::default(), Instant::now(), [Finding::new(Kind::Slow, "")]);
         let is_reported = |ms: &u64| {

@@ -52,7 +52,7 @@ impl Background {
     /// still appear on the caller's terminal.
     pub fn ready(mut self) -> Result<(), Error> {
         detach().map_err(Error::Detach)?;
-        // The parent may have been killed already.
+        // A failed write is ignored, because the parent may have been killed already.
         let _sent = self.starter.write_all(&[0]);
         Ok(())
     }

@@ -1,9 +1,10 @@
 //! The state that must survive a restart: the last ring sequence number, so that no ring id repeats, and, with
 //! `expected_votes_tracking`, the highest expected votes seen so far.
 //!
-//! Each file holds one number in host byte order. `ringid_NODE` is shared with corosync. The votes are in a separate
-//! file instead of corosync's `ev_tracking`: corosync lets that file's value replace the nodelist's total and never
-//! updates it, so a stale value can make a minority quorate.
+//! Each file holds one number in host byte order. `ringid_NODE` is shared with corosync. The votes are in the file
+//! `expected_votes`, and not in corosync's `ev_tracking`. corosync lets a value in `ev_tracking` replace the nodelist's
+//! total, and never updates that value. A stale value left there could therefore make a minority quorate after a switch
+//! to corosync.
 //!
 //! A file that is missing, unreadable or of the wrong size counts as no value, and never prevents a start. Once the
 //! event loop runs, a thread does the writing (see `writer`), because a disk can stall.
@@ -18,7 +19,7 @@ use evensong_proto::ids::NodeId;
 
 use crate::log::{self, Subsystem};
 
-/// Where corosync and release 0.1.0 keep the expected votes.
+/// Where corosync and evensong 0.1.0 keep the expected votes.
 const LEGACY_VOTES: &str = "ev_tracking";
 
 /// The directory with the files.

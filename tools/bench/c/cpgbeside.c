@@ -4,8 +4,8 @@
  *
  * Two child processes form the other group: a reader, and a sender of one message per millisecond. The parent floods
  * its own group, as cpgbench does, in two phases of SECONDS each. In the first, both children read. Before the second,
- * the reader is stopped with SIGSTOP and a short flood fills its queue. The other group thus offers the same load in
- * both phases.
+ * the reader is stopped with SIGSTOP and a short flood fills its queue. The sender then returns to its normal rate, so
+ * the other group offers the same load in both phases.
  *
  * The text line reports the second phase; the JSON line has both rates and their ratio. The default is 1400 bytes for
  * ten seconds. A daemon may disconnect a client that stops reading for too long, so keep the phases short.

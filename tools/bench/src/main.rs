@@ -213,7 +213,8 @@ fn measure(section: Section, extent: Extent, root: &Path, session: &mut Session)
         None => compile_programs(root, session, Build::Evensong, spec.programs)
             .and_then(|()| session::catch_panic(|| (spec.measure)(session, extent, &mut part)).flatten()),
     };
-    // The section's daemons have exited by now, so their CPU time is not counted as that of other processes.
+    // `share` counts the CPU time of exited children as the benchmark's own. The section's daemons have exited by now,
+    // so their process ids need not be passed.
     let foreign = watch.share(&[]);
     if foreign > others::DISTURBED && !part.rows.is_empty() {
         part.notes.push(format!("other processes used {:.0} % of the CPUs during `{}`", foreign * 100.0, spec.key));
@@ -396,7 +397,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_full_selects_the_long_run() {
+    fn the_level_selects_the_runs_and_the_sections() {
         let parse = |line: &str| {
             let cli = Cli::parse_from(line.split(' '));
             let Extent { runs, seconds, quick, .. } = extent(&cli, Section::Cpg);

@@ -31,7 +31,8 @@ impl Scrape {
 
 /// Shares the connections to the daemon among scrapes.
 pub struct Collector {
-    /// A query holds the lock even after its scrape has timed out, so a frozen daemon blocks only one thread.
+    /// A query holds the lock even after its scrape has timed out. No other query can start meanwhile, so a frozen
+    /// daemon blocks only one thread.
     state: Arc<Mutex<State>>,
     timeout: Duration,
 }

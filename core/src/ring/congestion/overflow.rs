@@ -40,7 +40,8 @@ pub struct Overflow {
 }
 
 impl Overflow {
-    /// Bytes per rotation that are expected to arrive, if an overflow was seen.
+    /// The limit on the window: the bytes per rotation that the network is expected to carry without an overflow.
+    /// `None` until an overflow has been seen.
     pub fn limit(&self) -> Option<u64> {
         self.limit
     }
@@ -56,14 +57,15 @@ impl Overflow {
     /// `loss` describes the one before, because a frame counts as lost only after a further rotation.
     pub fn on_rotation(&mut self, used: u64, expected: u32, loss: Loss, bounds: &Bounds) {
         if used == 0 && self.previous.0 == 0 {
-            // The ring has been idle for two rotations. A limit below corosync's window ends with the load.
+            // The ring has been idle for two rotations. A limit below corosync's window applies only while the load
+            // lasts, so raise it to that window.
             self.limit = self.limit.map(|limit| limit.max(bounds.initial()));
         }
         let (used, expected) = std::mem::replace(&mut self.previous, (used, expected));
         let lost = loss.frames.min(expected);
         let burst = loss.burst.min(lost) >= BURST;
-        // Heavy random loss has bursts too. So up to corosync's window, loss is suspicious only if it forms a single
-        // gap.
+        // Heavy random loss has bursts too. So unless the rotation used more than corosync's default window, loss is
+        // suspicious only if it forms a single gap.
         let gap = burst && loss.burst == loss.frames;
         if gap || (burst || lost > expected / 8) && used > bounds.initial() {
             self.arrived = scale(used, (expected - lost).into(), expected.into());

@@ -6,8 +6,8 @@
 //!
 //! However, a token that gets through only occasionally must not keep a stalled ring alive. So a node that has not been
 //! able to deliver for a while *marks* the token, by writing its id into `Token::withholder`. That node clears the mark
-//! when it delivers promptly again. A marked token proves no promises, and a visit that leaves the token marked makes
-//! no promise that counts from the time of that visit.
+//! when it delivers promptly again. A marked token proves no promises. A node that passes on a marked token does not
+//! renew its promise from the time of that visit; at best, the promise counts from its previous visit.
 
 use evensong_proto::ids::NodeId;
 
@@ -16,7 +16,8 @@ use crate::seq::Seq;
 use crate::time::{Instant, Span};
 use crate::wire::token::Token;
 
-/// A longer rotation is late. A node marks the token if its last productive visit is longer ago than this.
+/// A rotation that takes longer than this is late. A node marks the token if its last productive visit is longer ago
+/// than this.
 const PROMPT: Span = Span::from_millis(1000);
 
 #[derive(Clone, Copy, Debug)]
@@ -59,8 +60,8 @@ impl Visits {
         }
         if now.since(self.productive) > PROMPT {
             token.withholder = me;
-            // Count the promise from the previous visit, so that a ring that delivers is kept even if all its rotations
-            // are late.
+            // If delivery is up to date or has advanced, count the promise from the previous visit. A ring that still
+            // delivers then survives even if all its rotations are late.
             if is_complete || has_advanced {
                 self.promised = previous.at;
             }
@@ -115,13 +116,13 @@ mod tests {
     }
 
     #[test]
-    fn a_late_token_promises_nothing_until_the_next_rotation_is_prompt() {
+    fn a_late_token_stays_marked_until_a_rotation_is_prompt() {
         let (_, results) = play(&[(200, 0, 0), (5000, 0, 0), (9000, 0, 1), (9001, 0, 1)]);
         assert_eq!(results, [(200, 0), (200, 1), (5000, 1), (9001, 0)]);
     }
 
     #[test]
-    fn rotations_without_delivery_do_not_advance_the_clock() {
+    fn rotations_without_delivery_stop_renewing_the_promise() {
         let (_, results) = play(&[(600, 1, 0), (1200, 1, 0), (1800, 1, 1)]);
         assert_eq!(results, [(600, 0), (600, 1), (600, 1)]);
     }

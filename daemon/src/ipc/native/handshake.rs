@@ -55,7 +55,7 @@ impl Dialect for Native {
 }
 
 fn welcome(stream: &UnixStream, layout: Welcome, service: Service) -> io::Result<NativeConnection> {
-    // Everything that can fail comes first: after the welcome the client relies on being accepted.
+    // All other steps that can fail come before `Welcome` is sent, because the client then relies on being accepted.
     let socket = stream.try_clone()?.into();
     let (memory, fd) = Memory::create(layout)?;
     let (fds, flags) = ([fd.as_raw_fd()], MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT);

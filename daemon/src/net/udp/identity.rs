@@ -1,9 +1,10 @@
 //! Checks that a sender's node id and address belong together.
 //!
-//! Tokens go to the address that the nodelist gives for a node id. A node that takes part in the membership protocol
-//! under any other id would be agreed on but never get the token, and no ring would form while it runs. It is therefore
-//! rejected, or admitted as a *guest*: an unlisted node whose address is learned from its *announcements* (join,
-//! merge-detect and status frames, which always carry the id of their actual sender).
+//! Tokens go to the address that the nodelist gives for a node id. If a node took part in the membership protocol under
+//! an id that the nodelist does not give for its address, the other nodes would agree on a ring with it, but it would
+//! never get the token. No ring would form while it runs. Such a node is therefore rejected, or admitted as a *guest*:
+//! an unlisted node whose address is learned from its *announcements* (join, merge-detect and status frames, which
+//! always carry the id of their actual sender).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -14,7 +15,8 @@ use evensong_proto::ids::NodeId;
 use super::discovery::{announced, Discovery};
 use crate::net::peers::AddressBook;
 
-/// What the senders have claimed. The collections are bounded by the nodelist, and the guests by the size of a ring.
+/// What the senders have claimed. The size of the nodelist bounds `displaced` and `sources`, and the maximum size of a
+/// ring bounds `guests`.
 #[derive(Debug)]
 pub struct Identities {
     /// Peers at whose address a node with another id runs.
@@ -51,16 +53,17 @@ impl Identities {
             self.displaced.remove(&node);
             true
         } else if let Some(owner) = peers.list().iter().find(|peer| peer.address == Some(from)) {
-            // A peer's address sends another id. That is normal for a retransmission, but in an announcement it shows
-            // that the wrong node runs there.
+            // The frame comes from a peer's address, but carries another id. That is normal for a retransmission, which
+            // keeps the id of the original sender. In an announcement, it shows that the wrong node runs at that
+            // address.
             self.displaced.extend(announces.then_some(owner.node));
             !self.displaced.contains(&owner.node)
         } else if announces && claimed.is_none() {
             takes_guests && self.guests.admit(from, frame)
         } else {
             // The address is unlisted. It may use a peer's id until that peer has announced itself from its listed
-            // address, which allows address translation. Frames other than announcements may also come from any address
-            // that an announcement was accepted from.
+            // address. This rule admits a peer behind address translation. Frames other than announcements may also
+            // come from any address that an announcement was accepted from.
             let unheard =
                 claimed.is_some_and(|peer| self.sources.get(&node).is_none_or(|at| Some(*at) != peer.address));
             unheard

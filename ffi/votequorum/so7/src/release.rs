@@ -15,7 +15,8 @@ pub enum Kind {
     Current,
 }
 
-/// Reads `EVENSONG_VOTEQUORUM7_RELEASE`. Returns `None` if it names no release with this soname.
+/// Reads `EVENSONG_VOTEQUORUM7_RELEASE`. Returns `Kind::Current` if the variable is unset or empty, and `None` if it
+/// has any other value that is not a release with this soname.
 pub fn kind() -> Option<Kind> {
     of_release(&secure_env(c"EVENSONG_VOTEQUORUM7_RELEASE").unwrap_or_default())
 }

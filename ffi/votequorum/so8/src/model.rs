@@ -12,8 +12,8 @@ pub const VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO: c_int = 1024;
 pub const VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE: usize = 4096;
 const _: () = assert!(VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE == evensong_proto::votequorum::EXTRA_INFO_MAX);
 
-/// Called when a node's quorum device sets its extra information, and for each node that has any
-/// after a membership change. `ei_size` is 0 if it was removed.
+/// Called when a node's quorum device sets its extra information, and after a membership change for each node that has
+/// such information. `ei_size` is 0 if the information was removed.
 pub type votequorum_qdevice_extra_info_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: votequorum_handle_t,
