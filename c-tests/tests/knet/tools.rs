@@ -32,8 +32,8 @@ fn without_scopes(output: &str) -> String {
     first.into_iter().chain(parts.map(|part| part.trim_start_matches(char::is_numeric))).collect()
 }
 
-/// Runs `COMMANDS` on node 1 of both clusters. On the evensong node, Debian's tools and evensong's must both print what
-/// Debian's tools print on the corosync node of `reference`.
+/// Runs `COMMANDS` on node 1 of both clusters. On the evensong node, evensong's tools must print what Debian's tools
+/// print on the corosync node of `reference`. They are run both by their path and through a shell.
 #[track_caller]
 fn assert_same([reference, evensong]: &[Cluster; 2]) {
     for command in COMMANDS {
@@ -52,7 +52,8 @@ fn assert_same([reference, evensong]: &[Cluster; 2]) {
 fn links_are_shown_and_logged_as_by_corosync() {
     let form = |first| Cluster::form(&[first, Evensong, Evensong], config(&[0, 1]).link_ipv6(1));
     let [Some(reference), Some(evensong)] = [Corosync, Evensong].map(form) else { return };
-    // Corosync prints all addresses of a node in the family of the first, so this output is not compared with it.
+    // Corosync prints all addresses of a node in the address family of the first address, so this output is not
+    // compared with corosync's.
     assert_eq!(evensong.node(1).tool("corosync-cfgtool -a 2"), "10.88.0.2 fd88:1::2\n");
     let both = [reference, evensong];
     assert_same(&both);

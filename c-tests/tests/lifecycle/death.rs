@@ -142,7 +142,8 @@ fn timed_busy_members_that_die_together_are_removed_promptly() {
             for _ in &victims {
                 watcher.expect_line("member");
             }
-            // Vary the moment of the kill, because flow control at times blocks one victim until the other has read.
+            // At some moments, flow control blocks one victim until the other has read its messages. Vary the moment of
+            // the kill, so that the rounds can hit such a moment too.
             std::thread::sleep(Duration::from_millis(200 + round * 30));
             let killed = Instant::now();
             assert!(victims.iter_mut().all(|victim| victim.signal(Signal::SIGKILL)));

@@ -5,7 +5,8 @@ use c_tests::lab::{Config, DEEP_QUEUE};
 
 use crate::Cluster;
 
-/// A ring with a token timeout of 1.5 s for any number of nodes. Each burst takes longer than that.
+/// A ring with a token timeout of 1.5 s for any number of nodes. The burst that each test sends takes longer than that
+/// to arrive.
 fn cluster(engines: &[Engine], transport: &str) -> Option<Cluster> {
     Cluster::form(engines, Config::default().transport(transport).token(1500).totem("token_coefficient: 0"))
 }
@@ -42,7 +43,8 @@ fn case_a06a_three_nodes_send_small_messages() {
 }
 
 /// The window has grown on a fast link. The link then slows down so much that the data of one token visit takes several
-/// token timeouts to drain. Only the failure timeout limits how long the other nodes wait.
+/// token timeouts to drain. The ring must survive that, because the other nodes wait for the failure timeout (15 s
+/// here), and not for the token timeout.
 #[test]
 fn a_link_suddenly_gets_slower() {
     let config = Config::default().transport("udpu").token(1500).totem("token_coefficient: 0");

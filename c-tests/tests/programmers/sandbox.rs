@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use crate::TIMEOUT;
 
-/// A temporary directory with its own `tmp`, and copies of the programs that an ordinary user can run.
+/// A temporary directory with its own `tmp`, and copies of evensong's programs. An ordinary user can run those copies.
 struct Host(TempDir);
 
 impl Host {

@@ -1,7 +1,8 @@
 //! Compares fencing with pacemaker and diskless sbd on evensong and on corosync.
 //!
-//! With diskless sbd, a node that loses quorum resets itself, and the majority presumes it dead after a fixed time. So
-//! the majority must not notice a cut before the cut-off node does, or a resource could run on two nodes.
+//! With diskless sbd, a node that loses quorum resets itself, and the majority presumes it dead a fixed time after
+//! noticing its absence. So the majority must not notice a cut before the cut-off node does, or a resource could run on
+//! two nodes.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -143,13 +144,13 @@ fn run(case: Case) -> Option<Times> {
     running.extend((1..=case.nodes).map(|number| start_with(&lab, number, &cib, &with_settings("pacemakerd"))));
     await_output(&lab, 1, "crm_mon -1", &[online, started]);
     await_output(&lab, 1, "cibadmin -Q -o crm_config", &["name=\"have-watchdog\" value=\"true\""]);
-    // sbd must have seen the healthy cluster before it reacts to a broken one.
+    // sbd reacts to a broken cluster only if it has seen that cluster healthy, so give it time for that.
     std::thread::sleep(Duration::from_secs(5));
     Some(cut_off(&lab, case, resource_node(&lab, 1).expect("the resource runs"), records.path()))
 }
 
 /// Imitates a link that fails gradually. It is cut for 1 s, works for 0.7 s, and then carries nothing from `victim`
-/// towards the `others`. Returns shortly before that last phase reaches the default failure timeout.
+/// towards the `others`. Returns shortly before that last phase has lasted for the default failure timeout.
 fn fade(lab: &Lab, victim: usize, others: &[usize]) {
     let wait = |ms: u64| std::thread::sleep(Duration::from_millis(ms));
     lab.split(&[&[victim], others]);

@@ -1,4 +1,5 @@
-//! Runs pacemaker on three nodes: a resource moves when its node fails, stops without quorum, and starts again with it.
+//! Runs pacemaker on three nodes: a resource moves when its node fails, stops without quorum, and starts again when
+//! quorum returns.
 
 use c_tests::lab::{Engine, Lab};
 use c_tests::Running;

@@ -12,7 +12,7 @@ pub use self::links::{refresh as refresh_knet, show as show_links, show_state as
 use crate::time::Span;
 
 /// A snapshot of the ring's statistics. Clearing statistics through cmap restarts the averages but never resets these
-/// counters; `RingKeys` subtracts their values at the last clear instead.
+/// counters; `RingKeys` instead subtracts the values that they had at the last clear.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
     /// Protocol events.
@@ -27,7 +27,7 @@ pub struct Stats {
     pub token_hold: Span,
     /// Time since the last token arrived; zero before the first.
     pub since_token: Span,
-    /// Moving average of the frames queued when the token arrives.
+    /// Moving average of the number of frames that wait in the send queue when the token arrives.
     pub backlog: u32,
     /// Free space in the send queue, in frames.
     pub queue_free: u32,

@@ -55,8 +55,9 @@ pub fn default_file() -> PathBuf {
     }
 }
 
-/// Converts the file at `path`. `nodes` become the nodelist of a file that has none. If the file has `member` sections,
-/// `nodes` are optional and take their place. If it has none, as with multicast, `nodes` are required.
+/// Converts the file at `path`. `nodes` apply only to a file without a nodelist, and become its nodelist. If such a
+/// file has `member` sections, `nodes` are optional and take the place of those sections. Without `member` sections, as
+/// with multicast, `nodes` are required.
 pub fn upgrade(path: &Path, nodes: &[NewNode]) -> Result<Upgraded, Rejected> {
     let (file, mut problems) = (Place { file: Arc::from(path), line: 0 }, Problems::default());
     let text = match super::read(path) {
@@ -119,7 +120,7 @@ fn convert(bytes: &[u8], file: &Place, nodes: &[NewNode], problems: &mut Problem
 #[derive(Default)]
 struct Edits {
     removed: BTreeSet<u32>,
-    /// New lines that follow a line, with its indentation.
+    /// The lines to insert after the line with this number. They get the indentation of that line.
     appended: BTreeMap<u32, Vec<String>>,
     /// Text to add at the end of the file.
     tail: String,

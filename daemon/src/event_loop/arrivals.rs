@@ -11,7 +11,7 @@ use nix::unistd::geteuid;
 use super::{Environment, EventLoop, TOKEN_CLIENT};
 use crate::ipc::{Accepted, Gate, Progress};
 
-/// Most handshake steps per poll, so that a flood of connections cannot monopolize the loop.
+/// The maximum number of handshake steps per poll. It ensures that a flood of connections cannot monopolize the loop.
 const STEPS_MAX: usize = 16;
 
 impl<S: Environment> EventLoop<S> {

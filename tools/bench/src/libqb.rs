@@ -62,8 +62,8 @@ fn form(nodes: usize, engine: Engine) -> Result<Lab, String> {
 }
 
 fn rate(session: &Session, lab: &Lab, size: usize, seconds: f64) -> Result<f64, String> {
-    // An installed evensong could shadow corosync's libcpg. With an invalid run directory, evensong's library fails
-    // instead of being measured by mistake.
+    // An installed evensong could shadow corosync's libcpg. The run directory is therefore set to one that does not
+    // exist, so that evensong's library would fail instead of being measured by mistake.
     let program = lab.node(1).program(session.programs.join("cpgbench")).env("EVENSONG_RUN_DIR", "/nonexistent");
     let program =
         program.corosync_peer().args(format!("-d -j -s {size} {}", crate::target::duration(seconds)).split(' '));

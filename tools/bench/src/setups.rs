@@ -27,7 +27,7 @@ pub const SPEC: Spec = Spec {
 const SIZES: [usize; 3] = [64, 1400, 40_000];
 
 /// The `ringbench` options that set the sender's retry pause (`-p`) and window (`-w`). corosync's rate depends on them,
-/// so corosync is measured with the best entry for each size, except in a quick run.
+/// so corosync is measured with the entry that gives it the highest rate for each size, except in a quick run.
 const PACINGS: [&str; 4] = ["-p 50", "-p 1000", "-p 50 -w 50", "-p 200 -w 1000"];
 const PACING_SECONDS: f64 = 0.25;
 /// The index in `SIZES` of the bulk messages, with which CPU time is measured.

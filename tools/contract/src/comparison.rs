@@ -32,7 +32,8 @@ pub struct Repeats {
 
 impl Repeats {
     /// The repeats in the simulator. If both engines behave alike, a random measure raises at most one false alarm in
-    /// 4,845 comparisons: that is the number of ways to choose the 4 worst of 20 runs.
+    /// 4,845 comparisons. For an alarm, evensong's 4 runs must be the worst of all 20, and there are 4,845 ways to
+    /// choose 4 of 20 runs.
     pub const SIMULATOR: Repeats = Repeats { evensong: 4, reference: 16 };
     /// The repeats on real daemons. They are fewer, because each run takes a minute. At most one comparison in 84
     /// raises a false alarm: that is the number of ways to choose the 3 worst of 9 runs.
@@ -160,7 +161,8 @@ fn extra_timeout(run: &Run<'_>) -> Duration {
 /// that node either. Such an absence is itself excused. Without this rule, an engine that readmits a node sooner would
 /// be blamed when the next fault hits that node.
 fn once(run: &Run<'_>, node: usize, times: &[Duration], is_excused: impl Fn(Duration) -> bool) -> Measure {
-    // With `two_node`, a long loss of quorum on either node counts: a node that waits for the other cannot remove it.
+    // With `two_node`, a long loss of quorum on either node counts. Only a quorate ring counts as removing a node, so
+    // no removal is recorded while one node waits without quorum for the other.
     let concerned = if run.cluster.quorum.two_node { run.cluster.all() } else { Nodes::one(node) };
     let is_out = concerned.iter().flat_map(|node| run.losses_of_quorum(node)).any(|loss| length(&loss) > BACK_WITHIN);
     let happened = is_out || !times.is_empty();
@@ -175,8 +177,8 @@ fn removed(run: &Run<'_>, node: usize) -> Measure {
     once(run, node, &run.removals(node), |time| may_be_removed(run, node, time))
 }
 
-/// Whether a node lacks the votes of a daemon that has exited recently. corosync may notice the exit only when the
-/// daemon is back.
+/// Whether a node lacks the votes of a daemon that has exited recently. Such a loss of quorum is excused, because
+/// corosync may not notice the exit until the daemon is back, and then shows no loss.
 fn follows_an_exit(run: &Run<'_>, node: usize, time: Duration) -> bool {
     let is_recent = |step: &&Step| (step.at..=step.at + run.cluster.failure() + GAP_MARGIN).contains(&time);
     run.scenario.steps().iter().filter(is_recent).any(|step| {
@@ -200,8 +202,9 @@ fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
 }
 
 /// Measures the time for which a node is out, that is, without quorum. That time counts only while the network would
-/// allow quorum. corosync notifies a removed node later than the contract permits, so counting the rest would favour
-/// corosync. Each counted period has the allowance that the contract gives a node to rejoin.
+/// allow quorum. Counting the time for which the node is cut off would favour corosync, which tells a removed node of
+/// its loss of quorum later than the contract permits. Each counted period has the allowance that the contract gives a
+/// node to rejoin.
 fn time_out(run: &Run<'_>, node: usize) -> Measure {
     let deserving = |state: &State| state.deserving_quorum(&run.cluster);
     let needless = |loss: Period| run.conditions.spans(loss, |state| deserving(state).contains(node));

@@ -24,8 +24,9 @@ use crate::wire::status::{flag, Incarnation, Mark, Status};
 
 /// The time to agree on a merged ring, in addition to four join intervals and two round trips.
 const MERGE_TIMEOUT: Span = Span::from_millis(1200);
-/// The length of a candidate's promise to the members of a ring that it may join. If the candidate has promised two
-/// rings and then joins one, the promise to the other must expire within `MERGE_TIMEOUT`.
+/// The length of a candidate's promise to the members of a ring that it may join. It must be shorter than
+/// `MERGE_TIMEOUT`: if the candidate has promised two rings and then joins one, its promise to the other has to expire
+/// before that merge times out.
 const CANDIDATE_PROMISE: Span = Span::from_millis(1000);
 
 /// A merged ring that is being formed.
@@ -117,7 +118,7 @@ impl Membership {
         self.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
         let raised = self.peers.meet(from, run).candidacy.on_status(status, answers, now);
         // A status shows whether its sender takes part in the merge only if it answers a request that was sent after
-        // the inviting join had been repeated.
+        // the inviting join had been repeated. Before that, the sender may not have received the join.
         let has_answered = |merge: &Merge| {
             let is_partner = merge.proposer == from || merge.proposer == env.me && merge.members.contains(&from);
             is_partner && sent > merge.began + env.config.join * 2
@@ -171,9 +172,10 @@ impl Membership {
     }
 
     /// As a candidate, promises not to be quorate in a ring without `host`. If the host ring loses a member, that ring
-    /// can then keep its quorum until this node has replaced that member. Where the quorum threshold has been lowered,
-    /// the promise also prevents a second quorate ring. No promise is made if this node's own ring could be quorate, or
-    /// during a membership change other than a merge with `host`.
+    /// can then keep its quorum until this node has replaced that member, because this node and the lost member cannot
+    /// be quorate without `host`. Where the quorum threshold has been lowered, the promise also prevents a second
+    /// quorate ring. No promise is made if this node's own ring could be quorate, or during a membership change other
+    /// than a merge with `host`.
     fn vouch_for(&mut self, host: NodeId, now: Instant) {
         let is_free = self.state == State::Settled || self.admission.is_merging(host);
         if is_free && !self.rule.could_be_quorate(&self.members) {
@@ -230,7 +232,7 @@ impl Membership {
     }
 
     /// Accepts a foreign node's closed join if it invites this node into a higher-ranking ring, and returns whether it
-    /// did. This node then rejects those of its members that are not invited.
+    /// did. This node then rejects the members of its own ring that are not invited.
     pub(super) fn accept_invitation(&mut self, join: &Join, call: &mut Call<'_>) -> bool {
         let Env { me, now, .. } = *call.env;
         let hosts = join.proc.iter().filter(|node| !self.members.contains(node)).count();
@@ -267,7 +269,8 @@ impl Membership {
             _ => {}
         }
         // If the sender has abandoned the newest leased ring without ever receiving its regular token, no node has
-        // installed that ring. Fall back to the members of the installed one.
+        // installed that ring, because that token must visit every member first. Fall back to the members of the
+        // installed one.
         if !self.is_operational() && mark.ring_seq < self.confirmed().seq {
             self.give_up(|node| !members.contains(&node), Cause::Omitted, call);
         }
@@ -332,7 +335,8 @@ impl Membership {
                 log(call.outputs, LogLevel::Warning, notices::unreachable(node));
             }
         }
-        // If a candidate cannot reach some member, that member learns of the candidate only from this node's status.
+        // If a candidate cannot reach some member, that member learns of the candidate only from this node's status. A
+        // status request carries that status, so send the member one.
         let candidates = self.peers.nodes(|_, it| it.contact(now) > Some(GAP) && it.rank(now) < Some(rank));
         for member in self.members.clone().into_iter().filter(|member| *member != env.me) {
             if candidates.iter().any(|node| !self.peers[*node].candidacy.hears_all(&[member], now)) {

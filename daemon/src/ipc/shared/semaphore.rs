@@ -1,6 +1,7 @@
 //! The process-shared `sem_t` of glibc 2.21 and later, operated with atomics.
 //!
-//! glibc's functions abort the process on a corrupt semaphore, know only their own word size, and cannot post a batch.
+//! The daemon avoids glibc's functions. They abort the process on a corrupt semaphore, cannot handle the layout of a
+//! client with another word size, and cannot add more than 1 in a call.
 
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
@@ -28,7 +29,7 @@ impl Semaphore {
         self.scope(memory).store(SHARED, SeqCst);
     }
 
-    /// Whether `sem_init` has left its mark here.
+    /// Whether `sem_init` has initialized a process-shared semaphore at this offset.
     pub fn is_initialized(self, memory: &Mapping) -> bool {
         self.scope(memory).load(SeqCst) == SHARED
     }

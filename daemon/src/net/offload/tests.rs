@@ -69,7 +69,8 @@ impl Harness {
         Bytes::from(bytes).into()
     }
 
-    /// Passes `runs` through the guard. Returns the frame count of each resulting part, and whether it allows batches.
+    /// Passes `runs` through the guard. Returns, for each resulting part, its frame count and whether that part may be
+    /// sent in batches.
     fn send(&mut self, runs: impl IntoIterator<Item = Run>) -> Vec<(usize, bool)> {
         let (mut outbox, mut parts) = (Outbox::default(), Vec::new());
         runs.into_iter().for_each(|run| outbox.push(NodeId(0), run));
@@ -90,7 +91,8 @@ impl Harness {
         }
     }
 
-    /// Sends new frames and rotates until all members have them. Returns whether they could leave as a batch.
+    /// Sends new frames and passes the token round until all members have them. Returns whether the guard allowed the
+    /// frames to be sent as a batch.
     fn visit(&mut self, count: u32, size: usize, fate: Fate) -> bool {
         let (before, first) = (self.seq, self.seq.next());
         self.seq = before.plus(count);
@@ -129,8 +131,8 @@ fn only_new_data_and_the_token_behind_it_are_batched() {
     let visit = [data(old.previous(), 1, FULL), data(old, 1, FULL), data(new, 9, FULL), token.clone()];
     assert_eq!(harness.send(visit), [(2, false), (10, true)]);
     assert_eq!(harness.send([token, cancel]), [(2, false)]);
-    // Another member sends two frames, which the guard knows of only from the token. Sending one of them must count as
-    // a retransmission.
+    // Another member sends two frames, which the guard knows of only from the token. When this node then sends one of
+    // them, the guard must count that as a retransmission.
     harness.seq = harness.seq.plus(2);
     harness.receive_token(old, &[]);
     assert_eq!(harness.send([data(harness.seq, 1, FULL), data(harness.seq.next(), 3, FULL)]), [(1, false), (3, true)]);

@@ -130,7 +130,8 @@ fn notice(instance: &Instance<Confdb>, object_event: ObjectEvent, tracked: &str)
         ObjectEvent::Destroyed(path) => {
             callbacks.confdb_object_delete_change_notify_fn?;
             if Connection::at(&path).is_some() {
-                // Release the object's number, or the table would grow with every connection that the daemon ever had.
+                // The object describes one of the daemon's IPC connections. Release its number, or the table of object
+                // numbers would grow with every connection that the daemon ever had.
                 objects::forget(&instance.connection, &path);
             }
             notice(Kind::Destroyed, [parent_handle(&path)?, 0], &view::name(&path), String::new(), &[])

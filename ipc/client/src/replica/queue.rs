@@ -9,11 +9,11 @@ use crate::Error;
 /// An update or read. `T` delivers the outcome to its caller.
 pub struct Call<T> {
     pub id: u64,
-    /// `None` for the barrier of a read.
+    /// `None` for a read, which sends only a *barrier*: a log entry without an update.
     pub update: Option<Vec<u8>>,
     deadline: Option<Instant>,
     pub caller: T,
-    /// Whether it was ever sent, so that some replica may have it in its log.
+    /// Whether it was ever sent, in which case some replica may have it in its log.
     was_sent: bool,
 }
 

@@ -76,7 +76,8 @@ impl View {
             let found = reports.iter().filter(|(_, report)| selected(report)).map(|(member, _)| member.node);
             BTreeSet::from_iter(found.filter(|node| silent.iter().all(|it| it.node != *node))).len() as u64
         };
-        // Whether the donor's log has every committed entry that this member's node has acknowledged.
+        // A member *vouches* if the donor's log is certain to have every committed entry that the member's node has
+        // acknowledged.
         let vouches = |other: &Report| {
             let last_history =
                 other.extension.as_ref().filter(|_| extensions.is_some()).map_or(0, |it| it.last_history);
@@ -84,23 +85,27 @@ impl View {
             other.rank.is_live() || other.witnessed.is_some_and(is_covered)
         };
         let (present, vouching) = (count(&|_| true), count(&vouches));
-        // Any half of the nodes overlaps every majority, so it includes a node that acknowledged each committed entry.
+        // Any half of the nodes overlaps every majority. So if half of the nodes vouch, each committed entry was
+        // acknowledged by one of them, and the donor's log has it.
         let (is_majority, is_guaranteed) = (present > nodes / 2, 2 * vouching >= nodes);
         let waits_for_all = present < nodes && extensions.iter().flatten().any(|it| it.waits_for_all);
-        // A silent member may hold the only copy, and a replica of release 0.3.0 waits for every report.
+        // The view may form without the silent members only if it is guaranteed, because one of them could otherwise
+        // hold the only copy of a committed entry. It must also have no replica of release 0.3.0, because that release
+        // waits for every report.
         let can_close = is_majority && is_guaranteed && extensions.is_some();
         if !silent.is_empty() && !can_close {
             return Err(Wait::Replicas(silent));
         } else if !is_majority {
             return Err(Wait::MoreReplicas { present, nodes });
         } else if !is_guaranteed && (waits_for_all || 2 * (present - vouching) < nodes) {
-            // Wait for the absent nodes. By default that ends once half of the nodes have lost their state, because
-            // waiting can then no longer guarantee anything.
+            // Wait for the absent nodes. Unless a replica has set `waits_for_all`, the wait ends once half of the nodes
+            // have lost their state, because the nodes that still have theirs are then no majority.
             let absent = cluster.listed.iter().copied().filter(|node| reports.keys().all(|it| it.node != *node));
             return Err(Wait::AbsentNodes(absent.collect()));
         }
-        // The new epoch must exceed every epoch in which a participant took part, not only their ranks: a silent member
-        // may have a rank from such a view.
+        // The new epoch must exceed every epoch in which a participant took part, and not only the epochs in the
+        // participants' ranks. A participant may have been in a view without getting its log, while a silent member got
+        // that log and so has that view's epoch in its rank.
         let epochs = extensions.iter().flatten().map(|it| it.last_epoch);
         let last = epochs.chain([best.rank.epoch]).fold(Epoch { ring: cluster.ring, count: 0 }, Epoch::max);
         let epoch = Epoch { count: last.count.saturating_add(1), ..last };
@@ -151,7 +156,7 @@ impl View {
         Some(Entry { id: id.digest, content: Content::Roster(roster) })
     }
 
-    /// The loss that all participants share.
+    /// The possible loss of updates that concerns all participants; `None` if the view is guaranteed.
     pub fn shared_loss(&self) -> Option<Loss> {
         (!self.is_guaranteed).then(|| match self.base_version.has_updates() {
             true => Loss::Restarts { from: self.base_version.clone(), absent: self.absent },
@@ -159,11 +164,12 @@ impl View {
         })
     }
 
-    /// The loss of a participant that replaces its `own` state by a snapshot.
+    /// The loss of updates that a participant suffers when a snapshot replaces its `own` state, if it loses any.
     pub fn loss_of(&self, own: &Version) -> Option<Loss> {
-        // In a guaranteed view, the base has all committed entries of its history, so it includes the updates of `own`
-        // up to the index `covered`. Updates that came through release 0.3.0 may belong to any history. So if `own` is
-        // from another history, the base still covers it up to the base's last such update.
+        // `covered` is the index up to which the base of a guaranteed view includes the updates of `own`. If both have
+        // the same history, that is the base's last index, because the base has all committed entries of its history.
+        // Updates that came through release 0.3.0 may belong to any history. So if `own` is from another history, the
+        // base still covers it up to the last update that the base got through that release.
         let is_same_history = own.history() == self.base_version.history() || !own.has_known_history();
         let covered =
             if is_same_history { self.base.position.index } else { self.base_version.last_update_of_unknown_history() };
@@ -200,8 +206,9 @@ impl View {
 /// another history, which may have used the same positions. Otherwise the view starts a new history.
 ///
 /// Ring sequence numbers start again if the daemons lose their state directories, so only clocks can order two
-/// histories that have never met. Wrong clocks can only change which side has to discard its updates. The application
-/// on that side is told of the loss in any case.
+/// histories that have never met. A new id is therefore derived from the time at which the newest replica started.
+/// Wrong clocks can only change which side has to discard its updates. The application on that side is told of the loss
+/// in any case.
 fn history(members: &[&Extension], continues: Option<u64>, epoch: Epoch) -> u64 {
     let highest = |field: fn(&Extension) -> u64| members.iter().copied().map(field).max().unwrap_or(0);
     let last = highest(|it| it.last_history.max(it.version.history()));

@@ -87,8 +87,9 @@ impl<S: StateMachine> Worker<S> {
     fn step(&mut self) -> Result<()> {
         let now = Instant::now();
         let is_drained = self.receive(now)?;
-        // A ring's quorum event precedes the reports sent on that ring. So reading the quorum while the replica is not
-        // ready ensures that the quorum state is current when a view becomes active.
+        // A ring's quorum event precedes the reports sent on that ring. By the time that those reports make a view
+        // active, that event has therefore arrived. The thread reads the quorum state in every step while the replica
+        // is not ready, so that the state is current at that point.
         let is_due = now.duration_since(self.ticked) >= Duration::from_millis(TICK_MS.into());
         if is_due || self.protocol.readiness().is_err() {
             self.protocol.set_quorate(self.surroundings.is_quorate()?);
@@ -187,7 +188,8 @@ fn finish<O>(mut call: Call<Caller<O>>, outcome: Outcome<O>, finished: &mut Load
         (Caller::Update(promise), Outcome::Failed(error)) => promise.complete(Err(error)),
         (Caller::Barrier(promise), Outcome::Passed(restores)) => promise.complete(Ok(restores)),
         (Caller::Barrier(promise), Outcome::Failed(error)) => promise.complete(Err(error)),
-        // The kinds differ only if another replica's entry had the same id as this call.
+        // A call gets the outcome of the other kind of call only if another replica's entry had the same id as this
+        // call.
         (Caller::Update(_), Outcome::Passed(_)) | (Caller::Barrier(_), Outcome::Applied(_)) => {}
     }
 }

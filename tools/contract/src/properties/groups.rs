@@ -10,7 +10,7 @@ use crate::conditions::State;
 use crate::nodes::Nodes;
 use crate::run::{length, seconds, Run};
 
-/// Cuts that are at most this far apart count as one split.
+/// Cuts that happen within this time of each other count as one split.
 const ONE_SPLIT: Duration = Duration::from_millis(100);
 
 pub fn check(run: &Run<'_>) -> Option<String> {
@@ -21,8 +21,9 @@ pub fn check(run: &Run<'_>) -> Option<String> {
     })
 }
 
-/// Whether two nodes have had contact, and no fault has affected them differently, except a single fault of a third
-/// host. The check looks back from `time` for as long as a fault can have effects.
+/// Whether two nodes have been in contact throughout, and no fault has affected them differently. A difference is
+/// tolerated if a single faulty third host explains it. The check looks back from `time` for as long as a fault can
+/// have effects.
 fn are_on_one_side(run: &Run<'_>, one: usize, other: usize, time: Duration) -> bool {
     // Look back twice the longest gap, because a timeout can expire during a membership change that an earlier timeout
     // has started.

@@ -1,8 +1,9 @@
 //! A thread that blocks on a client's request semaphore and makes an eventfd readable, because epoll cannot wait for a
 //! semaphore.
 //!
-//! It reports once each time it is armed, so a client cannot keep it running, and it stays parked while the event loop
-//! polls the semaphore itself.
+//! The event loop *arms* the thread to have it wait for one request. The thread then signals the eventfd once and parks
+//! until it is armed again. So a client cannot keep it running, and it stays parked while the event loop polls the
+//! semaphore itself.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -48,7 +49,8 @@ impl State {
     }
 }
 
-/// The handle of the thread. Its descriptor is never read, so it must be polled edge-triggered.
+/// The handle of the thread. Its eventfd is never read and so stays readable after the first signal. It must therefore
+/// be polled edge-triggered.
 #[derive(Debug)]
 pub struct Waiter {
     state: Arc<State>,
