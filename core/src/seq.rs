@@ -1,8 +1,8 @@
 //! Sequence numbers of frames on a ring.
 //!
 //! They wrap: at millions of frames a second, 32 bits last only minutes. Numbers are compared by their distance, which
-//! is correct if they are less than half the range apart, and a ring's window is only 16384 frames. (corosync shifts
-//! both numbers before an unsigned comparison, which gives the same results within the window.)
+//! is correct if they are less than half the range apart. That holds, because a ring's window is only 16384 frames.
+//! (corosync shifts both numbers before an unsigned comparison, which gives the same results within the window.)
 
 /// The sequence number of a frame within a ring. The first frame has the number 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn the_initial_aru_is_before_the_first_message() {
+    fn the_highest_number_is_before_zero() {
         assert!(Seq(u32::MAX).is_before(Seq(0)));
     }
 }

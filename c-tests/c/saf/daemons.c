@@ -22,7 +22,7 @@ STEP(join)
 	OK(cpg_dispatch(group, CS_DISPATCH_ONE));
 }
 
-/* Returns a section id. The ids are scrambled, so an iteration in sorted order cannot pass for creation order. */
+/* Returns a section id. The ids are scrambled, so that their sorted order differs from their creation order. */
 static const char *inode(int index)
 {
 	static char id[32];

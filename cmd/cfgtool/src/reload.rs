@@ -34,7 +34,7 @@ impl Results {
     /// A request is identified by a ring sequence number and its position among the requests on that ring.
     fn of(request: [u64; 2], members: &[u32], records: &BTreeMap<u32, NodeRecord>) -> Results {
         let mut results = Results::default();
-        // A node that the new file no longer lists cannot apply it.
+        // A node that the new file no longer lists cannot apply that file, so its result is ignored.
         for (node, record) in records.iter().filter(|(node, record)| members.contains(node) && record.listed) {
             let (daemon, title) = (record.daemon.as_ref(), record.title.clone());
             // A node reports only its latest reload. The result of a later request therefore counts for this one too.

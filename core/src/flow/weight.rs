@@ -1,6 +1,7 @@
 //! Classifies local senders as light or heavy by the bytes that they queue between two visits of the token. While both
 //! kinds are active, the ring shortens its rotations to keep the latency of the light ones low. This classification is
-//! separate from that of `allowance`, which decides which senders a hold blocks.
+//! separate from that of the module `allowance`, which decides which senders are blocked when a slow client places a
+//! hold on its group.
 
 use super::scheduler::LIGHT;
 use crate::seq::Seq;

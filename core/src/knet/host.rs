@@ -1,8 +1,9 @@
 //! The state for one peer (a "host" in libknet): which of its links carry data, from which addresses its packets are
 //! accepted, and the deduplication and reassembly of its frames.
 //!
-//! Pings share their queues with data, so load alone can make all links time out. Data is therefore still exchanged for
-//! a *grace period* after the peer's last data or pong (see [`Link::grace`]).
+//! Pings share their queues with data, so load alone can make all links time out. A peer whose links have all timed out
+//! therefore still gets a *grace period*, in which data is exchanged. That period counts from the peer's last data or
+//! pong (see [`Link::grace`]).
 
 use std::cmp::Reverse;
 use std::net::IpAddr;
@@ -144,7 +145,8 @@ impl Host {
             if lacks_good_link {
                 link.heartbeat.mark_needed();
             }
-            // Only frequent pings can distinguish a lossy link from a long queue before the grace period ends.
+            // Ping frequently in the grace period, and while the link's quality is undecided. Only frequent pings can
+            // distinguish a lossy link from a long queue before the grace period ends.
             let in_grace = unreachable && self.chosen.has(link);
             link.heartbeat.watch(in_grace || (link.heartbeat.is_up() && link.quality.is_unsettled()), local.throttle);
         }
@@ -158,8 +160,8 @@ impl Host {
 
     /// Called when this node sends a join message of corosync's membership protocol ("classic", without leases). As
     /// with libknet, an unreachable peer then gets no grace period, and lossy links are taken down early. Otherwise the
-    /// few packets that cross a lossy link would restart the consensus timeout, which stalls the healthy nodes or keeps
-    /// the lossy node quorate at the same time as they are.
+    /// few packets that cross a lossy link would restart the consensus timeout, and that would stall the healthy nodes,
+    /// or leave both them and the lossy node quorate at the same time.
     ///
     /// Returns whether anything changed.
     pub fn on_classic_gather(&mut self) -> bool {
@@ -235,7 +237,7 @@ impl Host {
 
     /// The links for a status frame, by which a member shows that it is alive while the token is late. A link that
     /// loses most pings is left out: it carries no data, so status frames on it would keep a node in the membership
-    /// that the token cannot reach.
+    /// although the token cannot reach that node.
     pub fn status_route(&self) -> LinkSet {
         LinkSet::of(self.links.iter().filter(|link| link.address.is_some() && !link.heartbeat.is_failing()))
     }
@@ -260,7 +262,7 @@ impl Host {
 
     /// Checks a packet's link and source address against the peer's configuration, and returns the link it arrived on.
     /// `strict` is the option `block_unlisted_ips`. If it is off, control packets may come from any address, and data
-    /// from the peer's address on any link.
+    /// may come from the address that the peer has on any of its links.
     pub fn admit(&mut self, on: LinkId, from: IpAddr, body: &Body<'_>, strict: bool) -> Result<&mut Link, Rejected> {
         let named = match body {
             Body::Data(..) => None,
@@ -301,7 +303,8 @@ impl Host {
     }
 
     /// Whether to accept data from a peer without a usable link. Status frames are always accepted, other frames only
-    /// in the grace period. After it, Totem could not reply, and the peer's joins would only break up the ring.
+    /// in the grace period. After that period no link carries data to the peer, so Totem could not reply, and the
+    /// peer's joins would only break up the ring.
     #[cold]
     fn accepts_while_unreachable(&mut self, on: LinkId, data: Data, payload: &[u8], now: Instant) -> bool {
         let frame = if data.count == 1 && data.compression == 0 { payload } else { &[] };
@@ -340,8 +343,8 @@ impl Host {
         if data.channel != 0 {
             return Ok(Arrival::Nothing);
         }
-        // Packets in libknet's format can be replayed to mark any sequence number as delivered. So packets with a
-        // session key bypass this filter; the replay window above has checked them.
+        // An attacker can replay packets in libknet's format to mark any sequence number as delivered in the duplicate
+        // filter. So packets with a session key bypass that filter; the replay window above has checked them.
         if serial.is_none() && self.dedup.is_delivered(data.seq) {
             return Ok(Arrival::Duplicate);
         }

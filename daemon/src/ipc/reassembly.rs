@@ -16,7 +16,8 @@ use super::chunk::Chunk;
 
 /// How long a message may stall before it can expire.
 pub const STALE: Duration = Duration::from_secs(10);
-/// How long memory stays reserved for a stalled message: less than the time for which other senders retry.
+/// How long memory stays reserved for a stalled message. This is less than the 1 s for which a library retries a
+/// fragment, so another sender gets the memory before it gives up.
 pub const RESERVED: Duration = Duration::from_millis(500);
 
 /// Node and process id of a sender.
@@ -135,8 +136,8 @@ pub struct Reservations(BTreeMap<ClientId, (u64, Instant)>);
 
 impl Reservations {
     /// Bytes that must be free for `client` to send `fragment`. A first fragment needs the length of its whole message
-    /// plus the reservations of other clients. It also ends the client's earlier reservation, and all that have stalled
-    /// for `RESERVED`.
+    /// plus the reservations of other clients. For a first fragment, this call also ends the client's earlier
+    /// reservation, and those of all messages that have stalled for `RESERVED`.
     pub fn needed(&mut self, client: ClientId, fragment: Fragment, now: Instant) -> u64 {
         if fragment.part != Part::First {
             return fragment.payload.len().into();

@@ -1,8 +1,8 @@
 //! Finds the interfaces that have this node's addresses, without waiting for the kernel.
 //!
-//! Listing interfaces needs the kernel's RTNL lock, which a card reset or the deletion of many interfaces holds for
-//! seconds. The event loop therefore keeps a copy of the kernel's tables of interfaces and addresses, and applies
-//! netlink notifications to it. If notifications are lost, a thread lists the interfaces again.
+//! Listing interfaces needs the kernel's RTNL lock, which the reset of a network card or the deletion of many
+//! interfaces holds for seconds. The event loop therefore keeps a copy of the kernel's tables of interfaces and
+//! addresses, and applies netlink notifications to it. If notifications are lost, a thread lists the interfaces again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -23,7 +23,7 @@ const READS_MAX: usize = 256;
 /// Time between two attempts to list the interfaces. It is also the polling interval without a subscription.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// The tables, and the subscription to their changes unless a sandbox refuses one.
+/// The tables, and the subscription to their changes unless the daemon runs under restrictions that forbid one.
 type Listing = (Table, Option<Subscription>);
 
 /// A copy of the kernel's tables.
@@ -70,8 +70,8 @@ impl Table {
 pub struct Interfaces {
     /// An error until the first listing has succeeded.
     table: nix::Result<Table>,
-    /// `None` while a new listing from the thread is awaited. If a sandbox refuses subscriptions, each listing leads to
-    /// a request for the next, so the thread polls.
+    /// `None` while a new listing from the thread is awaited. If the daemon is not allowed to subscribe, each listing
+    /// leads to a request for the next, so the thread polls.
     subscription: Option<Subscription>,
     /// The addresses that [`Interfaces::find`] was asked for.
     watched: BTreeSet<IpAddr>,
@@ -108,8 +108,8 @@ impl Interfaces {
         Ok(self.table.as_ref().map_err(|error| *error)?.find(ip).map(|(index, _)| index))
     }
 
-    /// Applies a bounded number of notifications. True if an address that was looked up has changed, or the state or
-    /// MTU of its interface.
+    /// Applies a bounded number of notifications. Returns true if an address that was looked up has changed, or if the
+    /// state or MTU of its interface has.
     pub fn update(&mut self) -> bool {
         // Fails with EAGAIN unless the thread has finished a listing.
         let _count = self.wakeup.read();
@@ -172,7 +172,7 @@ fn list_on_request(requests: &Receiver<()>, results: &Sender<Listing>, wakeup: &
             }
         };
         if listing.1.is_none() {
-            // Without a subscription, the event loop requests the next listing at once, so this sets the polling
+            // Without a subscription, the event loop requests the next listing at once, so this sleep sets the polling
             // interval.
             std::thread::sleep(RETRY);
         }

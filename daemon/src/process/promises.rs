@@ -103,8 +103,8 @@ mod tests {
     }
 
     fn assumes_crash(inherited: Inherited) -> bool {
-        // After a crash, the holders are unknown and a whole promise remains. That is a little more than the failure
-        // timeout of 8 s (with three nodes), and so well above this bound.
+        // After a crash, the holders are unknown and a promise is assumed to have its full length left. That length is
+        // a little more than the failure timeout of 8 s (with three nodes), and so well above this bound.
         inherited.holders.is_none() && inherited.left > Span::from_millis(2500)
     }
 

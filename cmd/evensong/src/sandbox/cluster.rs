@@ -32,7 +32,8 @@ struct Process {
 
 impl Process {
     fn signal(&self, signal: Signal) {
-        // Signal the whole process group. Its id cannot be reused before the child is reaped.
+        // Signal the whole process group. The signal cannot hit another group, because the id is not reused before the
+        // child is reaped.
         let _ = i32::try_from(self.child.id()).map(|pid| killpg(Pid::from_raw(pid), signal));
     }
 }

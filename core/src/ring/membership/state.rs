@@ -47,7 +47,7 @@ impl State {
 /// A state change that the failure detector or the admission of foreign nodes requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Demand {
-    /// Leave the current ring or attempt, if any, and propose the next ring.
+    /// End the current ring or the attempt to form one, if there is either, and propose the next ring.
     Gather,
     /// Remove the proposed members that have not agreed in the current gather.
     Refuse,

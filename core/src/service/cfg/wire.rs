@@ -52,7 +52,7 @@ pub enum CfgExec {
 }
 
 impl CfgExec {
-    /// Appends group header and message.
+    /// Appends the totempg group header and the message.
     pub fn encode(&self, out: &mut Vec<u8>) {
         let (function, size) = match self {
             CfgExec::Kill { .. } => (1, KILL_SIZE),

@@ -36,7 +36,8 @@ pub mod claim {
 pub struct Report {
     /// Bits of [`claim`].
     pub flags: u32,
-    /// Sequence number of the ring that the report describes. A queued message can be delivered in a later ring.
+    /// Sequence number of the ring that the report describes. It is needed because a queued message can be delivered in
+    /// a later ring.
     pub ring: u64,
     /// The latest ring in which the sender was quorate (its primary).
     pub epoch: Epoch,
@@ -44,7 +45,7 @@ pub struct Report {
     pub objections: Objections,
     /// The total votes of the members of the sender's primary.
     pub primary_votes: u32,
-    /// The votes of which a majority is needed. Only `allow_downscale` keeps it above the expected votes.
+    /// The number of votes of which quorum needs a majority. It exceeds the expected votes only with `allow_downscale`.
     pub basis: u32,
     /// The expected votes of the configuration.
     pub configured: u32,

@@ -1,5 +1,5 @@
-//! Files that a client creates and names. The daemon writes to them and removes them with its own privileges, so it
-//! accepts only what the client libraries create.
+//! Files that a client creates, and whose paths it sends to the daemon. The daemon writes to them and removes them with
+//! its own privileges, so it accepts only the kind of file that the client libraries create.
 
 use std::ffi::OsStr;
 use std::fs::{self, File, Metadata};
@@ -24,8 +24,8 @@ impl ClientFile {
         open(path, prefix, uid, len).map(ClientFile).map_err(named)
     }
 
-    /// Maps its first `len` bytes. Fails once two thirds of `MAPPINGS_MAX` are in use, because the rest is reserved for
-    /// new connections.
+    /// Maps its first `len` bytes, for a zero-copy buffer. Fails once two thirds of `MAPPINGS_MAX` are in use, because
+    /// the rest is reserved for new connections.
     pub fn map(&self, len: u32) -> io::Result<Mapping> {
         if Mapping::count() >= MAPPINGS_MAX / 3 * 2 {
             return Err(nix::Error::ENOMEM.into());

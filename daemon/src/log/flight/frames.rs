@@ -36,7 +36,7 @@ impl Token {
         })
     }
 
-    /// Describes the token, and the data messages since the previous one.
+    /// Describes the token, and the data messages since the previous token.
     pub fn text(&self, way: Direction, traffic: Traffic) -> String {
         let Token { ring, hop, seq, aru, missing, .. } = self;
         let peer = peer(way, self.from);

@@ -67,8 +67,8 @@ pub fn describe(event: knet::Event) -> Event {
 /// `node` is the peer that has the packet's source address.
 fn symptom(node: Option<NodeId>, from: IpAddr, cause: &Cause) -> (NodeId, Symptom) {
     match (node, cause) {
-        // The engine reports this cause only for a claimed node that is in the nodelist, so that node can be the
-        // suspect.
+        // The engine reports this cause only if the node that the packet names as its sender is in the nodelist. That
+        // node can therefore be the suspect.
         (_, Cause::Protocol(Rejected::Address(claimed))) => {
             (node.unwrap_or(*claimed), Symptom::Rejected(format!("{from} calls itself node {}", claimed.0)))
         }
@@ -79,7 +79,8 @@ fn symptom(node: Option<NodeId>, from: IpAddr, cause: &Cause) -> (NodeId, Sympto
     }
 }
 
-/// Logs dropped packets at a limited rate. Unlisted senders share one limit, which also bounds the size of `logged`.
+/// Logs dropped packets at a limited rate. All senders that are not in the nodelist share one limit, which also bounds
+/// the size of `logged`.
 #[derive(Debug, Default)]
 pub struct RejectionLog {
     logged: HashMap<(Option<NodeId>, Discriminant<Cause>), Instant>,

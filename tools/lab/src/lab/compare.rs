@@ -157,7 +157,8 @@ fn same_stay(
 /// A membership change can interrupt a fragmented message. If the sender or a new member runs corosync, the new member
 /// unavoidably loses that message. If both run corosync, it loses all of that sender's messages until the sender's
 /// queue is empty. An evensong sender normally restarts the message. It cannot if it comes from a ring with a corosync
-/// member (`with_corosync`), because that member holds the first fragment.
+/// member (`with_corosync`), because that member already holds the first fragment and would discard frames that do not
+/// continue it.
 fn comparable_from(
     on_corosync: &BTreeSet<Address>,
     with_corosync: &BTreeSet<Address>,
@@ -286,7 +287,8 @@ mod tests {
             stream((own, 0), &rings)
         };
         let verdict = |early| check(&[&lines(1, "m 1 0 0 1", "m 1 0 1 2"), &lines(2, early, "m 1 0 2 1")]);
-        // Repeating the ring's line has no effect, so member 2 has not yet received a message of its own.
+        // Repeating the ring's line has no effect, so member 2 has not yet received a message of its own. It therefore
+        // does not count as joined, and may lack message 1 of member 1.
         assert_eq!(verdict("r 1 4 1 2"), Ok(()));
         assert!(verdict("m 2 0 0 1").is_err_and(|why| why.contains("together")));
     }

@@ -206,11 +206,11 @@ pub struct View {
     pub observer: u32,
     /// The cpg client that is in no group and receives a ring notification after each service synchronization.
     pub cpg_observer: u32,
-    /// Its configuration.
+    /// Its current EVS configuration, as an index in `Checker::configs`.
     pub config: Option<usize>,
     /// The last configuration change that its observer received.
     pub change: Option<Arc<TotemConfchg>>,
-    /// How many evs messages it has delivered in its configuration.
+    /// The position up to which it has delivered the evs messages of its configuration.
     pub at: Position,
     /// The ring sequence number stored at its start. Its rings must have higher ones.
     floor: u64,

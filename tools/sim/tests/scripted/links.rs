@@ -123,8 +123,9 @@ fn no_nonce_repeats_under_a_session_key() {
     }
 }
 
-/// One node is restored from a snapshot, including its random generator. The second run repeats the first, with the
-/// same ring ids and counters, so only the other nodes' salts can make the session keys differ.
+/// One node is restored from a snapshot, including its random generator, and so draws the same salts again. The second
+/// run repeats the first, with the same ring ids and counters, so only the other nodes' salts can make the session keys
+/// differ.
 #[test]
 fn case_key_1_no_key_repeats_when_one_node_is_reverted_with_its_generator() {
     let keys = |rule_off, reverted| {
