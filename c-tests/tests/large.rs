@@ -15,7 +15,8 @@ const TIMEOUT: Duration = Duration::from_secs(100);
 
 /// Runs all members of `client/huge.c` on this daemon, and returns the output. `args` are the number of members, the
 /// number of senders, and the message sizes. In the output, "whole" counts intact deliveries, "readable for nothing"
-/// counts dispatches that found no event although the descriptor was readable, and "failed" counts members.
+/// counts dispatches that found no event although the descriptor was readable, and "failed" counts the members
+/// that failed.
 fn huge(daemon: &Daemon, args: &[&str]) -> String {
     let began = Instant::now();
     let program = daemon.client(&program("client/huge.c")).args(["0", args[0]]);

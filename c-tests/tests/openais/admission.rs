@@ -19,7 +19,7 @@ fn foreign_ipc_can_be_turned_off() {
 }
 
 #[test]
-fn only_the_default_instance_takes_the_name() {
+fn only_the_default_instance_listens_on_the_abstract_socket() {
     let Some(lab) = Lab::new(1) else { return };
     let daemon = lab.node(1).program(stage::daemon()).arg("-f").env("EVENSONG_RUN_DIR", "/run/second").spawn();
     eventually("the daemon is ready", || daemon.stderr_text().contains("Ready for clients"));
@@ -56,7 +56,8 @@ fn a_socket_pair_counts_as_one_connection_against_the_shared_limit() {
     let Some(lab) = cluster(1, "ipc_clients_max: 3") else { return };
     let node = lab.node(1);
     let _native = Group::join(&lab, "native", &[1]);
-    // This first socket opens below the limit. Its second socket attaches once the limit is reached.
+    // An openais client opens a pair of sockets. This client opens its first socket below the limit, but tries to
+    // attach its second one only after the limit is reached.
     let (_late, cookie) = Socket::open(node, EVS);
     let pairs = [Pair::connect(node, EVS), Pair::connect(node, CPG)];
     // 18 is `CS_ERR_NO_RESOURCES`.

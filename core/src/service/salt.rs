@@ -8,8 +8,8 @@
 //! | 28 | 32 | salt |
 //!
 //! A ring uses session keys only if every member sends this message. A change to the key derivation or the packet
-//! format therefore needs a new function id. Release 0.3.0 sends function 6, which is ignored, so a ring with such a
-//! node keeps libknet's encryption format.
+//! format must use a new function id, so that incompatible nodes ignore each other's salt and use no session keys.
+//! Release 0.3.0, for example, sends function 6, so a ring with such a node keeps libknet's encryption format.
 
 use evensong_proto::cursor::{DecodeError, Order, Reader, Writer};
 use evensong_proto::ids::RingId;

@@ -92,7 +92,7 @@ pub struct PacketCounters {
     pub rx_bytes: u64,
     /// Failed sends.
     pub tx_errors: u64,
-    /// Repeated sends.
+    /// Sends that had to wait for buffer space.
     pub tx_retries: u64,
 }
 
@@ -143,7 +143,7 @@ impl CompressionCounters {
 /// Packets dropped on receipt, by cause. corosync has no such counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DropCounters {
-    /// Authentication failed: another key, cipher or hash, or clear text.
+    /// Authentication failed, because the sender uses another key, cipher or hash, or sent clear text.
     pub crypto: u64,
     /// The source address is not that of the claimed node and link.
     pub unlisted: u64,

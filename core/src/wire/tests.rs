@@ -236,7 +236,7 @@ fn fault(bytes: &[u8]) -> Option<(&'static str, Fault)> {
 }
 
 #[test]
-fn requests_of_the_token_at_their_limit() {
+fn retransmit_requests_and_size_of_a_token_at_their_limits() {
     for order in ORDERS {
         let mut bytes = vec![0; TOKEN + (RTR_MAX + 1) * RTR_ENTRY];
         let mut header = Vec::new();
@@ -308,9 +308,8 @@ fn members_of_a_commit_token_at_their_limits() {
     }
 }
 
-/// In the name of this test, "mark" means the `withholder` of a regular token, and not the `Mark` trailer of a join.
 #[test]
-fn a_truncated_frame_loses_neither_its_lease_offer_nor_its_mark() {
+fn a_token_truncated_within_its_lease_offer_or_withholder_is_rejected() {
     let incarnations = vec![Default::default(); 2];
     let lease = Some(LeaseOffer { timeout_ms: 1000, stall_limit_ms: 1000, incarnations, ..LeaseOffer::default() });
     let commit = |compact| {
@@ -329,7 +328,7 @@ fn a_truncated_frame_loses_neither_its_lease_offer_nor_its_mark() {
     assert_eq!(accepted_prefixes(commit(false)), [COMMIT + 2 * (4 + COMMIT_ENTRY)]);
 }
 
-/// The byte order of a commit token entry that is not filled in yet is not converted.
+/// A commit token entry has no ring id until it is filled in. The decoder does not convert such an entry's byte order.
 #[test]
 fn entries_without_a_ring_stay_as_they_are() {
     let order = if Order::NATIVE == Order::Little { Order::Big } else { Order::Little };

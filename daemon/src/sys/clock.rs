@@ -28,7 +28,7 @@ pub struct LocalTime {
     pub second: u32,
 }
 
-/// The local time at `seconds` since 1970; the start of the epoch when the C library cannot say.
+/// The local time at `seconds` since 1970. Returns 1970-01-01 00:00:00 if `localtime_r` fails.
 pub fn local_time(seconds: i64) -> LocalTime {
     let seconds = seconds as libc::time_t;
     let mut broken = MaybeUninit::<libc::tm>::zeroed();

@@ -6,8 +6,8 @@
 //! dispatch another handle, so a thread has one slot per nesting level.
 //!
 //! A callback may also leave through `longjmp`, and its dispatch call then never continues. This is detected when the
-//! thread next dispatches from a frame that is not deeper in the stack. The abandoned call is then cleaned up as if the
-//! thread had ended.
+//! thread next dispatches from a stack frame that is no deeper than that of the unfinished call, because a nested call
+//! would be deeper. The abandoned call is then cleaned up as if the thread had ended.
 //!
 //! If a callback forks, the child inherits the unfinished call. The event that the callback is handling belongs to the
 //! parent, so a child never cleans up the calls that it inherited.

@@ -79,7 +79,7 @@ coded_struct! {
         pub dynamic: bool,
         /// The MTU, in bytes.
         pub mtu: u32,
-        /// The source address. Except with knet, this is the address of the queried node.
+        /// With knet, the link's source address. With other transports, the address of the queried node.
         pub source: String,
         /// The destination address; empty except with knet.
         pub destination: String,

@@ -1,4 +1,4 @@
-//! Copies of messages: the routine for each size class, chosen by CPU features.
+//! Copies messages, with a routine that depends on the size of the message and on the CPU's features.
 //!
 //! The `copy` section of the benchmark (`tools/bench/src/copy.rs`) compares the candidates. Only AVX2 with prefetching
 //! beats libc's memcpy, and only at medium sizes.

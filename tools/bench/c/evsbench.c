@@ -128,7 +128,10 @@ static void run(const struct bench_options *options, evs_handle_t handle, size_t
 	bench_start_alarm(options->seconds);
 	begun = bench_now();
 	do {
-		/* With a window, format each message as openais's loop does. The cost shows in a one-node run. */
+		/*
+		 * With a limit on outstanding messages, write the message's number into it, as openais's evsbench does.
+		 * This formatting takes enough time to affect the result of a one-node run.
+		 */
 		if (window != 0)
 			snprintf(data, TEXT_MAX, "message number %d\n", (int)result->writes);
 		if (window == 0 || result->writes - delivered < window) {

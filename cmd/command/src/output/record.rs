@@ -17,9 +17,9 @@ pub const PREFIX: &str = "stats.health.nodes.";
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct NodeRecord {
-    /// Its name in messages.
+    /// The name that diagnostic messages use for the node.
     pub title: String,
-    /// Whether it is in the nodelist. It is always true for the local node, and if there is no nodelist.
+    /// Whether the node is in the nodelist. Always true for the local node, and for all nodes if there is no nodelist.
     pub listed: bool,
     /// The sequence number of the ring in which it became a member; 0 for the local node, and `None` if it is not a
     /// member.

@@ -1,7 +1,8 @@
 //! Enforces that a collocated checkpoint cannot be used before `saCkptActiveReplicaSet`.
 //!
 //! Version 1 of the replication protocol does not record the active replica in the replicated state. Each node
-//! therefore keeps a local set of the checkpoints that have none, and clears it at a membership change.
+//! therefore keeps a local set of the checkpoints that have none. It clears that set at a membership change, because
+//! another partition may then activate them.
 //!
 //! The set can lag behind an activation that has already returned on another node. So before a node rejects a call, it
 //! sends a status query through the ring, and checks the set again when that is delivered.
@@ -22,9 +23,9 @@ pub struct Inactive(BTreeSet<Id>);
 
 /// Applies a checkpoint call, and updates the set of checkpoints without an active replica.
 pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applied {
-    // The flags must be exactly `COLLOCATED` and one of the two `ACTIVE_REPLICA` flags. That exempts the checkpoints of
-    // `libSaCkpt.so.1`, which carry an additional flag. They must be exempt because that library reads and writes a
-    // checkpoint while it opens it.
+    // A checkpoint counts as collocated only if it has `COLLOCATED`, one of the two `ACTIVE_REPLICA` flags, and no
+    // other flag. That exempts the checkpoints of `libSaCkpt.so.1`, which carry an additional flag. They must be exempt
+    // because that library reads and writes a checkpoint while it opens it, before the client can set a replica active.
     let is_collocated = matches!(&op, Op::Open { create: Some(attributes), .. }
         if matches!(attributes.flags ^ COLLOCATED, ACTIVE_REPLICA | ACTIVE_REPLICA_WEAK));
     let activated = if let Op::SetActiveReplica { handle } = op { Some(call.handle(handle)) } else { None };

@@ -15,7 +15,7 @@ use super::local::Timer;
 
 /// The bytes that an entry counts against the memory limit in addition to its data.
 const OVERHEAD: u64 = 512;
-/// Entries are sorted by their *position*: the priority in the bits from this one up, and a counter below it.
+/// Entries are sorted by their *position*, which is the priority shifted left by this many bits, plus a counter.
 const PRIORITY_SHIFT: u32 = 62;
 /// [`Entries::listing`] is cached in blocks of this many positions.
 const BLOCK: u64 = 256;

@@ -125,8 +125,8 @@ fn send_workers_keep_the_order_of_data_and_token_across_a_key_change() {
     let knet = Knet::new(NodeId(1), config.clone(), Instant::now()).expect("a transport");
     let mut sides = [Side { knet, config, frames, events }, Side::new(2, port, "aes128/md5", 0)];
     run_until(&mut sides, |sides| sides.iter().all(|side| side.logged("link: 3 is up") == 1));
-    // The frames fill four bursts. That is enough to wake a worker, and fits into the socket buffer of an unprivileged
-    // process.
+    // The frames fill four bursts (GSO sends). That is enough to wake a worker, and still fits into the socket buffer
+    // of an unprivileged process.
     let sizes = [1400; 60].into_iter().chain([60_000, 30, 55_000]);
     let data: Vec<_> = sizes.enumerate().map(|(number, len)| [frame(len), vec![number as u8]].concat()).collect();
     let mut token = frame(57);
@@ -165,7 +165,7 @@ fn a_peer_may_switch_keys_while_this_node_still_reloads() {
 }
 
 #[test]
-fn every_reload_announces_a_key_that_still_waits() {
+fn every_reload_announces_a_loaded_key_until_it_is_active() {
     let mut sides = connected("aes128/md5");
     // `announcements` is the total so far. The third reload adds none, because the key is active by then.
     for (announcements, confirm) in [(1, false), (2, true), (2, false)] {

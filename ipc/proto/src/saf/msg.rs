@@ -68,11 +68,11 @@ coded! {
         2 => Status { name: Blob },
         /// Sends to a queue or group.
         3 => Send { to: Blob, message: Message },
-        /// Blocks for a reply of at most `capacity` bytes. Answer: `Message` or `BufferTooSmall`.
+        /// Sends, and waits for a reply of at most `capacity` bytes. Answer: `Message` or `BufferTooSmall`.
         4 => SendReceive { to: Blob, message: Message, capacity: u64, timeout: u64 },
         /// Answers a `SendReceive`. `sender` is the value that came with the received message.
         5 => Reply { sender: u64, message: Message },
-        /// Blocks. Answer: `Message` or `BufferTooSmall`.
+        /// Waits for a message of at most `capacity` bytes from the queue. Answer: `Message` or `BufferTooSmall`.
         6 => Get { handle: u64, capacity: u64, timeout: u64 },
         /// Ends the blocked `Get`s with `Interrupt`.
         7 => Cancel { handle: u64 },

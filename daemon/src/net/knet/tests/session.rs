@@ -1,5 +1,6 @@
-//! Tests session keys (the per-ring AES-GCM keys that replace knet's standard encryption, the envelope) between two
-//! real transports. A socket on the peer's address records and replays datagrams.
+//! Tests session keys between two real transports. These per-ring AES-GCM keys replace knet's standard encryption,
+//! which is called the *envelope*. The tests take datagrams out of the receiver's socket, and replay them from another
+//! socket on the sender's address.
 
 use evensong_core::knet::session::Session;
 use evensong_core::knet::{Keyring, Opener, PacketKey, Protection};
@@ -114,7 +115,7 @@ fn workers_compression_and_key_changes_lose_no_frame() {
 }
 
 #[test]
-fn a_replayed_envelope_neither_joins_nor_suppresses_a_frame_of_the_session() {
+fn replayed_envelope_fragments_neither_corrupt_nor_suppress_a_frame_of_the_session() {
     let mut sides = in_session("aes256/sha256");
     let fragments = intercept(&mut sides, frame(2500), 2);
     // `old` holds both fragments with one bit changed, sealed in the envelope. They stand for another frame with the
