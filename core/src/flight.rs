@@ -33,12 +33,12 @@ const HEAD: usize = 2;
 /// The ring buffer's size is a multiple of this, and the buffer is never completely full.
 const PAGE: usize = 4096;
 const FORMAT: &[u8] = b"%s\0";
-/// Most bytes of a message, including its format.
+/// The maximum size of a message in bytes, including its format.
 const MESSAGE_MAX: usize = 512;
 const TEXT_MAX: usize = MESSAGE_MAX - FORMAT.len() - 1;
-/// Most bytes of the origin's name.
+/// The maximum length of the origin's name in bytes.
 const PLACE_MAX: usize = 64;
-/// Most bytes of a file that is read.
+/// The maximum size in bytes of a file that is read.
 pub const FILE_MAX: usize = 64 << 20;
 
 /// One log entry.

@@ -149,7 +149,7 @@ attrd        3  node1 node2 node3
     }
 
     #[test]
-    fn fast_membership_shows_its_timeout_charges_and_probation() {
+    fn fast_membership_shows_failure_timeout_and_stalls_and_probation() {
         let mut snapshot = healthy();
         (snapshot.ring.failure_timeout_ms, snapshot.ring.sentinel) = (Some(1000), Some(true));
         (snapshot.nodes[1].stalls, snapshot.nodes[1].stalled_ms) = (2, 1500);

@@ -104,9 +104,9 @@ impl Source {
         })?
     }
 
-    /// A snapshot with rates that are measured over at least `time`. While the daemon reports the ring as running, the
-    /// call also waits for token progress, for at most `TOKEN_WAIT`. A ring that has just stopped therefore does not
-    /// pass as healthy.
+    /// A snapshot with rates that are measured over at least `time`. The daemon still reports a ring that has just
+    /// stopped as running. So that such a ring does not pass as healthy, the measurement continues until the token has
+    /// made progress, the ring is no longer reported as running, or `TOKEN_WAIT` has passed since its start.
     pub fn sample(&mut self, time: Duration) -> Result<Snapshot, Failure> {
         self.status()?;
         let began = Instant::now();

@@ -2,8 +2,8 @@
 //! An impaired link counts as good again after a *probation*, a number of good pongs.
 //!
 //! The ring's own traffic must not impair a link. That traffic is paced by the token, so its queues drain once per
-//! rotation, and a link counts as slow only if *every* pong is late for seconds. Its bursts also overflow shallow
-//! queues now and then, so a ping that is lost under load counts half.
+//! rotation. A link therefore counts as slow only if *every* pong is late for seconds. The ring's bursts also overflow
+//! shallow queues now and then, so a ping that is lost under load counts half as much as one lost on an idle link.
 
 use super::heartbeat::Answer;
 use crate::stats::knet::{Condition, LinkQuality};
@@ -17,12 +17,14 @@ const QUEUE_MIN: Span = Span::from_millis(100);
 const SKEW_MAX: Span = Span::from_millis(100);
 /// A link is much slower than another if its round trip exceeds twice the other's by this much.
 const DETOUR_MIN: Span = Span::from_millis(5);
-/// Pongs must be slow for this long to impair a link. The late pongs of a paused peer all arrive at once, and so do not
-/// count.
+/// To impair a link, slow pongs must keep arriving for this long. The late pongs of a paused peer all arrive at once,
+/// and so do not impair it.
 const SLOW_FOR: Span = Span::from_millis(2000);
-/// To impair a link, this many consecutive pongs must also be slow. A quarter as many restart the probation.
+/// To impair a link, there must also be this many consecutive slow pongs. On a link that is already impaired, a quarter
+/// as many restart the probation.
 const SLOW_PONGS: u32 = 40;
-/// Slow pongs raise the ping rate only after this long. Otherwise every burst of the ring would cause extra pings.
+/// The ping rate rises only once slow pongs have kept arriving for this long. Otherwise every burst of the ring would
+/// cause extra pings.
 const SLOW_WATCHED: Span = Span::from_millis(500);
 /// A link is impaired if its losses in the last 64 pings weigh this much. Each series of consecutive lost pings weighs
 /// 2, or 1 under load. Half of this weight restarts the probation.

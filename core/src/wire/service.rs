@@ -28,7 +28,7 @@ pub const SERVICE_HEADER: usize = 16;
 pub const NAME: usize = 8 + GROUP_NAME_MAX;
 /// The services whose messages are rejected if their size field is invalid.
 const KNOWN: [Service; 5] = [Service::Cmap, Service::Cfg, Service::Cpg, Service::Votequorum, Service::Evs];
-/// Most names a group header may have.
+/// The maximum number of names in a group header.
 const NAMES_MAX: usize = 64;
 
 /// A message for a service.

@@ -68,7 +68,7 @@ impl<S: Environment> EventLoop<S> {
                     );
                     self.disconnects.offer(&text, now.system, |line| self.env.log(LogLevel::Warning, "IPC", line));
                 }
-                // Logs any fault in the client's last requests, which `forget` would discard.
+                // If the client's last requests caused a fault, log it now, because `forget` would discard the fault.
                 self.close_marked();
                 self.forget(id);
             }

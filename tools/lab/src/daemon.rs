@@ -1,8 +1,8 @@
 //! A single evensong daemon for one test, with its own temporary directory.
 //!
 //! This module acts as the service manager: it waits for the daemon's `READY=1` notification, after which clients can
-//! connect. The kernel kills the daemon when the thread that started it ends, so a [`Daemon`] cannot be kept in a
-//! static.
+//! connect. The kernel kills the daemon when the thread that started it ends, so tests cannot share a [`Daemon`]
+//! through a static: it would die with the thread of the first test.
 
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -195,7 +195,7 @@ impl Daemon {
         self.running.as_mut().is_some_and(|running| running.ended().is_none())
     }
 
-    /// What it has logged to standard error since it was last started; also after its end.
+    /// The text that the daemon has logged to standard error since its last start. It remains available after an exit.
     pub fn log(&self) -> String {
         self.running.as_ref().map_or_else(|| self.past_log.clone(), Running::stderr_text)
     }

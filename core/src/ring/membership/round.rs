@@ -81,12 +81,12 @@ impl Round {
         (self.join, self.consensus) = Default::default();
     }
 
-    /// Whether a join goes to all nodes, because the gather is classic or late.
+    /// Whether a join goes to all nodes, because the gather is classic or has lasted for `gather_timeout`.
     pub fn is_public(&self, env: &Env) -> bool {
         self.is_classic || env.now.since(self.began) >= env.gather_timeout()
     }
 
-    /// Sets the proposal of a closed gather. Returns whether that still needs a permit.
+    /// Sets the proposal of a closed gather. Returns whether this node's promises have yet to permit it.
     pub fn propose(&mut self, members: &[NodeId]) -> bool {
         if !self.is_classic && !self.own.proposed().eq(members.iter().copied()) {
             (self.own, self.is_permitted) = (Lists::new(members, &[]), false);
@@ -127,8 +127,8 @@ impl Round {
     }
 
     /// This node's join has changed. Returns whether to send it at once; otherwise the join timer sends it later. A
-    /// proposal of this node alone is always sent at once: that ring forms immediately, and its last join tells the
-    /// other nodes to stop waiting for this one.
+    /// proposal of this node alone is always sent at once: that ring forms immediately, and this last join tells the
+    /// other nodes to stop waiting for this node.
     pub fn is_change_due(&mut self, env: &Env) -> bool {
         let earliest = self.sent.map_or(env.now, |sent| sent + self.intervals(env).1);
         let due = earliest.max(env.now + self.jitter.below(env.config.send_join));

@@ -2,7 +2,7 @@
 //!
 //! The quorum provider, votequorum, makes that decision and leaves it in the [`Context`] as a [`Verdict`], which this
 //! service passes on. Without a provider, every partition is quorate. The service (number 3) sends no ring messages. It
-//! takes part in service synchronization only to notify clients of the new members at that point.
+//! takes part in service synchronization for one purpose: to notify clients of the new members in `sync_activate`.
 
 use std::sync::Arc;
 

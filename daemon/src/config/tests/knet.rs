@@ -83,7 +83,7 @@ fn dscp_is_a_name_or_a_number() {
 }
 
 #[test]
-fn values_out_of_range_fail_only_the_configuration_test() {
+fn values_out_of_range_fail_the_configuration_test_but_a_start_uses_the_defaults() {
     for setting in ["ip_dscp: 64", "ip_dscp: af44", "knet_mtu: 70000", "knet_mtu: 40", "knet_pmtud_interval: 86401"] {
         let load = || load_here(&file(setting, &[0]));
         has(&load(), &["3: error: totem."]);
@@ -180,7 +180,7 @@ fn the_key_appears_in_no_message_and_no_other_cmap_value() {
 }
 
 #[test]
-fn a_reload_changes_links_and_keys_but_not_sockets() {
+fn a_reload_changes_links_and_keys_but_not_link_mode_dscp_ports_or_addresses() {
     let old = file(&interface(1, "mcastport: 6001"), &[0, 1]);
     assert_eq!(messages(&reloaded(&old, &old)), [""; 0]);
     let totem = format!("secauth: on\nkey: {}\nlink_mode: active\nip_dscp: ef\n", "k".repeat(200));

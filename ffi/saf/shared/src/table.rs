@@ -10,8 +10,8 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::Result;
 
-/// Returns a number that is never reused. The counter starts at the current time, so that two libraries in one process
-/// do not hand out the same numbers.
+/// Returns a number that is never reused. Each library has its own counter, which starts at the current time in
+/// nanoseconds, so that two libraries in one process do not hand out the same numbers.
 pub fn unique() -> u64 {
     static NEXT: LazyLock<AtomicU64> = LazyLock::new(|| AtomicU64::new(crate::time::now() as u64 | 1 << 62));
     NEXT.fetch_add(1, Ordering::Relaxed)

@@ -18,7 +18,8 @@ const SIZES: [(usize, f64, f64); 9] = [
 ];
 /// Sizes of a quick run.
 const QUICK: [usize; 3] = [64, 1400, 200_000];
-/// The rounds with three senders in a full run. There are many, because corosync's rate can collapse in a single round.
+/// The number of rounds with three senders in a full run. There are many, because corosync's rate can collapse in one
+/// round and not in the others.
 const ROUNDS: usize = 10;
 
 fn rounds(extent: Extent) -> usize {

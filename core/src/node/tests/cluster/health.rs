@@ -71,7 +71,7 @@ fn a_ring_that_never_forms_is_logged_at_a_limited_rate() {
 }
 
 #[test]
-fn a_circulating_token_alone_is_not_health() {
+fn delivery_is_interrupted_if_the_token_circulates_but_data_is_lost() {
     let mut cluster = formed();
     cluster.filtered = Some(FrameType::Mcast);
     cluster.join(1);

@@ -1,4 +1,4 @@
-//! The messages of libcmap. A key name is a 16-bit length at offset 0 and 256 bytes at offset 8.
+//! The messages of libcmap. A key name is a structure with a 16-bit length at its start and 256 bytes at its offset 8.
 //!
 //! The daemon identifies a tracker by the library's own handle (`mark`), so the responses to adding and deleting a
 //! tracker echo that handle.

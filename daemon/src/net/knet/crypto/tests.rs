@@ -206,7 +206,7 @@ fn a_rotation_tells_the_two_keys_apart() {
 fn rotating_only_the_cipher_loses_no_packet() {
     let (packet, sender, mut opener) = (golden("ping.plain"), envelope_key("aes256/sha256", 0), Opener::default());
     let keys = rotating(&envelope_key("aes128/sha256", 0), &sender);
-    // With the wrong cipher, about one IV in 256 yields valid padding.
+    // With the wrong cipher, about one IV in 256 yields valid padding. The test tries 2000 IVs to include such cases.
     for iv in 0..2000u128 {
         let mut out = BytesMut::new();
         sender.envelope().expect("a key").seal([(&packet, [])], || iv.to_le_bytes(), &mut out);
