@@ -82,7 +82,8 @@ static void confchg(hdb_handle_t handle, const unsigned int *members, size_t mem
 
 /*
  * Checks that evs_membership_get agrees with the last confchg callback. Once the reply has arrived, all earlier events
- * can be dispatched. If they report a different list, the ring has changed in the meantime, so the query is repeated.
+ * are pending, so one dispatch catches up with the reply. If the callback's list then differs, the ring may have
+ * changed after the reply, so the query is repeated.
  */
 static void compare(evs_handle_t handle)
 {

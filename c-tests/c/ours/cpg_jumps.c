@@ -1,6 +1,6 @@
 /*
  * A deliver callback exits through longjmp. The handle must remain usable, and cpg_finalize must still close the
- * connection. With corosync's library, the process stays connected and remains a member.
+ * connection. With corosync's library, the process stays connected and remains a member even after cpg_finalize.
  */
 #include "../behaviour/observe.h"
 #include <setjmp.h>

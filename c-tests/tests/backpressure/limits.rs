@@ -71,8 +71,8 @@ fn a_reader_is_disconnected_at_the_hard_limit() {
 /// A corosync node knows nothing of backpressure, so evensong nodes slow it down by delaying the token.
 #[test]
 fn the_token_is_held_for_a_corosync_sender_near_the_hard_limit() {
-    // The rerun over knet keeps the default window. With the window of `bulk` and knet's large frames, corosync could
-    // send more in one token visit than fits between the soft and the hard limit.
+    // When the tests are rerun over knet, this one keeps the default window. With the window of `bulk` and knet's large
+    // frames, corosync could send more in one token visit than fits between the soft and the hard limit.
     let window = if is_rerun() { defaults() } else { bulk(&[Corosync]) };
     let config = window.token(3000).section(&limits(2, 8, NEVER));
     let Some(lab) = ring(&[Corosync, Evensong, Evensong], config) else { return };
@@ -89,7 +89,7 @@ fn the_token_is_held_for_a_corosync_sender_near_the_hard_limit() {
     let before = second.state().received;
     second.until("a token timeout has passed", |state| state.received >= before + 3);
     let ahead = sender.state().received - second.run("read 1000").received;
-    assert!(ahead <= 16 * per_mib, "{ahead} unread messages are more than the ring buffer and a full backlog hold");
+    assert!(ahead <= 16 * per_mib, "{ahead} unread messages exceed the ring buffer plus a full backlog");
     third.run("read 0");
     second.receives(48 * per_mib);
     third.receives(48 * per_mib);

@@ -69,7 +69,8 @@ pub fn faults(options: &TotemOptions, nodes: usize) -> Vec<Fault> {
     let or = |option: Option<u32>, default: u32| u64::from(option.filter(|ms| *ms != 0).unwrap_or(default));
     let (token, join, consensus) = (ms(derived.token), ms(derived.join), ms(derived.consensus));
     let retransmit = ms(derived.token_retransmit);
-    // The last column says whether to report a derived value. One that follows from an invalid setting is not reported.
+    // The last column says whether to report a value that is too short although its key is not set. Such a value is not
+    // reported if it was derived from another value that is itself invalid.
     let checks = [
         ("token", options.token, token, TIMEOUT_MIN, true),
         ("token_retransmit", options.token_retransmit, retransmit, TIMEOUT_MIN, token >= TIMEOUT_MIN),

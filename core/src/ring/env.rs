@@ -25,11 +25,13 @@ pub const ALL: NodeId = NodeId(0);
 pub const LARGE_RING: usize = 16;
 /// With fast membership, the merge-detect interval is at least this time multiplied by the number of absent nodes.
 const MERGE_PER_NODE: Span = Span::from_millis(25);
-/// `Env::join_round` grows by one `totem.join` interval for every this many pairs of nodes in the nodelist.
+/// `Env::join_round` grows by one `totem.join` interval for every this many (sender, receiver) pairs in the nodelist.
 const PAIRS_PER_JOIN: u64 = 256;
-/// A leased ring is idle after this many token hops without a frame, if that is sooner than `seqno_unchanged_const`.
+/// A leased ring counts as idle after this many token hops without a frame, or after `seqno_unchanged_const` such
+/// rotations if that is sooner.
 const IDLE_HOPS: usize = 512;
-/// After this many rotations, all members know that every frame has arrived everywhere.
+/// `IDLE_HOPS` is converted to rotations, and the result is at least this. Only after this many rotations do all
+/// members know that every frame has arrived everywhere.
 const IDLE_ROTATIONS_MIN: usize = 2;
 
 /// Configuration, negotiated features, and the time of the current input.
@@ -100,8 +102,8 @@ impl Env {
         std::mem::replace(&mut self.terms, terms) != terms
     }
 
-    /// The configured nodes outside the sorted `members`. `None` if there is no nodelist, so that unknown nodes may
-    /// exist, or if the transport multicasts.
+    /// The configured nodes outside the sorted `members`. `None` if the transport multicasts, or if there is no
+    /// nodelist, in which case unknown nodes may exist.
     pub fn absent(&self, members: &[NodeId]) -> Option<Vec<NodeId>> {
         let listed = self.listed.as_ref().filter(|_| self.data_path != DataPath::Multicast)?;
         Some(listed.iter().copied().filter(|node| members.binary_search(node).is_err()).collect())
@@ -156,7 +158,7 @@ impl Env {
         self.config.relay && self.data_path != DataPath::Multicast
     }
 
-    /// Whether every member is known to run evensong. A leased ring shows that even before the services have
+    /// Whether every member is known to run evensong. On a leased ring, this is known even before the services have
     /// synchronized.
     pub fn is_pure(&self) -> bool {
         self.terms.is_some() || self.features.all_evensong
@@ -175,15 +177,15 @@ pub struct Call<'a> {
     pub outputs: &'a mut Outputs,
     /// This node's state on the installed ring.
     pub entry: CommitEntry,
-    /// The highest sequence number of the current ring, and its sender.
+    /// The highest sequence number of the current ring, and the sender of that frame.
     pub high: (Seq, NodeId),
     /// If the ring has stalled, the member that keeps missing a frame.
     pub stalled: Option<NodeId>,
-    /// Whether this node has just resumed from a pause, so that the frames that it reads may be old.
+    /// Whether this node has just resumed from a pause. If so, the frames that it reads may be old.
     pub resumed: bool,
     /// Whether services are synchronizing.
     pub syncing: bool,
-    /// Whether the last configuration still waits for delivery, so that this node cannot commit to another ring.
+    /// Whether the last configuration still waits for delivery. If so, this node cannot commit to another ring.
     pub installing: bool,
     /// Bytes of a full data frame.
     pub full_frame: usize,

@@ -33,8 +33,8 @@ pub use status::Status;
 pub use types::*;
 pub use value::{Value, VALUE_MAX};
 
-/// The corosync release whose interfaces evensong implements. Scripts compare the versions that the commands and
-/// pkg-config print.
+/// The corosync release whose interfaces evensong implements. The commands and pkg-config print this version, because
+/// scripts check which release of corosync is installed.
 pub const COROSYNC_VERSION: &str = "3.1.10";
 
 #[cfg(test)]

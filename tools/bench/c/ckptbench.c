@@ -29,7 +29,7 @@ static int own_option(const struct bench_options *given, int option, const char 
 	return 1;
 }
 
-/* Opens a checkpoint. Unless `size` is 0, it is created if it does not exist. */
+/* Opens a checkpoint. If it does not exist and `size` is not 0, the checkpoint is created. */
 static SaAisErrorT open_checkpoint(unsigned number, size_t size, SaCkptCheckpointHandleT *checkpoint)
 {
 	SaCkptCheckpointCreationAttributesT attributes = { SA_CKPT_WR_ALL_REPLICAS, size, mode ? SA_TIME_END : 0, 1, size, 1 };

@@ -28,7 +28,8 @@ pub const SPEC: Spec = Spec {
 };
 
 const TOKEN_MS: u32 = 1000;
-/// The `token_coefficient` for the cold start and the recovery. With the default, corosync would wait 90 s at 64 nodes.
+/// The `token_coefficient` for the cold start and the recovery. With the default, corosync would take 90 s to remove a
+/// killed node from a ring of 64.
 const SHORT_COEFFICIENT_MS: u32 = 65;
 /// The largest ring that uses the short coefficient. knet pings every peer four times per token timeout, so larger
 /// rings need the longer default to limit the rate of pings.
@@ -36,8 +37,8 @@ const SHORT_UP_TO: usize = 64;
 /// The default coefficient, which is used for throughput. The token timeout limits how much a node may send per token
 /// visit, so a short one would lower the throughput of large rings.
 const COEFFICIENT_MS: u32 = 650;
-/// The number of messages before throughput is measured. They are enough to go once around each client's ring buffer,
-/// so that its page faults are not measured.
+/// The number of messages that are sent before throughput is measured. They are enough to go once around each client's
+/// ring buffer, so that the page faults on that buffer are not measured.
 const WARM_UP_MESSAGES: usize = 6000;
 /// The pause between path MTU discovery and the idle measurements.
 const SETTLING_SECONDS: f64 = 1.0;
@@ -81,7 +82,7 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
                 builds.retain(|other| *other != build || build == Build::Evensong);
             }
         }
-        // Despite its name, `floor` makes the goal from an upper limit.
+        // Despite its name, `floor` turns an upper limit into a goal. Only the ring of 128 has goals.
         let floor = |floor: Option<f64>| floor.filter(|_| nodes == 128).map_or(Goal::None, Goal::ValueAtMost);
         rows.into_iter().zip(LIMITS).for_each(|(row, most)| session.add(row, floor(most), report));
     }

@@ -63,7 +63,7 @@ pub fn frame(bytes: &[u8]) -> String {
     }
 }
 
-/// Names the last member that made no promise when it had the token; empty if all members made one.
+/// Names the last member that made no lease promise when it had the token; empty if all members made one.
 fn withholder(token: &[u8]) -> String {
     let node = Token::decode(token, Order::NATIVE).map_or(0, |token| token.withholder.0);
     if node == 0 {

@@ -18,14 +18,15 @@ pub const PERIOD: Span = Span::from_millis(200);
 pub const GAP: Span = Span(3 * PERIOD.0);
 /// A foreign node is polled for this long after the last sign of it.
 pub const INTEREST: Span = Span::from_millis(3000);
-/// A running node that stays outside the ring for this long is reported as a fault. In a merge, the nodes other than
-/// the proposer also wait for agreement this much longer than the token timeout.
+/// A running node that stays outside the ring for this long is reported as a fault. The constant has a second use: in a
+/// merge, each node except the proposer waits for agreement for the token timeout plus this time.
 pub const OUTSIDE_TIMEOUT: Span = Span::from_millis(2000);
 
 /// Orders rings for merging: the lower ring joins the higher one. The fields are compared in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
-    /// 2 for a majority, 1 for any other ring with quorum, and 0 otherwise.
+    /// 2 for a leased ring that has several members and a majority of the votes, 1 for any other ring with quorum, and
+    /// 0 otherwise.
     claim: u8,
     size: usize,
     representative: Reverse<Option<NodeId>>,
@@ -52,7 +53,7 @@ impl Rank {
 pub struct Candidacy {
     /// When the current unbroken two-way contact began, and when it was last confirmed.
     contact: Option<(Instant, Instant)>,
-    /// The first and last sign that the node is running.
+    /// The times of the first and the latest sign that the node is running.
     running: Option<(Instant, Instant)>,
     /// Whether the node has been logged as unreachable.
     reported: bool,
@@ -81,8 +82,9 @@ impl Candidacy {
         self.flags & flag != 0 && self.contact(now).is_some()
     }
 
-    /// Whether the foreign node still takes part in a merge with this node. While this node `is_gathering`, the foreign
-    /// node may still be on its old ring, waiting for the join that invites it.
+    /// Whether the foreign node still takes part in a merge with this node. While this node `is_gathering`, a foreign
+    /// node that reports `flag::ACCEPTED` counts as taking part even if it is still on its old ring, because it may be
+    /// waiting for the join that invites it.
     pub fn is_willing(&self, is_gathering: bool, now: Instant) -> bool {
         let has_left_its_ring = !self.says(flag::SETTLED, now) && (self.says(flag::READY, now) || !is_gathering);
         has_left_its_ring || is_gathering && self.says(flag::ACCEPTED, now)
@@ -131,7 +133,8 @@ impl Candidacy {
     /// Whether a status request is due, if requests are `periods` periods apart and the last status went out at `sent`.
     pub fn take_turn(&mut self, periods: u64, sent: Option<Instant>, now: Instant) -> bool {
         let is_due = periods == 1 || sent.is_none_or(|sent| now.since(sent) >= PERIOD * periods);
-        // Extend the timeouts, so that the contact lasts until the answer to the next request.
+        // Extend the timeouts, so that the contact lasts until the answer to the next request. If requests become more
+        // frequent, the extension shrinks by at most half with each request.
         self.slack = (GAP * (periods - 1)).max(if is_due { self.slack / 2 } else { self.slack });
         is_due
     }
@@ -144,9 +147,9 @@ impl Candidacy {
         self.running = self.is_polled(now).then(|| (now - running.unwrap_or_default(), now));
     }
 
-    /// Records a fresh status (see `exchange`). `answers` is true if it came back fast enough, and echoes a later
-    /// timestamp of this node than any status before. Returns the flags that are newly set; all flags count as new if
-    /// the contact is new or the node's ring has changed.
+    /// Records a fresh status (see `exchange`). `answers` is true if the status echoes a later timestamp of this node
+    /// than any status before it, and the round trip was short enough. Returns the flags that are newly set; all flags
+    /// count as new if the contact is new or the foreign node's ring has changed.
     pub fn on_status(&mut self, status: Status, answers: bool, now: Instant) -> u16 {
         let lasted = self.contact(now);
         let raised = status.flags & !lasted.filter(|_| self.members == status.members).map_or(0, |_| self.flags);
@@ -171,8 +174,8 @@ impl Candidacy {
         self.contact = self.contact.map(|(since, last)| (since, now.min(last + pause)));
     }
 
-    /// Makes the node pass the admission check again, after this node's ring has changed or a merge has failed. If the
-    /// node `is_to_blame`, its contact so far no longer counts.
+    /// Requires the foreign node to repeat the admission check, after this node's ring has changed or a merge has
+    /// failed. If the foreign node `is_to_blame`, its contact so far no longer counts.
     pub fn start_over(&mut self, is_to_blame: bool) {
         self.flags &= !(flag::ACCEPTED | flag::READY);
         self.contact = self.contact.filter(|_| !is_to_blame);

@@ -24,7 +24,7 @@ use crate::wire::status::{flag, Mark};
 /// The relation of a join's sender to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Sender {
-    /// A member, whose join was sent on the last ring known to have formed, or on a later one.
+    /// A member whose join was sent on the last ring known to have formed, or on a later one.
     Member,
     /// A member that this node has rejected, or whose join is from an older ring.
     Outdated,
@@ -61,7 +61,8 @@ impl Membership {
         if join.leaves && self.is_closed() {
             return self.on_demand(demand?, call);
         }
-        // A join that is read right after a pause may be old. Ignore it, unless it has removed a leaving member.
+        // A join that is read right after a pause may be old. Ignore it, unless it is a leave message that has just
+        // removed a member.
         if call.resumed && demand != Some(Demand::Gather) {
             return None;
         }
@@ -138,8 +139,9 @@ impl Membership {
         // This is false only in the simulator, whose model of corosync reacts to more joins.
         let is_calm = call.env.rules.on(Mutation::CalmGather);
         let is_heeded = match &self.state {
-            // Ignore a join that marks this node failed, unless its sender is proposed already. Its lists would make
-            // this gather fail too, and two sets of nodes could keep excluding each other in turn.
+            // Ignore a join that marks this node failed and whose sender is not among the proposed members. Merging the
+            // lists of such a join would make this gather fail too, and two sets of nodes could keep excluding each
+            // other in turn.
             State::Gather if join.failed.contains(&me) && is_calm => self.round.proposed().contains(&join.from),
             State::Gather => true,
             State::Commit(members) | State::Recovery { members, .. } => is_current && members.contains(&join.from),
@@ -198,8 +200,8 @@ impl Membership {
         self.members.contains(&from) && ring.seq < self.ring.seq && env.rules.on(Mutation::CalmGather)
     }
 
-    /// Reacts to a node of another ring. A leased ring polls it for its status, unless the node `is_classic`. In all
-    /// other cases the node is added to a classic gather.
+    /// Reacts to a node of another ring. If this ring is classic or the node `is_classic`, the node is added to a
+    /// classic gather. Otherwise it is polled for its status.
     fn on_foreign_node(&mut self, node: NodeId, is_classic: bool, call: &mut Call<'_>) -> Option<Transition> {
         if self.negotiation.is_leased && !is_classic {
             self.probe(node, false, call);
@@ -236,7 +238,8 @@ impl Membership {
         }
     }
 
-    /// Starts merge-detects on a ring of one if other nodes are configured. Such a ring has no token visits to do that.
+    /// Starts merge-detects on a ring of one if other nodes are configured. On larger rings a visit of the token starts
+    /// them, but a ring of one has no token.
     pub fn look_for_peers(&mut self, env: &Env) {
         if env.has_peers && self.is_singleton() {
             self.set_idle(true, env);

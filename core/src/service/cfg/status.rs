@@ -9,8 +9,8 @@ use crate::config::NodeConfig;
 use crate::links::{self, Link};
 use crate::service::context::Context;
 
-/// The versions of knet's on-wire protocol in a node's status. udp and udpu have none, and corosync reports none with
-/// libknet 1.x.
+/// The versions of knet's on-wire protocol in a node's status. They are always zero: udp and udpu have no such
+/// versions, and corosync with libknet 1.x reports none for knet either.
 const NO_VERSIONS: [u8; 3] = [0; 3];
 
 /// The addresses of a node, one for each link on which it has one.
@@ -22,8 +22,8 @@ pub fn addresses(node: NodeId, context: &Context<'_>) -> Result<Answer, Status> 
     Ok(Answer::Addresses { addresses })
 }
 
-/// The status of a node and its links. As in corosync, an unknown node is an error with knet, but is only reported as
-/// unreachable by a transport that does not monitor links.
+/// The status of a node and its links. As in corosync, an unknown node is an error with knet. With a transport that
+/// does not monitor links, the call succeeds and reports that node as unreachable.
 pub fn node(node: NodeId, context: &Context<'_>) -> Result<Answer, Status> {
     let unknown = links::of(context.links, node).next().is_none();
     if unknown && context.links.iter().any(|link| link.connected.is_some()) {

@@ -1,4 +1,5 @@
-//! The SA Forum cluster membership service (CLM). It only reports the ring's members, so it sends no messages.
+//! The SA Forum cluster membership service (CLM). It only reports the ring's members to local clients, so it sends no
+//! messages over the ring.
 
 use std::collections::{BTreeMap, BTreeSet};
 

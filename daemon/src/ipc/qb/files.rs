@@ -20,7 +20,7 @@ const PREFIX: &str = "qb-evensong-";
 #[derive(Debug)]
 pub struct Directory {
     path: String,
-    /// The client's user, who gets the files; `None` for root and the daemon's own user, who have access anyway.
+    /// The client's uid, which will own the files; `None` for root and the daemon's own user, who have access anyway.
     owner: Option<u32>,
     /// The paths of its files. They are kept for the removal, because listing the directory would need a free
     /// descriptor.
@@ -29,7 +29,8 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// Creates a directory for `bytes` of files, which the client allocates when it opens them.
+    /// Creates a directory for files with a total size of `bytes`. Fails if `/dev/shm` lacks that much free space,
+    /// which the client will allocate when it opens the files.
     pub fn create(uid: u32, gid: u32, bytes: u64) -> io::Result<Directory> {
         let space = statvfs(PARENT)?;
         // A tmpfs without a size limit reports no blocks.
@@ -67,8 +68,8 @@ impl Directory {
 
 impl Drop for Directory {
     fn drop(&mut self) {
-        // Errors are ignored. A file may be gone already, because libqb removes those that it fails to allocate, and
-        // the daemon's next start removes whatever remains.
+        // Errors are ignored. A file may be gone already, because libqb removes those that it fails to allocate. If
+        // anything is left behind, the daemon removes it at its next start.
         self.files.iter().for_each(|file| drop(fs::remove_file(file)));
         let _removed = fs::remove_dir(&self.path);
     }

@@ -31,7 +31,7 @@ impl Rank {
 pub struct Report {
     pub rank: Rank,
     /// The base of the last view in which the sender took part. That base includes every entry that earlier replicas on
-    /// its node have acknowledged.
+    /// the sender's node have acknowledged.
     pub witnessed: Option<Rank>,
     /// The size of the cluster.
     pub nodes: u64,
@@ -48,7 +48,8 @@ pub struct Extension {
     pub waits_for_all: bool,
     /// The highest epoch of the views in which the replica has taken part, even if it never got a view's log.
     pub last_epoch: Epoch,
-    /// The history id of the last such view that had one; 0 if there was none.
+    /// The history id of the last view in which the replica has taken part, skipping views without a history id; 0 if
+    /// there is no such view.
     pub last_history: u64,
     /// The version of the replica's log at the position in `Report::rank`.
     pub version: Version,

@@ -68,7 +68,7 @@ fn datagrams_behind_a_late_token(waiting: usize) -> u64 {
     let programs = (0..waiting).map(sender).collect();
     let totem = failover::options(NODES, None).totem;
     let mut scenario = Scenario::with(Options { totem, steady: false, ..Options::with_programs(NODES, programs) });
-    // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
+    // The flow-control checker tolerates stalls only during a cut, so add a cut that drops nothing.
     scenario.world.network.set_cut(0, 0, true);
     scenario.run(FORMED_MS);
     scenario.pause(NODES / 2, 2500);
@@ -82,8 +82,8 @@ fn datagrams_behind_a_late_token(waiting: usize) -> u64 {
     sent
 }
 
-/// If every waiting member sent its own traffic to all others, that would delay the token further on hosts with busy
-/// CPUs.
+/// A member that has a message to send asks for the token with hold cancels. If every such member sent them to all
+/// others, that traffic would delay the token further on hosts with busy CPUs.
 #[test]
 fn members_that_wait_for_a_late_token_add_little_traffic() {
     let [one, all] = [1, 64].map(datagrams_behind_a_late_token);
@@ -102,7 +102,7 @@ fn a_crash_costs_each_node_a_few_datagrams() {
 
 #[test]
 #[ignore = "minutes of simulation: make sim-large runs it"]
-fn no_cost_of_a_node_grows_faster_than_the_ring() {
+fn datagrams_per_node_grow_at_most_linearly_with_the_ring_size() {
     let [small, large] = [16, 256].map(Costs::of);
     println!("{small:?}\n{large:?}");
     assert_targets(large);

@@ -20,7 +20,7 @@ fn five(one_way_ms: u64, programs: Vec<Spec>) -> Scenario {
 /// Host `bad` loses its paths to the hosts `one` and `paused`. The pause begins `before_ms` before the failure timeout
 /// expires.
 #[test]
-fn a_node_with_two_broken_paths_does_not_take_a_paused_peer_with_it() {
+fn a_node_with_two_broken_paths_is_removed_but_its_paused_peer_stays() {
     for (bad, one, paused) in [(1, 0, 2), (2, 1, 3), (3, 2, 4)] {
         for (before_ms, pause_ms) in [(1200, 1500), (1500, 2000), (2500, 3000)] {
             let mut scenario = five(1, Vec::new());
@@ -44,7 +44,7 @@ fn a_pause_during_a_stall_removes_a_node_only_if_its_path_stays_broken() {
         let sender = Spec::sender(if outbound { 2 } else { 0 }, 1, FLOOD, 1000);
         let mut scenario = five(2, vec![Spec { start: 5000 * MILLI, count: 3, ..sender }]);
         let rings = scenario.rings(0);
-        // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
+        // The flow-control checker tolerates stalls only during a cut, so add a cut that drops nothing.
         scenario.world.network.set_cut(0, 0, true);
         // The paths from or to host 2 drop frames of more than 600 bytes.
         for host in [0, 1, 3, 4] {

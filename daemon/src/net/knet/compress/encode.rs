@@ -54,7 +54,7 @@ fn encode(model: Model, level: u8, frame: &[u8]) -> Option<Vec<u8>> {
         Model::Lzma => {
             let mut options = XzOptions::with_preset(level.into());
             options.set_check_sum_type(CheckType::None);
-            // A larger dictionary gains nothing, and level 9 would allocate 674 MiB.
+            // A dictionary larger than a frame gains nothing, and the preset of level 9 would allocate 674 MiB.
             options.lzma_options.dict_size = FRAME_MAX as u32;
             let mut writer = XzWriter::new(Vec::new(), options).ok()?;
             writer.write_all(frame).ok()?;
