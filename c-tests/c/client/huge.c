@@ -7,7 +7,7 @@
  *
  * The first SENDERS members send one message of each SIZE before they read any. The other members poll continuously,
  * except that member MEMBERS - 1 sleeps for a second first. Each member must receive every message intact, and its
- * descriptor may be readable only when a callback is pending.
+ * descriptor must not be readable unless a callback is pending.
  */
 #include <corosync/cpg.h>
 #include <poll.h>

@@ -27,7 +27,7 @@ fn case_f06_a_reload_names_the_members_on_which_it_failed() {
 }
 
 #[test]
-fn case_f11_the_hint_for_new_addresses_expels_no_node() {
+fn case_f11_a_reload_with_a_changed_address_advises_adding_another_link() {
     let Some(scene) = Scene::form(knet()) else { return };
     scene.edit("ring0_addr: 10.88.0.2", "ring0_addr: 10.88.7.2");
     let done = scene.reload();

@@ -49,7 +49,7 @@ pub struct Control {
 /// A change of state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A link answers pings.
+    /// A link has come up: it answers pings.
     LinkUp(Path),
     /// A link timed out, or loses most pings.
     LinkDown(Path),

@@ -21,12 +21,12 @@ use evensong_proto::ids::RingId;
 use super::port::RUN_BYTES;
 use super::{Event, Outbox};
 
-/// Consecutive lost batches that switch offload off.
+/// Offload is switched off after this many consecutive lost batches.
 const LOSSES_MAX: u32 = 8;
 /// The first pause until batches are tried again. The pause doubles with each failed trial, up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_secs(30);
 const PAUSE_MAX: Duration = Duration::from_secs(16 * 60);
-/// Most batches that are tracked at a time.
+/// The maximum number of batches that are tracked at a time.
 const SAMPLES_MAX: usize = 64;
 /// How many leading frames of a batch are tracked. The batch counts as lost only if members request the retransmission
 /// of all of them. Other kinds of loss rarely hit them all: an overflowing queue drops the tail, and random loss spares
@@ -107,8 +107,8 @@ impl Tracker {
         }
         let Some(Mcast { ring, seq, encapsulated, .. }) = data_header(run.frame(0)) else { return false };
         self.enter(ring);
-        // A relayed frame (one that each member forwards to its successor) is new even if `highest` covers it, because
-        // the token that follows it may have been read already.
+        // A relayed frame (one that each member forwards to its successor) is new even if `highest` covers it. The
+        // token that follows the frame may have been read already, and has then raised `highest`.
         let is_new = encapsulated == RELAYED || self.highest.is_none_or(|highest| highest.is_before(seq));
         if is_new {
             self.advance(seq.plus(run.len() as u32 - 1));
@@ -160,7 +160,8 @@ pub struct OffloadGuard {
     /// The number of lost batches that count towards `LOSSES_MAX`.
     losses: u32,
     /// The size in bytes of the smallest lost batch. The arrival of a batch of at least that size resets this and
-    /// `losses`. A smaller batch proves nothing, because a path may pass whatever fits into one packet.
+    /// `losses`. A smaller batch proves nothing, because a faulty path may still pass a batch that is small enough to
+    /// fit into one packet.
     smallest_lost: Option<usize>,
     /// For how long offload was last switched off; reset when a batch of at least `smallest_lost` bytes arrives.
     pause: Option<Duration>,

@@ -1,8 +1,8 @@
 //! The addresses of the nodes on one link.
 //!
 //! The configuration file and the resolver offer candidate addresses, and [`AddressBook`] chooses among them. The local
-//! and the remote address of a working link never change: following a wrong entry in `/etc/hosts` would expel a member.
-//! Callers pass the peers with a working link as `working`.
+//! and the remote address of a working link never change, because switching to a wrong address from `/etc/hosts` would
+//! expel a member. Callers pass the peers with a working link as `working`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn case_f01_the_resolver_moves_only_a_link_that_does_not_work() {
+    fn case_f01_a_lookup_changes_addresses_only_on_a_link_that_does_not_work() {
         for (name, old, moved) in [("a", "10.0.0.1", "10.0.1.9 10.0.0.2"), ("b", "10.0.0.2", "10.0.0.1 10.0.1.9")] {
             let mut peers = resolved("10.0.0.1", "10.0.0.2");
             let log = answer(&mut peers, name, "10.0.1.9", PEER);
@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn case_f01_the_file_moves_only_a_link_that_does_not_work() {
+    fn case_f01_a_reload_changes_addresses_only_on_a_link_that_does_not_work() {
         let old = resolved("10.0.0.1", "10.0.0.2");
         // `idle` lists the addresses that are expected if the link does not work.
         for (own, peer, warnings, idle) in [

@@ -77,8 +77,9 @@ impl Mapping {
         }
         // SAFETY: the kernel chooses an unused range.
         let start = mapped(unsafe { libc::shmat(segment.0, std::ptr::null(), 0) })?;
-        // Huge pages are rejected, because they can fault and cannot be unmapped by `len`. Only huge pages make
-        // madvise(2) fail for a single small page, which detects them.
+        // A segment of huge pages is rejected, because an access to it can fault, and munmap(2) fails on it unless
+        // `len` is a multiple of their size. To detect such a segment, call madvise(2) on a single small page, which
+        // fails only within a huge page.
         // SAFETY: the advice changes no contents, and nothing refers to the segment yet.
         unsafe {
             if [libc::MADV_RANDOM, libc::MADV_NORMAL]
@@ -121,7 +122,7 @@ impl Mapping {
         self.len
     }
 
-    /// Whether an access has faulted. Since then, the memory is no longer shared.
+    /// Whether an access has faulted. After a fault, the memory is no longer shared.
     #[inline]
     pub fn is_lost(&self) -> bool {
         compiler_fence(SeqCst);
@@ -198,10 +199,11 @@ pub(super) fn recover(address: usize) -> bool {
     // SAFETY: entries are never freed.
     while let Some(entry) = unsafe { next.load(SeqCst).as_ref() } {
         let (start, len) = (entry.start.load(SeqCst), entry.len.load(SeqCst));
-        // The second load skips an entry that another thread is reusing.
+        // Load `start` a second time, to skip an entry that another thread is reusing for a different mapping.
         if !start.is_null() && address.wrapping_sub(start.addr()) < len && entry.start.load(SeqCst) == start {
             entry.lost.store(true, SeqCst);
-            // SAFETY: the faulting thread borrows this mapping, whose contents may change at any time.
+            // SAFETY: the faulting thread borrows this mapping, so no other thread can unmap it. Replacing its contents
+            // is allowed, because they may change at any time anyway.
             let zeros = unsafe { libc::mmap(start.cast(), len, READ_WRITE, ANONYMOUS | libc::MAP_FIXED, -1, 0) };
             return zeros != libc::MAP_FAILED;
         }

@@ -31,8 +31,8 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Whether the configuration alone decides which side of a split is quorate. It does not with `two_node`, where
-    /// both sides can be quorate, or with a quorum device, whose arbiter chooses.
+    /// Whether the configuration alone decides which side of a split is quorate. This is false with `two_node`, where
+    /// both sides can be quorate, and with a quorum device, whose arbiter chooses.
     pub fn decides_the_winner(self) -> bool {
         !self.two_node && self.device.is_none()
     }

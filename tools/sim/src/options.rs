@@ -136,9 +136,9 @@ pub struct Options {
     pub incapable: Option<usize>,
     /// Whether the first ring of all nodes must last until the end of the run, because nothing fails.
     pub steady: bool,
-    /// How many random directions between hosts have the loss `bad_loss`.
+    /// How many one-way paths between hosts are drawn at random to get the loss rate `bad_loss`.
     pub bad_links: usize,
-    /// The loss in those directions, per million.
+    /// The loss rate on those paths, per million.
     pub bad_loss: u32,
     /// Mean time between faults, in nanoseconds; 0: none.
     pub fault_every: u64,
@@ -152,8 +152,8 @@ pub struct Options {
     pub slow_hosts: usize,
     /// The time that a slow host needs per received frame, in nanoseconds.
     pub slow: u64,
-    /// `(outputs, interval)`: every second host, from the first on, delivers only until it has produced this many
-    /// outputs in each interval.
+    /// `(outputs, interval)`: the hosts 0, 2, 4 and so on pause their deliveries for `interval` each time that they
+    /// have produced this many outputs.
     pub slow_delivery: Option<(usize, Span)>,
     /// The maximum clock drift, in parts per million.
     pub drift: u64,
@@ -177,7 +177,7 @@ pub struct Options {
     pub fault_time: u64,
     /// How long clients go on sending after that, in nanoseconds.
     pub calm_time: u64,
-    /// Events after which faults end early; 0: no limit.
+    /// The faults end early once the simulator has processed this many events; 0: no limit.
     pub events_max: u64,
     /// The faults of the profiles `failover` and `large`.
     pub plan: Option<Plan>,
@@ -390,7 +390,7 @@ fn draw_from_separate_streams(options: &mut Options) {
     if matches!(options.profile, Profile::Mixed | Profile::Membership | Profile::Storm) && rng.one_in(4) {
         options.faults.push(Kind::Relist);
     }
-    // Wrapping sequence numbers must not change any behaviour.
+    // In a third of the runs, the sequence numbers start just before they wrap. That must not change any behaviour.
     let rng = &mut Rng::new(options.seed, 11);
     if rng.one_in(3) {
         options.wrap = rng.pick(&[1, 10, 50, 200, 1000, 5000]);
@@ -398,8 +398,8 @@ fn draw_from_separate_streams(options: &mut Options) {
 }
 
 /// Sets up [`Profile::Plain`]. It aims at this case: a node is partitioned in the middle of a fragmented message, sends
-/// further messages while it is away, and returns in the middle of one whose fragment number happens to continue the
-/// interrupted message.
+/// further messages while it is away, and returns in the middle of another fragmented message. By chance, its next
+/// fragment has the number that would continue the interrupted message.
 fn draw_plain(options: &mut Options) {
     let rng = &mut Rng::new(options.seed, 10);
     options.plain_hosts = 2 + rng.index(3);

@@ -58,7 +58,8 @@ pub fn cargo<'a>(root: &Path, profile: &str, packages: impl IntoIterator<Item = 
     command
 }
 
-/// Runs a cargo command; its diagnostics go to the terminal. Also returns the manifests of the third-party crates.
+/// Runs a cargo command; its diagnostics go to the terminal. Returns its artifacts, and the manifests of the
+/// third-party crates.
 pub fn run(cargo: &mut Command) -> Result<(Built, BTreeSet<PathBuf>), String> {
     let (mut built, mut crates) = (Built::new(), BTreeSet::new());
     let mut child = cargo

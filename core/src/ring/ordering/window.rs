@@ -2,9 +2,9 @@
 //! in order, and retains frames for retransmission.
 //!
 //! An entry holds consecutive frames of one sender. On a ring of one, it may instead hold a local message for which no
-//! frames were built; it then takes the sequence numbers that those would have had. Delivery follows the sequence
-//! numbers and stops at the first gap. A safe entry, and everything after it, also waits until it is *stable*: known to
-//! have reached every member. Delivered entries are retained until they are stable.
+//! frames were built; such an entry takes as many sequence numbers as the message would need frames. Delivery follows
+//! the sequence numbers and stops at the first gap. It also stops at a safe entry until that entry is *stable*: known
+//! to have reached every member. Delivered entries are retained until they are stable.
 
 use std::collections::VecDeque;
 
@@ -121,7 +121,7 @@ impl<M> Window<M> {
     }
 
     /// All frames up to here belong to this ring's regular configuration: they were delivered, or are stable and will
-    /// be.
+    /// be delivered.
     pub fn due(&self) -> Seq {
         self.delivered.later(self.stable)
     }
@@ -150,7 +150,7 @@ impl<M> Window<M> {
     }
 
     /// Stores an entry. Returns false for a duplicate, or for an entry that is too far ahead. An entry that directly
-    /// follows the last one may be longer than `WINDOW`, as a local message without frames can be.
+    /// follows the last one may take more than `WINDOW` sequence numbers, because a local message can be that long.
     #[inline(always)]
     pub fn insert(&mut self, entry: Entry<M>) -> bool {
         debug_assert!(entry.frames > 0);
@@ -166,7 +166,8 @@ impl<M> Window<M> {
         self.insert_out_of_order(entry)
     }
 
-    /// Counts the next `frames` as received, stable and delivered; false if earlier ones are still here.
+    /// Counts the next `frames` sequence numbers as received, stable and delivered. Returns false, and changes nothing,
+    /// if the window still holds earlier frames.
     #[inline]
     pub fn pass_through(&mut self, frames: u32) -> bool {
         let empty = self.entries.is_empty() && self.delivered == self.high;

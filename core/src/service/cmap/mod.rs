@@ -42,7 +42,7 @@ const POLL_INTERVAL: Span = Span::from_millis(1500);
 const READS_MAX: usize = 16;
 /// Keys that trigger an action when they are written.
 const TRIGGERS: [&str; 3] = [DUMP, DUMP_STATE, FORCE_GATHER];
-/// Writes the flight recorder to its file.
+/// Writes the flight recorder (the blackbox) to its file.
 const DUMP: &str = "runtime.blackbox.dump_flight_data";
 /// Writes the daemon's state to the log.
 const DUMP_STATE: &str = "runtime.blackbox.dump_state";
@@ -316,8 +316,8 @@ impl ControlService for Cmap {
     }
 
     /// A node whose config version is below the cluster's has an outdated file, and exits. As in corosync, this is
-    /// checked only once, on the ring that follows the node's initial ring of one, and not if the node's file has no
-    /// version.
+    /// checked only once, on the ring that follows the node's initial ring of one. A node whose file has no version
+    /// skips the check.
     fn activate(&mut self, context: &mut Context<'_>) {
         let own = context.config.config_version;
         if let [alone] = context.members {

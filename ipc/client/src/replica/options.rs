@@ -12,7 +12,8 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Loss {
-    /// No replica has any update, so the group starts from an initial state. That is expected only at its first start.
+    /// No replica has any update, so the group starts from an initial state. That is expected only when the group
+    /// starts for the first time.
     StartsEmpty {
         /// How many nodes have no replica. Their state is adopted if they return before the first update.
         absent: u64,
@@ -78,27 +79,27 @@ pub struct ReplicaOptions {
 }
 
 impl ReplicaOptions {
-    /// `on_loss` is called on the replica's thread before the replica takes part in any [`Loss`], and may be called
-    /// again for the same one if the group changes meanwhile. Each replica decides for itself, so give all the same
-    /// rule.
+    /// `on_loss` is called on the replica's thread before the replica accepts a [`Loss`]. It may be called again for
+    /// the same loss if the group changes meanwhile. Each replica decides for itself, so use the same rule in every
+    /// replica.
     pub fn new(on_loss: impl FnMut(&Loss) -> OnLoss + Send + 'static) -> ReplicaOptions {
         let on_loss = Box::new(on_loss);
         ReplicaOptions { on_loss, saved: None, waits_for_all: None, timeout: DEFAULT_TIMEOUT, has_details: true }
     }
 
-    /// Declares that the initial state was saved with this version, by
-    /// [`Replica::read_with_version`](crate::Replica::read_with_version). It must be exactly that state: replicas with
-    /// equal versions exchange no snapshot.
+    /// Declares that the initial state is a saved copy with this version, as obtained from
+    /// [`Replica::read_with_version`](crate::Replica::read_with_version). The state must match the version exactly,
+    /// because replicas with equal versions exchange no snapshot.
     pub fn resume(self, version: Version) -> ReplicaOptions {
         ReplicaOptions { saved: Some(version), ..self }
     }
 
     /// Whether the group waits for a replica on every node, and not just for a majority, after at least half of the
-    /// nodes have lost their state. Only then is the group certain to find the newest copy. The whole group waits if
-    /// any replica has set this option.
+    /// nodes have lost their state. The group is certain to find the newest copy only if it waits for every node. The
+    /// whole group waits if any replica has set this option.
     ///
-    /// The default is to wait after [`ReplicaOptions::resume`]. If a node is gone for good, start the others with
-    /// `false`.
+    /// The default is `true` with [`ReplicaOptions::resume`], and `false` without it. If a node is gone for good, start
+    /// the other replicas with `false`.
     pub fn wait_for_all(self, wait: bool) -> ReplicaOptions {
         ReplicaOptions { waits_for_all: Some(wait), ..self }
     }

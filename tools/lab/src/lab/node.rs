@@ -69,7 +69,7 @@ impl Engine {
 }
 
 /// A node. Its number is part of its name and addresses, and is also its node id unless the configuration sets another.
-/// Dropping it ends all that runs on it.
+/// Dropping the node kills all its processes.
 pub struct Node {
     number: usize,
     /// The node's process 1.
@@ -208,7 +208,7 @@ impl Node {
         self.ready();
     }
 
-    /// Starts a daemon and does not wait. One that ran before is killed.
+    /// Starts a daemon and does not wait. If the previous daemon still runs, it is killed first.
     pub fn launch(&self, engine: Engine) {
         self.launch_executable(engine, &engine.path());
     }
@@ -218,7 +218,7 @@ impl Node {
         self.launch_program(engine, self.program(executable));
     }
 
-    /// As `launch`, with the evensong below this prefix. Clients get its libraries and commands.
+    /// As `launch`, with the evensong that is installed under `usr`. Clients use its libraries and commands.
     pub fn launch_installation(&self, usr: &Path) {
         self.launch_executable(Engine::Evensong, &usr.join("sbin/evensongd"));
         self.state().installation = Some(usr.to_owned());
@@ -257,7 +257,7 @@ impl Node {
         self.start(self.engine().expect("a daemon was started"));
     }
 
-    /// Kills the daemon without warning. Nothing happens when none runs.
+    /// Kills the daemon and its process group, without a clean shutdown. Does nothing if no daemon runs.
     pub fn kill(&self) {
         let mut state = self.state();
         if let Some(mut running) = state.running.take() {
@@ -394,7 +394,7 @@ impl Drop for Node {
     fn drop(&mut self) {
         self.kill();
         // Killing process 1 makes the kernel kill the node's other processes. But process 1 ends only once they have
-        // all been reaped, which the test may do later. So wait for it on another thread.
+        // all been reaped, and the test may reap some of them only later. So wait for process 1 on another thread.
         let first = self.first.take();
         std::thread::spawn(move || drop(first));
     }

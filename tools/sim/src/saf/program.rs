@@ -43,7 +43,7 @@ pub struct Program {
     /// Whether the lock that it holds is exclusive; `None` if it holds no lock.
     holds: Option<bool>,
     sent: u32,
-    /// Its own events that have not come back.
+    /// The number of events that the program has published and not yet received itself.
     unechoed: u32,
 }
 
@@ -155,7 +155,7 @@ impl Program {
             requests.push(call(lck::Op::Unlock { handle, lock }));
         } else {
             // Check that the program still has its lock: the reply to any call shows whether the handle is still valid.
-            // A purge removes only orphaned locks.
+            // A purge serves as that call, because it removes only orphaned locks and so leaves this lock alone.
             requests.push(call(lck::Op::Purge { handle }));
         }
     }

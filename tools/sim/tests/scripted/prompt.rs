@@ -52,7 +52,7 @@ fn an_idle_ring_is_prompt_after_each_kind_of_membership_change() {
 }
 
 /// In a large ring, a sender's hold cancel goes only to the representative. If the token was lost, the member that must
-/// retransmit it still has to learn of the cancel.
+/// retransmit the token needs the cancel too, so the representative has to pass the cancel on.
 #[test]
 fn a_large_idle_ring_is_prompt() {
     for seed in 0..u64::from(rounds(64)) {

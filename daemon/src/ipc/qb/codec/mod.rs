@@ -122,7 +122,7 @@ impl Codec {
         self.service != Service::Cpg || id != cpg::MCAST
     }
 
-    /// How many bytes of a request of `len` bytes [`Codec::decode`] needs.
+    /// How many leading bytes [`Codec::decode`] needs from a request of `len` bytes.
     pub fn arguments_len(&self, len: u32) -> usize {
         (len as usize).min(if self.service == Service::Cpg { cpg::ARGUMENTS_MAX } else { cmap::ARGUMENTS_MAX })
     }

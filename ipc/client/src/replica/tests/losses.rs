@@ -70,7 +70,7 @@ fn case_api_5_a_stopped_minority_holds_up_nobody_and_catches_up() {
 }
 
 #[test]
-fn replicas_do_not_start_over_beside_a_stopped_one_that_has_the_state() {
+fn restarted_replicas_wait_for_a_stopped_one_that_has_the_state() {
     let (mut world, written) = written();
     let stopped = world.on(2);
     world.process(stopped).is_stopped = true;
@@ -97,7 +97,7 @@ fn case_api_6_the_later_history_wins_whatever_its_ring_numbers_and_the_other_sid
 }
 
 #[test]
-fn a_survivor_that_is_only_behind_is_not_alarmed() {
+fn a_survivor_that_is_merely_behind_is_not_told_that_it_discards_updates() {
     let (mut world, _) = written();
     world.split(&[1, 1, 2]);
     assert!(world.update(0));
@@ -109,7 +109,7 @@ fn a_survivor_that_is_only_behind_is_not_alarmed() {
 }
 
 #[test]
-fn a_history_that_only_one_replica_has_seen_founded_is_not_founded_again() {
+fn a_new_history_is_distinct_from_an_earlier_one_whose_start_only_one_replica_saw() {
     let (mut world, written) = written();
     [1, 2].into_iter().for_each(|node| world.restart(node));
     let all = [0, 1, 2].map(|node| world.on(node));
@@ -128,7 +128,7 @@ fn a_history_that_only_one_replica_has_seen_founded_is_not_founded_again() {
 }
 
 #[test]
-fn stamps_grow_when_a_stale_copy_from_a_fast_clock_is_adopted() {
+fn stamps_grow_when_a_stale_copy_from_a_node_with_a_fast_clock_is_adopted() {
     let (mut world, _) = written();
     let stamp = |world: &World, node| world.processes[&world.on(node)].current.version.stamp();
     world.split(&[1, 1, 2]);
