@@ -2,9 +2,10 @@
 //!
 //! The daemon blocks the senders of such a member's group for a bounded time, and then disconnects the member. No other
 //! client loses a message, and other groups continue. The daemon's memory use stays bounded and returns to its earlier
-//! level. A deaf member that blocks only its own sending is not disconnected.
+//! level. A deaf member is not disconnected if the only sender that it blocks is itself.
 //!
-//! Members print numbers: in `left PID 5`, 5 is `CPG_REASON_PROCDOWN`, and in `error 2`, 2 is `CS_ERR_LIBRARY`.
+//! Members print reasons and errors as numbers: in `left PID 5`, 5 is `CPG_REASON_PROCDOWN`, and in `error 2`, 2 is
+//! `CS_ERR_LIBRARY`.
 
 mod life;
 
@@ -175,7 +176,7 @@ fn other_groups_continue_while_one_is_blocked() {
     assert!(finish(sender) > 0);
 }
 
-/// Accepted messages are delivered even if their sender exits while a deaf member blocks it.
+/// Messages that the library has accepted are delivered even if their sender exits while a deaf member blocks it.
 #[test]
 fn messages_that_a_blocked_sender_left_behind_are_delivered() {
     // Messages of 10 kB. The total exceeds the deaf member's ring buffer and soft limit together, but the excess fits

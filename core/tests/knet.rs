@@ -110,7 +110,7 @@ fn captured_fragments_are_reassembled_once_in_any_order() {
 }
 
 #[test]
-fn a_compressed_frame_comes_with_its_model() {
+fn a_compressed_frame_is_returned_with_its_compression_model() {
     let (Node { mut engine, now }, packet) = (Node::new(2), golden("zstd"));
     let frame = engine.receive(LinkId(0), address(1, 0), &packet, now).expect("valid").expect("a frame");
     // 7 is libknet's number for zstd.
@@ -118,7 +118,7 @@ fn a_compressed_frame_comes_with_its_model() {
 }
 
 #[test]
-fn the_version_hint_of_newer_libknet_and_nozzle_frames_are_ignored() {
+fn a_version_hint_from_newer_libknet_is_accepted_and_a_nozzle_frame_is_dropped() {
     // Byte 4 is the version hint. Byte 13 is the channel, and channel 1 is nozzle's.
     for (offset, delivered) in [(4, true), (13, false)] {
         let mut packet = golden("token");
@@ -134,7 +134,7 @@ fn b81_truncated_packets_are_dropped() {
         let packet = golden(name);
         (0..shortest).for_each(|len| assert_eq!(node.receive(&packet[..len]), Err(Rejected::Truncated), "{name}"));
     }
-    // Each length below the shortest valid one has counted once: 15 + 26 + 26 + 9 + 9.
+    // Each truncated packet was counted once, and there was one for each length below `shortest`: 15 + 26 + 26 + 9 + 9.
     assert_eq!(node.engine.stats().dropped.malformed, 85);
     // Packets have no length field, so only Totem can notice a short last fragment. Here, fragment number `short` loses
     // its last `cut` bytes.
@@ -167,7 +167,8 @@ fn b75_spoofed_links_and_addresses_are_dropped() {
         }
     }
     assert_eq!((engine.poll_control(), engine.poll_event()), (None, None));
-    // The first loop sent 4 packets for 255 links from 2 addresses, and the second 3 packets from 3 addresses.
+    // The first loop sent each of 4 packets for 255 links from 2 addresses. The second loop sent each of 3 packets from
+    // 3 addresses.
     assert_eq!((engine.stats().links, engine.stats().dropped.unlisted), (before, 4 * 255 * 2 + 9));
 }
 
@@ -197,7 +198,7 @@ fn b77_unfinished_frames_use_bounded_memory_and_expire() {
 }
 
 #[test]
-fn a_fragment_does_not_join_the_next_frame_with_its_number() {
+fn a_stale_fragment_is_not_added_to_a_later_frame_with_the_same_sequence_number() {
     let mut node = Node::new(2);
     assert_eq!(node.receive(&fragment(1, 2, 2, b"old")), Ok(None));
     (2..=u16::MAX)
@@ -221,7 +222,7 @@ fn replayed_sequence_numbers_block_new_frames_only_until_the_next_ping() {
 }
 
 #[test]
-fn scripts_reach_reassembly_deduplication_and_rejection() {
+fn a_random_fuzz_script_exercises_reassembly_deduplication_and_rejection() {
     let states =
         std::iter::successors(Some(1_u32), |state| Some(state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223)));
     let seen = harness::run(&states.map(|state| (state >> 24) as u8).take(50_000).collect::<Vec<_>>());

@@ -6,7 +6,8 @@
  *   left SECONDS NODE                     the node of another observer has left the ring
  *
  * A number on standard input makes it send that many probes over cpg, four per second. A probe that gets
- * CS_ERR_TRY_AGAIN is sent later, and the wait counts as delay. It exits when its input ends or its daemon is gone.
+ * CS_ERR_TRY_AGAIN is sent later, and the wait counts as delay. The program exits when its input ends or its daemon is
+ * gone.
  */
 #include <corosync/cpg.h>
 #include <corosync/quorum.h>

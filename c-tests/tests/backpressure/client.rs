@@ -47,7 +47,7 @@ pub fn group<'a, const N: usize>(lab: &'a Lab, api: Api, name: &str, nodes: [usi
     for client in &mut clients {
         crate::until(lab, "the join succeeds", || client.run("join").result == CS_OK);
     }
-    // An evs join is local and takes effect at once.
+    // Only cpg clients must wait for each other's joins: an evs join is local and takes effect at once.
     for client in clients.iter_mut().filter(|_| api == Api::Cpg) {
         client.until("all have joined", |state| state.members == N as u64);
     }
@@ -119,7 +119,7 @@ impl<'a> Client<'a> {
         assert_eq!((state.received, state.failure), (count, 0), "{}", crate::logs(self.lab));
     }
 
-    /// Waits until the client has had only refused sends for 200 ms, and returns its state.
+    /// Waits until the client's sends are refused and none has succeeded for 200 ms, and returns its state.
     #[track_caller]
     pub fn is_refused(&mut self) -> State {
         let (mut first, mut since) = (self.state(), Instant::now());

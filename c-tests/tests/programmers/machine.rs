@@ -64,7 +64,7 @@ fn case_api_11_a_channel_survives_a_restore_and_reports_the_holders_departure() 
 }
 
 #[test]
-fn an_update_of_another_replica_is_a_change_and_a_read_is_none() {
+fn wait_for_change_returns_after_an_update_by_another_replica_but_not_after_a_read() {
     let Some(lab) = cluster() else { return };
     let ((first, _), (second, _)) = (join(&lab, 1), join(&lab, 2));
     assert_eq!([&first, &second].map(|replica| replica.wait_until_ready(TIMEOUT)), [Ok(()), Ok(())]);

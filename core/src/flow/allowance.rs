@@ -14,9 +14,11 @@ const INITIAL: u64 = 256 * 1024;
 /// The most bytes that a client which connects during a hold may take from the shared allowance, which the node keeps
 /// for all such clients together.
 const CREDIT: u64 = 16 * 1024;
-/// This many full allowances fit between the soft and the hard limit of a backlog.
+/// The capacity of an allowance is chosen so that this many senders can spend a full one before a backlog grows from
+/// its soft to its hard limit.
 const SENDERS: u64 = 64;
-/// A stopped sender that tries again within this time is assumed to have been waiting in between.
+/// If a stopped sender tries again within this time, it is assumed to have been waiting in between, and its allowance
+/// does not grow for that time.
 const RETRY_GAP_MAX: Span = Span::from_millis(500);
 
 /// The bytes that one sender may send in spite of blocking holds.
@@ -45,7 +47,7 @@ impl Allowance {
     }
 
     /// Whether the allowance covers a message of `bytes`. A shortfall is taken from `shared` if both `shared` and the
-    /// credit suffice for all of it. If the message is not covered, the sender counts as waiting.
+    /// credit suffice for all of it. If the message is not covered, the sender counts as stopped.
     pub fn covers(&mut self, bytes: u64, shared: &mut Allowance, now: Instant) -> bool {
         self.refill(now);
         shared.refill(now);
@@ -66,8 +68,8 @@ impl Allowance {
         (self.bytes, self.stopped) = (self.bytes.saturating_sub(bytes), false);
     }
 
-    /// Adds the growth since the last update. Time spent blocked adds nothing, because a blocked sender would otherwise
-    /// keep filling the backlog at the rate of a light one.
+    /// Adds the growth since the last update. The time that a stopped sender spends waiting adds nothing, because that
+    /// sender would otherwise keep filling the backlog at the rate of a light one.
     #[inline]
     fn refill(&mut self, now: Instant) {
         let elapsed = self.updated.replace(now).map_or(Span(0), |before| now.since(before));

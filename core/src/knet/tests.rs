@@ -1,6 +1,6 @@
 //! Tests of the knet engine: two engines are joined by two simulated links with adjustable MTU, delay and loss.
 //!
-//! A status frame is an evensong extension of Totem, which members exchange while the token is late.
+//! Status frames are an evensong extension of Totem. Members exchange them while the token is late.
 
 mod quality;
 
@@ -218,7 +218,7 @@ fn a_status_frame_with_sequence_number_0_bypasses_the_duplicate_filter() {
 }
 
 #[test]
-fn a_status_frame_does_not_hide_a_retransmitted_token() {
+fn a_retransmitted_token_takes_all_links_even_after_a_status_frame() {
     let mut pair = Pair::new(Policy::Passive);
     assert_eq!([&b"token"[..], &status(), b"token"].map(|frame| pair.send(2, frame).len()), [1, 2, 2]);
 }
@@ -256,7 +256,7 @@ fn a_new_black_hole_is_found_while_large_frames_are_sent() {
 }
 
 #[test]
-fn a_link_that_carries_only_pings_gets_a_backup_before_it_is_marked_unusable() {
+fn data_also_takes_a_second_link_while_a_link_that_carries_only_pings_is_still_up() {
     let mut pair = Pair::new(Policy::Passive);
     pair.path_mtu[0] = 300;
     pair.send(0, &[1; 1000]);

@@ -72,7 +72,7 @@ impl Golden {
         for line in text.lines().skip(2) {
             golden.line(line, &mut place);
         }
-        // The last field may belong to a message that continues in the next frame.
+        // If a message continues in the next frame, its last annotated field can extend beyond the end of this one.
         golden.covered.truncate(golden.bytes.len());
         golden
     }

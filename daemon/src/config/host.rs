@@ -82,8 +82,8 @@ impl Host {
         Host { look_up: Some(look_up), ..self }
     }
 
-    /// Enables the extra checks of `-t`, which reports the unresolved names and missing addresses that a starting
-    /// daemon would wait for.
+    /// Enables the extra checks of `evensongd -t`, which reports the unresolved names and missing addresses that a
+    /// starting daemon would wait for.
     pub fn verifying(self) -> Host {
         Host { is_verifying: true, ..self }
     }

@@ -1,7 +1,7 @@
 //! Reads the users and groups that may connect in addition to root, from `uidgid` sections and the files in `uidgid.d`.
 //!
-//! That directory is next to the configuration file. Files whose names mark them as backups are ignored. A file with an
-//! error is reported and grants nothing, but the daemon still starts, whereas corosync would not.
+//! That directory is next to the configuration file. Files whose names mark them as backups are ignored. A file in that
+//! directory that has an error is reported and grants nothing, but the daemon still starts, whereas corosync would not.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,7 +19,8 @@ const BACKUP_MARKERS: &[&str] = &[".rpmsave", ".rpmnew", ".rpmorig", ".dpkg-", "
 /// Maximum number of files read from the directory.
 const FILES_MAX: usize = 1000;
 
-/// Reads the `uidgid` sections of the main file. An error in these does prevent the start.
+/// Reads the `uidgid` sections of the main file. Unlike an error in `uidgid.d`, an error in these sections prevents the
+/// start.
 pub fn sections(root: &Section, problems: &mut Problems) -> Access {
     let mut access = Access::default();
     for section in root.all("uidgid") {

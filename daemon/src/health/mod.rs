@@ -59,8 +59,9 @@ use crate::net::{Transport, TransportKind};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The delay of a review after an event. A client's query also causes a review if the last one is at least this old.
 const SOON: Duration = Duration::from_millis(100);
-/// The number of node pairs (the square of the node count) that delays a review by one `SOON`. Large clusters wait
-/// longer, because the cost of a review and of an exchange of summaries grows with the number of pairs.
+/// The delay of a review after an event is `SOON` times the number of node pairs (the square of the node count) divided
+/// by this value, and at least `SOON`. Large clusters wait longer, because the cost of a review and of an exchange of
+/// summaries grows with the number of pairs.
 const PAIRS_PER_SOON: usize = 1024;
 /// A summary in which only measurements have changed is sent at most this often.
 const REFRESH: Duration = Duration::from_secs(5);
@@ -68,7 +69,7 @@ const REFRESH: Duration = Duration::from_secs(5);
 const PAUSE_MEMORY: Duration = Duration::from_secs(600);
 /// Shorter stalls are not recorded in the history, because a long token visit can cause them.
 const STALL_MIN: Duration = Duration::from_millis(500);
-/// The minimum time for which a received packet counts as evidence.
+/// A received packet counts as evidence for at least this long, however short the ping interval is.
 const FRESH_MIN: Duration = Duration::from_secs(3);
 
 fn duration(span: Span) -> Duration {
@@ -236,7 +237,7 @@ impl Health {
         self.hurry(now);
     }
 
-    /// Records the state of a node, as shown by a membership frame from it.
+    /// Records what a membership frame shows about the state of its sender `node`.
     pub fn on_sign(&mut self, node: NodeId, sign: Sign, now: Instant) {
         self.peers.on_sign(node, sign, now);
     }

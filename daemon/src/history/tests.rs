@@ -26,7 +26,7 @@ fn wait_for(what: &str, mut done: impl FnMut() -> bool) {
 }
 
 #[test]
-fn version_1_stays_readable_and_ignores_later_fields() {
+fn version_1_stays_readable_and_unknown_fields_are_ignored() {
     let json = r#"{"time_ms":5,"node":2,"event":"stall","text":"a\nb","duration_ms":700,"cause":"silent","charged":[3],"link":1}"#;
     let line = format!("evh1 22c8d48b {json}\n");
     let (cause, duration_ms) = (Some("silent".to_owned()), Some(700));
@@ -118,7 +118,7 @@ fn files_merge_by_time_and_show_how_a_run_ended() {
 }
 
 #[test]
-fn a_crash_that_the_sentinel_recorded_is_shown_once_and_a_later_reset_too() {
+fn a_crash_that_the_sentinel_recorded_is_shown_once_and_hides_no_later_host_reset() {
     let dir = tempfile::tempdir().expect("a directory");
     let start = |time, boot: &str| Record { boot: Some(boot.to_owned()), ..record(1, time, event::START, "") };
     let crash = |time| record(1, time, event::CRASH, "recorded");
@@ -130,11 +130,12 @@ fn a_crash_that_the_sentinel_recorded_is_shown_once_and_a_later_reset_too() {
 }
 
 #[test]
-fn case_vm_4_the_events_of_a_paused_guest_are_placed_by_the_rings() {
+fn case_vm_4_the_clock_of_a_paused_guest_is_corrected_from_rings_that_other_nodes_recorded() {
     let dir = tempfile::tempdir().expect("a directory");
     let ring =
         |node, second: u64, id: &str| record(node, 1000 * second, event::MEMBERSHIP, &format!("Ring {id}, some"));
-    // Node 3 and its clock are paused from second 10 to second 70. The other nodes remove it meanwhile.
+    // Node 3 and its clock are paused from second 10 to second 70, so its later timestamps are 60 s behind. The other
+    // nodes remove it during the pause.
     for node in [1, 2] {
         let records = [ring(node, 1, "1.8"), ring(node, 20, "1.c"), ring(node, 80, "1.10"), ring(node, 95, "1.14")];
         fs::write(dir.path().join(format!("history_{node}")), lines(&records)).expect("writable");

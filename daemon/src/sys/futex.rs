@@ -1,8 +1,8 @@
 //! A futex wait that another thread can cancel, even if the futex is in a file that has since been truncated and so
 //! can no longer be woken.
 //!
-//! Cancelling zeroes the timeout and then signals the thread. A wait that the kernel has begun is interrupted, and
-//! any later one reads the zero, so no cancellation is lost.
+//! Cancelling zeroes the timeout and then signals the thread. The signal interrupts a wait that the kernel has begun,
+//! and any later wait returns at once because its timeout is zero, so no cancellation is lost.
 
 use std::io;
 use std::os::unix::thread::JoinHandleExt;
@@ -11,8 +11,8 @@ use std::thread::JoinHandle;
 
 use nix::sys::signal::{sigaction, SaFlags, SigAction, SigHandler, SigSet, Signal};
 
-/// The signal that interrupts a wait. It is ignored by default, so the empty handler changes nothing if another process
-/// sends it.
+/// The signal that interrupts a wait. A process ignores this signal by default, so installing an empty handler does not
+/// change what happens when another process sends it.
 const INTERRUPT: Signal = Signal::SIGURG;
 
 /// A `timespec` that can be zeroed while it is in use.
@@ -42,7 +42,7 @@ impl Timeout {
         unsafe { libc::syscall(libc::SYS_futex, word.as_ptr(), libc::FUTEX_WAIT, expected, std::ptr::from_ref(self)) };
     }
 
-    /// Ends the current and all later waits of `thread` with this timeout.
+    /// Ends the current wait of `thread`, and makes all later waits that use this `Timeout` return at once.
     pub fn cancel(&self, thread: &JoinHandle<()>) {
         self.seconds.store(0, SeqCst);
         // SAFETY: the borrowed handle keeps the thread id valid.

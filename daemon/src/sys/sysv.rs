@@ -14,7 +14,8 @@ pub struct Segment(pub i32);
 pub struct SemaphoreSet(pub i32);
 
 impl Segment {
-    /// Finds the segment with this key. It passes size 0, so not even the key `IPC_PRIVATE` creates a segment.
+    /// Finds the segment with this key. Not even the key `IPC_PRIVATE` creates one, because the call passes size 0 and
+    /// the kernel creates no empty segment.
     pub fn find(key: u32) -> Result<Segment> {
         // SAFETY: takes no pointer.
         Errno::result(unsafe { libc::shmget(key as libc::key_t, 0, 0) }).map(Segment)
@@ -38,7 +39,8 @@ impl Segment {
 }
 
 impl SemaphoreSet {
-    /// Finds the set with this key. It asks for 0 semaphores, so not even the key `IPC_PRIVATE` creates a set.
+    /// Finds the set with this key. Not even the key `IPC_PRIVATE` creates one, because the call asks for 0 semaphores
+    /// and the kernel creates no empty set.
     pub fn find(key: u32) -> Result<SemaphoreSet> {
         // SAFETY: takes no pointer.
         Errno::result(unsafe { libc::semget(key as libc::key_t, 0, 0) }).map(SemaphoreSet)

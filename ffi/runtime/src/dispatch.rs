@@ -1,8 +1,8 @@
 //! The dispatch loop of every library: takes events from a connection and runs the client's callbacks.
 //!
-//! A thread may be cancelled while it waits, and a callback may leave through `pthread_exit` or `longjmp`. So the frame
-//! of [`dispatch`] has no destructor and no `catch_unwind`, and holds no lock. Everything that needs cleanup is in a
-//! [`Dispatch`], which lives in thread-local storage (see `slots.rs`).
+//! A thread may be cancelled while it waits, and a callback may leave through `pthread_exit` or `longjmp`. So the stack
+//! frame of [`dispatch`] has no destructor and no `catch_unwind`, and holds no lock. Everything that needs cleanup is
+//! in a [`Dispatch`], which lives in thread-local storage (see `slots.rs`).
 
 use std::ffi::c_int;
 use std::os::fd::RawFd;
@@ -16,7 +16,7 @@ use crate::{guard_quick, Handles, Pinned};
 
 /// The object behind a handle, as a source of callbacks.
 pub trait Source: Sized + 'static {
-    /// Whether [`Source::call_for`] must see the events in order even if several threads dispatch. It then
+    /// Whether [`Source::call_for`] must see the events in order even if several threads dispatch. If so, `call_for`
     /// runs under the connection's event lock and must not wait for the daemon.
     const ORDERED: bool = false;
     /// The events of the library's service.
@@ -116,7 +116,7 @@ impl<S: Source> Dispatch<S> {
     }
 
     /// Advances the call under the panic guard. The wait and the callback must run outside that guard. They do so even
-    /// if this function is inlined into `dispatch`, because the guard covers only the calls made inside it.
+    /// if this function is inlined into `dispatch`, because the guard covers only the closure that is passed to it.
     #[inline]
     fn step(&mut self) -> Step<S::Call> {
         let mut step = Step::Return(Status::Library);

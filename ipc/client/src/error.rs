@@ -9,11 +9,12 @@ use crate::{Loss, Wait};
 /// The result of this crate's calls.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Why a call has failed. Only after [`Error::UnknownOutcome`] may a replica's update still take effect.
+/// Why a call has failed. A replica's failed update can still take effect only if the error is
+/// [`Error::UnknownOutcome`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// No daemon listens on this socket. Corosync does not serve this crate.
+    /// No daemon listens on this socket. This crate cannot connect to corosync.
     #[error("cannot connect to {0:?}: start evensongd, or set EVENSONG_RUN_DIR to its run directory")]
     NoDaemon(PathBuf),
     /// The daemon is too old or too new for this crate.
@@ -27,8 +28,8 @@ pub enum Error {
     Disconnected,
     /// The local daemon has not answered a call or accepted a message in time. No message was sent. But if the call was
     /// to set or remove a key, a frozen daemon may still do that when it resumes. A replica from
-    /// [`Replica::join`](crate::Replica::join) also returns this error for each [`Wait`] that `NoQuorum` does not
-    /// cover.
+    /// [`Replica::join`](crate::Replica::join) also returns this error instead of `Unavailable`, for any [`Wait`] that
+    /// `NoQuorum` does not cover.
     #[error(
         "timed out waiting for the local daemon or its ring: check `evensong status`; \
          for a replica, Replica::status names what it waits for"
@@ -68,7 +69,8 @@ pub enum Error {
          node that may have newer updates; Replica::status says which. Do not restart the running replicas"
     )]
     NoQuorum,
-    /// The application has refused this loss, and the replica has left its group. The replica's state is unchanged.
+    /// The application has refused to accept this loss of updates, and the replica has left its group. The replica's
+    /// state is unchanged.
     #[error("the replica has stopped, because {0}")]
     Lost(Box<Loss>),
     /// The configuration does not say how many nodes there are, so a replica cannot recognize a majority.

@@ -56,14 +56,15 @@ pub struct Group {
 }
 
 impl Group {
-    /// Joins the group with this name of up to 128 bytes, which exists while it has members.
+    /// Joins the group with this name, which may have up to 128 bytes. A group exists as long as it has members.
     ///
-    /// Waits while the ring changes, and until the messages of an earlier handle that was dropped have been sent.
+    /// Waits while the ring changes. If this process has dropped an earlier handle of the group, the call also waits
+    /// until that handle's messages have been sent.
     pub fn join(daemon: &Daemon, name: impl AsRef<[u8]>) -> Result<Group> {
         Group::connect(daemon, name.as_ref())?.enter(0)
     }
 
-    /// Connects to the daemon. This is the first half of a join, which the other members do not see.
+    /// Connects to the daemon. This is the first half of a join, and the other members notice nothing yet.
     pub(crate) fn connect(daemon: &Daemon, name: &[u8]) -> Result<Group> {
         let name = group_name(name)?;
         let connection = daemon.connect(Service::Cpg)?;
@@ -93,8 +94,9 @@ impl Group {
         self.sender.clone()
     }
 
-    /// As [`Sender::send`]. The group cannot receive during the call, so it returns [`Error::Unread`] if the send is
-    /// blocked by its own unread events. By default, that happens at 256 MiB of unread events.
+    /// As [`Sender::send`]. This handle cannot receive during the call, so the call returns [`Error::Unread`] instead
+    /// of waiting if the handle's own unread events block the send. By default, that happens at 256 MiB of unread
+    /// events.
     #[inline]
     pub fn send(&self, message: &[u8]) -> Result<()> {
         if self.sender.offer(message)? {
@@ -172,7 +174,7 @@ impl Group {
 
 impl Drop for Group {
     fn drop(&mut self) {
-        // A remaining `Sender` would otherwise keep a member in the group that never receives.
+        // A remaining `Sender` would otherwise keep this process in the group, although it can no longer receive.
         self.sender.shut_down();
     }
 }

@@ -80,7 +80,7 @@ pub struct Change {
 }
 
 impl Map {
-    /// The configuration, with the state under `runtime.`.
+    /// The configuration map. It also has the daemon's current state, in the keys that start with `runtime.`.
     pub fn configuration(daemon: &Daemon) -> Result<Map> {
         Map::open(daemon, 0)
     }
@@ -114,7 +114,7 @@ impl Map {
         Ok(matches!(self.ask(Request::Delete { key: checked(key)? })?, Reply::Done))
     }
 
-    /// The keys that start with `prefix`. Keys that change meanwhile may be missing.
+    /// The keys that start with `prefix`. Keys that change during the call may be missing.
     pub fn entries(&self, prefix: &str) -> Result<BTreeMap<String, Value>> {
         let Reply::Answer(Answer::Iteration { iteration }) =
             self.ask(Request::IterationStart { prefix: checked(prefix)? })?
@@ -129,7 +129,8 @@ impl Map {
         Ok(entries)
     }
 
-    /// The changes of the keys that start with `prefix`, from now on. Statistics report only added and removed keys.
+    /// The changes of the keys that start with `prefix`, from now on. A watch on the statistics reports only added and
+    /// removed keys.
     pub fn watch(&self, prefix: &str) -> Result<Watch<Change>> {
         let map = Map::open(&self.daemon, self.number)?;
         map.ask(Request::TrackAdd { key: checked(prefix)?, events: TRACK_ALL_BY_PREFIX, mark: 0 })?;

@@ -3,8 +3,8 @@
  *
  * The sender floods until it is killed. Every member prints "joined". It prints "warm" once it has received messages
  * for WARM_UP_SECONDS, and at least MESSAGES of them. It then prints the delivery rate of the next SECONDS as JSON, and
- * keeps reading. Unlike ringbench, it does not wait for queued messages to drain, which takes many seconds on a slow
- * link.
+ * keeps reading. Unlike ringbench, cpgflood does not wait for queued messages to drain, which takes many seconds on a
+ * slow link.
  */
 #include "bench.h"
 #include <corosync/cpg.h>

@@ -6,9 +6,10 @@ use super::report::{Report, Reports};
 use super::view::{Cluster, View};
 use crate::Member;
 
-/// The initial timeout for further reports once there are enough to form a view. The state machine treats a member that
-/// is left out as departed, and that member later needs a snapshot. So this must be much longer than the scheduling
-/// delays on a busy host.
+/// How long a replica waits for further reports once there are enough to form a view. `protocol` doubles this time when
+/// a member that was left out proves to be merely slow. The state machine treats a member that is left out as departed,
+/// and that member later needs a snapshot. So the timeout must be much longer than the scheduling delays on a busy
+/// host.
 pub const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]

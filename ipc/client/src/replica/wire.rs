@@ -8,8 +8,9 @@ use super::version::{Epoch, Position, Version};
 const VERSION: u8 = 1;
 /// Bytes in front of an update.
 pub const UPDATE_HEADER: usize = 10;
-/// Encodes `Report::witnessed == None`, so that an extension can follow. It is later than any log, so a replica of
-/// release 0.3.0 never counts it as evidence that a log is complete.
+/// Stands for `Report::witnessed == None`, since the field cannot be omitted if an extension follows. A witnessed rank
+/// is evidence that a log is complete only if the log has reached that rank. No log reaches this one, so a replica of
+/// release 0.3.0 never counts it as evidence.
 const NOT_WITNESSED: Rank =
     Rank { epoch: Epoch { ring: u64::MAX, count: u64::MAX }, position: Position { index: u64::MAX, digest: 0 } };
 
@@ -27,12 +28,12 @@ pub enum Frame<'a> {
     Request,
     /// Type 6: a part of the snapshot.
     Chunk { total: u64, offset: u64, data: &'a [u8] },
-    /// Type 7: why the donor has no snapshot.
+    /// Type 7: why the donor, the member that is to send its state, has no snapshot.
     Failure(&'a [u8]),
     /// Type 8: starts a view.
     Restart,
-    /// Type 8 with the field 1: forms the view from the reports so far. A silent replica of release 0.3.0 reads it as
-    /// `Restart`, and so does not form a view of its own when it resumes.
+    /// Type 8 with the field 1: forms the view from the reports so far. Release 0.3.0 reads it as `Restart`. So if a
+    /// replica of that release was left out as silent, it does not form a view of its own when it resumes.
     Close,
 }
 

@@ -59,8 +59,9 @@ pub fn decode<T: Field>(bytes: &[u8], order: Order) -> Result<T, DecodeError> {
     Ok(value)
 }
 
-/// Makes a request of any size. `call` sends one record (kind, body) and returns the body of a successful reply.
-/// No other call may use the connection meanwhile.
+/// Makes a request, in several parts if it exceeds `PART_MAX`. Returns `CS_ERR_NO_RESOURCES` if it exceeds
+/// `REQUEST_MAX`. `call` sends one record (kind, body) and returns the body of a successful reply. No other call may
+/// use the connection meanwhile.
 pub fn exchange(
     request: &Request,
     mut call: impl FnMut(u16, &[u8]) -> Result<Vec<u8>, Status>,

@@ -24,8 +24,8 @@ pub struct Plan {
     pub after: u64,
     /// How long the fault lasts.
     pub lasts: u64,
-    /// A second host that fails, and the protocol event that triggers it. The trigger is armed when the first fault
-    /// begins.
+    /// A second host that fails, and the protocol event that triggers its failure. The trigger is armed when the first
+    /// fault begins.
     pub second: Option<(usize, Trap)>,
     /// A host whose daemon is killed and restarted beforehand, so that frames of an earlier incarnation exist.
     pub restarted: Option<usize>,

@@ -12,8 +12,8 @@ use crate::world::World;
 /// How many status frames of daemons are kept.
 const KEPT: usize = 64;
 
-/// A sample of the frames that were sent, also of those that were lost. Each has its destination host, or `None` if it
-/// was sent to all.
+/// A sample of the status frames that were sent, including frames that the network then lost. Each has its destination
+/// host, or `None` if it was sent to all.
 #[derive(Debug)]
 pub struct Replays {
     is_recording: bool,
