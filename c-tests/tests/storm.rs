@@ -2,13 +2,13 @@
 //!
 //! A round injects a few faults and then repairs everything. The nodes must then form one stable ring and report the
 //! same members, votes and groups. Members of cpg and evs send throughout, and their deliveries are compared: a member
-//! that stayed must have missed nothing. No daemon may exit by itself. The memory of one daemon, the "survivor", may
-//! grow only a little after a warm-up.
+//! that stayed in its group must have missed no message. No daemon may exit by itself. The memory of one daemon, the
+//! "survivor", may grow only a little after a warm-up.
 //!
 //! `make test` runs a fixed number of rounds beside other tests, so it does not check how fast a ring forms; the
 //! simulator does. `make soak` has the machine to itself and sets `EVENSONG_STORM_SECONDS=1800`. A storm then lasts
-//! half an hour, and each ring must form within the time that follows from the timeouts. Set `EVENSONG_SEED` for a
-//! different sequence of faults.
+//! half an hour, and each ring must form within `SETTLE`, or twice that in the storm of partitions. Set `EVENSONG_SEED`
+//! for a different sequence of faults.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -74,7 +74,8 @@ struct Storm {
     lab: Lab,
     dice: Dice,
     began: Instant,
-    /// The cpg group and the evs group. The two members on a node have the same number in both.
+    /// The cpg group and the evs group. Each node has one member in each group, and these two have the same member
+    /// number.
     groups: [Group; 2],
     /// The numbers of the members whose daemon is still running.
     present: Vec<usize>,

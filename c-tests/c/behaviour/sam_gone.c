@@ -57,7 +57,10 @@ static int marked(void)
 	return 0;
 }
 
-/* The first instance only waits. It is restarted once the daemon is dead, and the second instance makes the calls. */
+/*
+ * The first instance of the process only waits. libsam restarts it once the daemon is dead, and the second instance
+ * makes the calls.
+ */
 static int with_quorum(void)
 {
 	if (start(0, SAM_RECOVERY_POLICY_QUORUM_RESTART) == 2) {

@@ -239,8 +239,8 @@ static void leak_iterations(struct conn *conn)
 
 /*
  * The client shuts down its socket but keeps the memory mapped, and keeps advancing the tail of a ring buffer that is
- * full of valid requests. The daemon may still process the requests that were queued at the shutdown, which is at most
- * one ring buffer, and must then close the connection.
+ * full of valid requests. The daemon may still process the requests that were queued at the shutdown. They fill at most
+ * one ring buffer, and the daemon must then close the connection.
  */
 static void after_shutdown(struct conn *conn)
 {

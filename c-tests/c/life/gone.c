@@ -12,9 +12,9 @@
  *   evs        waiting in evs_dispatch
  *   later      nothing; it makes its next call after a line on standard input
  *
- * It prints "ready", and then "gone CODE" with the error of the call that noticed the daemon's death. It checks that
- * the other calls fail too, finalizes, waits for a new daemon, sends itself a message, and prints "again". It exits
- * with 0 if all checks passed.
+ * The program prints "ready", and then "gone CODE" with the error of the call that noticed the daemon's death. It
+ * checks that the other calls fail too, finalizes, waits for a new daemon, sends itself a message, and prints "again".
+ * It exits with 0 if all checks passed.
  */
 #include <corosync/cpg.h>
 #include <corosync/evs.h>

@@ -9,7 +9,7 @@ use super::queue::Queue;
 use crate::run::Run;
 use crate::wire::frame::{Mcast, MCAST_HEADER, SAFE};
 
-/// The two send queues.
+/// The two send queues. They pack messages into *payloads*, each of which is the content of one frame.
 #[derive(Debug)]
 pub struct Outbox {
     /// Client messages.
@@ -76,7 +76,7 @@ impl Outbox {
         self.sync.flush();
     }
 
-    /// How many frames to send in a token visit of about `frames` frames and `bytes` bytes, so that it ends at a
+    /// How many frames to send in a token visit of about `frames` frames and `bytes` bytes, so that the visit ends at a
     /// message boundary. `None` during synchronization, or if synchronization messages that are still queued fill the
     /// visit. See [`Queue::visit`].
     pub fn fit(&self, frames: u32, bytes: u64) -> Option<u32> {
@@ -84,8 +84,8 @@ impl Outbox {
         (sync < frames && !self.syncing).then(|| sync + self.regular.visit(frames - sync, bytes, self.full_frame()))
     }
 
-    /// Removes up to `most` frames, and returns them and whether they are safe. `first` is the header of the first
-    /// frame.
+    /// Removes up to `most` frames, and returns them and whether they need safe delivery. `first` is the header of the
+    /// first frame.
     pub fn pop(&mut self, first: Mcast, most: usize, env: &Env) -> Option<(Run, bool)> {
         let (mut waiting, regular) = match self.sync.pop(most) {
             Some(waiting) => (waiting, false),

@@ -1,8 +1,8 @@
 //! The *terms* of a ring with fast membership: the two timeouts that its members have agreed on, and derived times.
 //!
 //! Members give each other *promises*: "until this time, I will not be quorate in a ring without you". A node relies on
-//! the promises that it holds, its *lease*, for slightly less time than they bind their makers. That guard time lets it
-//! give up quorum before the others remove it. See `membership` for the protocol.
+//! the promises that it holds, its *lease*, for slightly less time than they bind their makers. The difference, the
+//! *guard time*, lets it give up quorum before the others remove it. See `membership` for the protocol.
 
 use crate::config::{FailureConfig, Inherited, NodeConfig};
 use crate::time::Span;
@@ -54,7 +54,8 @@ impl Terms {
     }
 
     /// When the token's last renewal of the lease is this old, status frames take over. This time covers two holds,
-    /// because the token proves promises only from the visit before the last.
+    /// because each visit proves only promises that count from the previous visit. On an idle ring, that earlier visit
+    /// is up to two holds old by the time of the next renewal.
     pub fn late(self) -> Span {
         self.hold() * 2 + self.ticks(1)
     }
@@ -64,7 +65,8 @@ impl Terms {
         self.timeout < self.stall_limit
     }
 
-    /// The time that a node has to react to the expiry of its lease. Giving up quorum may take half of it.
+    /// The time that a node has to react to the expiry of its lease. The node must have given up quorum within the
+    /// first half of that time.
     pub fn margin(self) -> Span {
         self.ticks(1).max(MARGIN_MIN)
     }
@@ -94,7 +96,7 @@ mod tests {
 
     /// A lease is shorter than its promise by the margin of 200 ms, and by 1 % for the difference of the clock rates.
     #[test]
-    fn the_rest_of_a_promise_keeps_the_whole_margin() {
+    fn the_whole_margin_is_deducted_even_from_a_short_promise() {
         let terms = Terms { timeout: Span::from_millis(8000), stall_limit: Span::from_millis(8000) };
         let leases = [8000, 1000, 150].map(|ms| terms.lease_of(Span::from_millis(ms)));
         assert_eq!(leases, [7720, 790, 0].map(Span::from_millis));

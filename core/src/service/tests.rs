@@ -145,7 +145,8 @@ fn cfg_samples() -> Vec<Sample> {
     messages.map(|(message, numbers)| sample(Any::Cfg(message.clone()), numbers, |out| message.encode(out))).into()
 }
 
-/// All messages of votequorum, except the device's extra information and the report after a nodeinfo.
+/// All messages of votequorum, except the device's extra information and evensong's trailer (`Report`) of a nodeinfo
+/// message.
 fn vote_samples() -> Vec<Sample> {
     let node = NodeId(0x0102_0304);
     let (short, long) = (b"QDEV".to_vec(), vec![b'x'; votequorum::DEVICE_NAME_MAX]);
@@ -174,7 +175,8 @@ fn samples() -> Vec<Sample> {
 fn swapped(sample: &Sample) -> Vec<u8> {
     let mut bytes = sample.bytes.clone();
     bytes[0..2].reverse();
-    // The length of the totempg group name is a small u16, so it is the larger of its two bytes in either order.
+    // The length of the totempg group name is a u16 below 256. One of its bytes is therefore 0, and the larger byte is
+    // its value in either byte order.
     let name = usize::from(bytes[2].max(bytes[3]));
     bytes[2..4].reverse();
     for (place, width) in [(0, 4), (8, 4)].iter().chain(&sample.numbers) {
@@ -185,7 +187,7 @@ fn swapped(sample: &Sample) -> Vec<u8> {
 }
 
 #[test]
-fn round_trips_in_both_orders_and_prefixes() {
+fn messages_round_trip_in_both_byte_orders_and_are_not_accepted_if_truncated() {
     for sample in samples() {
         for (bytes, order) in [(sample.bytes.clone(), Order::NATIVE), (swapped(&sample), OTHER)] {
             assert_eq!(decode_all(&bytes, order).as_ref(), Some(&sample.value));
@@ -250,7 +252,7 @@ fn old_downlists() {
     assert!(cpg::wire::decode(4, &message[..1559], Order::NATIVE).is_err());
 }
 
-/// Overwrites the integer at offset `at`, which includes the group header of 5 or 8 bytes.
+/// Overwrites the integer at offset `at`. The offset counts from the start of the group header, which has 5 or 8 bytes.
 fn with_u32(mut bytes: Vec<u8>, at: usize, value: usize) -> Vec<u8> {
     bytes[at..at + 4].copy_from_slice(&u32::try_from(value).expect("small").to_ne_bytes());
     bytes
@@ -279,8 +281,8 @@ fn counts_at_their_limits() {
     assert_eq!(fault(&with_u32(bytes, 8 + 40, 64)), Err(Fault::Value), "service id 64 must be rejected");
 }
 
-/// A later version of the announcement may be longer and have unknown flags. It is ignored only if its lowest
-/// compatible version is above this build's.
+/// A later version of the capability announcement may be longer and have unknown flags. It is ignored only if its
+/// lowest compatible version is above this build's.
 #[test]
 fn capabilities_of_later_versions() {
     let mut bytes = Vec::new();

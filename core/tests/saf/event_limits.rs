@@ -99,7 +99,7 @@ fn subscribing_compares_a_bounded_amount_of_retained_events() {
 }
 
 #[test]
-fn unsubscribing_passes_on_a_bounded_amount_of_events_and_reports_the_rest_as_lost() {
+fn unsubscribing_matches_a_bounded_number_of_unread_events_again_and_reports_the_rest_as_lost() {
     let mut rig = Rig::new(1);
     let everything = evt::Op::Subscribe { handle: CHANNEL, subscription: 2, filters: Vec::new() }.into();
     succeed(&mut rig, 0, &[open_channel(), subscribe(), everything, costly(3, (1 << 16) - 64)]);
@@ -112,7 +112,7 @@ fn unsubscribing_passes_on_a_bounded_amount_of_events_and_reports_the_rest_as_lo
 }
 
 #[test]
-fn a_node_has_about_4096_events_in_flight() {
+fn a_node_is_congested_once_about_4096_of_its_events_are_in_flight() {
     for alone_afterwards in [false, true] {
         let mut rig = Rig::new(3);
         succeed(&mut rig, 0, &[open_channel()]);

@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 
 use evensong_proto::Payload;
 
-/// The time for copying, counted from the start of the iteration. It is longer than the event loop's budget for serving
-/// requests, so only deliveries to many clients reach it.
+/// The time for copying, counted from the start of the iteration. The event loop stops serving requests before this
+/// time, so only deliveries to many clients use it up.
 const BUDGET: Duration = Duration::from_millis(20);
 /// Bytes copied between two readings of the clock.
 const CHECK_EVERY: u64 = 4 << 20;
-/// Counted for each copy in addition to its bytes.
+/// Each copy counts towards `CHECK_EVERY` with this many bytes in addition to its length.
 const OVERHEAD: u64 = 256;
 /// The least memory that a shared copy takes.
 const PAGE: u32 = 4096;

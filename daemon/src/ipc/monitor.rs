@@ -30,7 +30,8 @@ pub struct Monitor {
     watched: Vec<(ClientId, bool)>,
     /// When all readers in `watched` were last polled.
     polled: Option<Instant>,
-    /// The first reader whose backlog was not drained for lack of time. The next iteration starts there.
+    /// The first reader with a backlog that `report` reached after the copy budget was spent. The next iteration starts
+    /// there.
     resume_at: Option<ClientId>,
     /// The client id at which `report` starts in this iteration. Lower ids come last.
     first: u32,
@@ -77,7 +78,7 @@ impl Monitor {
         })
     }
 
-    /// Measures and reports the scheduled readers. `free`: the memory that is left for backlogs.
+    /// Measures and reports the scheduled readers. `free` is the memory that is left for backlogs.
     pub fn report(
         &mut self,
         clients: &mut Clients,

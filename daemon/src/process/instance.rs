@@ -106,7 +106,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     #[test]
-    fn a_second_claim_names_the_first() {
+    fn a_second_claim_fails_with_the_pid_of_the_first() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let place = dir.path().join("deep/run");
         let mut first = Instance::claim(&place).expect("the directory is unclaimed");
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_in_the_way_is_named() {
+    fn the_error_names_a_file_that_is_in_place_of_the_directory() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let place = dir.path().join("file");
         std::fs::write(&place, "x").expect("it can be written");

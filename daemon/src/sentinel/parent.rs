@@ -33,8 +33,8 @@ impl Parent {
     pub fn has_exited(&self) -> bool {
         match self.fd() {
             Some(fd) => poll(&mut [PollFd::new(fd, PollFlags::POLLIN)], PollTimeout::ZERO) == Ok(1),
-            // The sentinel gets a new parent when the daemon's last thread begins to exit. The daemon's main thread
-            // stays listed until the daemon is reaped.
+            // The sentinel gets a new parent as soon as the daemon's last thread begins to exit, so the threads are
+            // counted too. One may remain, because the main thread stays listed in `/proc` until the daemon is reaped.
             None => getppid() != self.pid && threads(self.pid) <= 1,
         }
     }

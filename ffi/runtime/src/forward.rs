@@ -45,7 +45,8 @@ macro_rules! forward {
                 static TARGET: std::sync::OnceLock<usize> = std::sync::OnceLock::new();
                 let find = || SUCCESSOR.function(concat!(stringify!($name), "\0")).unwrap_or($name as *const () as usize);
                 let target = *TARGET.get_or_init(find) as *const ();
-                // SAFETY: both targets take these words, and return an enum of 32 bits.
+                // SAFETY: both possible targets take the handle and then these machine words, and return an enum of 32
+                // bits.
                 unsafe { std::mem::transmute::<*const (), Function>(target)($first $(, $word)*) }
             }
         };)*

@@ -20,7 +20,7 @@ impl Interrupt {
         Ok(Interrupt(flag))
     }
 
-    /// Sleeps, unless the user wants to stop.
+    /// Sleeps, but returns an error as soon as the user wants to stop.
     pub fn sleep(&self, seconds: f64) -> Result<(), String> {
         let end = Instant::now() + Duration::from_secs_f64(seconds);
         while Instant::now() < end {

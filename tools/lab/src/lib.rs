@@ -5,10 +5,11 @@
 //! processes and removes its files, also in a panic. If the caller is killed, the kernel ends its processes (`setpriv
 //! --pdeathsig`).
 //!
-//! `stage` finds the built files, `compile` builds C clients, `process` runs one program, `daemon` evensong's daemon,
-//! `corosync` Debian's, and `lab` clusters in network namespaces. `observer` times their membership changes, and `dice`
-//! is a seeded random number generator. `decoys` hides an installed corosync from all of them, and `stall` detects
-//! stalls of the host. `scenario` plays the fault scenarios of `evensong-contract` in a lab.
+//! `stage` finds the built files, and `compile` builds C clients. `process` runs one program, `daemon` runs evensong's
+//! daemon, `corosync` runs Debian's corosync, and `lab` runs clusters in network namespaces. `observer` times their
+//! membership changes, and `dice` is a seeded random number generator. `decoys` hides the files of an installed
+//! corosync from the tests of evensong, and `stall` detects stalls of the host. `scenario` plays the fault scenarios of
+//! `evensong-contract` in a lab.
 
 pub mod compile;
 pub mod corosync;
@@ -57,8 +58,8 @@ pub fn skipped(why: &str) {
     );
 }
 
-/// Writes a line to standard error, bypassing the capture of test output. A skipped test must not look like a passed
-/// one.
+/// Writes a line to standard error, bypassing the capture of test output. The harness would hide the line for a test
+/// that passes, and a skipped test would then look like a passed one.
 pub fn note(line: &str) {
     let name = test_name();
     // One write on a line of its own: other tests and the harness print at the same time.

@@ -79,7 +79,7 @@ pub struct World {
     pub clients_rng: Rng,
     /// Whether random faults are off: the fault phase is over, or the run has none.
     pub calm: bool,
-    /// Whether the clients have stopped sending and leaving.
+    /// Whether the clients no longer send new messages and no longer exit.
     pub quiet: bool,
     /// By host: whether the configuration file's nodelist has it.
     pub listed: Vec<bool>,
@@ -97,7 +97,7 @@ pub struct World {
     pub lives: u64,
     /// The first violation of an invariant.
     pub wrong: Option<Box<Wrong>>,
-    /// The host whose daemons record their calls from their next start.
+    /// The host whose calls into its node are recorded, from the next start of its daemon on.
     pub recorded_host: Option<usize>,
     /// The recordings of daemons that have ended.
     pub recordings: Vec<Recording>,
@@ -586,7 +586,8 @@ impl World {
         };
         let mut lens = requests.lens();
         lens.truncate(admission.executed);
-        // The node reads no payload of a burst that it delivers as a unit, so create those payloads here.
+        // `source` creates a payload only when the node reads it. The node reads none of a burst that it delivers as a
+        // unit, so create those payloads here.
         for &len in &lens[source.numbers.len()..] {
             source.create(len);
         }
@@ -622,7 +623,7 @@ impl World {
                     self.carry_out(at, Output::Send { to, frames });
                 }),
                 Output::BurstDeliver { to, node, pid, own } => {
-                    assert_eq!(own, to == self.clients[self.submitted.sender].id, "only the sender's copy is its own");
+                    assert_eq!(own, to == self.clients[self.submitted.sender].id, "`own` must mark the sender's copy");
                     burst.push((to, node, pid));
                 }
                 _ if !burst.is_empty() => panic!("BurstDeliver must be the last kind of output of a submission"),

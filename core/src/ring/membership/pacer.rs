@@ -43,8 +43,8 @@ impl Pacer {
     }
 
     /// Whether a round of status requests is due. If so, schedules the next at a random time in the last third of
-    /// `interval`. With fixed intervals, the loss of every other packet could hit every retransmission of the token but
-    /// no status.
+    /// `interval`. With fixed intervals, status frames could alternate with retransmissions of the token. A link that
+    /// loses every second packet could then drop all of those retransmissions and no status frame.
     pub fn take_poll(&mut self, interval: Span, now: Instant) -> bool {
         let due = self.next_poll <= now;
         if due {
@@ -102,7 +102,8 @@ mod tests {
         let (mut pacer, grace) = (Pacer::default(), Span(100));
         pacer.check_at(Instant(0));
         pacer.resume(grace, Instant(300));
-        // The token returned at once, so no check ran that would have cleared the grace period.
+        // The token returned at once, so no check has cleared the expired grace period. The next pause must get a new
+        // one anyway.
         pacer.check_at(Instant(900));
         pacer.resume(grace, Instant(7000));
         assert_eq!(pacer.grace(Instant(7000)), Some(Instant(7100)));

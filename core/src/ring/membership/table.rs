@@ -2,8 +2,8 @@
 //!
 //! A *promise* says: "until this time, I will not be quorate in a ring without you". The token renews the promises
 //! among all members, and status frames do so while it is late. The promises that a node holds are its *lease*. When
-//! they no longer rule out a quorum without the node, it gives up quorum ("steps down"). It counts each promise as
-//! shorter than its maker does, so that it steps down before the others can remove it.
+//! they no longer rule out a quorum without the node, it gives up quorum ("steps down"). The holder of a promise relies
+//! on it for less time than its maker keeps it, so that a node steps down before the others can remove it.
 //!
 //! The *watched ring* is the latest leased ring whose regular token has reached this node. The parent module defines
 //! the other terms. `Terms::ticks` defines the tick, and `Terms::promise` the full length of a promise.
@@ -28,12 +28,13 @@ use crate::votes::QuorumRule;
 use crate::wire::status::Incarnation;
 use crate::wire::token::Token;
 
-/// The longest time by which a status request to a member is postponed. It is shorter than any polling interval at the
-/// default tick, so it only matters with a short failure timeout.
+/// The longest time for which `Leases::ask` skips a member that has just answered or whose daemon hangs. With the
+/// default failure timeout, polls are further apart than this anyway, so the limit matters only with a short timeout.
 const REST_MAX: Span = Span::from_millis(125);
-/// Up to this many members are all polled at every tick.
+/// A node with up to this many other members polls all of them at every tick. See `Leases::slack` for larger rings.
 const FULL_RATE_MEMBERS: u64 = 16;
-/// Between its rounds of requests, a larger ring polls at most this many unresponsive members at each tick.
+/// In a large ring, between two full rounds of requests, a node polls at most this many unresponsive members at each
+/// tick.
 const FOLLOW_UPS: usize = 2;
 
 /// Another member of the watched ring. A removed member stays in the table until the new ring has synchronized.
@@ -149,8 +150,8 @@ impl Leases {
     pub fn on_visit(&mut self, token: &mut Token, reach: Reach, env: &Env) -> bool {
         let Some(terms) = self.terms else { return false };
         let is_productive = self.visits.record(token, env.me, reach, env.now);
-        // Only the node named as `withholder` clears that field, so this node takes over a value that names no active
-        // member.
+        // Only the node named as `withholder` clears that field, so the field would stay set if that node is no longer
+        // an active member. This node then puts its own id there.
         if token.withholder != NodeId(0) && !self.is_active(token.withholder) {
             token.withholder = env.me;
         }
@@ -164,7 +165,8 @@ impl Leases {
         self.visits.last().unwrap_or(self.since)
     }
 
-    /// The time from which the promises that the token has proved are counted.
+    /// The token has proved that all members have made a promise of full length since this time. Before the first such
+    /// proof, this is the time at which the token first arrived.
     #[inline]
     pub fn renewed(&self) -> Instant {
         self.visits.renewed().unwrap_or(self.since)
@@ -210,15 +212,15 @@ impl Leases {
         self.all().any(|(_, member)| member.rejected.is_some())
     }
 
-    /// Whether any of `nodes` was rejected for a failure, and not because it left, was omitted from the next ring, or
-    /// this node resigned.
+    /// Whether any of `nodes` was rejected for a failure. It is no failure if the member left, if it was omitted from
+    /// the next ring, or if this node resigned.
     pub fn has_failed(&self, nodes: &[NodeId]) -> bool {
         let is_planned = |cause: Cause| matches!(cause, Cause::Left | Cause::Omitted | Cause::Resigned);
         self.all().any(|(node, it)| nodes.contains(&node) && it.rejected.is_some_and(|cause| !is_planned(cause)))
     }
 
-    /// The members that do not answer, and the rejected ones that may still rely on this node's promise, which can
-    /// delay the next ring.
+    /// The members that do not answer, and the rejected ones that may still rely on this node's promise. Such a promise
+    /// can delay the next ring.
     pub fn unresponsive(&self, now: Instant) -> Vec<NodeId> {
         self.nodes(|member| match member.rejected {
             None => now.since(self.renewed()) > STALL && self.is_late(member, STALL, now),
@@ -231,8 +233,8 @@ impl Leases {
         self.all().filter(|(_, member)| selected(member)).map(|(node, _)| node).collect()
     }
 
-    /// Whether a member has not answered for `time`. Unless it has missed a request, the pause between the polling
-    /// rounds of a large ring does not count.
+    /// Whether a member has not answered for `time`. In a large ring, the pause between two rounds of requests is added
+    /// to `time`, unless the member has missed a request.
     pub fn is_late(&self, member: &Member, time: Span, now: Instant) -> bool {
         now.since(member.responses.answered())
             > time + if member.responses.is_missing() { Span::ZERO } else { self.slack() }
@@ -242,8 +244,9 @@ impl Leases {
     /// never polled. Unless `all` is set, two kinds of members are polled less often than a short tick would allow: one
     /// that has just answered, and a hung daemon, which must read every request when it resumes.
     ///
-    /// Between its rounds, a large ring polls only a few members that have missed requests. If rounds are more than
-    /// `STALL` apart, a round is delayed until the ring has `stalled`, so that its statuses report the stall.
+    /// In a large ring, this node polls all members only in rounds that are `slack` apart. In between, it polls only a
+    /// few members that have missed requests. If the rounds are more than `STALL` apart, a round is delayed until the
+    /// ring has `stalled`, so that the status frames of that round report the stall.
     pub fn ask(&mut self, all: bool, stalled: bool, now: Instant) -> Vec<NodeId> {
         let (rest, slack) = (self.terms.map_or(Span(0), |terms| terms.ticks(2)).min(REST_MAX), self.slack());
         let is_round = all || self.round.is_none_or(|round| now.since(round) >= slack) && (stalled || slack <= STALL);
@@ -293,27 +296,29 @@ impl Leases {
         self.visits.promised().max(self.received)
     }
 
-    /// This node or a member still receives the frames of a long visit.
+    /// Records that this node or a member is still receiving the frames of a long visit.
     pub fn on_reception(&mut self, now: Instant) {
         self.received = now;
     }
 
-    /// Renews the promise to a member whose long visit is still delivering frames, since its statuses queue up behind
-    /// them. Such a promise ends no later than about the stall limit after the member's last answer.
+    /// Renews the promise to a member while frames from its long token visit keep arriving, because that member's
+    /// status frames are queued behind them. Such a promise ends no later than about the stall limit after the member's
+    /// last answer.
     pub fn on_frames(&mut self, node: NodeId, now: Instant) {
         let (Some(terms), Some(member)) = (self.terms, self.get(node)) else { return };
         self.promise(node, now.min(member.responses.answered() + (terms.stall_limit - terms.timeout)));
     }
 
-    /// The length of this node's promise to an active member, or as a candidate to a foreign node. It is counted from
-    /// the arrival of that node's timestamp in `echo`.
+    /// The length of this node's promise to `node`, counted from the arrival of that node's timestamp in `echo`. It is
+    /// zero unless `node` is an active member, or a foreign node to which this node has made a promise as a candidate.
     pub fn promise_since(&self, node: NodeId, echo: Echo) -> Span {
         let until = self.promises.until(node, echo.incarnation).filter(|_| self.is_active(node));
         let until = until.or(self.promises.candidate_promise_until(node).filter(|_| self.get(node).is_none()));
         until.map_or(Span::ZERO, |until| until.since(echo.arrived))
     }
 
-    /// A member has answered the frame that this node sent at `sent`, with a promise that lasts `timeout` from then.
+    /// A member has answered the frame that this node sent at `sent`, with a promise that lasts `timeout`, counted from
+    /// `sent`.
     pub fn on_answer(&mut self, node: NodeId, sent: Instant, timeout: Span) {
         let (Some(terms), Some(member)) = (self.terms, self.members.get_mut(&node)) else { return };
         member.responses.on_answer(sent);
@@ -323,7 +328,8 @@ impl Leases {
         }
     }
 
-    /// A candidate has answered the frame that this node sent at `sent`, with a promise that lasts `time` from then.
+    /// A candidate has answered the frame that this node sent at `sent`, with a promise that lasts `time`, counted from
+    /// `sent`.
     pub fn on_candidate_promise(&mut self, node: NodeId, sent: Instant, time: Span) {
         let Some(terms) = self.terms else { return };
         self.from_candidates.retain(|_, until| *until > sent);
@@ -391,15 +397,16 @@ impl Leases {
     }
 
     /// The extra pause between the rounds of status requests on a large ring. Every member polls every other, and that
-    /// traffic would keep an overloaded ring stalled. The pause keeps the total rate constant, as long as five rounds
-    /// still fit into the failure timeout.
+    /// traffic would keep an overloaded ring stalled. The pause grows with the square of the ring's size, which keeps
+    /// the total rate of requests constant. It is limited so that five rounds still fit into the failure timeout.
     pub fn slack(&self) -> Span {
         let ticks = (self.members.len() as u64).pow(2) / FULL_RATE_MEMBERS.pow(2);
         let slack = |terms: Terms| terms.ticks(ticks.max(1)).min(terms.timeout / 5) - terms.ticks(1);
         self.terms.map_or(Span::ZERO, slack)
     }
 
-    /// When the member's promise to this node lapses. A new member has the length of a lease to make its first promise.
+    /// When the member's promise to this node lapses. For a new member that has made no promise yet, that is one lease
+    /// length after this node began to watch it.
     pub fn lapses_at(member: &Member, terms: Terms) -> Instant {
         match member.lease_until {
             Instant(0) => member.since.after(terms.lease()),
@@ -407,8 +414,9 @@ impl Leases {
         }
     }
 
-    /// When this node's lease expires: some member's promise has lapsed, and the nodes whose promises this node no
-    /// longer holds could be quorate, while it and the remaining nodes could not.
+    /// When this node's lease expires. That is the first time at which some member's promise has lapsed and this node
+    /// is outvoted. Its side consists of itself and the nodes whose promises it still holds. It is outvoted if that
+    /// side could not be quorate, but all other nodes together could.
     pub fn expiry(&self, me: NodeId, rule: &QuorumRule) -> Option<Instant> {
         let terms = self.terms?;
         let first_lapse = self.members.values().map(|member| Leases::lapses_at(member, terms)).min()?;
@@ -418,7 +426,7 @@ impl Leases {
             held.entry(node).and_modify(|until| *until = member.lease_until.max(*until)).or_insert(member.lease_until);
         }
         let mut lapses = Vec::from_iter(held.iter().map(|(node, until)| (*until, *node)));
-        // This entry removes no votes. It covers a node that is outvoted even with all the promises that it holds.
+        // This entry removes no votes. It covers the case that this node is outvoted even before any promise lapses.
         lapses.push((Instant(0), NodeId(0)));
         lapses.sort_unstable();
         let mut votes = rule.sum(held.keys().copied().chain([me]));

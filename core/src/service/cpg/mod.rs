@@ -138,8 +138,8 @@ impl Cpg {
         self.clients.get(client).is_some_and(|state| state.is_expendable)
     }
 
-    /// Removes a client, and returns the leave message for its process if one must still be sent. It does so even for a
-    /// group with an empty name, in which corosync keeps the process as a member forever.
+    /// Removes a client, and returns the leave message for its process if one must still be sent. It does so even if
+    /// the group's name is empty, whereas corosync keeps the process in such a group forever.
     pub fn disconnect(&mut self, client: ClientId) -> Option<Message> {
         let state = self.clients.remove(client)?;
         self.initial_due -= usize::from(state.initial_due);
@@ -197,7 +197,7 @@ impl Cpg {
     }
 
     /// cpg_leave. Naming a group that the client has not joined gives `CS_ERR_NOT_EXIST`. corosync accepts that, and
-    /// reports the leave to the named group while the client remains a member of its own.
+    /// reports the leave to the named group while the client remains in the group that it has joined.
     pub fn leave(&mut self, client: ClientId, group: &GroupName) -> Result<Message, Status> {
         let named = self.groups.find(group.bytes());
         let Some(joined) = &mut self.client(client)?.joined else { return Err(Status::NotExist) };

@@ -40,8 +40,8 @@ impl ExtraInfo {
         self.aware.contains(&client)
     }
 
-    /// The events for a client that starts tracking with the current state. There are none unless the client has set or
-    /// read extra information.
+    /// The events that give a client the stored information of all nodes when it starts tracking. There are none unless
+    /// the client has set or read extra information.
     pub fn events(&self, client: ClientId, context: u64) -> impl Iterator<Item = Event> + '_ {
         let nodes = self.nodes.iter().filter(move |_| self.is_aware(client));
         nodes.map(move |(node, info)| Event::ExtraInfo { context, node: *node, info: info.clone() })

@@ -90,7 +90,8 @@ impl<S: StateMachine> AsyncReplica<S> {
         let mut read = Some(read);
         loop {
             // A barrier is an entry without an update. Once it is applied, the state has all earlier updates.
-            // `restores` counts the snapshots loaded by then; if another is loaded before the read, start again.
+            // `restores` counts the snapshots loaded by then. If another is loaded before the read, the state can be
+            // older than the barrier, so the loop starts again.
             let (request, pending) = self.shared.prepare_barrier(self.timeout);
             self.push(request).await?;
             let restores = pending.finish().await?;

@@ -7,18 +7,18 @@ use crate::ids::{EvsGroup, GroupName};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub enum Guarantee {
-    /// No order promised (served as agreed).
+    /// No order is promised. The daemon treats it as `Agreed`.
     Unordered = 0,
-    /// Sender order (served as agreed).
+    /// The order of each sender. The daemon treats it as `Agreed`.
     Fifo = 1,
     /// One order on all members.
     Agreed = 2,
-    /// As agreed, and delivered only when every member has it.
+    /// Like `Agreed`, but a message is delivered only when every member has it.
     Safe = 3,
 }
 
 impl Guarantee {
-    /// Converts a `cpg_guarantee_t` or `evs_guarantee_t`. Unknown values mean agreed, as in corosync and openais.
+    /// Converts a `cpg_guarantee_t` or `evs_guarantee_t`. Unknown values mean `Agreed`, as in corosync and openais.
     #[inline]
     pub fn from_c(value: u32) -> Guarantee {
         match value {
@@ -64,7 +64,7 @@ impl Payload {
     }
 }
 
-/// The position of a fragment in a message that exceeds the atomic limit.
+/// The position of a fragment in a message that exceeds the limit of `cpg_max_atomic_msgsize_get`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Part {

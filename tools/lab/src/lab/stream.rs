@@ -51,7 +51,8 @@ pub struct Stream {
     pub bad: Vec<String>,
     /// Whether its daemon is corosync.
     pub on_corosync: bool,
-    /// How many messages it sent, or for an evs member the number of its next message. Known when it has ended.
+    /// How many messages the member sent; for an evs member, the serial number that its next message would have had.
+    /// Known when the member has ended.
     pub sent: Option<u64>,
     /// The longest time for which the daemon refused one message; known when the member has ended.
     pub longest_wait_ms: Option<u64>,
@@ -258,7 +259,7 @@ impl Stream {
         let mut got = Vec::new();
         for event in &self.events {
             match event {
-                // A new member receives the current ring again.
+                // A new member is notified of the current ring again.
                 Event::Ring(id, _) if began.is_some_and(|(before, _)| before == *id) => {}
                 Event::Ring(id, _) => {
                     if let Some((before, true)) = began {

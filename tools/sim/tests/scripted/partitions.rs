@@ -48,7 +48,7 @@ fn case_b28_two_nodes_merge_after_a_partition_in_which_the_third_died() {
         }
         scenario.wait_for_members(a, &[a as u32 + 1], scenario.settle_ms());
         scenario.wait_for_members(b, &[b as u32 + 1], scenario.settle_ms());
-        // Heal the network at a different point of their merge attempts in each round.
+        // In each round, heal the network at a different point of the two nodes' attempts to merge.
         scenario.run(round * 37);
         scenario.heal();
         scenario.wait_for_one_ring(scenario.settle_ms());
@@ -129,7 +129,7 @@ fn case_b36_half_an_hour_in_which_something_fails_every_other_second() {
 }
 
 #[test]
-fn the_quorum_device_keeps_one_half_quorate_and_moves_when_that_half_dies() {
+fn the_quorum_device_keeps_one_half_quorate_and_votes_for_the_other_when_that_half_dies() {
     for master_wins in [false, true] {
         let fits = |rule: &Rule| {
             let options = rule.options(&[1, 2].map(NodeId), 0);

@@ -31,11 +31,12 @@ fn case_b14_messages_of_a_paused_node_are_delivered_only_after_it_rejoins() {
 /// B34: data arrived almost a second after the token, and after `fail_recv_const` rotations a node was declared unable
 /// to receive.
 #[test]
-fn case_b34_data_that_is_late_costs_no_change() {
+fn case_b34_late_data_causes_no_membership_change() {
     for late_host in 0..3 {
         let mut options = Scenario::options(3);
         options.totem.token = Some(5000);
-        // This ring completes 50 rotations long before the data arrives, so the count alone must not remove the node.
+        // This ring completes 50 rotations long before the data arrives. The test checks that reaching this count is
+        // not enough to remove the node.
         options.totem.fail_recv_const = Some(50);
         options.load.think = 50_000_000;
         let mut scenario = Scenario::with(options);
