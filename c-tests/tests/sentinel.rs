@@ -154,8 +154,8 @@ fn timed_a_stopped_daemon_stays_a_member_and_a_dead_host_is_removed() {
     });
 }
 
-/// The sentinel can report a crash only after the core dump is written. With the shared memory of a few clients, that
-/// would take seconds.
+/// The sentinel can report a crash only after the core dump is written. A dump that included the shared memory of a few
+/// clients would take seconds to write.
 #[test]
 fn case_mem_13_a_core_dump_leaves_out_the_memory_of_clients() {
     let Some(lab) = ring(long_timeout()) else { return };
@@ -170,8 +170,8 @@ fn case_mem_13_a_core_dump_leaves_out_the_memory_of_clients() {
     assert!(shared.iter().all(|(_, flags)| flags.contains(" dd")), "{shared:#?}");
 }
 
-/// The old sentinel is stopped, so that it outlives the start of the next daemon and only then announces the old
-/// daemon's death.
+/// The old sentinel is paused with SIGSTOP, so that it announces the old daemon's death only after the next daemon has
+/// started.
 #[test]
 fn an_old_sentinel_does_not_disturb_the_next_daemon() {
     let Some(lab) = ring(encrypted(long_timeout())) else { return };
@@ -212,8 +212,8 @@ fn timed_the_sentinel_shares_no_descriptor_with_the_daemon_and_ends_with_it() {
         assert!(node.ends().success());
         wait_for_end(&lab, pid);
 
-        // When the daemon runs in the background, the sentinel keeps neither the starter's output nor an inherited
-        // descriptor open.
+        // When the daemon runs in the background, the sentinel must close the descriptors that come from the starting
+        // shell: the pipe to `cat`, and descriptor 9.
         let daemon = Engine::Evensong.path();
         node.shell(&format!("{} 2>&1 9>/run/inherited | cat", daemon.display()));
         lab.wait_for_ring(&ALL);

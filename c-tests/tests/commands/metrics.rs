@@ -106,7 +106,7 @@ fn every_alert_fires_for_its_fault_only() {
 }
 
 #[test]
-fn a_stopped_daemon_is_reported_without_a_timeout() {
+fn a_daemon_that_has_exited_is_reported_at_once() {
     let mut daemon = Daemon::start();
     let exporter = Exporter::start(&daemon, NEVER);
     // A restart between two scrapes is no outage.

@@ -27,8 +27,8 @@ pub struct OpenedPacket<'a> {
     /// The packet.
     pub bytes: &'a [u8],
     /// Whether the datagram was opened with the next key, which is loaded but not yet active. That shows that the
-    /// sender has switched keys, but only if the engine also accepts the packet: the next key may be clear text, which
-    /// opens every datagram.
+    /// sender has switched keys, but only if the engine also accepts the packet. The reason is that the next "key" may
+    /// stand for no encryption (clear text), and such a key opens every datagram.
     pub has_next_key: bool,
     /// How it was sealed.
     pub protection: Protection,
@@ -41,7 +41,7 @@ impl OpenedPacket<'_> {
     }
 }
 
-/// The range of a packet in the buffer, and the key that opened it.
+/// The range of a packet in the buffer, the role of the key that opened it, and how it was encrypted.
 type Located = (Range<usize>, Role, Protection);
 
 /// Opens batches of datagrams, and holds the packets of the last one.

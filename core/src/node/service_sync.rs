@@ -1,8 +1,9 @@
 //! Service synchronization after a membership change: executes the steps of [`Sync`], and negotiates the ring's
 //! features in one of them.
 //!
-//! The members' salts (random bytes from which the ring's session keys are derived) are sent while cpg synchronizes,
-//! and collected at its barrier. The later barrier of the capability service then proves that every member has them.
+//! The ring's session keys are derived from *salts*, which are random bytes. Each member sends its salt while cpg
+//! synchronizes, and takes all members' salts at cpg's barrier. The barrier of the capability service comes later, so
+//! it proves that every member has taken them.
 
 use std::collections::VecDeque;
 
@@ -94,7 +95,7 @@ impl ServiceSync {
         self.deadline
     }
 
-    /// Executes steps until it must wait for a service or for another member.
+    /// Executes steps until the synchronization must wait for a local service or for another member.
     pub fn advance(&mut self, cpg: &mut Cpg, control: &mut Control, flow: &mut Flow, shared: &mut Shared) -> Progress {
         if self.barriers.is_running() {
             let device = shared.config.quorum.device.as_ref().and_then(|device| device.sync_timeout_ms).unwrap_or(0);

@@ -240,8 +240,9 @@ impl Membership {
         self.round.stop();
     }
 
-    /// Plans a new ring if a reload has changed the lease timeouts. A change that only follows from a `resized`
-    /// nodelist waits until a ring forms for another reason.
+    /// Plans a new ring if a reload has changed the lease timeouts. If the reload has also `resized` the nodelist, the
+    /// new timeouts wait until a ring forms for another reason. A ring is still planned in that case if fast membership
+    /// has been switched on or off.
     pub fn reconfigure(&mut self, resized: bool, env: &Env) {
         if self.members.len() == 1 && self.state == State::Settled {
             self.negotiation = Negotiation::alone(env.own_terms());
@@ -256,8 +257,8 @@ impl Membership {
         self.update_protection();
     }
 
-    /// Recomputes whether this ring is a leased majority, which affects its rank in merges and the length of
-    /// probations.
+    /// Recomputes whether this ring is leased and holds a majority of the votes. That affects its rank in merges, and
+    /// how long a removed node must wait to be readmitted (its probation, see `budget`).
     fn update_protection(&mut self) {
         let is_majority = self.members.len() > 1 && self.rule.is_majority(self.members.iter().copied());
         self.admission.is_protected = self.negotiation.is_leased && is_majority;
@@ -277,8 +278,8 @@ impl Membership {
         if self.negotiation.agreement.is_some() {
             self.watch(env);
         }
-        // A visit is productive if this node has all frames and no safe message is stuck, or if it can deliver more
-        // frames after a rotation that was not late.
+        // A visit is productive in two cases. Either this node has all frames and no safe message is stuck, or the
+        // rotation was not late and this node can deliver more frames than at the previous visit.
         let is_productive = self.monitor.leases.on_visit(token, reach, env);
         let progress = progress && is_productive;
         self.monitor.on_visit(terms, progress && self.state == State::Settled, sent, env.now);
@@ -301,7 +302,7 @@ impl Membership {
                 log(call.outputs, LogLevel::Error, notices::FAILED_TO_SEND.to_owned());
                 return Some(self.resign(call));
             }
-            // The member that fails to receive leaves the ring by itself.
+            // This node need not act, because the member that fails to receive will leave the ring by itself.
             Suspicion::Stalled(_) => return None,
         };
         match self.state {

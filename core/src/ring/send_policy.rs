@@ -27,8 +27,8 @@ use crate::wire::token::{Limit, Token, RTR_MAX};
 const LOADED: u32 = 8;
 /// Other nodes count as sending heavily for this long after they have loaded a rotation, which bridges short gaps.
 const CONTENDED_FOR: Span = Span::from_millis(100);
-/// A light sender counts as active for twice the interval of its messages, and at least for `SHARED_MIN`. If twice the
-/// interval exceeds `SHARED_MAX`, only `SHARED_MIN` applies.
+/// After each message, a light sender counts as active for twice the time since the previous light message, and at
+/// least for `SHARED_MIN`. If twice that time exceeds `SHARED_MAX`, the sender counts as active only for `SHARED_MIN`.
 const SHARED_MIN: Span = Span::from_millis(20);
 const SHARED_MAX: Span = Span::from_millis(500);
 /// Heavy local senders leave this many frames of an extended visit to light ones, but at most a quarter of the visit.
@@ -173,8 +173,8 @@ impl SendPolicy {
         outbox.regular.is_empty() && self.sent.frames < self.share(env)
     }
 
-    /// The most frames to which a visit may be extended if that empties the queue: at most twice its share. The
-    /// extension may exceed the controller's `DELAY_TARGET`, but no other limit.
+    /// The most frames that a visit may send when it is extended to empty the queue for a light sender. That is at most
+    /// twice this node's share. An extended visit may exceed the controller's `DELAY_TARGET`, but no other limit.
     fn extended_share(&self) -> u32 {
         let senders = self.load.competitors + 1;
         let bound = self.bounds.visit_of(self.limit).min(self.bounds.window / senders);
@@ -221,8 +221,8 @@ impl SendPolicy {
     }
 
     /// Reports the rotation that `token` ends to the controller. `rotation` has its times and loss, and is `None` for
-    /// the first token. `received` lists its frames as for [`RotationLoad::of`]. If the rotation was loaded, returns
-    /// whether it was lossless.
+    /// the first token. `received` lists the rotation's frames as for [`RotationLoad::of`]. Returns whether the
+    /// rotation was lossless, or `None` for the first token and for a rotation of fewer than `LOADED` frames.
     pub fn on_rotation(
         &mut self,
         token: &Token,
@@ -309,8 +309,8 @@ impl SendPolicy {
     }
 
     /// The frames and bytes that remain for new messages in a visit of `allowed` frames that has sent `earlier` ones.
-    /// `unstable` is the number of frames that some member may still lack; no frames remain if those could overflow
-    /// `WINDOW`.
+    /// `unstable` is the number of frames that some member may still lack. No frames remain if the unstable frames, the
+    /// rest of this visit and one more rotation could together exceed `WINDOW`.
     pub fn remaining(&self, allowed: u32, earlier: Sent, unstable: u32, env: &Env) -> Sent {
         let (allowed, window) = (allowed.saturating_sub(earlier.frames), self.bounds.frames(self.controller.window()));
         let frames = if unstable > WINDOW.saturating_sub(allowed).saturating_sub(window) { 0 } else { allowed };
@@ -318,7 +318,7 @@ impl SendPolicy {
     }
 
     /// Records `new` frames that followed `earlier` ones in the same visit, and updates this node's part of the token's
-    /// `fcc`. `regular`: client messages are being sent.
+    /// `fcc`. `regular` is true if the ring is sending client messages.
     pub fn on_sent(&mut self, token: &mut Token, earlier: Sent, new: Sent, regular: bool, env: &Env) {
         let config = &env.config;
         self.controller.on_sent(Seq(token.seq.0.wrapping_sub(new.frames)).next(), new, earlier.bytes);
@@ -328,9 +328,9 @@ impl SendPolicy {
         token.fcc = if env.is_adaptive() { count } else { count.min(config.window_size.max(token.fcc)) };
         self.sent = sent;
         if self.backpressure && regular && self.budget(env).is_some() {
-            // corosync ignores evensong's backpressure, but sends only `window_size - fcc` frames. Leave it the bytes
-            // of one udpu visit, which is little enough that delaying the token can slow it to the pace of a slow
-            // client. The next evensong node corrects `fcc`.
+            // corosync ignores evensong's backpressure, but sends only `window_size - fcc` frames. So set `fcc` such
+            // that corosync sends only as many bytes per visit as on udpu. With visits that small, delaying the
+            // token can slow corosync to the pace of a slow client. The next evensong node corrects `fcc`.
             let frames = config.max_messages.saturating_mul(UDPU_FRAME).div_ceil(self.frame_size.configured);
             token.fcc = config.window_size.saturating_sub(frames);
         }
@@ -434,15 +434,16 @@ fn bounds(size: FrameSize, (receive, send): (u32, u32), receivers: u64, is_long:
         frame,
         window: window.min(receive_window(size, receive, env)).min(frames_in(receive, smallest)),
         visit: visit.min(frames_in(send, smallest)),
-        // The kernel charges a datagram about twice its size, and the receive buffer must hold more than one visit.
+        // Both sizes are halved, because the kernel charges a datagram about twice its size. The receive buffer's is
+        // halved again, because that buffer must hold more than one visit.
         buffered: (receive / 4).min(send / 2).into(),
         timeout: env.rotation_limit(),
         receivers,
         corosync: (config.max_messages, size.is_large(false)),
     };
-    // A high-latency path needs visits as large as corosync's. On such a path, a visit of that `usual` size may
-    // therefore take a whole lease to transmit, unless the failure timeout is set below its default. The membership
-    // then survives such a visit wherever corosync's does.
+    // A visit must normally be transmitted within two thirds of `bounds.timeout`. But a high-latency path needs visits
+    // as large as corosync's (`usual` bytes), so there such a visit is allowed to take a whole lease. The membership
+    // survives that wherever corosync's does. The exception is not made if the failure timeout is below its default.
     let lease = env.terms.filter(|terms| is_long && !terms.is_shortened()).map_or(Span(0), Terms::lease);
     let usual = u64::from(MAX_MESSAGES) * u64::from(size.configured);
     (bounds.draining_within(Span(bounds.timeout.0 / 3 * 2), usual, lease), large_frames)

@@ -1,7 +1,7 @@
 //! Recognizes lines that hold the cluster key, so that the parser neither copies nor quotes them.
 //!
-//! The key's entry in the tree has an empty value, so it cannot reach a message. The transport and the node take the
-//! value from the file's text.
+//! In the parsed configuration, the key's entry has an empty value, so no log or error message can quote the key. The
+//! transport and the node take the key from the file's text instead.
 
 use evensong_core::config::InlineKey;
 use evensong_core::map::SECRET_KEY;

@@ -3,7 +3,7 @@
 //!
 //! A forced unwind (`pthread_cancel`) that meets `catch_unwind` or a live destructor aborts the process. So
 //! cancellation is disabled while Rust code runs, unless that code has no cancellation point (see `guard_quick`). A
-//! dispatch call, which may block indefinitely, waits outside the guard, in a frame that has no destructors.
+//! dispatch call, which may block indefinitely, waits outside the guard, in a stack frame that has no destructors.
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 

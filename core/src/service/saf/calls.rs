@@ -53,8 +53,9 @@ pub struct Calls {
 }
 
 impl Calls {
-    /// Derives the incarnation in this daemon's call ids from its first ring. The random `seed` keeps it unique even if
-    /// the stored ring sequence number was lost.
+    /// On the first ring, chooses the incarnation: the part of each call id that identifies this run of the daemon. It
+    /// combines the ring sequence number with the random `seed`, which keeps it unique even if the stored ring sequence
+    /// number was lost.
     pub fn on_ring(&mut self, node: NodeId, ring: RingId, seed: u64) {
         if !self.is_started() {
             self.last = Id { node, incarnation: ring.seq << 32 | seed >> 32, number: 1 };

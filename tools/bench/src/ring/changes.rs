@@ -59,8 +59,8 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Checks that memory does not grow with membership changes. Only evensong is measured; corosync would need an
-    /// hour.
+    /// Checks that memory does not grow with membership changes. Only evensong is measured, because corosync would
+    /// need an hour for that many changes.
     fn memory(&mut self) -> Result<(), String> {
         let changes = match self.extent {
             Extent { level: Level::Full, .. } => CHANGES,
@@ -73,8 +73,8 @@ impl Bench<'_> {
         lab.configure(Config::default().realtime().section("logging {\n  blackbox: off\n}"));
         lab.form(&[side.engine; NODES]);
         let (first, last) = (lab.node(1), lab.node(NODES));
-        // Take the first reading halfway. At first, each change touches a few hundred new bytes of the buffer that
-        // frames are packed into, which raises the resident size without being a leak.
+        // Take the first reading only after half of the changes, because the early ones raise the resident size without
+        // a leak: each touches a few hundred new bytes of the buffer that frames are packed into.
         let mut early = 0;
         for change in 1..=changes {
             self.session.interrupt.check()?;

@@ -68,7 +68,7 @@ pub enum Overflow {
 pub enum Library {
     /// openais 0.80.6.
     Openais,
-    /// corosync 0.97 to 1.4, which reads events in place. `wide`: a 64-bit process.
+    /// corosync 0.97 to 1.4, which reads events in place. `wide` is true if the client is a 64-bit process.
     Corosync { wide: bool, event_max: usize },
 }
 
