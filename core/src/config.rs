@@ -79,8 +79,8 @@ impl Default for SafConfig {
 
 /// Timers and limits of the ring protocol, as in `corosync.conf(5)` under `totem`.
 ///
-/// Most are local to a node. The other members learn only the timeouts in `failure`, `relay`, and a receive window that
-/// `adaptive_max` limits.
+/// Most are local to a node. The other members learn only three things: the timeouts in `failure`, the value of
+/// `relay`, and a receive window that `adaptive_max` limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TotemConfig {
     /// The token timeout, including `token_coefficient`.
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_heartbeat_is_off() {
+    fn a_heartbeat_timeout_above_the_token_timeout_is_disabled() {
         let beat = |failures| TotemOptions { heartbeat_failures_allowed: Some(failures), ..TotemOptions::default() };
         assert_eq!(TotemConfig::derive(&beat(0), 2).heartbeat, None);
         assert_eq!(TotemConfig::derive(&beat(2), 2).heartbeat, Some(Span::from_millis(2 * 714 + 50)));

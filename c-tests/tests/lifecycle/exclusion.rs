@@ -50,7 +50,8 @@ fn case_s4_the_default_instance_writes_and_locks_the_pid_file_of_corosync() {
     assert_eq!(node.program(Corosync.path()).corosync_peer().arg("-f").run().code(), Some(18));
     assert!(node.stop().0.success() && !node.path(PID_FILE).exists());
 
-    // The pid file is optional, because an unprivileged daemon cannot create it. Here a directory is in its way.
+    // The daemon must start even if it cannot create the pid file, because an unprivileged daemon never can. Here a
+    // directory at that path makes the creation fail.
     fs::create_dir(node.path(PID_FILE)).expect("mkdir");
     node.start(Evensong);
     node.wait_for_log("Init scripts will not find this daemon");

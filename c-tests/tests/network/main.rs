@@ -79,8 +79,8 @@ impl Cluster {
     }
 }
 
-/// Repeats the tests of `queues` and `slow_links`, and the one of random loss, over knet. knet discovers the path MTU,
-/// so the other tests of `mtu` have their own counterparts in the `knet` tests.
+/// Repeats the tests of `queues` and `slow_links`, and the one of random loss, over knet. The other tests of `mtu` are
+/// not repeated, because knet discovers the path MTU. They have their own counterparts in the `knet` tests.
 #[test]
 fn again_over_knet() {
     c_tests::lab::rerun_over_knet(&["queues::", "slow_links::", "random_loss"]);

@@ -140,6 +140,7 @@ fn idle_clients_cause_no_wakeups_and_kills_leave_nothing() {
 
 #[test]
 fn a_sender_that_lags_gets_try_again_and_loses_nothing() {
+    // The client sends without reading its own deliveries until it gets `CS_ERR_TRY_AGAIN`, and then reads them all.
     for nodes in [1, 2] {
         let Some(lab) = cluster(nodes, "") else { return };
         for (build, len) in ALL.into_iter().zip([100_001, 2003, 30_005, 700_007]) {

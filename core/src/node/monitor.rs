@@ -86,7 +86,8 @@ impl Monitor<'_> {
         }
     }
 
-    /// Reports a period without delivery. A ring with fast membership does that itself, and names the members to blame.
+    /// Reports a period without delivery on a ring without fast membership. With fast membership, the ring reports such
+    /// periods itself, and names the members to blame.
     #[cold]
     fn report_stall(&mut self, duration: Span) {
         if self.ring.members().len() > 1 && self.ring.membership().terms().is_none() {

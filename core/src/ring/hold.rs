@@ -28,7 +28,8 @@ use crate::time::{Instant, Span};
 use crate::wire::frame;
 use crate::wire::token::Token;
 
-/// The shortest paced rotation. It is short because corosync leaves a stalled ring only after a number of rotations.
+/// The shortest paced rotation. corosync leaves a stalled ring only after a number of rotations, so a longer time would
+/// prolong the stall.
 const PACED_MIN: Span = Span::from_millis(4);
 /// The pacing delay for each packet sent: about ten times its CPU cost.
 const PACED_PER_PACKET: Span = Span(100_000);
@@ -180,8 +181,8 @@ impl TokenHold {
         let pause = Span(PACED_PER_PACKET.0.saturating_mul(packets)).max(PACED_MIN).min(Span(config.token.0 / 16));
         self.paced_until = if visit.stalled { now.after(pause) } else { now };
         (self.requested, self.rests_elsewhere) = (false, env.is_adaptive() && visit.contended);
-        // A member other than the representative adds one visit to its count. The representative's count may be one
-        // ahead, and the member must know of a hold in order to cancel it.
+        // The representative's idle count may be one ahead of another member's, and that member must know of a hold in
+        // order to cancel it. So every member except the representative adds one to its own count.
         let visits = self.seq_unchanged.saturating_add(u32::from(!representative));
         self.idle = visits > config.seqno_unchanged_const && view.operational && visit.complete;
         self.was_idle = self.seq_unchanged > 0 && visits >= config.seqno_unchanged_const;
@@ -258,8 +259,8 @@ impl TokenHold {
 
     pub fn send_cancel(&mut self, ring: RingId, env: &Env, outputs: &mut Outputs) {
         (self.requested, self.rests_elsewhere, self.idle) = (true, false, false);
-        // On a large ring only the representative is asked. The other members need the cancel only if the token is
-        // lost.
+        // On a large ring, the cancel goes only to the representative. The other members need it only if the token is
+        // lost, to reset their retransmit backoff. `repeat_cancel` sends it to them in that case.
         let to = if env.is_large() { ring.rep } else { ALL };
         if to != env.me {
             send(outputs, to, Bytes::from(frame::hold_cancel(env.me, ring)));
@@ -279,8 +280,9 @@ impl TokenHold {
         }
     }
 
-    /// Handles another member's hold cancel. Returns whether to reset the backoff of token retransmissions: the ring
-    /// was idle, or this node must pass the cancel on if the token is late. Each case applies at most once per visit.
+    /// Handles another member's hold cancel. Returns whether to reset the backoff of token retransmissions. That is so
+    /// if the ring was idle. It is also so if this node is the representative of a large ring, which passes the cancel
+    /// on when it retransmits the token (see `repeat_cancel`). Each case applies at most once per visit.
     pub fn on_cancel(&mut self, representative: bool, env: &Env) -> bool {
         if representative {
             self.seq_unchanged = 0;
@@ -290,7 +292,7 @@ impl TokenHold {
         std::mem::take(&mut self.idle) || must_pass_on
     }
 
-    /// Records that another member has sent frames, after which the token `may_rest` at that member.
+    /// Records that another member has sent frames. `may_rest` is true if the token may now be resting at that member.
     #[inline]
     pub fn on_frames(&mut self, may_rest: bool) {
         self.rests_elsewhere = may_rest;
@@ -349,7 +351,8 @@ mod tests {
         }
     }
 
-    /// The other members may be idle already, while this node is retransmitting a lost token with a long backoff.
+    /// The backoff must end even if the representative does not count the ring as idle. The other members may already
+    /// do so, while the representative is retransmitting a lost token with a long backoff.
     #[test]
     fn the_first_cancel_ends_the_backoff_of_a_large_rings_representative() {
         let (mut env, mut hold) = (Env::new(&NodeConfig::default()), TokenHold::default());

@@ -439,8 +439,8 @@ impl<M> Ring<M> {
         self.ordering.update_aru(&mut token, env);
         let lagging = Some(token.aru_addr).filter(|member| *member != NodeId(0) && token.aru == last_aru);
         let suspicion = self.detector.on_visit(lagging, env);
-        // A member is about to leave because it fails to receive a frame. If this node sent that frame and no member
-        // has it, all of them would leave. So this node leaves first, if the others are a majority.
+        // A member that keeps missing a frame eventually leaves the ring. If this node sent that frame and no other
+        // member has it, all of them would leave. So this node leaves just before, if the others are a majority.
         let is_unheard = self.detector.is_near_failure() && self.membership.is_spare(env.me);
         match suspicion.or((is_unheard && self.ordering.is_only_holder(env.me)).then_some(Suspicion::FailedToSend)) {
             Some(Suspicion::Stalled(member)) => {
@@ -498,7 +498,8 @@ impl<M> Ring<M> {
         }
     }
 
-    /// Continues the visit of a held token. Afterwards the token is released, unless its rest `may_continue`.
+    /// Continues the visit of a held or resting token. Afterwards the token is forwarded, except that a resting token
+    /// may stay if `may_continue` is true.
     fn send_with_held_token(&mut self, may_continue: bool, outputs: &mut Outputs) {
         let Some(mut token) = self.hold.take() else { return };
         self.outbox.flush(usize::MAX);
@@ -630,8 +631,8 @@ impl<M> Ring<M> {
     pub fn poll_event(&mut self) -> Option<Event<M>> {
         if let Some(event) = self.ordering.has_pending().then(|| self.ordering.poll_pending()).flatten() {
             if matches!(event, Event::Config(_)) && self.members().len() == 1 {
-                // A ring of one synchronizes at once, so leftover synchronization messages would be taken for client
-                // messages.
+                // A ring of one synchronizes at once. Synchronization messages left over from the previous ring would
+                // therefore be delivered after that, and be mistaken for client messages.
                 self.outbox.sync.clear();
             }
             return Some(event);
@@ -639,7 +640,8 @@ impl<M> Ring<M> {
         if !self.is_operational() {
             return None;
         }
-        // On a ring of one, queued messages are numbered only after the earlier ones are delivered, for backpressure.
+        // On a ring of one, queued messages are numbered only after the earlier ones are delivered. Until then they
+        // occupy the send queue, which applies backpressure to the clients.
         self.ordering.poll_window().or_else(|| {
             self.outbox.draining &= self.outbox.syncing || !self.outbox.is_empty();
             self.number_queued();

@@ -1,7 +1,7 @@
 //! Checks the `quorum` options against the nodelist and against each other (votequorum(5)).
 //!
-//! None of this prevents the start. `-t` fails if the cluster could never be quorate, if two partitions could both be
-//! quorate, or if an option cannot work as written.
+//! No problem found here prevents the daemon from starting. The configuration test (`evensongd -t`) fails if the
+//! cluster could never be quorate, if two partitions could both be quorate, or if an option cannot work as written.
 
 use std::collections::BTreeSet;
 

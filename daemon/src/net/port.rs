@@ -229,7 +229,7 @@ impl Port {
         while let Some(run) = runs.get(segments.end.run) {
             let Position { frame: start, .. } = segments.end;
             let next = run.frame(start).len();
-            // A frame of another size can end the batch, but only if it is shorter.
+            // A shorter frame may still be added as the last of the batch. A longer frame must start a new batch.
             let most = if next == size { (room / size).min(RUN_FRAMES - segments.frames) } else { 1 };
             let frames = most.min(run.len() - start);
             if next == 0 || next > size || next > room || frames == 0 || segments.frames == RUN_FRAMES {
@@ -262,8 +262,8 @@ impl Port {
                 Ok(segments.frames)
             }
             Err(refusal @ (Errno::EINVAL | Errno::EIO | Errno::EMSGSIZE | Errno::ENOPROTOOPT | Errno::EOPNOTSUPP)) => {
-                // An unreachable address can also cause EINVAL. In that case a single frame fails too, and GSO stays
-                // on.
+                // An unreachable address can also cause EINVAL, so try the first frame alone. If that fails too, GSO
+                // was not the cause and stays on.
                 let first = [IoSlice::new(&parts[0][..segments.size])];
                 sendmsg(fd, &first, &[], MsgFlags::MSG_NOSIGNAL, Some(&to.storage))?;
                 stats.refused += 1;

@@ -1,4 +1,4 @@
-//! The `chat` section: the chat-room benchmark of 2001 over cpg on both daemons, and over a TCP relay.
+//! The `chat` section: the chat-room benchmark of 2001, over cpg on evensong and corosync, and over a TCP relay.
 //!
 //! Evensong always runs to completion. corosync and the TCP relay are much slower, so their runs are stopped after
 //! `Extent::seconds`. With `--publish` and `--full`, that is long enough for them to complete.

@@ -74,7 +74,7 @@ pub struct Daemon {
     pub sentinel: Sentinel,
     /// When the next tick comes.
     pub tick_at: u64,
-    /// For each connection id minus one, the client's index in the run.
+    /// The index of each client among all clients of the run. The entry for connection id N is at position N - 1.
     pub clients: Vec<u32>,
     /// Clients that wait for space in the node's send queue.
     pub waiting: Vec<usize>,

@@ -16,7 +16,8 @@ impl Controller for FixedWindow {
     }
 
     /// corosync trusts the token's `fcc`. Over knet, evensong relies on that: it raises `fcc` to slow corosync down.
-    /// The model therefore trusts `fcc` on a ring with large frames, as long as the value is below the window.
+    /// The model therefore trusts `fcc` if its frames span many datagrams, as they do over knet, and the value is below
+    /// the window.
     fn reconcile_fcc(&self, claimed: u32, observed: u32, bounds: &Bounds) -> u32 {
         if bounds.corosync.1 && claimed < bounds.window {
             claimed

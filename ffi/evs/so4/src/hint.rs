@@ -1,8 +1,8 @@
 //! Prints a hint about `EVENSONG_EVS4_RELEASE` when a program crashes in its first callback.
 //!
-//! The library cannot distinguish the callbacks of corosync 0.96 to 0.99 from the later ones, so a warning in advance
-//! would also reach correct programs. The older callbacks have no handle parameter. When they are called with the later
-//! arguments, they use an integer as a pointer and crash on their first call.
+//! Callbacks written for corosync 0.96 to 0.99 have no handle parameter. When they are called with the arguments of
+//! later releases, they use an integer as a pointer and crash on their first call. The hint waits for that crash,
+//! because the library cannot recognize such callbacks: a warning in advance would also reach correct programs.
 
 use std::ffi::c_int;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

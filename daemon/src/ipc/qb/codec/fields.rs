@@ -103,7 +103,7 @@ impl Message {
         self.u32(at, count as u32)
     }
 
-    /// A string in an array of `size` bytes, cut to leave the final NUL.
+    /// Writes a string into an array of `size` bytes. A long string is truncated, so that the last byte stays NUL.
     pub fn text(&mut self, at: usize, size: usize, text: &[u8]) -> &mut Message {
         self.bytes(at, &text[..text.len().min(size - 1)])
     }

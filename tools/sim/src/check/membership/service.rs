@@ -6,7 +6,8 @@ use crate::check::Checker;
 use crate::payload::Content;
 
 /// Measures the service that the healthy nodes get during a fault: the latencies and stalls of one client's messages.
-/// Every node delivers those messages in the order of sending. It is not a service in the sense of cpg or votequorum.
+/// Every node delivers those messages in the order of sending. "Service" here means the quality of delivery, and not a
+/// service such as cpg or votequorum.
 #[derive(Debug)]
 pub struct Service {
     /// The client.
