@@ -98,8 +98,8 @@ fn only_a_test_that_runs_alone_may_measure_time() {
 /// stops this process for a while and then fails.
 fn follow(plan: &str) {
     let steps = std::cell::RefCell::new(plan.split(' '));
-    // The margin is the shortest pause that counts as a stall of the host. A planned stall of 1.2 s must exceed it. If
-    // the plan has no stall, the margin is so long that no real pause causes a repetition.
+    // The margin is the shortest pause that counts as a stall of the host. If the plan has a stall, the margin is
+    // below its 1.2 s. Otherwise it is an hour, so that no real pause of the host causes a repetition.
     let margin = Duration::from_secs(if plan.contains("stall") { 1 } else { 3600 });
     c_tests::timed(margin, || {
         let step = steps.borrow_mut().next().expect("a planned run");

@@ -101,7 +101,10 @@ static void delete_checkpoint(void)
 	CALL(saCkptCheckpointUnlink(service, NAME));
 }
 
-/* Writes 65000 single bytes, 4 KiB apart, in one call. The sections grow to match, which fills the service's memory. */
+/*
+ * Writes 65000 single bytes to four sections in one call, 4 KiB apart within each section. A section grows up to the
+ * last byte written, so the four reach 254 MiB in all, close to the service's limit of 256 MiB.
+ */
 static void write_vector(void)
 {
 	static SaCkptIOVectorElementT elements[65000];
@@ -192,8 +195,9 @@ static void use_evt(void)
 }
 
 /*
- * Retains 40000 events of 1000 bytes, which the daemon counts as 60 MB with their overhead. The daemon copies each of
- * them for a new subscription, and again when the subscription is removed and its channel handle is closed.
+ * Retains 40000 events of 1000 bytes, which the daemon counts as 60 MB with their overhead. For a new subscription, the
+ * daemon copies them all into the client's backlog. It goes through that backlog again when a subscription is removed,
+ * and when a channel handle is closed.
  */
 static void use_retained(void)
 {

@@ -17,8 +17,8 @@ const RUNNING: usize = NODES / 2 + 1;
 const UNREACHABLE: &str = "ip route replace 10.88.0.128/31 dev eth0 && ip route replace unreachable 10.88.0.128/25 \
     && ip route replace unreachable 10.89.0.0/24";
 
-/// Waits until node 1 is in a ring of `count` members. It reads that node's log, since a client on every node would
-/// compete with the daemons.
+/// Waits until node 1 is in a ring of `count` members. It reads that node's log instead of querying every node,
+/// since a client on each node would compete with the daemons for the CPU.
 fn wait_for_members(lab: &Lab, count: usize) {
     let (start, members) = (Instant::now(), format!("Members[{count}]"));
     let is_synchronized = |log: &str| log.rsplit("A new membership").next().is_some_and(|last| last.contains(&members));
@@ -45,7 +45,7 @@ fn all_commands_show_256_nodes() {
     // priority of the thread that starts node 1's programs, which inherit it.
     let starter = lab.node(1).within(nix::unistd::gettid).to_string();
     Program::new("renice").args(["-n", "-20", "-p", &starter]).run().expect_success();
-    // Not `knet()`, whose short ping interval would overload the host.
+    // Select knet with `transport`, because `Config::knet` also sets a ping interval that would overload the host.
     lab.configure(
         Config::default()
             .members(&Vec::from_iter(1..=NODES))

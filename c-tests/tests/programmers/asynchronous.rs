@@ -35,7 +35,8 @@ fn a_cancelled_send_sends_nothing_and_the_stream_ends_with_the_daemon() {
         while timeout(Duration::from_millis(100), sender.send_async(&numbered(accepted))).await == Ok(Ok(())) {
             accepted += 1;
         }
-        // This send waits for backpressure to end, on the same thread as the receiver below.
+        // This send waits until the loop below has received enough to end the backpressure. Both run on one thread, so
+        // the test would hang if the send blocked that thread.
         tokio::spawn(async move { sender.send_async(b"last").await });
         let mut received = Vec::new();
         while received.last().is_none_or(|last| last != b"last") {
@@ -140,7 +141,7 @@ fn case_api_10_a_replica_whose_state_hangs_never_blocks_the_runtime() {
 fn case_api_9_a_join_succeeds_after_a_cancelled_one() {
     let (_running, daemon) = single();
     block_on(async {
-        // A join takes three polls, so this cancels it after the first and after the second.
+        // A join takes three polls. The rounds alternate between cancelling it after one poll and after two.
         for polls in [1, 2].repeat(20) {
             let (mut join, mut left) = (Box::pin(AsyncGroup::join(&daemon, "g")), polls);
             poll_fn(|context| {

@@ -131,7 +131,7 @@ fn case_api_2_a_member_list_counts_as_the_cluster() {
 }
 
 #[test]
-fn case_api_2_a_multicast_file_must_give_the_size() {
+fn case_api_2_a_multicast_configuration_must_give_the_cluster_size() {
     let Some(lab) = Lab::new(1) else { return };
     let join = |rest: &str| {
         lab.node(1).write("/etc/corosync/corosync.conf", old_file(1, "", "mcastaddr: 226.94.1.1", rest));
@@ -193,6 +193,7 @@ fn case_api_6_the_later_history_wins_and_the_other_side_can_keep_its_state() {
     let Some(lab) = cluster() else { return };
     let keeps = |loss: &Loss| if matches!(loss, Loss::Discards { .. }) { OnLoss::Stop } else { OnLoss::Continue };
     let [first, second, third] = written(&lab, keeps);
+    // Raise the ring sequence number, so that the old update gets a higher one than the wiped nodes will have.
     for _ in 0..3 {
         let ring = on(&lab, 1).ring().expect("a ring");
         lab.node(1).tool("corosync-cmapctl -s runtime.force_gather str yes");
@@ -210,8 +211,8 @@ fn case_api_6_the_later_history_wins_and_the_other_side_can_keep_its_state() {
     assert_eq!((first.contents(), save(&third.replica).0), (b"new".to_vec(), b"first old".to_vec()));
 }
 
-/// Three replicas that receive updates throughout the test, with the acknowledged updates and the number of reported
-/// losses.
+/// Three replicas that receive updates throughout the test, and a record of which updates were acknowledged and how
+/// many losses were reported.
 #[derive(Default)]
 struct History {
     replicas: [Mutex<Option<Arc<Replica<Journal>>>>; 3],

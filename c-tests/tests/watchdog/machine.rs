@@ -13,8 +13,8 @@ use c_tests::{stage, Program, Running};
 
 /// The time limit for the whole test. Booting takes a few seconds of CPU time.
 const TIMEOUT: Duration = Duration::from_secs(600);
-/// The guest's init script. It runs each line from the console as a command, and then prints `done` with the exit
-/// status.
+/// The guest's init script. It runs each line from the console as a command, and then prints a line that starts with
+/// `done`. The number in that line is the status of the preceding `echo`, not of the command, and is ignored.
 const INIT: &str = "#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs dev /dev

@@ -7,7 +7,7 @@
 //! | 0 | 16 | service header |
 //! | 16 | 4 | version of the message, 1 |
 //! | 20 | 4 | lowest version that can read it, 1 |
-//! | 24 | 4 | kind: 1 for the sending node's holds, 2 for the groups that its clients are waiting for |
+//! | 24 | 4 | kind: 1 for the sending node's holds, 2 for the groups whose holds block its clients |
 //! | 28 | 4 | number of entries |
 //! | 32 | | kind 1, 20 bytes each: group key u64, pid u32, episode u32, pressure u32 (1 block, 2 pace) |
 //! | 32 | | kind 2, 8 bytes each: group key u64 |
@@ -21,9 +21,9 @@ use super::holds::{GroupKey, Hold, HOLDS_MAX};
 use super::reader::Pressure;
 use crate::wire::service::{begin, SERVICE_HEADER};
 
-/// The service that evensong's own messages share.
+/// The service id in the header. It is that of evs, which the messages that evensong adds to the protocol share.
 pub const SERVICE: u32 = Service::Evs as u32;
-/// The function within it.
+/// The function id that identifies a backpressure message within that service.
 pub const FUNCTION: u32 = 4;
 const VERSION: u32 = 1;
 const HOLDS: u32 = 1;
@@ -39,7 +39,7 @@ pub enum FlowMessage {
 }
 
 impl FlowMessage {
-    /// The message with its group and service headers.
+    /// Encodes the message, preceded by Totem's group header and the service header.
     pub fn encode(&self) -> Vec<u8> {
         let (kind, count, each) = match self {
             FlowMessage::Holds(holds) => (HOLDS, holds.len(), 20),
@@ -61,7 +61,8 @@ impl FlowMessage {
         out
     }
 
-    /// Decodes a message from its service header on; `None` for a version or kind that this build does not know.
+    /// Decodes a message from its service header on. Returns `None` if its kind is unknown, or if the lowest version
+    /// that can read it is above `VERSION`.
     pub fn decode(bytes: &[u8], order: Order) -> Result<Option<FlowMessage>, DecodeError> {
         let mut reader = Reader::new(bytes, order);
         reader.skip(SERVICE_HEADER + 4, "header and version")?;
@@ -99,7 +100,7 @@ mod tests {
     use crate::wire::service::GROUP_HEADER;
 
     #[test]
-    fn messages_round_trip_and_every_prefix_is_refused() {
+    fn messages_round_trip_and_truncated_ones_are_refused() {
         let hold = |pressure| Hold { group: GroupKey(u64::MAX - 1), pid: 7, episode: 9, pressure };
         let holds = FlowMessage::Holds(vec![hold(Pressure::Block), hold(Pressure::Pace)]);
         for message in [holds, FlowMessage::Holds(Vec::new()), FlowMessage::Waiting(vec![GroupKey(5)])] {

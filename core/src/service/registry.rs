@@ -227,7 +227,8 @@ impl Registry {
         service.map_or(Ok(()), |service| service.deliver(origin, message, context))
     }
 
-    /// The ids of the services whose synchronization step this node asks for.
+    /// The ids of the synchronization steps that this node asks for. Each step belongs to one service, and runs on all
+    /// members if any member asks for it.
     pub fn in_sync(&self) -> impl Iterator<Item = u32> + '_ {
         self.iter().filter(|service| service.needs_sync()).filter_map(ControlService::in_sync)
     }
@@ -312,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn every_service_is_offered_and_votequorum_only_as_the_provider() {
+    fn every_service_is_offered_but_votequorum_only_if_it_is_configured() {
         let mut config = NodeConfig::default();
         assert!(!offers(Service::Votequorum, &config));
         config.quorum.votequorum = true;

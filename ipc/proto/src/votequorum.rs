@@ -109,7 +109,7 @@ coded! {
         /// votequorum_set_qdevice_extra_info. After this request or [`Request::ExtraInfo`], a client also gets
         /// [`Event::ExtraInfo`].
         0x050b => SetExtraInfo {
-            /// Empty to remove it.
+            /// The extra information; empty to remove it.
             info: Vec<u8>,
         },
         /// votequorum_get_qdevice_extra_info.
@@ -130,7 +130,7 @@ coded! {
         },
         /// Answers `ExtraInfo`.
         2 => ExtraInfo {
-            /// Empty if there is none.
+            /// The extra information of the node's device; empty if there is none.
             info: Vec<u8>,
         },
     }
@@ -170,9 +170,9 @@ coded! {
         0x0584 => ExtraInfo {
             /// The context from `TrackStart`.
             context: u64,
-            /// The node whose device has set it.
+            /// The node whose device has set the extra information.
             node: NodeId,
-            /// Empty if it was removed.
+            /// The extra information; empty if it was removed.
             info: Vec<u8>,
         },
     }

@@ -56,7 +56,8 @@ pub enum Reach {
 pub struct BodyWriter<'a> {
     next: NonNull<u8>,
     left: usize,
-    /// Invariant, so that the writers of two records cannot be swapped and outlive their memory.
+    /// Makes the type invariant in `'a`. Otherwise the writers of two records could be swapped, and one of them could
+    /// outlive the memory that it writes to.
     record: PhantomData<fn(&'a ()) -> &'a ()>,
 }
 
@@ -141,7 +142,7 @@ impl Producer {
         self.quota = if quota == 0 { self.area.size() } else { quota.min(self.area.size()) };
     }
 
-    /// Finds a place for `need` bytes. For a large record, the quota is raised to four times the record's size.
+    /// Finds a place for `need` bytes. If four times `need` exceeds the quota, that amount is the quota for this call.
     fn place(&self, need: u32, reach: Reach) -> Option<Place> {
         let quota = self.quota.max(need.saturating_mul(4)).min(self.area.size());
         let placed = place(self.tail, self.head, need, quota, self.back);
@@ -231,8 +232,8 @@ impl Producer {
     ) -> Result<bool, Corrupt> {
         let need = record_size(header.len);
         let Some(target) = self.reserve(memory, head, need, reach)? else { return Ok(false) };
-        // SAFETY: `reserve` checked `need` bytes. No area is large enough for a saturated size, so they cover the
-        // header and the body. A byte array needs no alignment.
+        // SAFETY: `reserve` checked `need` bytes. They cover the header and the body unless `record_size` saturated,
+        // and `reserve` finds no space for a saturated size in any area. A byte array needs no alignment.
         let next = unsafe {
             target.cast().write(header.to_bytes());
             target.add(RECORD_HEADER as usize)

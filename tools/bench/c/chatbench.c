@@ -3,8 +3,8 @@
  *
  * A room has 20 users, numbered by "seat". Each has a connection, a send thread and a receive thread, and sends
  * MESSAGES of 100 bytes to its room. Receivers check the order and every byte. Throughput counts a message 20 times:
- * once for its sender, and once for each other user. -b lowers the nice value of the send threads. A run that takes
- * longer than SECONDS is stopped, and reports the rate until then.
+ * once for its sender, and once for each other user. -b lowers the nice value of the send threads by BOOST. A run that
+ * takes longer than SECONDS is stopped, and reports the rate that it had reached.
  *
  * A room is a cpg group, or with -m tcp a set of connections to a relay process. A process can join a cpg group only
  * once, so there are 20 processes, each with one user of every room.

@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn failure_and_delay_are_errors() {
+    fn a_failed_or_timed_out_program_gives_an_error() {
         let error = shell("echo why >&2; exit 3", Duration::from_secs(10), |_| {}).expect_err("the script fails");
         assert!(error.contains("why"), "{error}");
         let error = shell("sleep 60", Duration::from_millis(50), |_| {}).expect_err("the script times out");

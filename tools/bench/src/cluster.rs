@@ -32,8 +32,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Forms one ring for each daemon and configuration, all at once because most of the time is spent waiting.
-    /// Fails where network namespaces are not permitted.
+    /// Forms one ring for each pair of daemon and configuration. The rings form in parallel, because forming one is
+    /// mostly waiting. Fails where network namespaces are not permitted.
     pub fn form(plans: impl Iterator<Item = (Daemon, Config)>) -> Result<Vec<Cluster>, String> {
         let mut clusters = Vec::new();
         for ((name, engine), config) in plans {

@@ -6,8 +6,8 @@
 //! [`judge`] checks that history against the five properties of the contract, and against the histories of corosync in
 //! the same scenario.
 //!
-//! This crate does not depend on the core, so that no bound can be derived from the implementation. `docs/CONTRACT.md`
-//! describes the contract and the format of scenario files.
+//! This crate does not depend on the core, so that the checks cannot take their limits from the implementation.
+//! `docs/CONTRACT.md` describes the contract and the format of scenario files.
 //!
 //! Terms used throughout the crate:
 //!

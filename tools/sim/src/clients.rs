@@ -18,7 +18,7 @@ use crate::workload::Server;
 use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
-/// The number of evs groups. A set of them is a bit mask, and each host's observer is in all.
+/// The number of evs groups. A set of them is a bit mask. The checkers' evs client on each host joins all of them.
 const EVS_GROUPS: u8 = 4;
 
 /// The state of a client.
@@ -260,7 +260,8 @@ impl World {
         }
     }
 
-    /// Lets a client leave its group or just disconnect, and creates a replacement unless the leave is rejected.
+    /// Makes a client either leave its group or disconnect without leaving. Creates a new client in its place, unless
+    /// the node rejects the leave request.
     fn replace_client(&mut self, client: usize) {
         let Client { host: at, channel, groups, .. } = self.clients[client];
         if channel != 0 && self.clients_rng.one_in(2) {
@@ -327,7 +328,8 @@ impl World {
     /// Submits `count` multicasts to the client's groups as one burst.
     fn send_together(&mut self, client: usize, count: u64) {
         let Client { host, id, channel, groups, .. } = self.clients[client];
-        // The checkers assume that an evs message too short for a number is sent to the first group only.
+        // A message shorter than `NUMBERED` carries no message number, so the checkers cannot look up its evs groups
+        // and assume the first group. A client that is in any other group must therefore send longer messages.
         let least = if groups > 1 { NUMBERED as u32 } else { 0 };
         let lens = (0..count).map(|_| self.length().max(least)).collect();
         let safe = self.clients_rng.chance(self.options.load.safe);
@@ -419,7 +421,8 @@ impl World {
         self.submit_alone(host, id, &request, Some(Envelope { sender: client, groups, safe }));
     }
 
-    /// Returns the actual members of each group, and checks every node's reply to a membership request against them.
+    /// Returns the members of each cpg group according to the checkers' records. Also asks every running node for the
+    /// members, and records a violation if its reply differs.
     pub fn group_lists(&mut self) -> std::collections::BTreeMap<usize, Vec<(NodeId, u32)>> {
         let mut actual: std::collections::BTreeMap<usize, Vec<(NodeId, u32)>> = Default::default();
         for (number, client) in self.clients.iter().enumerate() {

@@ -1,9 +1,10 @@
 //! The event subscriptions of local SA Forum clients: matches events against them, queues the matches, and applies
 //! backpressure for slow subscribers.
 //!
-//! Each session has a *backlog* of unread events. A backlog above [`HIGH`] pauses the publishing of events without
-//! retention on all nodes, until it is below [`LOW`]. If that takes longer than [`PAUSE_MAX`], the publishers resume.
-//! That subscriber then cannot pause them again until it has caught up, and may lose events.
+//! Each session has a *backlog* of unread events. When a backlog rises above [`HIGH`], the publishers on all nodes
+//! pause, unless their events have a retention time. They resume when the backlog is below [`LOW`], or after
+//! [`PAUSE_MAX`] at the latest. In the second case the session may lose events, because it cannot cause another pause
+//! until its backlog has been below [`LOW`].
 //!
 //! Matching runs in the event loop. It stops when it has done [`BUDGET`] of work, and continues in the next iteration.
 
@@ -97,7 +98,7 @@ pub struct Inboxes {
     pausing: BTreeMap<u64, Instant>,
     /// Caches the subscribed handles of each channel, until a subscription is added or a merge moves handles.
     audiences: BTreeMap<Id, Audience>,
-    /// The delivered events that await matching.
+    /// The events that the ring has delivered and that await matching.
     unmatched: Offers,
     next_offer: u64,
     /// The work done since the last [`Inboxes::tick`].
@@ -107,7 +108,7 @@ pub struct Inboxes {
 }
 
 impl Inboxes {
-    /// Adds a subscription, which gets the retained events that no other subscription of the handle matches.
+    /// Adds a subscription, and queues the retained events that match it but none of the handle's other subscriptions.
     pub fn subscribe(
         &mut self,
         handle: Handle,
@@ -209,7 +210,7 @@ impl Inboxes {
         if let Some(audience) = self.audiences.get(&channel.header.id) {
             return Arc::clone(audience);
         }
-        // The cache still holds entries for deleted channels, so limit its size.
+        // Deleting a channel does not remove its cache entry, so clear the cache when it has grown large.
         if self.audiences.len() >= PER_NODE_MAX {
             self.forget_audiences();
         }

@@ -1,9 +1,13 @@
 //! libqb's shared-memory IPC, which the client libraries of corosync 2 and 3 speak.
 //!
-//! Each service has a socket (`sockets`). The `handshake` names three ring buffers (`ring`) in a directory of their own
-//! (`files`): requests, responses and events. Each request and event is also signalled by one byte on the socket
-//! (`notifier`, `flood`). `codec` translates the messages; `requests` and `events` are the directions of a
-//! `connection`.
+//! Each service has a listening socket. In the handshake, the daemon gives the client the names of three ring buffers,
+//! for requests, responses and events. Each request and event is also signalled by one byte on the client's socket.
+//!
+//! - `sockets`, `handshake`: accept new clients
+//! - `ring`, `files`: the ring buffers, and the directory that holds those of one connection
+//! - `notifier`, `flood`: the signalling bytes, and polling instead of wake-ups for a client that floods the daemon
+//! - `codec`: decodes and encodes the messages
+//! - `connection`: one client's connection, with `requests` as its inbound and `events` as its outbound direction
 
 mod codec;
 mod connection;

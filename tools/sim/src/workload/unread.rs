@@ -28,7 +28,7 @@ impl Unread {
         self.level
     }
 
-    /// Bytes of other senders in the backlog.
+    /// The bytes in the backlog that the reader did not send itself.
     pub fn foreign(&self) -> u64 {
         self.level.backlog - self.level.own
     }

@@ -1,5 +1,6 @@
 //! The openais handshake messages. A client opens one socket, receives a cookie, and presents it on a second socket.
-//! openais 0.80.6 uses only one socket, and its handshake starts with a service id where the others have a size.
+//! openais 0.80.6 uses only one socket, and its handshake starts with a service id. In the other releases, the
+//! handshake starts with its own size.
 
 use evensong_proto::{Service, Status};
 
@@ -16,7 +17,8 @@ pub const SETUP_MAX: usize = 32;
 pub enum Setup {
     /// On the first socket.
     Open { headers: Headers, service: u32 },
-    /// On the second socket. The client left the last `unread` bytes of the first reply in its socket.
+    /// On the second socket. The last `unread` bytes of the reply to `Open` are still unread on the first socket (see
+    /// `opened`).
     Attach { service: u32, cookie: u32, unread: usize },
     /// The only handshake of openais 0.80.6, with the keys of a System V segment and of a semaphore set.
     Segment { service: u32, keys: (u32, u32) },
@@ -77,7 +79,7 @@ pub fn attached(headers: Headers) -> Vec<u8> {
     out
 }
 
-/// The reply to a handshake that names shared memory.
+/// The reply to `Setup::Segment`, the handshake that names shared memory.
 pub fn mapped() -> Vec<u8> {
     [Status::Ok.code(), 0].map(u32::to_ne_bytes).concat()
 }

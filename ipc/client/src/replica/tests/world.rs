@@ -110,7 +110,8 @@ pub struct World {
     pub applied: Vec<u8>,
     /// The digest of the state at each stamp.
     digests: BTreeMap<Stamp, u64>,
-    /// The updates that have succeeded: each as the history up to it, and the number of losses before its call.
+    /// For each update that has succeeded: the state's bytes up to and including that update, and the number of losses
+    /// that were reported before its submission.
     pub succeeded: Vec<(Vec<u8>, usize)>,
     pub losses: Vec<(Member, Loss)>,
     /// The values of the updates that have failed for certain.
@@ -218,8 +219,8 @@ impl World {
         self.saved.insert(member.node, (state.clone(), version.to_string().parse().expect("a version")));
     }
 
-    /// Ends a process, unless half of the nodes would then have lost their state. With `allows_loss`, it spares only
-    /// the last process. Returns whether the process has ended.
+    /// Ends a process, provided that a majority of the nodes still has a process that has been ready at least once.
+    /// With `allows_loss`, it is enough that any other process remains. Returns whether the process has ended.
     fn crash(&mut self, member: Member) -> bool {
         let others = self.processes.iter().filter(|(other, process)| **other != member && process.has_recovered);
         let keeps_guarantee = 2 * BTreeSet::from_iter(others.map(|(other, _)| other.node)).len() > self.nodes();
@@ -255,8 +256,8 @@ impl World {
     }
 
     /// Breaks all rings, and moves the nodes at random to at most `count` partitions. Nodes that stay together receive
-    /// the same last events of their old ring. Once they have missed one, they receive only the events of senders that
-    /// stay with them.
+    /// the same last events of their old ring. They may miss an event whose sender moves to another partition. After
+    /// such a gap, they receive only the events of senders that stay with them.
     pub fn repartition(&mut self, count: usize) {
         let mut last = Vec::new();
         for _ in 0..self.dice.below(12) {
@@ -436,7 +437,8 @@ impl World {
             11..=16 if self.processes.len() <= self.nodes() => self.start(node),
             17 => {
                 let (nodes, protocol) = (self.nodes() as u64, &mut self.process(member).protocol);
-                // Simulate a reload, which starts a view: change the number of nodes, and change it back.
+                // Simulate a reload. A change in the number of nodes makes the replicas start a new view, even if the
+                // number is changed back at once.
                 if protocol.readiness().is_ok() {
                     protocol.set_nodes(nodes + 1, &[]);
                     protocol.set_nodes(nodes, &[]);
