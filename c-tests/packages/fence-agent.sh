@@ -6,7 +6,7 @@ action='' node=''
 while [ -z "$*" ] && IFS='=' read -r key value; do
 	case $key in
 	action) action=$value ;;
-	# cts-lab restarts a node as a remote node, which it then calls remote-NODE.
+	# Some tests of cts-lab restart a member as a Pacemaker Remote node named remote-NODE. It is the same container.
 	nodename) node=${value#remote-} ;;
 	esac
 done

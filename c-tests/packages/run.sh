@@ -1,6 +1,6 @@
 #!/bin/bash
 # run.sh RELEASE [SCENARIO...] - test the packages, the source archive and make install in containers of a Debian
-# release, such as trixie. Needs root, and what `make test-packages` builds first.
+# release, such as trixie. Needs root, and the files that `make test-packages` builds before it runs this script.
 # A SCENARIO names a file in scenarios/ or a long-running suite in suites/. The default is all files in scenarios/.
 # IMAGES names the directory in which image.sh caches the Debian trees.
 # shellcheck source-path=SCRIPTDIR
@@ -48,7 +48,7 @@ cp target/deb/*.deb "$scratch/share"
 mkdir "$scratch/share/0.2.0"
 cp target/release-0.2.0/target/deb/*.deb "$scratch/share/0.2.0"
 rm "$scratch"/share/{,0.2.0/}*-dbgsym_*
-# Copy the host's build into the clone, so that steps that only run make install need not compile.
+# Clone the repository and add the host's build to it, so that a step that only runs make install need not compile.
 git clone --quiet --no-hardlinks . "$scratch/share/clone"
 mkdir "$scratch/share/clone/target"
 cp -rH target/stage "$scratch/share/clone/target"

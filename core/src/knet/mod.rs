@@ -5,9 +5,10 @@
 //! datagram is the reverse. The [`Keyring`] rotates keys, and the [`Opener`] selects the key of each datagram. The
 //! caller owns sockets, time, compression and the cryptography behind [`PacketKey`].
 //!
-//! knet neither acknowledges nor orders frames, and its deduplication is no protection against replay; Totem's sequence
-//! numbers provide all three. A ring of only evensong nodes can use [`session`] keys in place of libknet's encryption
-//! format, the *envelope*. Then replayed packets are rejected here too.
+//! knet neither acknowledges nor orders frames, and its deduplication does not stop replayed packets. Totem's sequence
+//! numbers provide acknowledgement, order and protection against replay. libknet's format for encrypted packets is
+//! called the *envelope*. A ring of only evensong nodes can use [`session`] keys instead, and this layer then rejects
+//! replayed packets too.
 
 mod batch;
 mod dedup;

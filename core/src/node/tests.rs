@@ -51,13 +51,14 @@ pub(crate) struct Bench {
     pub node: Node,
     /// The payload of the next or latest request.
     payload: Vec<u8>,
-    /// The local recipients that the node has named for the latest request.
+    /// The node's summary of which local clients receive the message of the latest request.
     recipients: Option<Recipients>,
     /// Log lines so far.
     pub logs: Vec<String>,
 }
 
-/// An output and the bytes of its payload. The payload's location is replaced by `HERE`, so that outputs compare equal.
+/// An output and the bytes of its payload. The payload's location is replaced by `HERE`, so that a comparison of two
+/// outputs does not depend on where their payloads are stored.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Seen(pub Output, pub Vec<u8>);
 
@@ -193,7 +194,7 @@ pub(crate) fn evs_deliver(to: u32, bytes: &[u8]) -> Seen {
 }
 
 #[test]
-fn values_are_small() {
+fn inputs_outputs_and_messages_are_small_types() {
     assert!(size_of::<Output>() <= 40, "{}", size_of::<Output>());
     assert!(size_of::<Input>() <= 64, "{}", size_of::<Input>());
     assert!(size_of::<Message>() <= 40, "{}", size_of::<Message>());
@@ -214,7 +215,7 @@ fn requests_are_refused_without_a_ring() {
 }
 
 #[test]
-fn the_wrong_service_and_unknown_clients() {
+fn requests_to_the_wrong_service_or_from_unknown_clients_are_refused() {
     for always_frame in [false, true] {
         let mut bench = Bench::new(always_frame);
         bench.connect(1, Service::Evs);

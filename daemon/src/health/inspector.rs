@@ -24,7 +24,8 @@ use crate::net::TransportKind;
 const POLL: Duration = Duration::from_secs(2);
 /// How often the checks are repeated although no file has changed, because DNS entries and directories change too.
 const RECHECK: Duration = Duration::from_secs(60);
-/// The shorter interval while there is a finding, since the repair may happen in a file that is not watched or in DNS.
+/// Replaces `RECHECK` while a check has a finding. The operator may repair the fault in DNS or in a file that is not
+/// watched, and only a repeated check notices that.
 const RECHECK_FAULT: Duration = Duration::from_secs(10);
 const HOSTS: &str = "/etc/hosts";
 /// The number of bytes by which a full IPv6 packet exceeds `netmtu`.
@@ -73,7 +74,7 @@ impl Inspector {
         Inspector { shared, own, wake }
     }
 
-    /// Sets the active configuration and addresses, and returns the latest findings that were made for that
+    /// Tells the thread which configuration and addresses are active, and returns its latest findings for that
     /// configuration.
     pub fn compare_with(&mut self, setup: &Arc<Setup>, addresses: Addresses) -> Vec<Finding> {
         let is_reloaded = !Arc::ptr_eq(setup, &self.own.baseline.setup);
@@ -196,8 +197,8 @@ fn concern(note: &Problem) -> Option<Finding> {
     Some(Finding::new(kind, &note.text))
 }
 
-/// Reports a host that has the address of another node instead of the local node's. The finding has the text of the
-/// warning that `corosync -t` prints.
+/// Detects that this host's name selects one node of the nodelist, while the host has the address of another. The
+/// finding has the text of the warning that `corosync -t` prints.
 fn wrong_name(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
     let host = Host::this();
     if !setup.has_peers || addresses.iter().any(|((node, _), address)| *node == setup.node && host.has(*address)) {

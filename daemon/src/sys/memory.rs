@@ -14,8 +14,8 @@ pub fn usable() -> Option<u64> {
     machine.into_iter().chain(groups).chain(address_space()).min()
 }
 
-/// The address space that `RLIMIT_AS` leaves after subtracting the mappings at startup and the inaccessible ones;
-/// `None` if there is no such limit.
+/// The limit `RLIMIT_AS`, minus the address space that was mapped at startup, minus the space that is now mapped
+/// without access. `None` if there is no such limit.
 fn address_space() -> Option<u64> {
     static AT_START: LazyLock<Option<u64>> =
         LazyLock::new(|| kibibytes(&read_to_string("/proc/self/status").ok()?, "VmSize:"));
@@ -42,7 +42,7 @@ pub fn limit_arenas() {
     }
 }
 
-/// The bytes in a line such as `MemTotal: 2048 kB`.
+/// Reads the value of a line such as `MemTotal: 2048 kB`, and converts it to bytes.
 fn kibibytes(text: &str, key: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(key))?;
     Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1024)
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn mappings_without_access_are_reserved() {
+    fn mappings_without_access_count_as_reserved() {
         assert_eq!(reserved("1000-3000 rw-p 0 00:00 0\n3000-8000 ---p 0 00:00 0\n"), 0x5000);
     }
 

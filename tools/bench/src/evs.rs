@@ -119,9 +119,9 @@ impl Evs<'_> {
         Ok(())
     }
 
-    /// Compares evsbench for the API of corosync 1, which does not limit its outstanding messages, with cpgbench. Then
-    /// compares the older APIs with that of corosync 1, all limited to 10 outstanding messages. All programs run on
-    /// evensong.
+    /// Makes two comparisons, both on evensong. The first is between cpgbench and evsbench, which uses the evs API of
+    /// corosync 1 and runs here without a limit on its outstanding messages. The second is between each older evs API
+    /// and that of corosync 1, with a limit of 10 outstanding messages on both sides.
     fn one_node(&mut self) -> Result<(), String> {
         if !self.session.begin_case("one node", 1, self.report) {
             return Ok(());

@@ -77,9 +77,9 @@ impl World {
         crate::saf::Programs::start(self, at);
     }
 
-    /// What a starting daemon knows of its predecessor's promises not to remove other nodes yet. Only a daemon that
-    /// stopped cleanly has saved them. Otherwise they are unknown, except that a host without a stored ring sequence
-    /// number inherits none.
+    /// The promises that a starting daemon inherits from the previous daemon on its host. A promise binds a node not to
+    /// be quorate without a peer for a certain time. A daemon saves its promises only if it stops cleanly. If none were
+    /// saved, they count as unknown, unless the host has no stored ring sequence number: then the daemon inherits none.
     fn inheritance(&mut self, at: usize, config: &NodeConfig) -> Inherited {
         let now = self.local(at);
         match self.hosts[at].saved_promises.take() {
@@ -93,7 +93,7 @@ impl World {
         let knet = self.knet.as_mut()?;
         knet.injector.on_start(at);
         let seq = knet.file.first_seq.filter(|_| self.hosts[at].life == 1);
-        // The engine takes its first sequence number from the top 16 bits of the nonce.
+        // The knet `Engine` takes its first sequence number from the top 16 bits of the nonce.
         let nonce = seq.map_or(nonce, |seq| u64::from(seq) << 48 | nonce >> 16);
         Some(Endpoint::new(self.knet_config(at)?, nonce, at, &self.options, self.local(at)))
     }
@@ -153,8 +153,8 @@ impl World {
         self.checker.end(at);
     }
 
-    /// Schedules the restart of a daemon after `wait`. One time in six, it stays down until the faults end, or for
-    /// good.
+    /// Schedules the restart of a daemon after `wait`. One time in six, it schedules none, and `end_faults` later
+    /// decides at random whether the daemon starts again.
     pub fn start_later(&mut self, at: usize, wait: u64) {
         if self.faults_rng.one_in(6) {
             self.hosts[at].returns = false;
@@ -180,7 +180,7 @@ impl World {
         self.hosts[at].frozen_until = self.hosts[at].frozen_until.max(self.now + lasts);
     }
 
-    /// Arms a fault that a certain output of the host's daemon triggers.
+    /// Arms a fault. It occurs when the host's daemon produces the output that `trap` waits for.
     pub fn set_trap(&mut self, at: usize, trap: Trap) {
         if self.hosts[at].daemon.is_some() {
             self.hosts[at].trap = Some(trap);
@@ -207,7 +207,8 @@ impl World {
         self.list_all();
         for at in 0..self.hosts.len() {
             if self.hosts[at].daemon.is_some() {
-                // If a pause was cut short, the event that processes the queued packets may be scheduled too late.
+                // The `Run` event that processes the queued packets may still be scheduled for the original end of a
+                // pause that was cut short above, so schedule another one now.
                 if self.hosts[at].run_due {
                     self.queue.push(self.now, Event::Run { host: at, life: self.hosts[at].life });
                 }
@@ -216,7 +217,7 @@ impl World {
             if self.hosts[at].returns || self.faults_rng.one_in(2) {
                 self.queue.push(self.now, Event::Start { host: at, life: self.hosts[at].life });
             } else {
-                // The host stays down. A new incarnation cancels any start that is already scheduled.
+                // The host stays down. Changing `life` invalidates any `Start` event that is already scheduled.
                 self.hosts[at].life += 1;
             }
         }

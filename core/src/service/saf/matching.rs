@@ -1,8 +1,9 @@
 //! Matches SA Forum events against the filters of subscriptions.
 //!
 //! Matching runs in the event loop, so its time must be bounded. Filters and patterns are truncated at their first NUL
-//! in advance. Comparing an event with a subscription then takes time proportional to [`Subscription::cost`] at most,
-//! regardless of the event's size.
+//! in advance, so a comparison need not search for it, and reads no more of a pattern than the filter's length.
+//! Comparing an event with a subscription thus takes time proportional to [`Subscription::cost`] at most, regardless of
+//! the event's size.
 
 use std::ops::Range;
 
@@ -14,8 +15,8 @@ const OVERHEAD: usize = 64;
 #[derive(Debug)]
 pub struct Subscription {
     pub id: u32,
-    /// The number of the first [`Offer`](super::offers::Offer) whose events it receives. Earlier offers were delivered
-    /// before the subscription was made.
+    /// The number of the first [`Offer`](super::offers::Offer) whose events it receives. It gets no earlier offer,
+    /// even one that still awaits matching, because the ring delivered those before the subscription was made.
     pub since: u64,
     filters: Vec<Filter>,
 }

@@ -1,9 +1,9 @@
 //! Membership and quorum for C clients: the implementation that all versions of `libquorum` share.
 //!
 //! The versions differ only in their initialize functions, their dispatch flags, and the result of a dispatch call
-//! whose handle is finalized, which each library package (`ffi/quorum/so5`, ...) defines. The other entry points are in
-//! `entries.rs`. Each library compiles them through `include!`, because a symbol's version must be assigned in the
-//! module that defines the function.
+//! whose handle is finalized. Each library package (`ffi/quorum/so5`, ...) defines these three itself. The other entry
+//! points are in `entries.rs`. Each library compiles them through `include!`, because a symbol's version must be
+//! assigned in the module that defines the function.
 //!
 //! Pointer rules: each pointer argument is NULL or points to a valid value of its type for the duration of the call,
 //! and output pointers are writable. NULL in place of a required pointer gives `CS_ERR_INVALID_PARAM`. The library

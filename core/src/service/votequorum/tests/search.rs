@@ -2,8 +2,9 @@
 //! ring agree on quorum, and that two rings are quorate only under a documented exception. docs/QUORUM.md describes the
 //! model and its limits.
 //!
-//! A step involves some nodes and leaves the others in their old ring, so every interleaving of partitions is covered.
-//! Its result depends on those nodes alone, which allows node states to be shared and steps to be cached.
+//! A step, such as forming a ring, changes only a subset of the nodes, and the others stay in their old ring. The sides
+//! of a partition thus move in separate steps, and the search covers every order of those steps. A step's result
+//! depends only on the nodes in its subset, so the search caches it, and stores each distinct node state only once.
 //! Node states are identified by a 64-bit hash, so a collision would hide a state from the search.
 
 #![allow(clippy::disallowed_types, reason = "the hash tables are never iterated")]
@@ -120,7 +121,8 @@ impl<'a> Search<'a> {
         rings.into_iter().collect()
     }
 
-    /// Checks the quorate rings of a state, together with every ring that could form next.
+    /// Checks that no two rings without a common member are quorate, unless an exception applies. This covers the rings
+    /// that exist in the state, and every ring that could form next.
     fn check(&mut self, state: State) -> Result<(), String> {
         let standing = self.rings(state).into_iter().filter_map(|set| Side::of(self.members(state, set)));
         let mut sides: Vec<Side> = standing.collect();
@@ -193,8 +195,10 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Searches every setup whose name contains `filter`. Each bound is a number of nodes, the depth with all steps,
-/// and the depth without interrupted synchronization. Returns the exceptions that led to two quorate rings.
+/// Searches every setup whose name contains `filter`. Each bound has three numbers: the nodes, the search depth with
+/// all kinds of step, and the depth without the steps that interrupt synchronization.
+///
+/// Returns the exceptions that led to two quorate rings.
 fn search(bounds: &[[usize; 3]], filter: &str) -> BTreeSet<Exception> {
     let (mut failures, mut exceptions) = (0, BTreeSet::new());
     for &[nodes, depth, plain_depth] in bounds {
