@@ -23,8 +23,9 @@ fn packages_and_changelog_have_the_version_of_the_programs() {
     assert!(read("CHANGELOG.md").contains(&format!("\n## {version} - ")));
 }
 
-/// Pacemaker, dlm and sbd of Debian 13 depend on corosync 3.1.9. Debian's own corosync packages satisfy that
-/// dependency, so evensong's packages must not conflict with them or replace them.
+/// The pkg-config file and the RPM spec state corosync's version as 3.1.10. On Debian 13, pacemaker, dlm and sbd depend
+/// on corosync 3.1.9, and Debian's own corosync packages must stay installed to satisfy that dependency. So evensong's
+/// packages must not conflict with them or replace them.
 #[test]
 fn case_c03_the_packages_satisfy_clients_of_corosync_3_1_10() {
     assert_eq!(field("pkgconfig/corosync.pc", "Version:"), "3.1.10");

@@ -1,7 +1,7 @@
 /*
- * Sends cpg messages with sizes around the fragmentation boundaries in `bases`, and follows each with a large message.
- * The messages consist of 1 to 60 iovec parts, some of them empty. Every message must be delivered once and intact.
- * This is case B18 in docs/CASES.md.
+ * Sends cpg messages with sizes around the fragmentation boundaries in `bases`, and follows each with a large message
+ * of 3,000 or 300,000 bytes. The messages consist of 1 to 60 iovec parts, some of them empty. Every message must be
+ * delivered once and intact. This is case B18 in docs/CASES.md.
  */
 #include "observe.h"
 

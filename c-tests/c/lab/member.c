@@ -21,7 +21,7 @@
  *   r REP SEQ NODE...          a ring: its representative, sequence number and members
  *   mark NODE PID TEXT         a marker message
  *   bad NODE PID NUMBER WHAT   a corrupt message
- *   sent N WAIT                at exit: messages sent, and the longest time in ms that one was blocked
+ *   sent N WAIT                at exit: messages sent, and the longest time in ms that a message was blocked
  *   gone WHERE ERROR           the call WHERE failed, normally because the daemon has exited
  */
 #include <corosync/cpg.h>
@@ -172,7 +172,7 @@ static void ring(cpg_handle_t handle, struct cpg_ring_id id, uint32_t count, con
 	printf("\n");
 }
 
-/* The mix has sizes close to the payload of one frame and far from it. Large messages are rare. */
+/* Some sizes in the mix are close to the payload of one frame, and others are far from it. Large messages are rare. */
 static size_t next_size(void)
 {
 	static const int mix[] = {32, 1300, 100, 1431, 1376, 64, 2900, 1410, 320, 1000, 1390, 48, 8000, 1400, 40000, 200};

@@ -1,7 +1,7 @@
 /*
- * Builds lab/member.c so that it behaves like a client that is statically linked with the libcpg of openais or corosync
- * 1. In place of that library, this file implements the cpg functions on top of the IPC protocol of the release that
- * RELEASE selects; see transport.h.
+ * Builds lab/member.c so that it behaves like a client that is statically linked with the libcpg of openais or
+ * corosync 1. In place of that library, this file implements the cpg functions on top of the IPC protocol of the
+ * release that RELEASE selects; see transport.h.
  */
 #include "../lab/member.c"
 #include "transport.h"

@@ -1,5 +1,5 @@
-//! Distinguishes a slow daemon from an unresponsive one. A query of many requests may take any time, as long as the
-//! daemon keeps replying.
+//! Distinguishes a slow daemon from an unresponsive one. A query that consists of many requests may take any time, as
+//! long as the daemon keeps replying.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_vm_3_the_wait_ends_only_without_answers() {
+    fn case_vm_3_the_wait_times_out_only_without_answers() {
         let ((sender, result), timeout) = (std::sync::mpsc::channel(), Duration::from_secs(1));
         let (thread_sender, began) = (sender.clone(), Instant::now());
         std::thread::spawn(move || {

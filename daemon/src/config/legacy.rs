@@ -44,7 +44,7 @@ pub fn ring_number(section: &Section) -> u8 {
     entry.and_then(|entry| entry.value.parse().ok()).unwrap_or(0)
 }
 
-/// Whether the file sets neither `secauth` nor `crypto_hash`, which enabled encryption before corosync 3.
+/// Whether the file sets neither `secauth` nor `crypto_hash`. Before corosync 3, such a file had encryption enabled.
 pub fn implies_secauth(root: &Section) -> bool {
     ["secauth", "crypto_hash"].iter().all(|key| root.last("totem", key).is_none())
 }
@@ -66,8 +66,8 @@ pub fn add_defaults(root: &mut Section) {
 }
 
 /// Reports redundant rings over udp and udpu, and returns whether the file has any. In a legacy file, an `interface`
-/// section for a ring other than 0 prevents the start. In any other file, such a section counts only together with an
-/// `rrp_mode` other than `none`, and fails only `-t`.
+/// section for a ring other than 0 prevents the start. In any other file, such a section is reported only if `rrp_mode`
+/// is set to a value other than `none`. The configuration test (`-t`) then fails, but the daemon starts.
 pub fn check_redundancy(root: &Section, problems: &mut Problems) -> bool {
     let second = root.all("totem.interface").into_iter().find(|section| ring_number(section) != 0);
     let mode = root.last("totem", "rrp_mode").filter(|entry| entry.value != "none");
@@ -113,8 +113,9 @@ pub fn read(root: &Section, host: &Host, problems: &mut Problems) -> Option<(Nod
     Some((id, NetConfig { peers, discovery: true, ..net }))
 }
 
-/// Reports a file that may rely on encryption, which was the default before corosync 3 but needs knet today. With
-/// encryption, those releases did not start without a key, so an unset `secauth` is an error only if a key exists.
+/// Reports a file that may rely on encryption, which was the default before corosync 3 but needs knet today. Those
+/// releases did not start if encryption was enabled and the key was missing, so a host without a key cannot have relied
+/// on it. An unset `secauth` is therefore an error if a key exists, and only a warning otherwise.
 fn check_default_secauth(root: &Section, host: &Host, problems: &mut Problems) {
     let hint = format!("{UPGRADE_HINT}; secauth: off accepts unprotected traffic");
     let is_unclear = |entry: &&Entry| entry.value != "on" && !entry.value.starts_with("off");

@@ -18,8 +18,8 @@ use super::reassembly::{Fragment, Stored};
 
 /// The client's own messages are counted per stretch of this many backlog bytes, instead of one by one.
 const STRETCH: u64 = 64 * 1024;
-/// Records are stored in chunks of memory. Unless the pool has a cached chunk, the first one has this size, and later
-/// ones grow up to `CHUNK`.
+/// The size of a backlog's first chunk of records; later chunks grow up to `CHUNK`. If the pool has a cached chunk, the
+/// backlog uses the size `CHUNK` at once.
 const FIRST_CHUNK: usize = 4096;
 /// Size of the length field that precedes each record.
 const LENGTH: usize = size_of::<u32>();
@@ -95,7 +95,7 @@ impl Backlog {
         self.fragment_bytes
     }
 
-    /// Bytes of the client's own messages, too high by one stretch at most.
+    /// Bytes of the client's own messages. The count may be too high by up to one stretch (see `STRETCH`).
     pub fn own_bytes(&self) -> u64 {
         self.own_bytes.min(self.bytes())
     }
@@ -123,8 +123,8 @@ impl Backlog {
         let (stored, flag, body) = if shared.is_some() { (head.len(), SHARED, &[][..]) } else { (len, 0, body) };
         let size = LENGTH + stored;
         if !matches!(self.entries.back(), Some(Entry::Records(chunk, _)) if chunk.free() >= size) {
-            // Chunks of the standard size come from a cache, but a large record can leave much of one unused. In a long
-            // backlog that adds up, so there such a record gets a chunk of its own size.
+            // Chunks of the standard size come from a cache, but a large record can leave much of one unused. That
+            // waste adds up in a long backlog, which therefore gives each large record a chunk of exactly its size.
             let exact = size > CHUNK / 8 && self.bytes() > 8 * CHUNK as u64;
             // Without a cached chunk, a backlog starts small, because new pages are expensive and a thousand backlogs
             // may start at once.

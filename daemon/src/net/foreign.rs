@@ -1,5 +1,5 @@
-//! Recognizes datagrams of incompatible protocols. A node that uses one would simply appear to be down, so the log
-//! names the protocol.
+//! Recognizes datagrams of incompatible protocols, so that the log can name the protocol. Without that hint, a node
+//! that uses such a protocol would simply appear to be down.
 
 /// The first bytes of a corosync 3 Totem frame: the magic number in either byte order, and the version.
 const TOTEM_PREFIXES: [[u8; 3]; 2] = [[0x70, 0xc0, 3], [0xc0, 0x70, 3]];

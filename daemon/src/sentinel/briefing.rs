@@ -21,7 +21,7 @@ pub struct Briefing {
 }
 
 impl Briefing {
-    /// The tick, both datagrams with their lengths, and a line of text for each route.
+    /// Encodes the tick, both datagrams with their lengths, and a line of text for each route.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         let mut writer = Writer::new(&mut out, Order::Little);
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_briefing_keeps_its_datagrams_and_scopes() {
+    fn encoding_preserves_the_datagrams_and_ipv6_scope_ids() {
         let address = |text: &str| text.parse().expect("an address");
         let routes = vec![
             Route { dscp: 4, from: address("10.0.0.1:5405"), to: vec![address("10.0.0.2:5405"); 2] },

@@ -8,15 +8,16 @@ use evensong_proto::Value;
 /// The key that holds the path of the configuration file. It is absent if the file has the default path.
 pub const CONFIG_FILE: &str = "stats.config.file";
 
-/// The edit that updates the longest loop iteration, if its key starts with `prefix`.
+/// The edit that sets the statistic for the longest loop iteration; `None` unless that statistic's key starts with
+/// `prefix`.
 pub fn longest_iteration(prefix: &str, length: Duration) -> Option<MapEdit> {
     const KEY: &str = "stats.loop.longest_iteration_us";
     let value = Value::U64(length.as_micros() as u64);
     KEY.starts_with(prefix).then(|| MapEdit::SetStat { key: KEY.to_owned(), value })
 }
 
-/// Records whether the sentinel (the child process that reports a crash) runs. A node that never had a transport lacks
-/// the key.
+/// Records whether the sentinel (the child process that reports a crash) runs. The sentinel is started together with
+/// the transport, so a node that never had a transport lacks this key.
 pub fn sentinel(running: bool) -> MapEdit {
     MapEdit::SetStat { key: "stats.sentinel.running".to_owned(), value: Value::U8(running.into()) }
 }

@@ -34,7 +34,8 @@ const WORKER_KIB: f64 = 1953.0;
 const TESTS: [Test; 6] =
     [Test::Ring(64), Test::Ring(1400), Test::Ring(40_000), Test::Memory, Test::Lone(10), Test::Lone(500)];
 
-/// The lone sender's program. Its release build takes about as long as the daemon's, so it is built on first use.
+/// The lone sender's program. Its release build takes about as long as the daemon's, so it is built only when a test
+/// needs it.
 static SENDBENCH: LazyLock<Result<PathBuf, String>> =
     LazyLock::new(|| crate::compile::rust_program("evensong-sendbench"));
 

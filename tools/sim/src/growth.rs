@@ -6,7 +6,7 @@ use crate::knet::{over_knet, KnetOptions};
 use crate::scenario::Scenario;
 
 const MILLI: u64 = 1_000_000;
-/// How long idle traffic is counted. It exceeds the ping interval of the largest ring in the table.
+/// How long idle traffic is counted. This is longer than knet's ping interval, even in the largest ring measured.
 const IDLE_SECONDS: u64 = 60;
 
 /// The ring sizes to compare.
@@ -54,7 +54,7 @@ pub struct Costs {
     pub crash: Change,
     /// The datagrams per node from that crash until the first node installs the new ring.
     pub before_sync: u64,
-    /// That daemon starts again.
+    /// The killed daemon starts again.
     pub restart: Change,
     /// The time from the power loss of a host until the others have synchronized in a ring without it.
     pub silence_ms: u64,

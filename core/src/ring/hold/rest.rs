@@ -1,7 +1,8 @@
 //! The resting token: a node that sends alone keeps the token for its clients' next messages.
 //!
-//! A client that waits for its messages before it sends more then needs no rotation in between, and a bulk sender
-//! that pauses does not leave an empty token spinning. Any other node ends a rest with a hold cancel.
+//! A client that waits for the delivery of its messages can then send the next ones without waiting for a rotation. And
+//! while a bulk sender pauses, the token does not rotate with nothing to send. Any other node can end a rest by sending
+//! a hold cancel.
 //!
 //! A *burst* is a few messages that a client sends together before it waits for them. The node learns the usual length
 //! of a burst, and *lingers*: it delays the first messages briefly, so that the whole burst shares its frames.
@@ -9,17 +10,18 @@
 use super::burst::BurstLength;
 use crate::time::{Instant, Span};
 
-/// How long the token waits for the next message. A client that answers a delivery does so sooner.
+/// How long the token waits for the next message. A client that sends in response to a delivery needs less time than
+/// this.
 const WAIT: Span = Span(200_000);
 /// How long the token waits after a bulk transfer, whose clients may be waiting for a CPU.
 const WAIT_BULK: Span = Span(500_000);
 /// The time that a client needs to read one delivery. Each further message of a burst extends [`WAIT`] by this much.
 const WAIT_PER_MESSAGE: Span = Span(15_000);
-/// An incomplete burst is sent after this long without a message. The client may have lost its CPU to this daemon,
-/// or be waiting for a reply.
+/// An incomplete burst is sent after this long without a message. The node waits at all because a client can pause
+/// within a burst: it may have lost its CPU to this daemon, or be waiting for a reply.
 const LINGER: Span = Span(100_000);
-/// The limit of a rest without extensions. The limit grows only gradually, because other nodes retransmit a token that
-/// stays away much longer than it has lately.
+/// The longest that a rest may last without extensions. Extensions raise this limit only gradually, because other nodes
+/// retransmit the token if it stays away much longer than in recent rotations.
 const LONGEST: Span = Span::from_millis(1);
 /// Each rest that lasts to its limit extends the next by a quarter of [`LONGEST`], up to this many times.
 const EXTENSIONS_MAX: u64 = 8;
@@ -61,9 +63,9 @@ impl Rest {
     }
 
     /// Starts a rest if one is useful after a visit that sent this number of `frames`, and returns until when to wait
-    /// for a message. `undisturbed` is true if no other node has sent lately, and all members know that the token may
-    /// rest after any visit. A visit of exactly one frame always starts a rest, even if another node has sent lately or
-    /// has asked for the token.
+    /// for a message. `undisturbed` is true if no other node has sent lately, this node has not used up its share of
+    /// the window, the ring is not idle, and all members know that the token may rest after any visit. A visit of
+    /// exactly one frame always starts a rest, even if another node has sent lately or has asked for the token.
     pub fn begin(&mut self, frames: u32, undisturbed: bool, now: Instant) -> Option<Instant> {
         let bulk = now < self.bulk_until;
         let wait = match frames {
@@ -164,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bulk_sender_keeps_only_an_empty_token() {
+    fn a_bulk_sender_keeps_the_token_after_an_empty_visit_but_not_after_a_burst() {
         let mut rest = Rest::default();
         rest.on_sent(BURST + 1, NOW);
         assert_eq!(rest.begin(2, true, NOW), None);

@@ -20,7 +20,8 @@ impl Garbage {
         self.0.is_empty()
     }
 
-    /// Frees entries up to [`COST_PER_ITERATION`], and at least one.
+    /// Frees entries until their total cost reaches [`COST_PER_ITERATION`] or none are left. The last entry may take
+    /// the total above that limit.
     pub fn collect(&mut self) {
         let mut freed = 0;
         while let Some(entries) = self.0.last_mut().filter(|_| freed < COST_PER_ITERATION) {

@@ -13,7 +13,8 @@ use evensong_proto::Value;
 pub const PARENT_PATH: &str = "runtime.connections";
 /// The prefix of all connection keys in the statistics map.
 pub const STATS_PREFIX: &str = "stats.ipcs.service";
-/// The statistics key that holds the process name. The daemon adds and deletes it before a connection's other keys.
+/// The statistics key that holds the process name. Of a connection's keys, it is the first that the daemon adds, and
+/// the first that it deletes.
 pub const PROCESS: &str = "procname";
 /// The character that stands for a dot of a process name in a path.
 const DOT: char = '\u{1}';
