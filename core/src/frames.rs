@@ -1,7 +1,7 @@
 //! Keeps the payloads of delivered messages alive, without copying them, until the daemon has handled them.
 //!
-//! An output refers to a payload by a key (`Payload::Frame`). The bytes stay in the buffers in which their frames
-//! arrived, which may be shared with the retransmission window, until those outputs are drained.
+//! An output refers to a payload by a key (`Payload::Frame`). Until the outputs are drained, the bytes stay in the
+//! buffers in which their frames arrived. Those buffers may be shared with the retransmission window.
 
 use std::cell::OnceCell;
 use std::ops::Range;

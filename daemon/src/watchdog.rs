@@ -1,8 +1,9 @@
 //! The watchdog: a device that resets the host unless it receives keepalives.
 //!
 //! A separate thread owns the device, so that a slow driver cannot delay the token. It probes the event loop and sends
-//! one keepalive per answer, so the host resets within one timeout of a hang, as fencing delays assume.
-//! The device is opened only when the daemon is ready. A clean shutdown disarms it; a crash leaves it armed.
+//! one keepalive per answer, so the host resets within one timeout after the loop hangs. The delays that are configured
+//! for fencing rely on that bound. The device is opened only when the daemon is ready. A clean shutdown disarms it; a
+//! crash leaves it armed.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -184,7 +185,8 @@ impl Device {
                         "The event loop is stalled: watchdog keepalives are suspended until it resumes"
                     );
                 }
-                // Fails only if the counter is full, which wakes the loop too.
+                // This fails only if the eventfd's counter is full. The eventfd is then readable, and so wakes the loop
+                // anyway.
                 let _woken = wakeup.arm();
             }
             match orders.recv_timeout(next_probe.saturating_duration_since(Instant::now())) {

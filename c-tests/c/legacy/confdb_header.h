@@ -89,8 +89,8 @@ static inline int edge_finalize(uint64_t handle)
 }
 
 /*
- * Makes the enclosing function return the result of `call`, which writes a number of the generation's `type` to `*to`.
- * On success, that number is widened into `*place`.
+ * Makes the enclosing function return the result of `call`. The macro declares `to`, which `call` must pass as its
+ * output pointer for a number of the generation's `type`. On success, that number is widened into `*place`.
  */
 #define WIDENED(type, place, call) \
 	do { \

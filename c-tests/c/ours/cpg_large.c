@@ -94,7 +94,7 @@ static int corrupt;
 static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *msg,
 		       size_t len)
 {
-	/* This is right only in the parent, whose messages are one byte longer than the child's. */
+	/* The parent's messages are one byte longer than the child's. `wanted` is correct only in the parent. */
 	size_t wanted = pid == (uint32_t)getpid() ? 3000001 : 3000000;
 
 	(void)handle, (void)group, (void)node;

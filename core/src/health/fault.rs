@@ -5,7 +5,7 @@ use evensong_proto::ids::NodeId;
 use crate::config::DataPath;
 use crate::time::Span;
 
-/// Most nodes that a message lists.
+/// The maximum number of nodes that a message lists.
 const NAMED: usize = 8;
 
 /// An observed fault.

@@ -13,8 +13,8 @@ use crate::net::Symptom;
 /// This many failures within [`FLAPPING_WINDOW`] make a link flapping.
 const FLAPPING: usize = 3;
 const FLAPPING_WINDOW: Duration = Duration::from_secs(60);
-/// Packet counters are read about once a second. A packet is certain to have arrived after an event only if it is
-/// counted at least this much later.
+/// Packet counters are read only about once a second, so a packet may be counted well after its arrival. It is certain
+/// to have arrived after an event, such as a link failure, only if it is counted at least this long after that event.
 pub const SETTLING: Duration = Duration::from_millis(1500);
 /// If pings are answered but knet reports the link as down, packet loss of at least this percentage is taken as the
 /// cause. With less loss, the cause is taken to be a small MTU.
@@ -70,8 +70,8 @@ impl LinkRecord {
         })
     }
 
-    /// Forgets the recent failures when the peer joins. They may have been its restarts, which must not count as
-    /// flapping.
+    /// Forgets the recent failures when the peer joins. Restarts of the peer may have caused them, and those must not
+    /// count as flapping.
     pub fn reset_flapping(&mut self) {
         self.recent_failures.clear();
     }

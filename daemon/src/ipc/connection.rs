@@ -18,8 +18,8 @@ use super::backlog::{Backlog, Queued};
 use super::burst::Burst;
 use super::fault::Fault;
 
-/// Memory that holds the payloads of requests. It is shared because a payload is read while events are pushed to
-/// the same connection; the server drops its reference before the next [`Connection::peek`].
+/// Memory that holds the payloads of requests. The server holds it through an `Rc`, because it reads a payload while it
+/// pushes events to the same connection. It drops that reference before the next [`Connection::peek`].
 pub trait Buffer {
     /// The `len` bytes at offset `at`, which the connection has validated.
     fn body(&self, at: u32, len: u32) -> Body<'_>;
@@ -121,8 +121,8 @@ pub trait Connection: Debug {
     /// that waits for writability, returns an epoll descriptor of its own.
     fn fd(&self) -> BorrowedFd<'_>;
 
-    /// Handles readiness of [`Connection::fd`]. The descriptor must not stay ready merely because a request is
-    /// blocked. The server then drains the backlog and polls for requests.
+    /// Handles readiness of [`Connection::fd`]. After this call, the server drains the backlog and polls for requests.
+    /// The descriptor must not stay ready merely because a request is blocked.
     fn on_ready(&mut self) -> Result<Liveness, Fault>;
 
     /// Bytes that the connection may occupy, charged against `ipc_memory_max`. The value must not change.
@@ -134,8 +134,8 @@ pub trait Connection: Debug {
     /// Decodes the oldest request. A blocked request is peeked again later.
     fn peek(&mut self) -> Result<Option<Incoming>, Fault>;
 
-    /// If the oldest requests form a [`Burst`], appends the lengths of its messages to `lens`. The result holds
-    /// the first request, and the offset and size of all records.
+    /// If the oldest requests form a [`Burst`], appends the lengths of its messages to `lens`. The result holds the
+    /// burst's first request, and the offset and size of all its records together.
     fn peek_burst(&mut self, _lens: &mut Vec<u32>) -> Option<Incoming> {
         None
     }
@@ -149,8 +149,9 @@ pub trait Connection: Debug {
         Ok(false)
     }
 
-    /// Takes ownership of the peeked message's payload, so that the client can no longer withdraw it. Returns false if
-    /// the client has withdrawn it; the request is then consumed without being executed.
+    /// Takes ownership of the peeked message's payload. A client that has offered a message in a zero-copy buffer can
+    /// withdraw it until this call. Returns false if the client has done so; the request is then consumed without being
+    /// executed.
     fn claim(&mut self) -> bool {
         true
     }
@@ -211,7 +212,7 @@ pub trait Connection: Debug {
     /// Makes [`Connection::fd`] ready at the next request; false if a request is already pending.
     fn prepare_to_sleep(&mut self) -> bool;
 
-    /// Called when the server polls for requests again, so that the client need not signal them.
+    /// Called when the server is awake and polls for requests again. The client then no longer needs to signal them.
     fn resume(&mut self) {}
 
     /// The CPU from which the client last woke the daemon, if known.

@@ -63,7 +63,7 @@ impl<T> Deref for Secret<T> {
 
     #[inline]
     fn deref(&self) -> &T {
-        // SAFETY: `new` has written the value, and only `drop` ends it.
+        // SAFETY: `new` has written the value, and it stays valid until `drop`.
         unsafe { self.0.base.cast().as_ref() }
     }
 }

@@ -31,7 +31,7 @@ pub enum Property {
     NoNeedlessAbsence,
     /// Nodes on one side of a split must never see each other leave.
     GroupsStayTogether,
-    /// A node must not lose quorum, or wait, where it does not on corosync.
+    /// Losses of quorum, the time without quorum and gaps in delivery must be no worse than on corosync.
     WorseThanCorosync,
     /// The scenario's `expect` lines for evensong must hold.
     Expectation,
@@ -51,13 +51,13 @@ pub struct Violation {
     pub text: String,
 }
 
-/// Applies all checks. `play` gets the engine and the number of its run, and should vary the timing with that number.
+/// Applies all checks. `play` gets an engine and a run number, and should vary the run's timing with that number.
 pub fn judge(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
     judge_by(scenario, Subject::all(scenario), repeats, play)
 }
 
-/// Applies only the checks that need a single run of evensong. It plays further runs only to compare how long both
-/// sides of a split were quorate.
+/// Applies the checks that need only a single run of evensong, and one comparison with corosync: how long both sides of
+/// a split were quorate. Only that comparison can cause further runs.
 pub fn judge_once(scenario: &Scenario, repeats: Repeats, play: impl FnMut(Engine, u32) -> History) -> Vec<Violation> {
     judge_by(scenario, Vec::from_iter(Subject::overlap(scenario)), repeats, play)
 }

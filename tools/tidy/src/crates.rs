@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_client_is_published_and_every_crate_is_in_a_layer() {
+    fn only_the_client_and_its_dependencies_are_published_and_every_crate_is_in_a_layer() {
         assert!(check_one("ipc/shm", "ipc/proto", &json!([])).contains("publish = true"));
         assert!(check_one("core", "ipc/proto", &Value::Null).contains("publish = false"));
         assert!(check_one("ipc/new", "ipc/proto", &json!([])).contains("no layer"));

@@ -27,7 +27,7 @@ use crate::ring::{notices, number};
 use crate::time::Span;
 use crate::wire::commit::{CommitEntry, CommitToken};
 
-/// corosync passes tokens to itself to form a ring of one, and ignores other nodes meanwhile.
+/// How long corosync takes to form a ring of one. It passes tokens to itself during that time, and ignores other nodes.
 const COROSYNC_SINGLETON_TIME: Span = Span::from_millis(1);
 
 /// How long a new ring of one ignores classic nodes. The ring forms while the joins of its gather are still in flight.
@@ -82,8 +82,8 @@ impl Membership {
                 Some(self.shift_to_recovery(token, call))
             }
             // The token is back at the representative after its second rotation. `token_seq` counts the hops, and so
-            // distinguishes this token from a retransmitted one of the first rotation. The retransmitted token is
-            // ignored: it means that the second rotation was lost, so this node must keep retransmitting.
+            // distinguishes it from a retransmitted token of the first rotation. Such a retransmission is ignored: it
+            // means that the token of the second rotation was lost, so this node must keep retransmitting that one.
             State::Recovery { started: started @ false, .. }
                 if self.ring.rep == me && token.ring == self.ring && token.token_seq.0 as usize > nodes =>
             {
@@ -91,7 +91,8 @@ impl Membership {
                 Some(Transition::CreateToken)
             }
             // The representative has abandoned the ring and sent a new commit token. Its join for the new attempt
-            // overtook the old token, so this node has committed to the abandoned ring.
+            // arrived before the old token, while this node was still in gather. This node then accepted the old token,
+            // and so has committed to the abandoned ring.
             State::Commit(members) | State::Recovery { members, .. }
                 if *members == token.addrs && token.ring.seq > self.ring.seq =>
             {
@@ -246,8 +247,9 @@ impl Membership {
             if matches!(member.rejected, Some(Cause::Ended | Cause::Left)) {
                 continue;
             }
-            // If IP multicast has stopped working, no merge-detect arrives. The first sign of the node then comes only
-            // when its last timestamp is a failure timeout old, so polling must last longer than that.
+            // A merge-detect from the node would prolong the polling, but none arrives if IP multicast has stopped
+            // working. The first sign of the node then comes only when its last status stamp (see `exchange`) is a
+            // failure timeout old, so polling must last longer than that.
             let extra = if env.data_path == DataPath::Multicast { INTEREST } else { Span::ZERO };
             self.poll(node, terms.timeout + extra, env.now);
             let budget = &mut self.peers.meet(node, member.incarnation).budget;

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// The page size. It is small, because one write can have 65,536 elements, and each may allocate a page.
+/// The page size. It is small, because the I/O vector of one checkpoint write can have 65,536 elements, and each
+/// element may allocate a page.
 pub const PAGE: usize = 1 << 10;
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 

@@ -1,9 +1,9 @@
 //! Transfers the SA Forum replicas after a membership change.
 //!
 //! A *side* is a set of members with equal replicas, usually a former partition. The sides send their replicas in order
-//! of rank (see `docs/SAF.md`), and each side's sender is its node with the lowest id. That node encodes data only as
-//! fast as the ring accepts it. No replica changes before the transfer is complete, so another membership change simply
-//! discards it.
+//! of rank (see `docs/SAF.md`). In each side, the node with the lowest id is the sender, and encodes data only as fast
+//! as the ring accepts it. No replica changes before the transfer is complete, so an unfinished transfer can simply be
+//! discarded at the next membership change.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -134,8 +134,8 @@ impl Transfer {
             return State::End { seen: own.seen.clone(), unlinked, senders };
         };
         let id = object.header.id;
-        // If the highest-ranked side has this checkpoint too, the merge would discard these sections. They are then not
-        // sent.
+        // If the highest-ranked side has this checkpoint too, the merge would discard the sections of this side's copy,
+        // so they are not sent.
         let is_superseded = object.kind() == Kind::Checkpoint && self.sides[0].replica.store.get(id).is_some();
         self.cursor = if is_superseded { Cursor::Object(Some(id)) } else { Cursor::Entry(id, 0, 0) };
         let references = object.handles.iter().map(|(&handle, &access)| Reference { handle, access }).collect();

@@ -55,8 +55,9 @@ impl Primary {
         self.members.iter().fold(0, |sum, (_, votes)| sum.saturating_add(*votes))
     }
 
-    /// The node whose half wins a tie after this primary. Ids compare as signed numbers, as in corosync. If the primary
-    /// has no node of a tie-breaker list, this is the first node of the list.
+    /// This primary's tie-breaker node: if the primary splits into equal halves, the half with this node wins. Ids
+    /// compare as signed numbers, as in corosync. If the tie-breaker is a list of nodes and none of them is in the
+    /// primary, the result is the first node of the list.
     pub fn holder(&self, tie_breaker: Option<&TieBreaker>) -> Option<NodeId> {
         let ids = || self.members.iter().map(|(node, _)| *node);
         match tie_breaker? {
@@ -115,12 +116,12 @@ impl History {
         self.interrupted.push(ring);
     }
 
-    /// Whether `ring` has the tie-breaker node of any candidate.
+    /// Whether `ring` has the tie-breaker node of at least one candidate.
     pub fn may_break_tie(&self, ring: &[NodeId], tie_breaker: Option<&TieBreaker>) -> bool {
         self.candidates().filter_map(|primary| primary.holder(tie_breaker)).any(|node| ring.contains(&node))
     }
 
-    /// Whether `ring` has a majority of any candidate, and so may be the successor of the latest primary.
+    /// Whether `ring` has a majority of at least one candidate, and so may be the successor of the latest primary.
     pub fn may_succeed(&self, ring: &[NodeId], tie_breaker: Option<&TieBreaker>) -> bool {
         self.candidates().any(|primary| primary.is_majority(primary.holder(tie_breaker), |node| ring.contains(&node)))
     }

@@ -1,7 +1,7 @@
 //! Deferred wake-ups for clients that poll their event ring buffer.
 //!
-//! Such a client takes its events without a system call on either side, so its wake-up is deferred for a moment. If
-//! it does not read in that time, its next wake-ups are sent immediately.
+//! Such a client usually finds its events by itself. Its wake-up is therefore deferred for a moment, which can save a
+//! system call on both sides. If the client does not read in that time, its next wake-ups are sent immediately.
 
 /// The number of immediate wake-ups after a client has failed to read during a deferral.
 const PENALTY: u32 = 16;

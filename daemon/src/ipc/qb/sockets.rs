@@ -17,7 +17,8 @@ const FORCE_FILES: &str = "/etc/libqb/force-filesystem-sockets";
 /// The directory of the socket files is compiled into libqb. These are libqb's default and Debian's choice.
 const SOCKET_DIRECTORIES: [&str; 2] = ["/run", "/tmp"];
 
-/// Removes what a killed daemon left behind, and opens the sockets that are available.
+/// Removes what a killed daemon left behind, and opens the sockets. A socket that cannot be bound is skipped with a
+/// warning.
 pub fn listen() -> Vec<Listener> {
     files::remove_stale();
     let directories = if Path::new(FORCE_FILES).exists() { &SOCKET_DIRECTORIES[..] } else { &[] };

@@ -38,7 +38,7 @@ use release::Naming;
 #[no_mangle]
 pub unsafe extern "C" fn evs_initialize(handle: *mut evs_handle_t, callbacks: *mut evs_callbacks_t) -> evs_error_t {
     let Some(naming) = release::naming() else { return evs_error_t::EVS_ERR_NOT_SUPPORTED };
-    // SAFETY: the client passes valid pointers, and the environment variable gives the callback type.
+    // SAFETY: the client passes valid pointers, and `EVENSONG_EVS1_RELEASE` selects the type of `callbacks`.
     unsafe { initialize(handle, callbacks, naming) }
 }
 

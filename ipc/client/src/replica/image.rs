@@ -17,10 +17,10 @@ const ROSTER: u64 = 3;
 /// How the version and the entries are encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// For a view with a replica of release 0.3.0: a position, and each entry as a length and an encoded
-    /// `Frame::Entry`.
+    /// For a view that includes a replica of release 0.3.0. The version is reduced to its log position, and each entry
+    /// is a length followed by an encoded `Frame::Entry`.
     Plain,
-    /// A version, and each entry as its id, its kind and the fields of that kind.
+    /// The state's complete version, and each entry as its id, its kind and the fields of that kind.
     Extended,
 }
 
@@ -41,7 +41,7 @@ pub fn build(mut snapshot: Vec<u8>, log: &Log, base: u64, format: Format) -> Vec
     snapshot
 }
 
-/// The length of the snapshot, and the log after it.
+/// Decodes an image. Returns the length of the snapshot at its start, and the log that follows the snapshot.
 pub fn parse(image: &[u8], format: Format) -> Option<(usize, Log)> {
     let (body, len) = image.split_last_chunk()?;
     let (snapshot, mut rest) = body.split_at_checked(usize::try_from(u64::from_le_bytes(*len)).ok()?)?;

@@ -33,7 +33,7 @@ pub fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let mut options = Options::draw(seed, rng.pick(&[Profile::Membership, Profile::Mixed]), nodes);
     options.profile = Profile::Saf;
     options.events_max = 60_000;
-    // Most outages last long enough for each side to form a ring and work on it.
+    // Most outages last long enough for each side to form its own ring, and for the programs to make calls there.
     (options.totem.token, options.totem.token_coefficient) = (Some(200), Some(0));
     (options.fault_every, options.outage) = (rng.pick(&[400, 1200]) * MILLI, 2000 * MILLI);
     options.faults.extend([Kind::Partition, Kind::Partition, Kind::Isolate, Kind::Isolate, Kind::Crash]);
@@ -94,7 +94,8 @@ impl Programs {
         }
         for request in program.act(world.quiet, &mut world.saf.seen) {
             let request = Request::Control(Box::new(request.into()));
-            // A program counts an event as published at once, so flow control must not defer it.
+            // A program counts an event as published as soon as it submits the request. The request must therefore not
+            // be deferred, so it is exempt from flow control.
             world.submit(at, client(index), &Requests::One(request), None, false);
         }
     }

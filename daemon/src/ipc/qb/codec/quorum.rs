@@ -1,5 +1,5 @@
-//! The messages of libquorum. The node list of an event starts in the last four bytes of the C structure, so four
-//! unused bytes follow the list.
+//! The messages of libquorum. The size of an event is that of its C structure plus that of its node list. The list
+//! starts in the structure's last four bytes, however, so four unused bytes follow it.
 
 use evensong_proto::quorum::{Answer, Event, Request};
 
