@@ -26,8 +26,8 @@ undivert() {
 
 # When apt installs corosync as a dependency, corosync's postinst enables and starts the unit, or restarts a running
 # node. That happens between this package's preinst and postinst. The preinst therefore calls hold_unit, which blocks
-# the start with a temporary policy-rc.d and notes whether the unit was disabled. The postinst disables it again if so,
-# and calls release_unit.
+# the start with a temporary policy-rc.d and notes whether the unit was disabled. This package's postinst disables a
+# unit that was disabled before, and then calls release_unit.
 policy=/usr/sbin/policy-rc.d
 policy_mark='# Exists until the evensong package is configured.'
 keep_disabled=/var/lib/evensong.dpkg-disabled
@@ -43,8 +43,9 @@ is_enabled() {
 hold_unit() {
 	is_enabled || touch $keep_disabled
 	! grep -qsxF "$policy_mark" $policy || return 0
-	# The policy remains if this package is never configured. It therefore blocks only the actions of corosync's own
-	# maintainer scripts, and never a stop. An existing policy of the administrator still decides all other cases.
+	# The policy file stays in place if this package is never configured. To do little harm in that case, it blocks
+	# only the actions of corosync's own maintainer scripts, and never a stop. An existing policy of the
+	# administrator still decides all other cases.
 	if [ -e $policy ] || [ -L $policy ]; then mv $policy $policy.evensong; fi
 	cat >$policy <<-EOF
 	#!/bin/sh

@@ -142,7 +142,8 @@ fn an_installation_follows_prefix_and_libdir_and_can_be_removed() {
         assert!(unit.lines().any(|found| found == line), "{line}: {unit}");
     }
     // The unit must set none of these keys. With `Restart`, a new daemon would feed the watchdog that a crash left
-    // armed. The last two are ruled out because clients share System V IPC and the run directory with the daemon.
+    // armed. `PrivateIPC` and `RuntimeDirectory` are ruled out because clients share System V IPC and the run directory
+    // with the daemon.
     for key in ["Restart", "Alias", "PrivateIPC", "RuntimeDirectory"] {
         assert!(!unit.contains(&format!("\n{key}=")), "{key}: {unit}");
     }

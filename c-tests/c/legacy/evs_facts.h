@@ -1,6 +1,6 @@
 /*
  * The edge_* wrappers of evs_edge.h, implemented without evensong's headers. They follow the ABI as measured on the
- * historical libraries on x86-64, and pass arguments in guarded memory (see placed.h). Positions are byte offsets.
+ * historical libraries on x86-64, and pass arguments in guarded memory (see placed.h).
  *
  * | generation | node | deliver arguments | counts | count of evs_membership_get | dispatch flags |
  * |---|---|---|---|---|---|
@@ -11,9 +11,9 @@
  * | 904, 97 (8 April 2009 to 0.99) | 4-byte id | id, msg, size_t len | size_t | size_t * | 1 2 3 |
  * | 140 (corosync 1.0 to 1.4.10) | 4-byte id | handle, id, msg, size_t len | size_t | size_t * | 1 2 3 |
  *
- * The dispatch flags are ONE, ALL and BLOCKING, in that order. The node structure of generation 74 is 24 bytes: id at
- * 0, address family at 4, address at 6. The callback structure is 16 bytes: deliver at 0, confchg at 8. A group name is
- * 32 bytes. Functions return an int.
+ * The dispatch flags are ONE, ALL and BLOCKING, in that order. The node structure of generation 74 is 24 bytes: the id
+ * at byte offset 0, the address family at 4, and the address at 6. The callback structure is 16 bytes: deliver at
+ * offset 0, and confchg at 8. A group name is 32 bytes. Functions return an int.
  */
 #include "placed.h"
 

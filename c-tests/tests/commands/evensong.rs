@@ -163,7 +163,8 @@ fn top_exits_when_its_terminal_closes() {
         assert!(Instant::now() < deadline, "top did not start");
         std::thread::sleep(Duration::from_millis(20));
     };
-    // Give `top` time to draw its first screen. It must also exit if it has not got that far.
+    // Give `top` time to draw its first screen. The test does not depend on this delay: `top` must also exit if the
+    // terminal closes earlier.
     std::thread::sleep(Duration::from_millis(300));
     terminal.kill();
     let deadline = Instant::now() + Duration::from_secs(60);

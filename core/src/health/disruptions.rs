@@ -8,7 +8,7 @@ use crate::time::{Instant, Span};
 
 /// This many disruptions in a series make the membership unstable.
 const UNSTABLE: u32 = 3;
-/// A series ends after a quiet period of this many times `token` + `consensus`.
+/// A series ends after a quiet period of this many times the sum of `token` and `consensus`.
 const QUIET: u64 = 10;
 
 /// The latest series of disruptions: new rings that lost a failed member, or that re-formed with the same members.

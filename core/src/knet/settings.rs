@@ -30,7 +30,7 @@ pub struct LinkSettings {
     pub ping_interval: Span,
     /// `knet_ping_timeout`.
     pub ping_timeout: Span,
-    /// `knet_ping_precision`: samples in the mean latency.
+    /// `knet_ping_precision`: the number of samples over which the latency is averaged.
     pub ping_precision: u32,
     /// `knet_pong_count`: the link comes up after more than this many pongs.
     pub pong_count: u32,

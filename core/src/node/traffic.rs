@@ -102,8 +102,8 @@ impl Traffic {
     }
 }
 
-/// The route under which a message is counted; `None` for evs messages, which are not counted. The numbers are the
-/// function ids of `cpg::wire`.
+/// The route under which a message is counted; `None` for evs messages, which are not counted. The literals 0, 1 and 6
+/// are function ids of `cpg::wire`.
 #[inline]
 pub fn route_of(message: &Message) -> Option<Route> {
     match message {
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_load_test_is_counted_under_the_keys_of_corosync() {
+    fn pload_messages_are_counted_under_the_keys_of_corosync() {
         let mut traffic = Traffic::default();
         // pload's functions have the ids 2 and 3 in ring messages, but the numbers 0 and 1 in the keys.
         for function in [2, 3, 3] {

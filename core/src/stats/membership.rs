@@ -13,8 +13,8 @@ const PREFIX: &str = "stats.membership.";
 /// The ring's failure timeout; 0 if it does not use fast membership.
 pub const FAILURE_TIMEOUT: &str = "stats.membership.failure_timeout_ms";
 
-/// The keys for the number of a node's recent stalls, their total duration, and the time until it is readmitted. They
-/// exist only while any of these is not 0.
+/// The keys for the number of a node's recent stalls, the stall time that currently counts against its stall budget,
+/// and the time until it is readmitted. The three keys exist only while at least one of these values is not 0.
 pub fn standing_keys(node: NodeId) -> [String; 3] {
     ["stalls", "stalled_ms", "probation_ms"].map(|name| format!("{PREFIX}node{}.{name}", node.0))
 }

@@ -60,7 +60,7 @@ mod tests {
     use nix::sys::epoll::EpollCreateFlags;
 
     #[test]
-    fn short_waits_are_short() {
+    fn a_wait_below_a_millisecond_does_not_end_early() {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC).expect("epoll is there");
         let mut events = [EpollEvent::empty(); 4];
         let start = std::time::Instant::now();

@@ -3,8 +3,8 @@
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
-/// Sleeps until `word` is woken, no longer holds `expected`, or `timeout` has passed. May return early; the caller must
-/// recheck its condition. Not a cancellation point.
+/// Sleeps until another thread wakes the sleepers on `word`, or until `timeout` has passed. Returns at once if `word`
+/// does not hold `expected`. May return early; the caller must recheck its condition. Not a cancellation point.
 pub fn futex_wait(word: &AtomicU32, expected: u32, timeout: Duration) {
     let time = libc::timespec {
         tv_sec: timeout.as_secs().min(i32::MAX as u64) as libc::time_t,

@@ -126,8 +126,8 @@ static inline void bench_nap(long microseconds)
 }
 
 /*
- * Set by the alarm that ends the run of each size, as in the classic programs. Reading the clock for every message can
- * cost more than sending the message.
+ * Set by the alarm that ends the run of each size, as in the classic programs. The alarm avoids reading the clock for
+ * every message, which can cost more than sending the message.
  */
 static volatile sig_atomic_t bench_time_over;
 

@@ -1,7 +1,7 @@
 /*
  * The TCP chat server that chatbench compares cpg with; it runs on the loopback interface. Each connection has two
- * threads. One appends incoming messages to the room's log. The other sends the messages of the room's other users,
- * with one system call per message.
+ * threads. One appends the user's messages to the room's log. The other sends that user the messages of the room's
+ * other users, with one system call per message.
  */
 #ifndef CHATRELAY_H
 #define CHATRELAY_H

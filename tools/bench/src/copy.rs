@@ -1,7 +1,8 @@
 //! The `copy` section, which compares copy routines with libc's memcpy, both in isolation and in whole benchmark runs.
 //!
 //! For the whole runs, `EVENSONG_COPY=libc` makes the daemon and the libraries use memcpy for all copies, and a
-//! preloaded library replaces memcpy with the routine. The slower routines therefore need not be part of the product.
+//! preloaded library replaces memcpy with the routine under test. A routine can therefore be measured without being
+//! part of the product, which need not carry the slower ones.
 
 use std::path::Path;
 
@@ -72,7 +73,8 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
         if !session.begin_case(case, 1, report) {
             continue;
         }
-        // A group of several members runs ringbench instead of evsbench. Each message must hold ringbench's header.
+        // A group of several members runs ringbench instead of evsbench. Sizes are then raised to at least 64 bytes,
+        // because each message must hold ringbench's header.
         let sizes = &Vec::from_iter(sizes.iter().map(|&size| if members > 1 { size.max(64) } else { size }));
         let mut rows = rows(case, "msg/s", sizes, &routines);
         for (index, routine) in (0..extent.runs).flat_map(|_| routines.iter().enumerate()) {

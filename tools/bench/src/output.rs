@@ -1,4 +1,4 @@
-//! Reports on disk, and the documentation that is generated from the published one.
+//! Saves and loads benchmark reports, and generates the documentation's tables and plots from the published report.
 //!
 //! In a page, the text between `<!-- bench:NAME -->` and `<!-- /bench -->` is generated. NAME is `machine`, `tables`,
 //! the name of a table in [`summary`], or the key of a section, which inserts its plot.
@@ -50,8 +50,8 @@ pub fn save(report: &Report, directory: &Path) -> Result<(), String> {
     write(files)
 }
 
-/// Makes this the published report. Its JSON has one row per line, for readable diffs. Paths within `root` are
-/// made relative.
+/// Makes `report` the published report, and regenerates the documentation. The JSON file has one row per line, for
+/// readable diffs. Paths within `root` are made relative.
 pub fn publish(report: &Report, root: &Path) -> Result<(), String> {
     let json = serde_json::to_string(report).map_err(|e| e.to_string())?;
     let json = json.replace("{\"section\":", "\n{\"section\":").replace(&format!("\"{}/", root.display()), "\"");

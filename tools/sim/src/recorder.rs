@@ -103,7 +103,7 @@ pub struct Recording {
 }
 
 impl Recording {
-    /// Repeats the calls on a new node, and returns the index of the first that has another result.
+    /// Repeats the calls on a new node. Fails with the index of the first call whose result differs from the recording.
     pub fn replay(&self) -> Result<(), usize> {
         let mut node = self.setup.create();
         let differs = |call: &Call| match call {

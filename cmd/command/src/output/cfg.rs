@@ -90,7 +90,7 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// An action with this error, if any.
+    /// The outcome of an action that has failed with `error`, or has succeeded if `error` is `None`.
     pub fn new(error: Option<Status>) -> Outcome {
         Outcome { done: error.is_none(), error: error.map(crate::code_name), failed: Vec::new(), unknown: Vec::new() }
     }

@@ -364,7 +364,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rates_are_per_second_and_clients_in_order() {
+    fn rates_are_per_second_and_the_busiest_client_comes_first() {
         let client = |pid, requests| Client { pid, requests, ..Client::default() };
         let mut before = Snapshot { clients: vec![client(1, 50), client(2, 900)], ..Snapshot::default() };
         before.counters.tokens = 100;

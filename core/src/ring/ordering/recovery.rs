@@ -39,7 +39,7 @@ pub struct Recovery<M> {
     set_flag: bool,
     /// The number of consecutive visits with the flag clear.
     flag_clear: u32,
-    /// The token's sequence number at the second visit with the flag clear, when all copies have been sent.
+    /// The token's sequence number at the second consecutive visit with the flag clear. All copies are sent by then.
     install_seq: Seq,
     /// The number of consecutive later visits at which all members had the frames up to `install_seq`.
     complete: u32,
@@ -106,9 +106,9 @@ impl<M> Recovery<M> {
         }
     }
 
-    /// Clears a corrupt retransmit flag if the number of visits without a new frame (`quiet`) exceeds `QUIET`. A member
-    /// with copies left would have sent some in every rotation. The flag stays set while the token has retransmit
-    /// requests or this node has copies left.
+    /// Clears the retransmit flag if the number of visits without a new frame (`quiet`) exceeds `QUIET`. A flag that is
+    /// still set then must be corrupt, because a member with copies left would have sent some in every rotation. The
+    /// flag stays set while the token has retransmit requests or this node has copies left.
     pub fn correct_flag(&self, token: &mut Token, quiet: u32) {
         if quiet > QUIET && token.rtr.is_empty() && self.copies.is_empty() {
             token.retrans = 0;
@@ -139,7 +139,8 @@ impl<M> Recovery<M> {
         self.complete == 2 || !env.rules.on(Mutation::InstallWait)
     }
 
-    /// Completes the `old` window. Returns how far any transitional member has delivered it, and the new window.
+    /// Stores the frames of the remaining copies in the `old` window. Returns the highest old-ring sequence number that
+    /// a transitional member has delivered, together with the window of the new ring.
     pub fn finish(mut self, old: &mut Window<M>, env: &Env) -> (Seq, Window<M>) {
         self.unwrap_copies(old, env);
         (self.high_delivered, self.window)

@@ -81,8 +81,8 @@ pub enum Exec {
         /// The position of the payload.
         data: Range<usize>,
     },
-    /// Processes of the sender's node, each with its pid and group. A long list is split into several messages, so only
-    /// all of a node's joinlists in one synchronization together name all its processes.
+    /// Processes of the sender's node, each with its pid and group. A node splits a long list into several messages, so
+    /// its complete list is the union of the joinlists that it sends in one synchronization.
     Joinlist(Vec<(u32, GroupName)>),
     /// The sender's view of the membership change.
     Downlist(Downlist),

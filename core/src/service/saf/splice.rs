@@ -66,8 +66,8 @@ impl Splice {
         false
     }
 
-    /// Adds the loser's next message to `unread`. Like the other steps, it returns the entry's cost, or `None` at the
-    /// end.
+    /// Adds the id of the loser's next message to `unread`. Like `review` and `move_one`, it returns the cost of the
+    /// entry that it has handled, or `None` if it has no entry left to handle.
     fn note_unread(&mut self) -> Option<u64> {
         let Content::Messages { unread: Some(unread) } = &mut self.content else { return None };
         let (_, message) = next(&self.entries, &mut self.cursors[0])?;
@@ -75,8 +75,8 @@ impl Splice {
         Some(message.cost())
     }
 
-    /// Announces the winner's next entry to the loser's readers if it is new to them, or removes it if they have
-    /// consumed it.
+    /// Announces the winner's next entry to the loser's readers if the loser's side has not seen it. Removes the entry
+    /// if that side has consumed it.
     fn review(&mut self, entries: &mut Entries, local: &mut Local) -> Option<u64> {
         let (position, entry) = next(entries, &mut self.cursors[1])?;
         let (cost, id) = (entry.cost(), entry.label.id);

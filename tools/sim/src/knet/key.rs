@@ -10,8 +10,8 @@ use evensong_core::knet::{Overhead, PacketKey, Rejected};
 use evensong_core::output::Salt;
 use evensong_proto::ids::NodeId;
 
-/// A cluster key. The added bytes all precede the packet: a marker, their count, the key's id, and zeros. The marker is
-/// not a valid knet version, so a node that accepts clear text rejects a sealed packet.
+/// A cluster key. The bytes that sealing adds all precede the packet: a marker, the number of added bytes, the key's
+/// id, and zeros. The marker is not a valid knet version, so a node that accepts clear text rejects a sealed packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SimKey {
     id: u32,

@@ -40,7 +40,7 @@ fn delivery(scenario: &mut Scenario, ms: u64) -> (u64, u64) {
 }
 
 #[test]
-fn one_sender_fills_most_of_its_link_however_many_receive() {
+fn one_sender_fills_most_of_its_link_with_few_or_many_receivers() {
     for (nodes, percent) in [(3, 80), (8, 80), (16, 70)] {
         let mut scenario = Scenario::loaded(flood(nodes, 100, true), 400);
         let (bytes, _) = delivery(&mut scenario, 400);

@@ -10,8 +10,9 @@ use crate::ipc::fault::Fault;
 use crate::ipc::shared::intact;
 use crate::sys::mapping::Mapping;
 
-/// Event sizes are rounded up to this. Clients advance by an event's size, but round it up themselves only from
-/// corosync 1.3.1, so a size that is already rounded works for all releases.
+/// Event sizes are rounded up to a multiple of this. A client advances its read index by an event's size. Clients of
+/// corosync 1.3.1 and later round that size up themselves and older ones do not, so a size that is already rounded
+/// works for all releases.
 const ALIGN: u32 = 8;
 
 /// A part of a mapping.
@@ -65,7 +66,8 @@ impl RingBuffer {
         Ok((self.end - self.read) as u32)
     }
 
-    /// Starts an event with `head`, whose first word is the size of the whole event; false if that does not fit.
+    /// Starts an event with `head`, whose first word is the size of the whole event. Returns false if the whole event
+    /// does not fit.
     pub fn start(&mut self, head: &[u8]) -> Result<bool, Fault> {
         let (size, rest) = head.split_first_chunk().expect("an event has a header");
         let size = u32::from_ne_bytes(*size).next_multiple_of(ALIGN);
