@@ -30,8 +30,8 @@ pub fn compare(named: Option<&Path>, map: &Map) -> Option<Comparison> {
     let reported = outcome.problems.iter().filter(|problem| problem.severity >= Severity::Warning);
     let problems = reported.map(ToString::to_string).collect();
     let changes = outcome.config.map(|mut config| {
-        // `map` was read by a privileged client, so its `totem.key` is the real key and not the fingerprint. Compare it
-        // with the real key of the file.
+        // `config.keys` has only a fingerprint for `totem.key`. But `map` was read by a privileged client and has the
+        // real key, so compare it with the real key of the file.
         config.keys.extend(config.node.inline_key.map(|key| (SECRET_KEY.to_owned(), key.reveal())));
         config::edits(map, &config.keys)
     });

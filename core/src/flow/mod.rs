@@ -56,7 +56,8 @@ use crate::time::{Instant, Span};
 const QUANTUM_MAX: u64 = 128 * 1024;
 /// The upper limit of `Flow::contention`.
 const CONTENTION_MAX: u64 = 16;
-/// A sender that ignores holds counts as active for this long, which covers the slow rotations of a throttled token.
+/// How long senders that ignore holds count as a cause of a reader's backlog after they have added to it. This time
+/// covers the slow rotations of a throttled token.
 const UNCONTROLLED_FOR: Span = Span::from_millis(5000);
 /// Least time between two log lines about blocked senders.
 const LOG_EVERY: Span = Span::from_millis(1000);
@@ -136,9 +137,9 @@ impl Flow {
         self.clients.insert(client, Client { pid, sender, ..Client::default() });
     }
 
-    /// Drops the holds of nodes that have left or joined. A node that joins may have restarted, and the holds of its
-    /// previous daemon may have arrived as late as the transitional configuration. Each node sends its current holds
-    /// again on the new ring.
+    /// Drops the holds of nodes that have left or joined. A node that joins may have restarted, so its holds may be
+    /// those of its previous daemon, which can arrive as late as the transitional configuration. Each node sends its
+    /// current holds again on the new ring.
     pub fn on_config(&mut self, change: &TotemConfchg) {
         self.holds.retain(|node| node == self.me || (change.members.contains(&node) && !change.joined.contains(&node)));
     }
@@ -213,7 +214,7 @@ impl Flow {
     }
 
     /// Decides on a client's oldest request. `in_call` returns whether a call or a disconnect of the client is queued
-    /// behind it.
+    /// behind that request.
     #[inline]
     pub fn admit(
         &mut self,
@@ -248,8 +249,8 @@ impl Flow {
         let space = node.ring.has_room();
         let fair = node.ring.obeys(Mutation::FairScheduling);
         if !(if fair { self.scheduler.admit(&mut client.sender.account, cost, space) } else { space }) {
-            // A later fragment keeps waiting even if the token is missing. `obstructed` could refuse it, which would
-            // waste the fragments that were already sent.
+            // If the token is overdue, a request goes to `obstructed`, which may refuse it. A later fragment of a
+            // message keeps waiting instead, because refusing it would waste the fragments that were already sent.
             let begun = request.payload().is_some() && !starts_message(request);
             if !space && !begun && client.sender.misses_token(node.ring.last_visit(), node.now) {
                 return self.obstructed(id, request, Wait::Turn, in_call(), node);
@@ -315,7 +316,8 @@ impl Flow {
         let (pressure, grew) = (client.reader.pressure(), client.reader.foreign() > foreign);
         let blocks = pressure == Some(Pressure::Block);
         // A new episode number lets each waiting sender send `sender::GRANT` bytes. An episode starts when the reader
-        // begins to block, and also when senders that ignore holds outrun it, since the others would then wait forever.
+        // begins to block. One also starts when senders that ignore holds outrun the reader, since the senders that
+        // obey holds would otherwise wait forever.
         let outrun = client.reader.is_outrun(&self.limits) && self.announcer.any_incapable();
         client.episode = client.episode.wrapping_add((outrun || (blocks && pressure != before)).into());
         if std::mem::replace(&mut client.uncontrolled, self.uncontrolled) != self.uncontrolled && grew {
@@ -344,7 +346,8 @@ impl Flow {
             self.update_holds(id, node);
         }
         if must_read && !had_to_read {
-            // Log it here: the client library refuses further messages itself, so the daemon may never see one wait.
+            // Log the blocking here: the client library refuses further messages itself, so the daemon may never get a
+            // message that has to wait.
             self.on_blocked(id, None, node);
         }
         // The throttled token makes senders wait for this reader, which counts towards its timeout.
@@ -380,10 +383,10 @@ impl Flow {
         }
     }
 
-    /// Decides on a request that must `wait`. A call is refused once it has waited too long, whereas corosync refuses
-    /// it at once. A fragment is refused like a call. Messages queued ahead of a call cannot be refused, because the
-    /// library has already accepted them. So if `in_call` says that a call is queued behind this request, a bounded
-    /// amount of them is let through, in order to reach the call.
+    /// Decides on a request that must `wait`. A call is refused only after it has waited too long, whereas corosync
+    /// refuses it immediately. A fragment is refused like a call. Messages queued ahead of a call cannot be refused,
+    /// because the library has already accepted them. So if `in_call` says that a call is queued behind this request, a
+    /// bounded amount of such messages is let through, so that the daemon reaches the call.
     #[cold]
     fn obstructed(
         &mut self,

@@ -59,13 +59,14 @@ pub trait Controller: Debug + Send {
     }
 
     /// Frames that this node may send per visit even if nodes without congestion control, such as corosync, have used
-    /// up the window. Those nodes take only the unused part of the window, so if all n members flood, each member
-    /// averages 1 / (n + 1) of the window.
+    /// up the window. Those nodes take only the unused part of the window, so each of n flooding members averages 1 /
+    /// (n + 1) of it. This node is guaranteed the same fraction.
     fn guaranteed(&self, window_size: u32, members: u32) -> u32 {
         (window_size / (members + 1)).max(1)
     }
 
-    /// The value to use for the token's `fcc` if the claimed count differs from the `observed` one.
+    /// The value to use for the token's `fcc` if the count in the token (`claimed`) differs from the count that this
+    /// node has `observed`.
     fn reconcile_fcc(&self, _claimed: u32, observed: u32, _bounds: &Bounds) -> u32 {
         observed
     }
@@ -120,10 +121,10 @@ pub struct Bounds {
 }
 
 impl Bounds {
-    /// Limits a visit to the frames that drain within `time` at `FALLBACK_RATE`, since queued frames cannot be
-    /// recalled. Only one visit needs to be considered, because the next node sees the delay before it sends. A visit
-    /// of up to `usual` bytes may take the `longest` time instead. This never lowers a visit below corosync's default
-    /// of `MAX_MESSAGES` frames.
+    /// Limits a visit to the frames that a link transmits within `time` at `FALLBACK_RATE`, since queued frames cannot
+    /// be recalled. Only one visit needs to be considered, because the next node sees the delay before it sends. A
+    /// visit of up to `usual` bytes is also allowed if it is transmitted within `longest`. This limit never lowers a
+    /// visit below corosync's default of `MAX_MESSAGES` frames.
     pub fn draining_within(self, time: Span, usual: u64, longest: Span) -> Bounds {
         let bytes = |time: Span| scale(FALLBACK_RATE, time.0, 1_000_000_000) / self.receivers.max(1);
         let drains = bytes(time).max(usual.min(bytes(longest))) / self.frame;

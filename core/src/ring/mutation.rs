@@ -45,7 +45,7 @@ pub enum Mutation {
     Backpressure,
     /// A client that does not read is disconnected only at the hard limit of its backlog or after the timeout.
     ReaderLimits,
-    /// knet fails over to other links than the preferred one. The simulator itself applies this rule and the next two.
+    /// knet fails over from the preferred link to another. The simulator itself applies this rule and the next two.
     Failover,
     /// A link without pongs goes down.
     LinkTimeout,
@@ -65,7 +65,7 @@ pub enum Mutation {
     SafMessagesOnce,
     /// Duplicate tokens do not count towards an idle ring.
     IdleCount,
-    /// A node gives up quorum when its lease, the other members' promises not to remove it, has expired.
+    /// A node gives up quorum when its lease has expired. The lease is the other members' promises not to remove it.
     StepDown,
     /// A silent member is removed only when this node's promise not to remove it has expired.
     PromiseWait,
@@ -73,8 +73,8 @@ pub enum Mutation {
     StallBudget,
     /// Each ring gets a new salt for its session keys. The simulator applies this.
     FreshSalts,
-    /// corosync's gather is not started by a stale frame, during synchronization or right after a stall, and is not
-    /// restarted by a join that adds nothing.
+    /// A classic gather is not started by a stale frame. Foreign nodes do not start one either while a new ring
+    /// synchronizes or right after a stall. A join that adds nothing does not restart a gather.
     CalmGather,
     /// A lost token is retransmitted after a few rotation times.
     QuickRetransmit,

@@ -236,8 +236,8 @@ mod tests {
         let fetch = || Some(KnetStats { links: links.to_vec(), ..KnetStats::default() });
         let key = "stats.knet.node2.link0.tx_total_bytes";
         assert_eq!(refresh(key, fetch), [MapEdit::SetStat { key: key.to_owned(), value: Value::U64(10) }]);
-        // A link has 36 counters, and the second prefix also selects node 20. The empty prefix adds 22 keys of the
-        // handle, 5 of dropped packets, and 4 for the quality of each link.
+        // A link has 36 counters, and the second prefix also selects node 20. The empty prefix selects both links, and
+        // also 22 keys under `HANDLE`, 5 under `DROPPED`, and 4 for each link under `QUALITY`.
         assert_eq!(["stats.knet.node2.", "stats.knet.node2", ""].map(|key| refresh(key, fetch).len()), [36, 72, 107]);
         assert_eq!(refresh("stats.srp.", || unreachable!("not a key of the transport")), []);
     }

@@ -127,7 +127,8 @@ pub fn is_addressed_to(frame: &[u8], node: NodeId) -> bool {
         || FrameHeader::decode(frame).is_ok_and(|header| header.target == node)
 }
 
-/// The ring id of a multicast, a token or a hold cancel, which concern only that ring's members; otherwise `None`.
+/// The ring id of a multicast, a token or a hold cancel. These frames concern only the members of that ring. Returns
+/// `None` for other frames.
 pub fn ring_of(frame: &[u8]) -> Option<RingId> {
     let header = FrameHeader::decode(frame).ok()?;
     let at = match header.kind {
@@ -145,7 +146,7 @@ pub const ORDINARY: u8 = 2;
 pub const RECOVERY: u8 = 1;
 /// Value of `encapsulated` in an ordinary frame that each member forwards to its successor.
 pub const RELAYED: u8 = 3;
-/// The guarantee of a safe frame; that of an agreed one is 0.
+/// Value of `guarantee` in a frame with safe delivery. For agreed delivery, the value is 0.
 pub const SAFE: u32 = 3;
 
 /// Prepares a multicast frame for retransmission: replaces [`RELAYED`] with `ORDINARY`, so that its receivers do not

@@ -58,8 +58,8 @@ fn descriptors(wanted: u64) {
     }
 }
 
-/// Raises `RLIMIT_FSIZE`. The limit applies to the memory shared with a client, which is a file and can exceed a strict
-/// limit.
+/// Raises `RLIMIT_FSIZE`. The memory that is shared with a client is a file, so a low limit on file sizes would prevent
+/// the daemon from creating it.
 fn file_sizes() {
     if setrlimit(Resource::RLIMIT_FSIZE, RLIM_INFINITY, RLIM_INFINITY).is_ok() {
         return;
@@ -82,8 +82,9 @@ fn lock_memory() {
             return;
         }
     }
-    // All other memory is locked only on first use, because the clients' ring buffers and the threads' stacks are large
-    // and mostly untouched. Unlike with code, that first use reads nothing from disk.
+    // All memory except the program code is locked only on first use, because the clients' ring buffers and the
+    // threads' stacks are large and mostly untouched. Their first use does not wait for the disk, as the first use of
+    // code could.
     let how =
         MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
     if let Err(error) = mlockall(how) {

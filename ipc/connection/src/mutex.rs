@@ -1,8 +1,9 @@
 //! An error-checking mutex: locking it again from the same thread, as a signal handler might, fails and does not
 //! deadlock.
 //!
-//! The lock word is the holder's thread id. If the holder were a separate field, a signal could arrive between the two
-//! writes.
+//! The lock word is the holder's thread id, so one write both takes the lock and records the holder. With a separate
+//! field for the holder, a signal could arrive between those two writes, and its handler would not see that its own
+//! thread holds the lock.
 
 use std::cell::UnsafeCell;
 use std::marker::PhantomData;
@@ -15,7 +16,7 @@ use evensong_shm::{futex_wait, futex_wake_one};
 use crate::fork::{Creator, CHILD_TIMEOUT};
 use crate::sys;
 
-/// How many times a thread tries to lock before it sleeps. Each attempt follows a longer spin.
+/// How many times a thread tries to lock before it sleeps. It spins a little longer before each further attempt.
 const ATTEMPTS: u32 = 30;
 /// Longest sleep before a recheck.
 const MAX_SLEEP: Duration = Duration::from_millis(100);
@@ -81,7 +82,8 @@ impl<T> CheckedMutex<T> {
         }
         let deadline = (!creator.is_current()).then(|| Instant::now() + CHILD_TIMEOUT);
         loop {
-            // The flag stays set after success: other threads may still sleep, and the unlock must wake one.
+            // `sleepers` stays set even if this thread now gets the lock: other threads may still sleep, and this
+            // thread's unlock must wake one of them.
             self.sleepers.store(1, Ordering::SeqCst);
             if self.try_lock(me) {
                 return true;

@@ -23,7 +23,7 @@ pub enum Headers<'a> {
 pub const OLD_EVS: [(&str, u32, &str, &str); 2] =
     [("evsbench-2005", 2005, "openais-2005", "libevs.so.1"), ("evsbench-0.80", 80, "openais-0.80", "libevs.so.2")];
 
-/// evsbench with the protocol of the statically linked binaries of 2005.
+/// The build of evsbench that speaks the IPC protocol of the statically linked clients of 2005.
 pub const STATIC_EVS: &str = "evsbench-static";
 
 /// Programs that need the SA Forum libraries, which a baseline build may lack.

@@ -61,7 +61,8 @@ pub fn markdown(report: &Report) -> String {
     text
 }
 
-/// One table for each reference of a section, then how it was measured.
+/// Formats a section: one table for each reference that its rows are compared with, followed by the section's method of
+/// measurement.
 fn section(report: &Report, section: Section) -> String {
     let rows = || report.rows_of(section.key()).filter(|row| !row.plot_only);
     let mut text = String::new();
@@ -230,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_without_comparison_is_still_a_row() {
+    fn a_row_needs_no_reference_and_its_verdict_needs_enough_runs() {
         let mut row = Row::new("cpg", "64 B", "msg/s", "corosync");
         row.ours.push(8e6);
         row.judge(Goal::RatioAtLeast { must: 10.0, aim: 16.0 });

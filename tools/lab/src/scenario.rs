@@ -11,12 +11,13 @@ use crate::lab::{Config, Engine, Lab};
 use crate::observer::{self, Observer, PROBES_PER_SECOND};
 use crate::process::Running;
 
-/// How far the times of clients on different nodes may be off.
+/// How far the timestamps that clients on different nodes record may differ from each other.
 const RESOLUTION: Duration = Duration::from_millis(100);
 /// How long after its scheduled time a step may finish. A longer delay would change the scenario, so the run starts
 /// again.
 const TOO_LATE: Duration = Duration::from_millis(400);
-/// How many times a scenario is tried before the test fails, if a step is too late or corosync crashes at the start.
+/// The most attempts at a scenario. It is tried again if a step is too late or corosync crashes at the start, and the
+/// test fails if that happens in every attempt.
 const ATTEMPTS: usize = 3;
 /// The wait before the first step, because libknet uses a longer ping timeout for a link during its first ten seconds.
 const WARM_UP: Duration = Duration::from_secs(10);
@@ -189,7 +190,8 @@ impl<'a> Playback<'a> {
         }
     }
 
-    /// The paths that lose packets. A host that is off answers nothing, not even with an ICMP error.
+    /// The paths that lose packets, each as sending host, receiving host and loss in percent. All paths of a host that
+    /// is off lose every packet, because such a host answers nothing, not even with an ICMP error.
     fn losses(&self) -> Vec<(usize, usize, u8)> {
         let is_off = |host: usize| self.state.health(host) == Health::Off;
         let loss = |from: usize, to: usize| if is_off(from) || is_off(to) { 100 } else { self.state.loss(from, to) };

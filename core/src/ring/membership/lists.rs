@@ -73,7 +73,8 @@ impl Lists {
     }
 }
 
-/// Adds nodes to a sorted list, as far as a join has room for them. Node id 0 is skipped. Returns whether any was new.
+/// Adds nodes to a sorted list until it has `NODES_MAX` entries, the most that a join message can carry. Node id 0 is
+/// skipped. Returns whether the list has grown.
 fn grow(list: &mut Vec<NodeId>, nodes: &[NodeId]) -> bool {
     let before = list.len();
     for node in nodes.iter().filter(|node| **node != NodeId(0)) {
@@ -103,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_mark_outlives_its_cause() {
+    fn a_failure_mark_stays_although_later_joins_omit_it() {
         assert_eq!(proposal(&[(2, &[3, 1, 2], &[3]), (2, &[1, 2, 3], &[]), (3, &[1, 2, 3], &[])]), nodes(&[1, 2]));
     }
 

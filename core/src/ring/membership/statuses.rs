@@ -21,8 +21,8 @@ use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
 use crate::wire::status::{flag, Body, Incarnation, Status, StatusFrame};
 
-/// The number of frames that must follow a request to give both sides a promise, if neither has a recent timestamp of
-/// the other to echo.
+/// The number of statuses that two nodes must exchange after a request until each holds a promise from the other. It
+/// applies if neither has a recent timestamp of the other to echo.
 const HANDSHAKE: u8 = 3;
 
 impl Membership {
@@ -51,8 +51,8 @@ impl Membership {
         self.on_demand(demand, call)
     }
 
-    /// The daemon incarnation `run` has exited, or has left all rings before `ring_seq`. Drops the promise to it, and
-    /// rejects it if it is a member.
+    /// Drops the promise to the daemon incarnation `run`, and rejects that incarnation if it is a member. It has
+    /// exited, or has left every ring whose sequence number is below `ring_seq`.
     fn release(
         &mut self,
         node: NodeId,
@@ -92,7 +92,8 @@ impl Membership {
         };
         match receipt {
             Receipt::Duplicate => return demand,
-            // If the path drops multicasts, no merge-detect arrives to keep this node polling the sender.
+            // Keep polling the sender. A merge detect would normally cause that, but none arrives if the path drops
+            // multicasts.
             Receipt::Unproven if needs_padding && call.env.data_path == DataPath::Multicast => {
                 self.poll(from, INTEREST, now)
             }
@@ -170,8 +171,9 @@ impl Membership {
         self.report_news(call)
     }
 
-    /// If members were rejected, aborts any merge, tries to replace lost votes, and requests a gather. The other
-    /// members get a status at once, unless all the rejected ones have exited or sent a leave message.
+    /// If members were rejected, aborts any merge and requests a gather. If this node is losing its majority, it also
+    /// tries to replace the lost votes. The other members get a status at once, unless all the rejected ones have
+    /// exited or sent a leave message.
     pub(super) fn report_news(&mut self, call: &mut Call<'_>) -> Option<Demand> {
         let (is_urgent, env) = (self.monitor.take_news()?, call.env);
         self.abort_merge(env);
@@ -200,8 +202,8 @@ impl Membership {
         demand.or(news)
     }
 
-    /// Starts to poll a node that is not known to be a member. A request goes out at once if there is no contact or if
-    /// it `is_urgent`, unless the node was sent a status within the last `PERIOD`.
+    /// Starts to poll `node`, unless it is a member of the watched ring. If there is no contact or `is_urgent` is set,
+    /// a request also goes out at once, unless the node was sent a status within the last `PERIOD`.
     pub(super) fn probe(&mut self, node: NodeId, is_urgent: bool, call: &mut Call<'_>) {
         let now = call.env.now;
         if !self.watches(node) {
@@ -266,8 +268,9 @@ impl Membership {
 
     /// Sends status requests to the members that are due, or to `all` that have not exited or left.
     pub(super) fn poll_members(&mut self, all: bool, call: &mut Call<'_>) {
-        // A busy large ring takes some time to rotate, and longer to change its membership. A round of requests would
-        // prolong both. The time that they usually take therefore does not count as a stall here.
+        // A busy large ring takes some time for a rotation, and longer for a membership change. A round of requests
+        // would prolong both. The usual duration of a rotation or a membership change therefore does not count as a
+        // stall here.
         let usual = self.monitor.leases.slack() * if self.state == State::Settled { 1 } else { 2 };
         let stalled = self.monitor.stalls.is_stalled(call.env.now - usual);
         let asked = self.monitor.leases.ask(all, stalled, call.env.now);

@@ -34,7 +34,7 @@ const COMMITTED: u32 = 0xA1A1_A1A1;
 const NO_MESSAGES: u32 = 2;
 
 /// Size of a data file. The client computes it from [`MESSAGE_MAX`]: it adds 13 bytes and rounds up to its page size,
-/// or to 16 KiB on ARM, MIPS, PowerPC and SPARC. All of these give the same result.
+/// or to 16 KiB on ARM, MIPS, PowerPC and SPARC. The result is 1 MiB on every platform.
 pub const DATA_SIZE: u32 = 1 << 20;
 const _: () = assert!((MESSAGE_MAX + 13).next_multiple_of(4096) == DATA_SIZE);
 
@@ -170,7 +170,8 @@ impl Consumer {
     /// Frees the consumed chunks.
     pub fn release(&mut self) {
         if self.consumed > 0 {
-            // The count is lowered first, because equal positions with a positive count mean "full" to the client.
+            // Lower the count before advancing the read position, because the client takes equal read and write
+            // positions with a positive count to mean "full".
             CHUNKS.take(&self.ring.header, self.consumed);
             self.ring.header.word(READ).store(self.position / 4, Release);
             self.consumed = 0;

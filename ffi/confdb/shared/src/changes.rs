@@ -62,7 +62,7 @@ pub struct Tracked {
     map: u32,
     /// The confdb names of the tracked keys that exist.
     keys: BTreeSet<String>,
-    /// The paths of the known IPC connections, by their key prefixes in the statistics map, without the final dot.
+    /// Maps each known IPC connection's key prefix in the statistics map, without the final dot, to its object's path.
     connections: BTreeMap<String, String>,
 }
 
@@ -213,8 +213,9 @@ pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), Status> {
     for (map, prefix) in view::tracked_prefixes(&path, recursive) {
         let tracker = Tracker::Object(Tracked { path: path.to_string(), recursive, map, ..Tracked::default() });
         let mark = begin(&instance, tracker, |mark| match map {
-            // `values` requests changes of counter values too. It is false only if `runtime.connections` is tracked
-            // without recursion, which does not report the keys of the individual connections.
+            // With `values`, the daemon also reports changes of counter values. It is false only if
+            // `runtime.connections` is tracked without recursion, because such a tracker does not report the keys of
+            // the individual connections.
             STATS => Request::TrackStats {
                 prefix: prefix.clone(),
                 values: recursive || prefix != connections::STATS_PREFIX,

@@ -7,11 +7,12 @@
 //! (see `transfer`). Members acknowledge the entries that they hold, and apply those that a majority has acknowledged.
 //! Two properties of the group make that safe:
 //!
-//! - A member's messages keep their order, and it takes part in a view only from its report on. So any message that it
-//!   sent in an earlier view arrives before that report, and is ignored. Messages therefore need no view number.
+//! - A member's messages keep their order, so any message that it sent in an earlier view arrives before its report for
+//!   the current view. Such a message is ignored, because a member takes part in a view only from its report on.
+//!   Messages therefore need no view number.
 //! - When a ring breaks, members may miss different messages just before the configuration change. But a message that
-//!   is sent after such a gap is delivered only in the next view. So a rank covers only the entries that some member
-//!   has acknowledged in the same view, because that prefix has no gap on any member.
+//!   is sent after such a gap is delivered only in the next view, and that includes an acknowledgement. The entries
+//!   that some member has acknowledged within a view thus have no gap on any member, so a rank covers only those.
 //!
 //! A member that is stopped does not report. The others then *close* the view, which means that they form it without
 //! that member (see `forming`). Its late report starts the next view.
@@ -52,9 +53,9 @@ pub struct Current<S> {
 }
 
 impl<S> Current<S> {
-    /// The state for a read whose barrier entry was applied when the counter was `restores`. `None` if a snapshot has
-    /// replaced the state since: it can then be older than the barrier, until the entries after the snapshot are
-    /// applied again.
+    /// The state for a read. `restores` is the value that the field of that name had when the read's barrier entry was
+    /// applied. Returns `None` if a snapshot has replaced the state since, because the state can then be older than the
+    /// barrier until the entries after the snapshot are applied again.
     pub fn state_after(&self, restores: u64) -> Option<&S> {
         (self.restores == restores).then_some(&self.state)
     }
@@ -128,7 +129,8 @@ impl<T> Protocol<T> {
             cluster: Cluster::default(),
             quorate: true,
             phase: Phase::Forming(Forming::default()),
-            // A saved state may lack what its node has acknowledged since, so it ranks like an initial one.
+            // A saved state may lack entries that its node acknowledged after saving it, so it ranks like an initial
+            // state.
             rank: Rank { epoch: Epoch::default(), position: version.position },
             witnessed: None,
             log: Log::new(version.clone()),
@@ -263,9 +265,10 @@ impl<T> Protocol<T> {
     /// Handles a proposal to form the view without the silent members. A replica that is collecting reports forms the
     /// view if they suffice.
     ///
-    /// Several members may send a proposal for the same view, so one may arrive late. A replica of release 0.3.0 reads
-    /// each proposal as `Restart`, so the others start a new view too. They ignore a late proposal only if they are
-    /// outside the view, or if their active view has no replica of that release.
+    /// Several members may send a proposal for the same view, so a proposal may arrive after the view has formed. A
+    /// replica of release 0.3.0 reads each proposal as `Restart`, and newer replicas must then start a new view with
+    /// it. They therefore ignore a late proposal only if they are outside the view, or if their active view has no
+    /// replica of that release.
     fn on_close(&mut self, now: Instant) -> Result<()> {
         let view = match &self.phase {
             Phase::Forming(forming) => View::form(forming.reports(), &self.cluster).ok(),

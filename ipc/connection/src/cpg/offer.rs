@@ -14,7 +14,8 @@ use crate::Connection;
 /// Longest wait for the daemon to claim an offer.
 const CLAIM_WAIT: Duration = Duration::from_millis(2);
 
-/// Offers a block, and returns when the daemon has read it. False: the caller must send a copy.
+/// Offers a block to the daemon, and returns true once the daemon has read it. Returns false if no offer can be made,
+/// or if the daemon has not claimed it within `CLAIM_WAIT`; the caller must then send a copy.
 pub fn send(connection: &Connection, guarantee: Guarantee, block: Block) -> Result<bool, Status> {
     let (channel, control) = (&connection.channel, connection.channel.control());
     let offer = Offer(control.offer_state());

@@ -2,8 +2,8 @@
 //! their deliveries stay within the limits of `docs/CONTRACT.md`.
 //!
 //! The check applies only if the healthy nodes are a majority and each node has one vote. If a single path is broken,
-//! either of its ends may be removed. The limit on gaps does not apply with a second failure, or to a long path, which
-//! delays messages but loses none.
+//! either of its ends may be removed. The limit on gaps does not apply if there is a second failure, or if the fault is
+//! a path with high latency that loses no messages (`is_long_path` defines that case).
 
 use super::{Service, Tolerated};
 use crate::check::{wrong, Checked, Checker, Property};
@@ -47,8 +47,9 @@ impl Containment {
     ) -> Checked {
         let fail = |text| wrong(Property::Containment, text);
         let new = &checker.configs[std::mem::replace(&mut self.seen, checker.configs.len())..];
-        // A failure during the rotation that installs a ring leaves some members on the old one. As in every Totem
-        // ring, both groups then have a transitional configuration of their own, so only regular ones are checked.
+        // A failure during the rotation that installs a ring leaves some members on the old ring, while the others have
+        // installed the new one. As in every Totem ring, each of these two groups then gets its own transitional
+        // configuration, which separates healthy nodes. So only regular configurations are checked.
         for config in new.iter().filter(|config| !config.transitional) {
             let present = self.healthy.iter().filter(|host| config.members.contains(&checker.views[**host].node));
             if (1..self.healthy.len()).contains(&present.count()) {
