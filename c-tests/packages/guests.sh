@@ -77,7 +77,8 @@ power_on() {
 is_up() { kill -0 "${supervisor[$1]}" 2>/dev/null; }
 is_down() { ! is_up "$1"; }
 
-# The guest's real-time clock is only accurate to a second or two, and stops while the guest is paused.
+# set_clock NODE: sets the guest's time to the host's. The guest's own real-time clock is only accurate to a second or
+# two, and stops while the guest is paused.
 set_clock() { on "$1" "date -s @$EPOCHREALTIME"; }
 
 await_boot() {

@@ -122,7 +122,7 @@ fn a_blocked_or_full_disk_delays_no_ring() {
 }
 
 #[test]
-fn a_failed_start_is_no_crash_and_a_relative_directory_has_all_events() {
+fn a_failed_start_is_recorded_as_a_stop_and_a_relative_state_dir_loses_no_event() {
     let Some(lab) = Lab::new(1) else { return };
     let node = lab.node(1);
     lab.configure(Config::default().section("system {\n  state_dir: state\n}"));
@@ -145,7 +145,7 @@ fn a_failed_start_is_no_crash_and_a_relative_directory_has_all_events() {
 }
 
 #[test]
-fn case_vm_2_the_sentinel_records_a_crash_and_no_orderly_stop() {
+fn case_vm_2_the_sentinel_records_a_crash_after_a_kill_but_not_after_an_orderly_stop() {
     let Some(scene) = Scene::form(knet()) else { return };
     let crashes = |node| scene.history(node).iter().filter(|event| event["event"] == "crash").count();
     scene.lab.node(1).stop();
@@ -166,8 +166,9 @@ fn case_vm_2_the_sentinel_records_a_crash_and_no_orderly_stop() {
 fn case_vm_2_the_sentinel_waits_for_a_slow_disk() {
     const F_SETSIG: i32 = 10;
     let Some(scene) = Scene::form(knet()) else { return };
-    // A file lease blocks the sentinel's `open`. The kernel signals the lease holder, so choose SIGURG, which is
-    // ignored by default.
+    // The test takes a file lease, which blocks the sentinel's `open` as a slow disk would. The kernel then signals the
+    // lease holder, and the default signal, SIGIO, would end the test. So the test chooses SIGURG, which is ignored by
+    // default.
     let file = fs::File::open(scene.lab.node(3).path(&format!("{STATE}/history_3"))).expect("a history");
     // SAFETY: both commands take an integer.
     let set = |command: i32, value: i32| unsafe { libc::fcntl(file.as_raw_fd(), command, value) } == 0;

@@ -38,8 +38,8 @@ impl Dedup {
         self.newest = seq;
     }
 
-    /// The peer reports that it has sent nothing after `seq`. Later numbers may have been marked as delivered by
-    /// replayed packets, and would make its next frames look like duplicates, so they are cleared.
+    /// Clears the marks of the numbers after `seq`, when the peer has reported that `seq` is the last one it sent.
+    /// Replayed packets may have set those marks, which would make the peer's next frames look like duplicates.
     pub fn forget_after(&mut self, seq: u16) {
         if self.covers(seq) {
             self.unmark(self.newest, self.newest.wrapping_sub(seq));

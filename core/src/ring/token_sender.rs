@@ -15,9 +15,9 @@ use crate::time::{Instant, Span};
 use crate::wire::commit::CommitToken;
 use crate::wire::token::Token;
 
-/// The first retransmission follows after this many times the duration of a rotation. A needless one is harmless,
-/// because duplicates are dropped, whereas waiting for `token_retransmit` would stall a lossy ring for a quarter of a
-/// second at every lost token.
+/// The timeout for the first retransmission, as a multiple of the rotation time. It can be this short because a
+/// needless retransmission is harmless: the receiver drops the duplicate. Waiting for `token_retransmit` instead would
+/// stall a lossy ring for a quarter of a second at every lost token.
 const QUICK_ROTATIONS: u64 = 4;
 const QUICK_MIN: Span = Span::from_millis(2);
 /// The wait while the rotation time is unknown.
@@ -65,8 +65,8 @@ pub struct TokenSender {
 }
 
 impl TokenSender {
-    /// Starts a ring. Unless it is a ring of one, its rotations will take about as long as before, so the estimate is
-    /// kept.
+    /// Resets the state for a new ring. The estimate of the rotation time is kept, because the new ring will rotate
+    /// about as fast as the previous one. Only a ring of one (`singleton`) discards the estimate.
     pub fn reset(&mut self, singleton: bool, env: &Env) {
         let rotation = if singleton { Span(0) } else { self.rotation };
         let (token_seq, jitter) = (env.rules.start().previous(), Jitter::new(env.now.0));
@@ -125,8 +125,9 @@ impl TokenSender {
     fn transmit(&mut self, activity: Activity, env: &Env, outputs: &mut Outputs) {
         if let Some((to, token)) = self.last.clone() {
             let mut timeout = self.next_timeout(activity, env);
-            // With fast membership, status frames that pass a lossy or flapping link keep its node in the ring. So
-            // retransmit the token as often as they are sent, to give it the same chances.
+            // With fast membership, a node behind a lossy or flapping link stays in the ring as long as some of its
+            // status frames get through. Those are sent once per tick. The token needs as many chances to cross that
+            // link, so after the first retransmission its timeout is at most one tick.
             let tick = env.terms.map(|terms| terms.ticks(1).min(env.config.token_retransmit));
             if let Some(tick) = tick.filter(|tick| self.retries > 0 && timeout >= *tick) {
                 timeout = tick - self.jitter.below(tick / 3);
@@ -188,14 +189,15 @@ impl TokenSender {
     }
 }
 
-/// Estimates the rotation time without loss. Short samples weigh more than long ones, because a rotation with a lost
-/// token includes the timeout that follows from this estimate.
+/// Estimates how long a rotation takes when no token is lost. Short samples weigh more than long ones, because a
+/// rotation with a lost token includes the retransmit timeout. That timeout is a multiple of this estimate, so such
+/// samples would otherwise keep raising both.
 fn smoothed(rotation: Span, took: Span) -> Span {
     let (old, took) = (rotation.0, took.0);
     Span(match old {
         0 => took,
-        // A far shorter sample lowers the estimate quickly. The first sample may have been an outage, which must be
-        // forgotten before the ring goes idle.
+        // A far shorter sample lowers the estimate quickly. The first sample may have included an outage, and the
+        // estimate must recover before the ring goes idle, because idle rotations do not update it.
         _ if took < old / 64 => old / 4,
         _ if took < old => old - (old - took) / 4,
         _ => old + (took.min(old.saturating_mul(2)) - old) / 16,

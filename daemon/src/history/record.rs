@@ -42,8 +42,9 @@ pub struct Record {
     pub event: String,
     /// Its description.
     pub text: String,
-    /// The duration of the stall, pause, outage or problem that ended with this event. In a `crash` event that the
-    /// timeline has inserted, it is the time from the node's previous record to the restart.
+    /// The duration of the stall, pause, outage or problem that ended with this event. When the `timeline` module reads
+    /// a file, it inserts a `crash` event before a start if the end of the previous run was not recorded or the host
+    /// was reset. In such an event, this is the time from the node's previous record to that start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration_ms: Option<u64>,
     /// The kind of problem that caused it.

@@ -161,8 +161,9 @@ impl Acceptor {
 
     fn remove(&mut self, key: u64) {
         if let Some(pending) = self.pending.remove(&key) {
-            // Closing the socket would not remove it from epoll while an accepted connection holds a duplicate. The
-            // call cannot fail, because the descriptor is open and registered.
+            // The socket is removed from epoll explicitly. Closing this descriptor would not do that if the handshake
+            // has succeeded, because the client's connection then holds a duplicate of it. The removal cannot fail,
+            // because the descriptor is open and registered.
             let _registered = self.epoll.delete(&pending.peer.stream);
         }
     }

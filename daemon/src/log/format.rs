@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn time_source_and_control_characters() {
+    fn a_line_shows_milliseconds_and_the_source_location_and_escapes_control_characters() {
         let config = LogConfig { fileline: true, function_name: true, ..LogConfig::default() };
         let line = Format::new(&config).for_stderr(&record("a\nb\u{1b}[1m\n"));
         assert!(line.contains(".042 notice "), "{line}");

@@ -4,8 +4,8 @@
 //! other members of the group. The buffers of `cpg_zcb_alloc` are allocated here too.
 //!
 //! Only the client allocates and frees. The area consists of small and large units, with a bitmap in the control page.
-//! The lowest free units are used first, so that they stay in the cache. Blocks are freed in any order, so a slow
-//! callback delays no other message.
+//! The lowest free units are used first, so that they stay in the cache. Blocks can be freed in any order, so a slow
+//! callback that still uses one block delays no other message.
 
 use std::sync::atomic::Ordering;
 
@@ -74,8 +74,8 @@ pub fn allocate(memory: &Memory, len: u32) -> Option<Block> {
     allocate_from(memory, if len <= SMALL_MAX { SMALL } else { LARGE }, len)
 }
 
-/// Allocates large units for a long-lived buffer. It uses only the upper half of the large units, so that the lower
-/// half remains for [`allocate`].
+/// Allocates large units for a long-lived buffer. It uses only the upper half of the large units, so that such buffers
+/// never take the lower half from [`allocate`], which may use both halves.
 pub fn reserve(memory: &Memory, len: u32) -> Option<Block> {
     allocate_from(memory, RESERVABLE, len)
 }
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn small_ring_buffers_come_without_the_area() {
+    fn a_connection_with_small_ring_buffers_has_no_zero_copy_area() {
         let (memory, _fd) = Memory::create(Welcome::accept(2 << 20)).expect("shared memory");
         assert_eq!(allocate(&memory, 40_000), None);
     }

@@ -17,7 +17,7 @@
 
 typedef void copy_fn(char *to, const char *from, size_t len);
 
-/* glibc's memmove is its memcpy under a name that copypreload.c does not replace. */
+/* copypreload.c replaces memcpy, so libc's routine is called as memmove, which in glibc is the same code. */
 static void *(*volatile libc_copy)(void *, const void *, size_t) = memmove;
 
 static void copy_libc(char *to, const char *from, size_t len)

@@ -43,7 +43,7 @@ fn an_absent_comparison_is_a_failure_only_where_it_is_required() {
 }
 
 #[test]
-fn a_failed_section_loses_no_other_and_can_be_added_later() {
+fn a_failed_section_leaves_the_other_sections_intact_and_can_be_added_later() {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("bench-sections");
     let report = || -> serde_json::Value {
         serde_json::from_slice(&std::fs::read(directory.join("bench.json")).expect("a report")).expect("JSON")

@@ -26,6 +26,8 @@ fn burst(bench: &mut Bench, lens: &[u32], bytes: &[u8]) -> Admission {
 
 #[test]
 fn a_burst_is_delivered_as_a_unit_and_numbered_as_in_frames() {
+    // `direct` takes the shortcut of a ring of one, whereas `framed` builds frames. Both must end with the same
+    // sequence number and the same traffic counters.
     let [mut direct, mut framed] = [false, true].map(two_members);
     for bench in [&mut direct, &mut framed] {
         assert_eq!(burst(bench, &[1, 0, 2], b"abc"), Admission { executed: 3, decision: Decision::Accept });
@@ -55,7 +57,8 @@ fn a_burst_behind_a_queued_message_goes_into_frames() {
 #[test]
 fn a_burst_ends_with_the_senders_turn_and_continues_after_the_pass() {
     let mut bench = two_members(false);
-    // The scheduler's first round allows a client 2048 bytes. The second message, with its headers, exceeds that.
+    // The scheduler's first round allows a client 2048 bytes. With the headers, the second message overdraws that
+    // credit. It is still executed, but the third must wait.
     assert_eq!(burst(&mut bench, &[1000; 5], &[]), Admission { executed: 2, decision: Decision::Wait(Wait::Turn) });
     bench.feed(Input::EndOfPass { active: 1 });
     assert!(bench.node.wants_pass());
@@ -78,6 +81,8 @@ fn a_reader_level_blocks_and_releases_a_heavy_sender() {
 #[test]
 fn payloads_outlive_calls_until_their_outputs_are_drained() {
     let mut bench = two_members(true);
+    // The outputs of the burst are not drained before the next call into the node, and must still have their payload
+    // afterwards.
     burst(&mut bench, &[3], b"abc");
     assert_eq!(bench.feed(Input::EndOfPass { active: 1 }), [deliver(1, 1, b"abc"), deliver(2, 1, b"abc")]);
 }

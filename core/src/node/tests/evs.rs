@@ -21,7 +21,7 @@ fn groups(keys: impl Iterator<Item = usize>) -> Vec<EvsGroup> {
 }
 
 #[test]
-fn as_many_groups_as_a_message_carries() {
+fn a_client_in_the_most_groups_can_send_what_fits_beside_their_names() {
     for always_frame in [false, true] {
         let mut bench = Bench::new(always_frame);
         bench.connect(1, Service::Evs);
@@ -47,7 +47,8 @@ fn as_many_groups_as_a_message_carries() {
         let asked = Request::EvsMcastGroups { guarantee: Guarantee::Agreed, groups: all.clone(), payload };
         assert_eq!(bench.ask(2, asked), [evs_deliver(1, b"to all"), evs_deliver(2, b"to all")]);
 
-        // Leave all groups, and the first one twice, which fails with `CS_ERR_NOT_EXIST`.
+        // One request leaves all groups, and then names the first group a second time. That repetition makes it return
+        // `CS_ERR_NOT_EXIST`, but the client has still left every group.
         let asked = all[1..].iter().chain(&all[..1]).chain(&all[..1]).copied().collect();
         assert_eq!(bench.ask(1, Request::EvsLeave { groups: asked }), [reply(1, Status::NotExist)]);
         let payload = bench.message(b"nobody");

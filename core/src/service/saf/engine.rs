@@ -7,8 +7,9 @@
 //! merge, which holds back the ring's deliveries.
 //!
 //! Each node's records form a byte stream that is valid on one ring only. If a node has sent a record completely, it
-//! also delivers that record itself. A record that its own sender has not delivered was therefore applied nowhere, and
-//! the sender repeats exactly those records on the next ring.
+//! also delivers that record itself. So if the ring ends before the sender has delivered a record, that record was not
+//! sent completely, and no node has applied it. The sender repeats exactly those of its clients' records on the next
+//! ring.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,8 +64,8 @@ struct Epoch {
     ring: RingId,
     phase: Phase,
     participants: BTreeMap<NodeId, RecordAssembler>,
-    /// The memory share (the fraction of the memory limits that it can hold) of each participant that has announced
-    /// one.
+    /// The memory share of each participant that has announced one. A share is the fraction of the services' full
+    /// limits for which a node has enough memory.
     shares: BTreeMap<NodeId, Share>,
     unsent: Records,
     /// Whether the transitional configuration that ends this ring has been delivered.
@@ -143,8 +144,8 @@ impl Engine {
         self.epoch.shares.values().copied().fold(self.guard.share(), Share::min)
     }
 
-    /// Whether every participant has announced a memory share. If so, the lowest share scales the limits on all of
-    /// them. Otherwise they all apply the full limits.
+    /// Whether every participant has announced a memory share. If so, every participant scales its limits by the lowest
+    /// share. Otherwise every participant applies the full limits.
     fn agrees_on_shares(&self) -> bool {
         self.epoch.shares.len() == self.epoch.participants.len()
     }
@@ -282,7 +283,8 @@ impl Engine {
     /// Sets `is_out_of_memory` if the data from `origin` has left this node without enough memory. `before` is the
     /// value of `held` before that data arrived.
     fn check_growth(&mut self, origin: NodeId, before: u64) {
-        // Decoding copies a record once more.
+        // `copy` is the size of the incomplete record from `origin`. It counts a second time, because decoding will
+        // copy it.
         let (held, copy) = (self.held(), self.epoch.participants.get(&origin).map_or(0, RecordAssembler::bytes));
         let is_excessive = !self.guard.admits(held + copy);
         self.is_out_of_memory |= held > before && (is_excessive || !self.guard.can_allocate(held, copy));
@@ -390,8 +392,9 @@ fn encode(record: &Record, tail: &[u8]) -> Bytes {
     out.into()
 }
 
-/// An upper bound on the memory that a checkpoint write allocates, capped at the limit for all checkpoints. An element
-/// may also allocate the part of its page before its offset.
+/// An upper bound on the memory that a checkpoint write allocates, capped at the limit for all checkpoints. Each
+/// element of the write's I/O vector counts with its data plus up to one page, because the bytes from the start of a
+/// page to the element's offset may have to be allocated too.
 fn written_bytes(record: &Record) -> u64 {
     let Record::Call { op: Op::Ckpt { op: ckpt::Op::Write { elements, .. } }, .. } = record else { return 0 };
     let bytes = elements.iter().map(|element| element.offset.min(PAGE as u64) + element.data.len() as u64);

@@ -39,8 +39,9 @@ impl Call {
 }
 
 coded_struct! {
-    /// A version vector: the last applied call of each daemon incarnation, sorted. When partitions merge, it shows
-    /// whether an object that one of them lacks was deleted there or never seen.
+    /// A version vector: the last applied call of each daemon incarnation, sorted by node and incarnation. When
+    /// partitions merge and one of them lacks an object, its vector shows why. If the vector contains the call that
+    /// created the object, the partition has deleted the object. Otherwise it has never seen it.
     pub struct Seen { pub last: Vec<Id> }
 }
 

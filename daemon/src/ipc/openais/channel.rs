@@ -14,7 +14,7 @@ use crate::ipc::fault::Fault;
 use crate::ipc::shared::{send, INPUT};
 use crate::sys::socket::peer_has_read_all;
 
-/// Bytes that are read before the size of a request is known.
+/// The most bytes to read while the size of a request is still unknown.
 const READ_AHEAD: usize = 16 * 1024;
 /// Most bytes of replies that may wait behind a full socket. The libraries make one call at a time.
 const REPLIES_MAX: usize = 64 * 1024;
@@ -108,10 +108,11 @@ impl Channel {
     /// Queues a reply.
     ///
     /// The reply to `evs_membership_get` has a short and a long form, and the request does not show which one the
-    /// library expects. If `short` is given, the client gets that many bytes plus one, as a probe. A client that
-    /// expects the long form reads the extra byte at once, and then gets the rest. A client that expects the short form
-    /// sends its next request first, and later reads the byte as part of the next reply's size field, which it ignores.
-    /// Neither case depends on timing.
+    /// library expects. For that reply, `short` is the length of the short form, and the client at first gets only that
+    /// many bytes plus one, as a probe. A client that expects the long form reads the extra byte at once, and then gets
+    /// the rest. A client that expects the short form sends its next request first, and later reads the byte as part of
+    /// the next reply's size field. That is harmless, because the library ignores this field. Neither case depends on
+    /// timing.
     pub fn reply(&mut self, reply: &[u8], short: Option<usize>) -> Result<(), Fault> {
         self.replies = reply.len() + if self.outbox.is_empty() { 0 } else { self.replies };
         if self.replies > REPLIES_MAX {
@@ -128,8 +129,9 @@ impl Channel {
         if self.withheld.is_none() {
             return Ok(None);
         }
-        // This check must precede the read below. A client that expects the short form reads the probe byte only after
-        // it has sent a request, so that request is then found.
+        // `probe_read` must be determined before the socket is read below. A client that expects the short form also
+        // reads the probe byte, but only after it has sent its next request. In this order, the read finds that
+        // request, and the client is not mistaken for one that expects the long form.
         let probe_read = self.outbox.is_empty() && peer_has_read_all(self.stream.as_fd());
         self.readable = true;
         self.receive()?;

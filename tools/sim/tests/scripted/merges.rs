@@ -3,7 +3,7 @@
 use evensong_sim::failover::options;
 use evensong_sim::scenario::Scenario;
 
-/// Two nodes with 1 ms per hop, of which the first has just restarted.
+/// A cluster of two nodes with a delay of 1 ms per hop. Host 0 has just restarted, so their rings are about to merge.
 fn merging() -> Scenario {
     let mut options = options(2, None);
     (options.link.delay, options.totem.seqno_unchanged_const) = (1_000_000, Some(3));
@@ -15,7 +15,8 @@ fn merging() -> Scenario {
     scenario
 }
 
-/// Runs of `merging`, one stopped at each of the last 30 ms before the merged ring is installed.
+/// Copies of the `merging` scenario, one for each of the last 30 ms before the merged ring is installed. Each copy has
+/// run up to its millisecond.
 fn moments() -> impl Iterator<Item = Scenario> {
     // A first run finds `installed`, the milliseconds until host 1 installs the merged ring.
     let (mut first, mut installed) = (merging(), 0_u64);

@@ -138,7 +138,7 @@ proptest! {
 }
 
 #[test]
-fn clients_of_2005_get_addresses_and_at_most_16() {
+fn clients_of_2005_get_nodes_as_addresses_and_at_most_16_per_list() {
     let mut evs = Evs::new(Packed);
     evs.set_addresses(&[(NodeId(2), [10, 0, 0, 7].into())]);
     let frame = encoded(|out| evs.confchg(out, &change(16)));
@@ -149,6 +149,8 @@ fn clients_of_2005_get_addresses_and_at_most_16() {
 
 #[test]
 fn wide_frames_serve_both_list_capacities() {
+    // A library with wide headers has node lists of either 32 or 384 entries. If the lists fit into 32 entries, one
+    // frame holds them at the offsets of both layouts.
     let evs = Evs::new(Wide);
     let frame = encoded(|out| evs.confchg(out, &change(32)));
     assert_eq!(words(&frame, [0, 24, 160, 164, 292, 1572, 3108]), [4648, 32, 32, 900, 2, 900, 2]);
@@ -167,7 +169,7 @@ fn cpg_confchg_lists_left_before_joined() {
 }
 
 #[test]
-fn deliveries_stop_at_the_library_buffer() {
+fn a_delivery_larger_than_the_buffer_of_the_library_is_refused() {
     fn check(prefix: usize, deliver: impl Fn(&mut Vec<u8>, usize) -> Result<(), Overflow>) {
         let max = 512_000 - prefix;
         let mut frame = encoded(|out| deliver(out, max));

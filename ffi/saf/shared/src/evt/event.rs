@@ -164,9 +164,10 @@ unsafe fn copy_prefix(buffer: *mut u8, capacity: u64, bytes: &[u8]) -> Result {
 
 /// Copies the data of an event.
 ///
-/// On an allocated event, the call succeeds with no data in openais of June 2005, and fails from openais 0.70 on,
-/// although both have the same soname. Only clients of June 2005 may pass a NULL size. So after such a call on an
-/// allocated event, this function treats that event as in June 2005, even if a later call passes a size.
+/// On an event that the client has allocated, this call succeeds with no data in openais of June 2005, but fails from
+/// openais 0.70 on. The soname does not tell these releases apart, but a NULL `size` does, because only the release of
+/// June 2005 accepts it. Once the client has passed a NULL `size` for an allocated event, all calls for that event
+/// therefore succeed with no data, even those that pass a size.
 pub unsafe fn data(handle: u64, buffer: *mut c_void, size: Option<&mut SaSizeT>, rules: Rules) -> Result {
     ensure(size.is_some() || rules == Rules::Lax, Status::InvalidParam)?;
     EVENTS.with(handle, |event| {
