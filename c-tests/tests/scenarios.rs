@@ -90,8 +90,8 @@ fn files_on_evensong() {
     assert_only_known(files(), Case::check);
 }
 
-/// The simulator's model of corosync has to meet the same expectations, so this test ties that model to the real
-/// corosync.
+/// Checks the real corosync against what the scenario files expect of corosync. The simulator's model of corosync has
+/// to meet the same expectations, so this test ties the model to the real daemon.
 #[test]
 #[ignore = "takes up to 20 minutes: make lab-scenarios"]
 fn files_on_corosync() {
@@ -110,7 +110,8 @@ fn corosync_beside_itself_raises_no_alarm() {
     assert_only_known(schedules("self-check"), Case::check_reference);
 }
 
-/// Checks that each kind of step takes effect. Only the order of events is checked, so the machine may be busy.
+/// Checks that each kind of step takes effect. Only the order of events is checked, so the test also passes on a busy
+/// machine.
 #[test]
 fn the_lab_carries_out_a_scenario() {
     if Lab::new(1).is_none() {

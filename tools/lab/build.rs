@@ -1,4 +1,5 @@
-//! Passes the target triple to the crate. The cc crate needs it, and cannot find it outside a build script.
+//! Passes the target triple to the lab, which uses the cc crate at run time. Outside a build script, cc cannot find the
+//! triple by itself.
 
 fn main() {
     let target = std::env::var("TARGET").unwrap_or_default();

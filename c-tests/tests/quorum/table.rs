@@ -1,7 +1,7 @@
 //! Runs votequorum's options through scripted partitions and restarts. Evensong, corosync and mixed clusters must reach
-//! the same verdicts (quorate or not), and two partitions must never both be quorate. There are two exceptions:
-//! `two_node`, and corosync nodes in the losing half of a tie, if that half forms a new ring and
-//! `auto_tie_breaker_node` lists several ids.
+//! the same verdicts (quorate or not), and two partitions must never both be quorate. The second rule has two
+//! exceptions. One is `two_node`. The other arises if `auto_tie_breaker_node` lists several ids: the corosync nodes in
+//! the half that lost a tie can become quorate when that half forms a new ring.
 //!
 //! Verdicts depend on the sequence of rings, so only runs that followed the script are compared. Each step is first
 //! checked for two quorate partitions. An unplanned ring of evensong nodes then fails the test, unless the host
@@ -87,8 +87,8 @@ fn ring_counts(lab: &Lab) -> Vec<usize> {
     lab.nodes().iter().map(|node| node.log().matches("A new membership").count()).collect()
 }
 
-/// How often each node has stepped down: it left its ring because it was in a minority whose new ring had not formed
-/// when its membership lease expired.
+/// How often each node has stepped down. Here, that means that a node in a minority leaves its ring, because its
+/// membership lease expires before the minority has formed a new ring.
 fn step_down_counts(lab: &Lab) -> Vec<usize> {
     lab.nodes().iter().map(|node| node.log().matches("this node leaves the ring").count()).collect()
 }
@@ -169,8 +169,8 @@ fn attempt(lab: &Lab, engines: [Engine; 2], row: &Row, token: u32) -> Result<Str
                 |part: &&Vec<usize>| planned_rings(&before, part).is_some_and(|most| exceeds(part, most));
             present.iter().filter(is_unplanned).collect::<Vec<_>>()
         };
-        // Only a partition with a corosync member may disagree, and only after an unplanned ring. Evensong members must
-        // agree after any sequence of rings.
+        // The members of a partition may disagree only if one of them runs corosync, and only after an unplanned ring.
+        // Evensong members must agree after any sequence of rings.
         let may_disagree = |part: &[usize]| !part.iter().all(is_evensong) && !unplanned(&ring_counts(lab)).is_empty();
         let query_part = |part: &Vec<usize>| match (options.contains(DOWNSCALE), returned) {
             (true, true) => without_expected(&stable_states(lab, part)),

@@ -153,7 +153,7 @@ impl<M> Ordering<M> {
     }
 
     /// The fast path: if no earlier frame is missing, stores consecutive agreed frames of one member, from index `at`
-    /// of the batch on, as one entry. Returns their number, or `None` if the fast path does not apply.
+    /// of the batch on, as one entry. Returns how many it stored, or `None` if the fast path does not apply.
     pub fn receive_run(
         &mut self,
         run: &Run,
@@ -186,10 +186,11 @@ impl<M> Ordering<M> {
         Some(count)
     }
 
-    /// Whether a token is consistent with this node's frames. Token fields are never recomputed, so one damaged value
-    /// could stall the ring without a token timeout. An invalid token is dropped, and its sender retransmits it intact.
-    /// If the mismatch comes from a forged frame at this node instead, the ring ends, and recovery brings all members
-    /// to the same frames.
+    /// Whether a token is consistent with this node's frames. No member recomputes the fields of a token from scratch,
+    /// so a damaged value would persist. It could stall the ring while the token keeps circulating, and no token
+    /// timeout would end that stall. An invalid token is dropped, and its sender retransmits it intact. If the mismatch
+    /// comes from a forged frame at this node instead, this node drops the retransmitted tokens too. The ring then
+    /// ends, and recovery gives all members the same frames.
     pub fn is_valid(&self, token: &Token, members: &[NodeId]) -> bool {
         let window = self.live();
         (token.aru_addr == NodeId(0) || members.contains(&token.aru_addr))
@@ -280,7 +281,7 @@ impl<M> Ordering<M> {
     ) -> Sent {
         let (window, mut sent, mut answered) = (self.live(), Sent::default(), Vec::new());
         token.rtr.retain(|&(ring, seq)| {
-            // A request for a stable or unsent frame would stay in the list for ever.
+            // Drop a request for a stable or unsent frame, which would otherwise stay in the list for ever.
             if ring != view.ring || seq.is_up_to(window.stable()) || token.seq.is_before(seq) {
                 return false;
             }
@@ -316,7 +317,8 @@ impl<M> Ordering<M> {
     }
 
     /// Sends new frames until `limit` is reached. The last batch may exceed `limit.bytes`, and the first is sent even
-    /// if `limit.bytes` is 0. Unless `to` is `ALL`, that node relays the frames.
+    /// if `limit.bytes` is 0. If `to` is a single node instead of `ALL`, the frames go only to that node, which relays
+    /// them to the others.
     pub fn originate(
         &mut self,
         token: &mut Token,
@@ -445,7 +447,8 @@ impl<M> Ordering<M> {
         token
     }
 
-    /// Corrects the retransmit flag of a token that has brought no new frame for `quiet` visits.
+    /// During recovery, clears the token's retransmit flag if the flag is corrupt. `quiet` is the number of visits for
+    /// which the token has brought no new frame.
     pub fn correct_flag(&self, token: &mut Token, quiet: u32) {
         self.recovery.iter().for_each(|recovery| recovery.correct_flag(token, quiet));
     }

@@ -33,8 +33,9 @@ pub fn peer_has_read_all(socket: impl AsFd) -> bool {
     let mut memory: libc::c_int = 0;
     // SAFETY: SIOCOUTQ, which equals TIOCOUTQ, writes one integer through the pointer.
     let answer = unsafe { libc::ioctl(socket.as_fd().as_raw_fd(), libc::TIOCOUTQ, &raw mut memory) };
-    // The result is buffer memory, which is hundreds of bytes for any unread data. A result of 1 also means that all
-    // was read: the kernel holds back that one byte of the last buffer's count while it wakes the writer.
+    // The ioctl counts the kernel memory of the unread buffers, so even one unread byte counts as hundreds. Both 0 and
+    // 1 mean that all was read: when the kernel frees the last buffer, it leaves 1 in the count until it has woken the
+    // writer.
     answer == 0 && memory <= 1
 }
 

@@ -138,7 +138,8 @@ fn handshake() {
     samples.assert_recorded("handshake");
 }
 
-/// A control page word that this release no longer uses stays reserved: peers of 0.1.0 still read or write it.
+/// A control page word that this release no longer uses stays reserved: clients or daemons of 0.1.0 still read or write
+/// it.
 #[test]
 #[cfg_attr(target_endian = "big", ignore = "the recorded bytes are little-endian")]
 fn layout_and_status_codes() {
@@ -152,7 +153,7 @@ fn layout_and_status_codes() {
     numbers!(offset: MAGIC VERSION REQUEST_OFFSET REQUEST_SIZE EVENT_OFFSET EVENT_SIZE REPLY_OFFSET REPLY_SIZE
         REQUEST_TAIL REQUEST_HEAD REQUEST_ASLEEP REQUEST_ROOM_WANTED EVENT_TAIL EVENT_HEAD EVENT_ARMED REPLY_SEQ
         REPLY_WAITING CALL_SEQ CALL_WAITS FLOW_STATE CLOSED EVENT_ROOM_WANTED CLIENT_CPU);
-    // The fixture has this word under its name in 0.1.0.
+    // The fixture lists `RESERVED` under the name that it had in 0.1.0.
     samples.number("offset.READS_APART", offset::RESERVED as u64);
     numbers!(offset: REQUEST_SHARE EVENT_LOOKS EVENT_FOLLOWS LOANS_OPEN LOANS_USED LOANS_FREED LOANS_WANTED);
     numbers!(proto: CONTROL_SIZE MAX_ATOMIC MAX_BODY LOAN_SMALL LOAN_SMALL_WORDS LOAN_LARGE LOAN_LARGE_WORDS

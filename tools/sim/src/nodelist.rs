@@ -1,8 +1,9 @@
 //! Nodelist changes at run time. Hosts are removed from the configuration file and added back, and each daemon reloads
 //! the file after its own delay.
 //!
-//! As with `udpu`, a daemon sends only to the hosts in its nodelist, and drops packets from others. The expected votes
-//! do not change, as if the file set `expected_votes`, except in the scenarios of the membership contract.
+//! As with `udpu`, a daemon sends only to the hosts in its nodelist, and drops packets from others. In the scenarios of
+//! the membership contract, the expected votes follow the nodelist. In all other runs they stay the same, as if the
+//! file set `expected_votes`.
 
 use evensong_core::config::{DataPath, NodeConfig, TotemConfig, TotemOptions};
 use evensong_core::input::Input;
@@ -56,8 +57,9 @@ impl World {
         Some(Configuration { settings, key: knet.rollout.file(at), token_timeout })
     }
 
-    /// Removes a host from the nodelist, unless no other is listed, or adds it back. All listed hosts then reload. One
-    /// time in two, a removed host is stopped; otherwise it keeps running with its old nodelist.
+    /// Removes a listed host from the nodelist, or adds an unlisted one back. All listed hosts then reload. The last
+    /// listed host is never removed. One time in two, a removed host is stopped; otherwise it keeps running with its
+    /// old nodelist.
     pub fn relist(&mut self, at: usize) {
         let on = !self.listed[at];
         if !on && self.listed.iter().filter(|on| **on).count() == 1 {

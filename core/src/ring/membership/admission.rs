@@ -24,8 +24,8 @@ use crate::health::Fault;
 use crate::time::{Instant, Span};
 use crate::wire::status::flag;
 
-/// Up to this many pairs of nodes poll each other in every `PERIOD`. More pairs poll less often, because the traffic
-/// would keep a large cluster from forming its first ring.
+/// Up to this many pairs of nodes poll each other in every `PERIOD`. With more pairs, each polls less often, because
+/// polling at the full rate would keep a large cluster from forming its first ring.
 const FULL_RATE_PAIRS: u64 = 512;
 /// The most periods between two status requests to one node.
 const PERIODS_MAX: u64 = 32;
@@ -113,8 +113,8 @@ impl Peers {
     }
 
     /// The members of a foreign `ring` to admit to these `hosts`, or `None` while they wait for each other. They join
-    /// together, because their clients must not see connected nodes leave. A member that does not reach all `hosts` is
-    /// left behind after `COMPANION_WAIT`.
+    /// together, because the clients on one of them must not see another leave while the two are still connected. A
+    /// member that does not reach all `hosts` is left behind after `COMPANION_WAIT`.
     fn accepted_of(&self, ring: &[NodeId], hosts: &[NodeId], now: Instant) -> Option<Vec<NodeId>> {
         let of = |node: &NodeId| &self[*node].candidacy;
         let is_accepted = |node: &NodeId| {
@@ -133,8 +133,8 @@ impl Peers {
         let rings = BTreeSet::from_iter(accepted.map(|it| &it.members));
         let mut guests: Vec<NodeId> = Vec::new();
         for group in rings.into_iter().filter_map(|ring| self.accepted_of(ring, hosts, now)) {
-            // A majority with quorum (`is_strict`) admits a ring that had a probation without any other guests, so that
-            // a failed merge is not charged to them.
+            // If this node's ring is a majority with quorum (`is_strict`), a foreign ring that had to serve a probation
+            // is admitted alone, so that a failed merge is not charged to other guests.
             if self.is_strict && group.iter().any(|node| self.wait(*node) > Span::ZERO) {
                 return group;
             } else if group.iter().all(|node| self.fits(*node, &guests, now)) {

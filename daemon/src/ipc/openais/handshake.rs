@@ -1,7 +1,8 @@
 //! Answers the handshakes of openais and corosync 1 clients, and pairs the two sockets of a socket-based client.
 //!
-//! The first socket stays a pending connection until the second presents its cookie, so the acceptor's limits bound
-//! half-open pairs too. A cookie is random, works once, and only with the credentials that it was issued to.
+//! The client receives a cookie on its first socket, and presents it on the second. Until then the first socket stays a
+//! pending connection, so the acceptor's limits on those also apply to half-open pairs. A cookie is random, works once,
+//! and is valid only with the credentials that it was issued to.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -51,17 +52,17 @@ impl Continuation for Rc<Half> {
     }
 }
 
-/// The handshakes that a socket accepts.
+/// The handshakes that a listening socket accepts.
 #[derive(Clone, Copy, Debug)]
 pub enum Protocol {
-    /// The handshakes of openais and corosync 0.92. `cpg_flow_control` is true if socket-based cpg clients are taken to
-    /// be of openais 0.80.2 or later.
+    /// The handshakes of openais and corosync 0.92. `cpg_flow_control` is true if socket-based cpg clients are assumed
+    /// to expect the flow-control fields that openais 0.80.2 added.
     Openais { cpg_flow_control: bool },
     /// The handshake of corosync 1.
     Corosync1,
 }
 
-/// The dialect of one socket.
+/// The dialect of one listening socket.
 #[derive(Debug)]
 pub struct Openais {
     cookies: RefCell<BTreeMap<u32, Weak<Half>>>,

@@ -1,4 +1,5 @@
-//! The data that the replica's thread shares with the callers: the state, their requests, and its status.
+//! The data that the replica's thread shares with the callers: the replicated state, the callers' requests, and the
+//! replica's status.
 //!
 //! A caller waits by running a closure (an *attempt*) on the [`Inbox`] after each change, until the closure returns a
 //! result. So blocking threads and async tasks share the same code.
@@ -73,12 +74,13 @@ impl<O> Inbox<O> {
         Some(Ok(()))
     }
 
-    /// A result once the replica is ready or has stopped.
+    /// Returns `Ok` if the replica is ready, its error if it has stopped, and otherwise `None`.
     pub fn readiness(&self) -> Option<Result<()>> {
         (self.readiness.is_ok() || self.is_closed).then(|| self.readiness.clone())
     }
 
-    /// A result once anything has changed since the status that was `seen`.
+    /// Returns the status if it has changed since the caller got `seen`. Otherwise returns the replica's error if the
+    /// replica has stopped, and `None` if it is still running.
     pub fn status_after(&self, seen: &Status) -> Option<Result<Status>> {
         match &self.readiness {
             _ if self.status.changes != seen.changes => Some(Ok(self.status.clone())),
@@ -93,7 +95,8 @@ impl<O> Inbox<O> {
         !self.is_closed && self.exchanged_at.elapsed() >= STALLED_AFTER
     }
 
-    /// Updates `status` from the protocol. Returns whether the state, the members, the loss or the wait has changed.
+    /// Updates `status` from the protocol. Returns whether the state, the members or the reason for waiting have
+    /// changed, or the protocol has reported a new `Loss` of updates.
     fn update_status<T>(&mut self, protocol: &mut Protocol<T>, state_changes: u64, now: Instant) -> bool {
         let is_stalled = self.readiness.is_err() || now.duration_since(self.progressed) >= STALLED_AFTER;
         let (waiting, loss, status) = (is_stalled.then(|| protocol.obstacle()), protocol.take_loss(), &mut self.status);

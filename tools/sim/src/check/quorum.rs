@@ -3,8 +3,9 @@
 //! A client on each node receives every quorum notification, here called a *verdict*. The members of a ring must agree,
 //! whatever the votequorum options are. With a fixed majority (no `two_node`, `last_man_standing` or tie-breaker), any
 //! two rings that were ever quorate must share a member. With other options, no two may be quorate at once, except
-//! under the conditions in `docs/QUORUM.md` (see `splits`). A quorum device moves its vote between rings, so with a
-//! device, each quorate ring must have had enough votes at the time.
+//! under the conditions in `docs/QUORUM.md` (see `splits`). A quorum device moves its vote between rings, so a ring
+//! that had its vote need not share a member with other quorate rings. In a run with a device, each quorate ring must
+//! have had enough votes at the time.
 
 mod splits;
 
@@ -28,7 +29,7 @@ struct Last {
     ring: RingId,
     members: Vec<NodeId>,
     quorate: bool,
-    /// The daemon's incarnation and configuration at that time.
+    /// The daemon's incarnation at that time, and its EVS configuration as an index in `Checker::configs`.
     given_in: (u32, Option<usize>),
 }
 
@@ -113,8 +114,8 @@ impl Checker {
         Ok(())
     }
 
-    /// Checks at the end of a run that no split brain occurred that the options forbid, and that each node's last
-    /// verdict matches its ring.
+    /// Checks at the end of a run that there was no split brain beyond what the options allow, and that each node's
+    /// last verdict matches its ring.
     pub fn check_quorum(&self, rule: Rule) -> Checked {
         let ids: BTreeSet<NodeId> = self.views.iter().map(|view| view.node).collect();
         let options = rule.options(&Vec::from_iter(ids), 0);

@@ -96,8 +96,8 @@ impl KnetOptions {
         }
     }
 
-    /// The engine's settings on a host whose nodelist has the `listed` hosts. They lack the bytes that encryption adds
-    /// to a packet, which `Endpoint` fills in from the key.
+    /// The engine's settings on a host whose nodelist has the `listed` hosts. The settings omit the encryption overhead
+    /// per packet, which `Endpoint` fills in from the key.
     pub fn settings(&self, options: &Options, listed: &[bool], token: Span) -> Settings {
         let unless_off = |rule, span| if options.rule_off == Some(rule) { DAY } else { span };
         let timeout = token.0 / u64::from(self.pong_count);

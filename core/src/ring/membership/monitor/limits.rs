@@ -1,7 +1,8 @@
 //! The [`Monitor`]'s two limits on stalls, which are periods in which the ring cannot deliver.
 //!
-//! The *stall budget* (see `budget`) limits the total of the stalls charged to one member. The *stall limit* bounds a
-//! single stall that the leases do not end, because the token still passes or all members answer status requests.
+//! The *stall budget* (see `budget`) limits the total of the stalls charged to one member. The *stall limit* bounds the
+//! length of a single stall. It is needed because no lease expires while the token still passes or all members answer
+//! status requests.
 
 use evensong_proto::ids::NodeId;
 
@@ -20,16 +21,16 @@ use crate::ring::terms::Terms;
 use crate::time::Span;
 use crate::wire::status::flag;
 
-/// Added to the stall limit. The limit counts from the ring's last progress, which precedes a member's last frame, so
-/// without this margin the member would get less than the whole limit.
+/// Added to the stall limit. A stall is timed from the ring's last progress, but a failing member sends its last frame
+/// later than that. Without this margin, the member could be rejected before it had been silent for the whole limit.
 const LIMIT_MARGIN: Span = Span::from_millis(1000);
 
 impl Monitor {
     /// Charges a stall that has ended to the members that caused it, and rejects those that have used up their budget.
     pub(super) fn settle(&mut self, stall: Stall, scene: &mut Scene<'_>) {
         let (now, duration) = (scene.env.now, stall.duration());
-        // On a slow ring every rotation is a stall. Do not charge a member for requests that it missed in an earlier
-        // one.
+        // On a slow ring every rotation is a stall, so a member's waiting time may come from an earlier stall. Reset
+        // that time if the member has missed no status request in this stall.
         let is_innocent = |it: &&mut Member| !it.responses.has_missed_within(now.since(stall.end()) + duration, now);
         self.leases.all_mut().map(|(_, it)| it).filter(is_innocent).for_each(|it| it.responses.excuse(now));
         // A member is charged if it has kept this node waiting more than twice as long as the median member.
@@ -49,13 +50,13 @@ impl Monitor {
         if self.leases.worst_wait(now) > Span::ZERO {
             log(scene.outputs, LogLevel::Warning, notices::stalled(duration, culprit));
         }
-        // With loss on all links, single stalls are charged at random, so a member's total must also be more than four
-        // times the median.
+        // With loss on all links, single stalls are charged at random, so a member is rejected only if its total is
+        // also more than four times the median.
         let levels = self.leases.active().map(|(node, _)| (scene.peers[node].budget.charges(now).1, node));
         let outliers = verdict::outliers(levels.collect(), 4);
         exhausted.retain(|node| outliers.contains(node));
-        // Nodes that were cut off together are removed together or not at all. Otherwise their clients would see a
-        // connected node leave.
+        // Nodes that were cut off together are removed together or not at all. Otherwise the clients on one of them
+        // would see another leave, although the two are still connected.
         let can_spare = self.can_spare(&exhausted, scene) && scene.env.rules.on(Mutation::StallBudget);
         for node in exhausted.into_iter().filter(|_| can_spare) {
             let (count, total) = scene.peers[node].budget.charges(stall.end());
@@ -75,7 +76,8 @@ impl Monitor {
         if waited < terms.stall_limit + LIMIT_MARGIN {
             return None;
         }
-        // A synchronization that sends no more frames and lacks one barrier is blamed on that barrier's sender.
+        // If synchronization produces no more frames and only one member's barrier message is missing, that member is
+        // blamed.
         let is_stuck = *scene.state == State::Synchronizing && now.since(self.high.1) >= terms.stall_limit;
         let stuck = match self.sync.missing[..] {
             [node] if is_stuck && self.leases.is_active(node) => Some(node),
@@ -112,7 +114,8 @@ impl Monitor {
         self.stalls.restart_wait(now);
         let text = format!("The ring has made no progress for {} ms; forming a new ring", waited.as_millis());
         log(scene.outputs, LogLevel::Warning, text);
-        // Drop the guests of a merge: another attempt with the same nodes could stall just as long.
+        // Reject the nodes that a merge was admitting (its guests): another attempt with the same nodes could stall
+        // just as long.
         let guests = Vec::from_iter(self.leases.active().map(|(node, _)| node).filter(|node| scene.is_guest(*node)));
         guests.iter().for_each(|guest| self.reject(*guest, Cause::Omitted, now, scene.outputs));
         guests.is_empty().then_some(demand)

@@ -1,8 +1,9 @@
 //! System V objects that a client creates and names. The daemon uses and removes them with its own privileges, so it
-//! accepts only what the client libraries create, and leaves anything else untouched.
+//! accepts only objects like those that the client libraries create, and leaves any other object untouched.
 //!
-//! A segment is marked for removal at once. A semaphore set cannot be, so an empty file in the run directory records
-//! it, and the next daemon removes the sets that a killed daemon has left behind.
+//! The daemon marks a segment for removal at once, and the kernel frees it when the last process detaches. A semaphore
+//! set has no such deferred removal, so an empty file in the run directory records it. The next daemon uses these files
+//! to remove the sets that a killed daemon has left behind.
 
 use std::fs::{self, File};
 use std::io;
@@ -64,8 +65,9 @@ impl Registry {
             if (status.sem_perm.cuid, status.sem_nsems, status.sem_otime) != (peer.uid(), 3, 0) {
                 return Err(io::Error::other(format!("expected 3 unused semaphores of uid {}", peer.uid())));
             }
-            // Setting the owner to its current value tests for the permission that removing the set needs. If the set
-            // could not be removed, the waiter thread would never end.
+            // Setting the owner needs the same permission as removing the set, so setting it to its current value tests
+            // that permission. The daemon must be able to remove the set, or the thread that waits on it would never
+            // end.
             set.set_owner(status.sem_perm.uid, status.sem_perm.gid)?;
             let record = self.0.join(format!("{RECORD}{key}-{}", set.0));
             File::options().write(true).create_new(true).mode(0o600).open(&record)?;

@@ -35,7 +35,8 @@ pub enum OpenError {
     Cipher,
 }
 
-/// One key in knet's envelope, or clear text. Clones share the key schedule.
+/// A key for sealing and opening packets in the envelope format, or the absence of a key, which means clear text.
+/// Clones share the key schedule.
 #[derive(Clone)]
 pub struct EnvelopeKey(Option<Arc<Envelope>>);
 
