@@ -35,8 +35,8 @@ fn every_program_sees_the_same_on_both() {
     let mut observe = |name: &str| {
         // Compile it first, so that the two threads do not both do so.
         program(name, Against::System);
-        // The programs mostly wait, so both daemons run them at once. Evensong's output is compared last, because with
-        // `EVENSONG_RECORD=1` the run on corosync rewrites the recording.
+        // A program mostly waits, so it runs on both daemons at the same time. Evensong's output is compared last,
+        // because with `EVENSONG_RECORD=1` the run on corosync rewrites the recording.
         let on_evensong = std::thread::scope(|scope| {
             let on_evensong = scope.spawn(|| run_on_evensong(name));
             check_on_corosync(name, &mut corosync);

@@ -1,6 +1,6 @@
 /*
- * A thread blocks in cpg_dispatch while another thread finalizes the handle, or cancels it and then finalizes. No
- * thread may hang, and the process must have left the group afterwards.
+ * One thread blocks in cpg_dispatch. A second thread finalizes the handle, either at once or after it has cancelled the
+ * first thread. No thread may hang, and the process must have left the group afterwards.
  */
 #include "../behaviour/observe.h"
 #include <pthread.h>

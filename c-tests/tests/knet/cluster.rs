@@ -20,7 +20,8 @@ pub fn link_stat(node: &Node, peer: usize, link: u8, name: &str) -> u64 {
     node.stat(&format!("stats.knet.node{peer}.link{link}.{name}"))
 }
 
-/// A lab without daemons; `None`, reported as a skip, if this machine cannot run one with corosync.
+/// Creates a configured lab, and starts no daemon. If this machine cannot run a lab with corosync, reports the test as
+/// skipped and returns `None`.
 pub fn lab(nodes: usize, config: Config) -> Option<Lab> {
     let lab = Lab::new(nodes).filter(|_| Engine::Corosync.is_available())?;
     lab.configure(config);

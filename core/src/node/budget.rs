@@ -16,7 +16,7 @@ pub struct DeliveryBudget {
     left: usize,
     /// The length of a pause: zero, except in the simulator.
     interval: Span,
-    /// When delivery resumes. It is set from the first pause until everything is delivered.
+    /// When delivery resumes. The field stays `Some` from the first pause until everything is delivered.
     resume_at: Option<Instant>,
 }
 

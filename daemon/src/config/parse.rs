@@ -85,8 +85,8 @@ impl Section {
         found
     }
 
-    /// Removes `key` from all sections with this path, and adds `entry`, if given, to the first of them. Creates a
-    /// section for the entry if there is none.
+    /// Removes `key` from all sections with this path, and adds `entry`, if given, to the first of them. If no section
+    /// has this path, creates one for the entry.
     pub fn put(&mut self, path: &str, key: &str, entry: Option<Entry>) {
         self.each(path, &mut |section| section.entries.retain(|entry| entry.key != key));
         let mut entry = entry;
@@ -149,7 +149,8 @@ pub struct Tree {
     pub balanced: bool,
 }
 
-/// Parses normalized text. Syntax errors go to `problems`, and the valid lines go into the tree.
+/// Parses text that has passed through `encoding::normalize`. Syntax errors go to `problems`, and the valid lines go
+/// into the tree.
 ///
 /// A trailing comment that corosync would refuse shows that the file is not shared with corosync nodes. The file is
 /// then parsed a second time, with trailing comments also removed from free-text values.
@@ -277,7 +278,8 @@ impl Reader<'_> {
             match kind(&self.top().path, key) {
                 None | Some(Kind::Secret) => return line,
                 Some(Kind::Text | Kind::Word(_)) if !self.cuts_text => return line,
-                // These comments are removed but not recorded in `first_comment`, so they cause no second parse.
+                // A comment after these kinds of value is removed but not recorded in `first_comment`, so it causes no
+                // second parse.
                 Some(Kind::Obsolete(_) | Kind::Dscp) => return code,
                 Some(_) => {}
             }
@@ -286,7 +288,7 @@ impl Reader<'_> {
         code
     }
 
-    /// Handles a line that may hold the cluster key without copying its value. Returns false for any other line.
+    /// Handles a line that may hold the cluster key, and makes no copy of the key. Returns false for any other line.
     fn take_secret(&mut self, line: &[u8], at: &Place) -> bool {
         let is_wrapped = self.after_secret && !line.iter().any(|byte| b":{}".contains(byte));
         let name = secret::name(&self.top().path, line);

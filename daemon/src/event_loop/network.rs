@@ -18,8 +18,9 @@ use crate::stats;
 /// Most reads from the sockets in one iteration; clients wait meanwhile.
 const READS_PER_TURN: usize = 4;
 
-/// Time for delivering received frames to many local clients before the timers get their turn. It applies only once the
-/// IPC server has used up its own time for copying events.
+/// How long an iteration may process received frames before it goes on to the timers. That work can take long if the
+/// frames have many local recipients. The limit applies only once the IPC server has used up its own time for copying
+/// events.
 const RECEIVE_BUDGET: Duration = Duration::from_millis(50);
 
 /// Most passes over the clients before a received token is processed. The other nodes are waiting for it.

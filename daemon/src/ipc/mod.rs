@@ -6,7 +6,8 @@
 //!
 //! The rest is common to all dialects: `clients` is the connection table, `requests` the inbound path and `server`
 //! the outbound one. `backlog`, `lag` and `reassembly` hold per-client state and do not know the table.
-//! `monitor` reports readers that are behind to the node, which makes all flow-control decisions.
+//! `monitor` tells the node which clients are behind in reading their events, and the node makes all flow-control
+//! decisions.
 
 mod acceptor;
 mod access;

@@ -1,9 +1,9 @@
 //! The sentinel: a child process that tells the other members when the daemon has exited or stalls.
 //!
-//! It is a program of its own, so it inherits neither the daemon's memory and keys nor its network and client sockets,
-//! and tools that find the daemon by name or executable miss it. Its standard input is a socket that carries each
-//! [`Briefing`], and its standard output is the file of the [`Heartbeat`]. This module is the daemon's side; `watch` is
-//! the program.
+//! The sentinel is a program of its own, so it inherits neither the daemon's memory and keys nor the daemon's network
+//! and client sockets. Tools that find the daemon by name or executable do not mistake the sentinel for it. The
+//! sentinel's standard input is a socket that carries each [`Briefing`], and its standard output is the file of the
+//! [`Heartbeat`]. This module is the daemon's side; `watch` is the program.
 
 mod briefing;
 mod heartbeat;

@@ -52,8 +52,8 @@ impl Allocator {
         if self.stalled.load(Ordering::Relaxed) {
             self.stalled.store(false, Ordering::Relaxed);
         }
-        // A waiting sender is woken when half of the units are free. Otherwise the threads would wake each other for
-        // every message.
+        // A waiting sender is woken only once at least half of the units of this block's size class are free. Otherwise
+        // the threads would wake each other for every message.
         if zero_copy::free(&channel.memory, block, self.reserved.load(Ordering::Relaxed))
             && signal::must_wake(control.zero_copy_wanted())
         {

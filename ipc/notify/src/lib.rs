@@ -1,6 +1,6 @@
 //! Readiness notification for the service manager, as in sd_notify(3).
 //!
-//! The crate sd-notify 0.5 does not support abstract sockets.
+//! This crate is used instead of sd-notify 0.5, which does not support abstract sockets.
 
 use std::io;
 use std::os::linux::net::SocketAddrExt;

@@ -76,7 +76,8 @@ impl Findings {
         self.runs.iter().map(|(property, runs)| (property.as_str(), runs.len()))
     }
 
-    /// Returns `list` with these findings in place of its entries for the runs that `was_played` selects.
+    /// Returns an updated copy of `list`: this suite's entries for the runs that `was_played` selects are removed, and
+    /// these findings are added.
     pub fn recorded_in(&self, list: &str, was_played: impl Fn(u64) -> bool) -> String {
         let mut all = Findings::listed(&self.suite, list);
         all.runs.values_mut().for_each(|runs| runs.retain(|run| !was_played(*run)));

@@ -3,8 +3,8 @@
 //! While the token rests at this node (see `rest`), the node waits for that many messages and sends them together. A
 //! client that waits for the daemon's reply to each message, or that the daemon preempts, never has several messages
 //! queued, so its true burst length would stay unknown. Occasionally the node therefore *probes*: it keeps waiting
-//! until the client falls silent. Probes delay a client that awaits each delivery, so they become rarer as long as they
-//! do not raise the estimate.
+//! until the client falls silent. Probes delay a client that awaits each delivery, so each probe that does not raise
+//! the estimate doubles the interval to the next, up to `PROBE_MAX`.
 
 /// The most messages that the node waits for.
 const EXPECTED_MAX: u32 = 64;

@@ -1,8 +1,8 @@
 //! Suspension of quorum: when a node tells its clients that it is not quorate, although its ring has enough votes.
 //!
-//! Nodes promise each other not to be quorate without the other for a certain time (see `promises`). A node suspends
-//! quorum if the promises that it holds (its *lease*) have expired, or if its ring would break a promise that a member
-//! has made.
+//! A node promises each other member that, for a certain time, it will not be quorate without that member (see
+//! `promises`). A node suspends quorum if the promises that it holds (its *lease*) have expired, or if its ring would
+//! break a promise that a member has made.
 
 use crate::ring::timer::Timer;
 use crate::time::{Instant, Span};
@@ -12,7 +12,7 @@ use crate::time::{Instant, Span};
 pub struct Suspension {
     /// Whether this node's lease has expired, and the next ring has not formed in time.
     stepped_down: bool,
-    /// Until then, quorum on the installed ring would break a promise.
+    /// The time until which quorum on the installed ring would break a promise.
     owed_until: Option<Instant>,
     /// Clears `owed_until` at that time. The timer starts only once the ring has synchronized, so that all members
     /// report the same initial quorum state.
@@ -39,7 +39,8 @@ impl Suspension {
         *self = Suspension { owed_until: (owes > Span::ZERO).then(|| now + owes), ..Suspension::default() };
     }
 
-    /// The new ring has computed its own quorum state, which depends on no former member's promise.
+    /// Called when the new ring has synchronized. The ring has now computed its own quorum state, which depends on no
+    /// former member's promise, so the expired lease no longer suspends quorum.
     pub fn on_synchronized(&mut self) {
         self.stepped_down = false;
         if let Some(until) = self.owed_until {

@@ -90,7 +90,7 @@ impl Fixture {
 }
 
 #[test]
-fn a_node_without_a_provider_is_always_quorate() {
+fn the_provider_decides_quorum_and_a_node_without_one_is_quorate() {
     assert_eq!(Fixture::new(false).ask(OLD, Request::Quorate), Ok(Some(Answer::Quorate { quorate: true })));
     let mut fixture = Fixture::new(true);
     assert_eq!(fixture.ask(OLD, Request::Quorate), Ok(Some(Answer::Quorate { quorate: false })));
@@ -101,8 +101,8 @@ fn a_node_without_a_provider_is_always_quorate() {
     assert_eq!((fixture.events(OLD), fixture.events(NEW)), (vec![event.clone()], vec![event]));
 }
 
-/// Case B53 of docs/CASES.md: each completed synchronization gives one event. A restarted node has both left and
-/// joined, even if the ring changed several times before synchronization completed.
+/// Case B53 of docs/CASES.md: each completed synchronization gives one event. A restarted node appears in both the
+/// `left` and the `joined` list of that event, even if the ring changed several times before synchronization completed.
 #[test]
 fn b53_joined_and_left_lists() {
     let mut fixture = Fixture::new(true);

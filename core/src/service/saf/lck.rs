@@ -123,8 +123,8 @@ pub fn enqueue(locks: &mut Vec<Lock>, new: Lock, local: &mut Local) {
 /// Grants or rejects the waiting requests where possible. A request keeps waiting while its node's quorum state is
 /// unknown.
 pub fn grant(locks: &mut Vec<Lock>, quorate: &BTreeMap<NodeId, bool>, local: &mut Local) {
-    // `orphans` is the strongest mode among the orphans, and `ahead` that among the holders and earlier requests. A
-    // mode is true for exclusive, and false for shared.
+    // `orphans` is the strongest mode among the orphans. `ahead` is the strongest mode among the holders and the
+    // earlier requests. A mode is true for exclusive, and false for shared.
     let orphans = locks.iter().filter(|lock| lock.owner.is_none()).map(|lock| lock.exclusive).max();
     let mut ahead = locks.iter().filter(|lock| lock.granted).map(|lock| lock.exclusive).max();
     let (mut granted, mut withdrawals) = (Vec::new(), 0);

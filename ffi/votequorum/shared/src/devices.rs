@@ -1,5 +1,5 @@
-// The C entry points for node information and quorum devices that libvotequorum has had since corosync 2.1. Each of
-// those libraries includes this file in its `lib.rs`.
+// The C entry points for node information and quorum devices that libvotequorum has had since corosync 2.1. The crates
+// of sonames 6, 7 and 8 include this file in their `lib.rs`.
 
 /// Gets vote and quorum information for a node.
 ///
@@ -93,7 +93,7 @@ pub unsafe extern "C" fn votequorum_qdevice_master_wins(
 
 /// Sets the votes of a node or the quorum device.
 ///
-/// Gives `votes` to `nodeid`, or to the quorum device if that is 0, until the configuration is
+/// Gives `votes` to `nodeid`, or to the quorum device if `nodeid` is 0, until the configuration is
 /// reloaded. All members recalculate quorum; `votequorum_getinfo` shows the result.
 ///
 /// # Errors

@@ -12,7 +12,7 @@ use evensong_sim::workload::{Spec, FLOOD};
 const MILLI: u64 = 1_000_000;
 const NEVER: u64 = u64::MAX;
 
-/// Three nodes with two links and corosync's default timers, each of which sends 10 messages per second.
+/// Three nodes with two links and corosync's default timers. Each node sends 10 messages per second.
 fn options(policy: Policy) -> Options {
     let mut options = Options::with_programs(3, (0..3).map(|host| Spec::sender(host, 1, 10, 1000)).collect());
     (options.totem.token, options.link.delay) = (Some(3000), MILLI / 2);
@@ -87,7 +87,7 @@ fn case_f04_data_leaves_a_congested_or_lossy_link_once_and_returns_once() {
 }
 
 #[test]
-fn slight_loss_does_not_leave_the_ring_to_a_much_slower_link() {
+fn slight_loss_does_not_move_all_data_to_a_much_slower_link() {
     let mut options = options(Policy::Passive);
     options.knet.as_mut().expect("knet").links[1].delay = 75 * MILLI;
     let mut scenario = Scenario::loaded(options, 1000);
@@ -97,8 +97,8 @@ fn slight_loss_does_not_leave_the_ring_to_a_much_slower_link() {
     assert_eq!(routes(&mut scenario, 10), [[true, true]]);
 }
 
-/// A link must stay healthy for longer after each impairment before it is used again. Otherwise the data would change
-/// links twice in each of the 12 periods.
+/// Each impairment lengthens the time for which a link must stay healthy before it is used again. Otherwise the data
+/// would change links twice in each of the 12 periods.
 #[test]
 fn recurring_congestion_moves_data_a_bounded_number_of_times() {
     let mut scenario = Scenario::loaded(options(Policy::Passive), 1000);

@@ -40,7 +40,7 @@ fn case_b12_a_node_that_joins_briefly_leaves_no_stale_group_members() {
                 scenario.run(round * 10);
                 scenario.kill(2);
             } else {
-                // Its `config_version` is older than that of the others, so it stops by itself.
+                // Host 2 has an older `config_version` than the others, so its daemon stops by itself.
                 scenario.wait_for("end of the daemon with the old file", 1500, |scenario| {
                     scenario.world.hosts[2].daemon.as_ref().map(|_| "the daemon is running".to_owned())
                 });
@@ -198,8 +198,9 @@ fn case_b40_a_forged_join_does_not_use_up_the_ring_numbers() {
     }
 }
 
-/// B40: a forged join with a large but acceptable ring sequence number advances the ring's number only by a bounded
-/// step. A node that restarts afterwards still merges with the others.
+/// B40: a forged join has a large but acceptable ring sequence number. The nodes adopt numbers up to 2^48 at once, but
+/// beyond that each join advances the ring's number only by a bounded step. A node that restarts afterwards still
+/// merges with the others.
 #[test]
 fn case_b40_an_accepted_forged_join_locks_no_node_out() {
     let mut scenario = Scenario::new(3);
@@ -219,8 +220,8 @@ fn case_b40_an_accepted_forged_join_locks_no_node_out() {
     scenario.end();
 }
 
-/// B95: a node that started during traffic delivered partial messages, or changes in the wrong order, to a client that
-/// joined immediately.
+/// B95: a node started during traffic, and a client on it joined a group immediately. The client received partial
+/// messages, or received membership changes in the wrong order.
 #[test]
 fn case_b95_a_client_that_joins_immediately_receives_its_own_join_first() {
     let mut options = Scenario::options(3);

@@ -25,7 +25,8 @@ fn a_registered_service_replicates_and_transfers_its_state() {
     let mut cluster = Cluster::new(&[1, 2, 3]);
     cluster.run(500);
     assert!(cluster.nodes[&1].offers(Service::Counter));
-    // In these keys, function 0 adds to the counter, and function 1 transfers its state.
+    // The statistics keys below start with a function id: function 0 adds to the counter, and function 1 transfers the
+    // counter's state.
     let count =
         |cluster: &Cluster, key| cluster.nodes[&1].shared.traffic.value(&format!("runtime.services.counter.{key}"));
     assert_eq!(count(&cluster, "1.rx"), Some(Value::U64(0)), "an unused service must not transfer its state");

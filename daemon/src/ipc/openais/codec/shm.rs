@@ -1,11 +1,13 @@
 //! The messages that only the shared-memory transports have: the handshake of corosync 1, its zero-copy requests, and
-//! notices on the socket. Of a `size_t`, only the first word is read; in a 32-bit client the rest is padding.
+//! notices on the socket. The decoders read only the first 4 bytes of a `size_t` field, because in a 32-bit client the
+//! rest of the field is padding.
 
 use super::{expect_size, long, word, Malformed, Shape, REQUEST_MAX};
 
 /// Size of the control file.
 pub const CONTROL_SIZE: u32 = 8192;
-/// Smallest buffer, as in a build for small memory. Every reply and configuration change fits.
+/// The smallest buffer size that is accepted, which is that of a corosync built for small memory. Every reply and
+/// configuration change fits into it.
 const BUFFER_MIN: u32 = 64 * 1024;
 /// How the names of the four files start.
 pub const PREFIXES: [&str; 4] = ["control_buffer-", "request_buffer-", "response_buffer-", "dispatch_buffer-"];
@@ -75,7 +77,8 @@ pub enum ZeroCopy<'a> {
 }
 
 impl ZeroCopy<'_> {
-    /// Decodes a complete request; `None` if it is for the service.
+    /// Decodes a complete request. Returns `None` if it is an ordinary request for the service, and not about a
+    /// zero-copy buffer.
     pub fn decode(frame: &[u8]) -> Result<Option<ZeroCopy<'_>>, Malformed> {
         let (request, size) = match word(frame, 8)? as i32 {
             -1 => (ZeroCopy::Map { size: word(frame, 16)?, path: text(frame, 24, 128)? }, 152),
@@ -90,8 +93,8 @@ impl ZeroCopy<'_> {
 /// Size of the notice with which a client reports its new effective user and group.
 pub const NOTICE_SIZE: usize = 17;
 
-/// Decodes that notice once it is complete. Clients send other notices only after a daemon has signalled flow control
-/// on the socket, which this one never does.
+/// Decodes the notice of a client's new user and group, or returns `None` while it is incomplete. Clients send other
+/// notices only after the daemon has signalled flow control on the socket, which evensong never does.
 pub fn new_owner(bytes: &[u8]) -> Result<Option<(u32, u32)>, Malformed> {
     match bytes.first() {
         Some(1) if bytes.len() == NOTICE_SIZE => Ok(Some((word(bytes, 1)?, word(bytes, 9)?))),
