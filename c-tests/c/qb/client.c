@@ -66,7 +66,7 @@ static void pause_for_test(void)
 	getchar();
 }
 
-/* Sends everything before it reads, so the backlog has to drain without further requests. */
+/* Sends all messages before it reads any. The daemon must then drain the backlog although no more requests arrive. */
 static cs_error_t echo(void)
 {
 	/* 1047552 bytes is the longest message that needs no fragments. */
@@ -114,7 +114,7 @@ static cs_error_t blocked(void)
 			assert(++sent < 10000);
 		while (cpg_local_get(handle, &node) == CS_ERR_TRY_AGAIN)
 			usleep(1000);
-		/* A refusal counts as the block only after 800 messages, which nearly fill the backlog. */
+		/* A refusal is attributed to the backlog only after 800 messages, which nearly fill it. */
 		if (send_zero_copy(handle, sent, 10000) == CS_OK)
 			sent++;
 		else if (sent > 800)
@@ -173,7 +173,7 @@ static cs_error_t damage(const char *name, int truncate)
 		signal(SIGBUS, _exit);
 		_exit(cpg_local_get(handle, &node));
 	}
-	/* In a header file, 8248 bytes cover all fields up to and including the flow control word. */
+	/* In the file with a ring buffer's header, 8248 bytes cover all fields through the flow control word. */
 	assert(truncate ? ftruncate(file, 0) == 0 : write(file, memset(data, 0x7f, 8248), 8248) == 8248);
 	puts("ready");
 	assert(poll(&socket, 1, -1) == 1);

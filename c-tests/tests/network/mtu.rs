@@ -28,9 +28,9 @@ fn drop_large_packets(cluster: &mut Cluster, victims: &[usize], mtu: u32) -> usi
 
 /// Tests an MTU black hole, and the recovery once the path heals.
 ///
-/// A ring of only evensong nodes, which uses leases for membership, does not merge again over such a path. A ring with
-/// corosync does, and fails again each time. The test allows two failed rings. For a mixed ring, it adds the number
-/// that fail in a reference run with corosync alone.
+/// The black hole breaks the first ring. If all nodes run evensong, they test the path with full-size frames, and do
+/// not merge again while it drops them. If a node runs corosync, the ring merges again and fails each time. The test
+/// allows two failed rings. For a mixed ring, it adds the number that fail in a reference run with corosync alone.
 fn black_hole(engines: &[Engine], transport: &str, victims: &[usize], mtu: u32) {
     let mut most_failures = 2;
     if engines.contains(&Corosync) {

@@ -55,6 +55,7 @@ fn case_p2_with_corosync() {
     let (engines, config) = ([Corosync, Evensong, Evensong], Config::default().token(3000));
     let Some(cluster) = Cluster::form(&engines, config.clone()) else { return };
     let ports = send(cluster);
+    // `is_rerun` is true when the test is repeated over encrypted knet.
     if !c_tests::lab::is_rerun() {
         return assert_few_drops(&ports);
     }

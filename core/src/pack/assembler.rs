@@ -35,7 +35,8 @@ struct Part {
     len: u32,
 }
 
-/// The location of a complete message. Unlike a *piece* of a payload, this is never just a fragment.
+/// The location of a complete message. Despite the name, it never refers to a single fragment, as a *piece* in the
+/// payload format can.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Piece {
     /// The message is within one frame, at this range of the frame's buffer.
@@ -69,7 +70,8 @@ pub struct Assembler {
     holds: bool,
     /// The message that was completed last.
     joined: Chain,
-    /// The `fragmented` field of the previous frame.
+    /// The `fragmented` byte in the previous frame's payload. A frame that continues its last message repeats this
+    /// number as `continuation`.
     last: u8,
     rest: Option<Rest>,
     discarded: bool,

@@ -1,5 +1,5 @@
-//! Checks the `resources` section: the limits for memory and load, and the watchdog. No problem found here prevents the
-//! start. The watchdog device is not opened, because that would arm it.
+//! Checks the `resources` section: the limits for memory and load, and the watchdog. The daemon starts even if these
+//! checks find problems. The watchdog device is not opened, because that would arm it.
 
 use std::os::unix::fs::FileTypeExt;
 

@@ -27,7 +27,7 @@ use super::Limits;
 
 /// How often cached chunks are returned to the system.
 const TRIM_EVERY: Duration = Duration::from_secs(1);
-/// A client with a smaller backlog is never disconnected to free memory for a fragment.
+/// A client whose backlog has at most this many bytes is never disconnected to free memory for a fragment.
 const BACKLOG_SPARED: u64 = 8 << 20;
 
 /// The IPC server.
@@ -112,8 +112,8 @@ impl Server {
         !client.active
     }
 
-    /// Starts a loop iteration. The caller must route the node's outputs afterwards, because `end_outputs` checks the
-    /// readers that this schedules.
+    /// Starts a loop iteration, and schedules a check of the clients that are behind in reading. That check runs in
+    /// `end_outputs`, so the caller must route the node's outputs afterwards.
     pub fn tick(&mut self, now: Now) {
         self.now = now;
         let now = now.system;
@@ -140,8 +140,8 @@ impl Server {
         self.pool.has_cache().then(|| self.trimmed + TRIM_EVERY)
     }
 
-    /// Answers a client's oldest call. Its earlier events are published first, so that it can dispatch them when the
-    /// call returns.
+    /// Answers a client's oldest call. The client's earlier events are published first, so that it can dispatch them as
+    /// soon as the call returns.
     pub fn reply(&mut self, id: ClientId, reply: &Reply) {
         if self.clients.get(id).is_some_and(|client| !matches!(client.service, Service::Cpg | Service::Evs)) {
             // For services other than cpg and evs, the events of all other connections are published first too, because
@@ -378,9 +378,10 @@ impl Server {
         self.pool_max() / 4 * 3
     }
 
-    /// Drains all backlogs, whatever the budget: a long iteration is better than a lost client. If that frees nothing,
-    /// disconnects the client with the largest backlog, not counting its own messages, provided that this exceeds
-    /// `least` bytes. Returns `None` if neither was possible.
+    /// Moves as much as fits from all backlogs into the event queues, even if the copy budget is spent: a long
+    /// iteration is better than a lost client. If that frees nothing, it disconnects the client with the largest
+    /// backlog, provided that this backlog exceeds `least` bytes. Messages that a client has sent itself do not count
+    /// towards its backlog here. Returns `None` if no memory was freed and no client was disconnected.
     #[cold]
     fn free_memory(&mut self, least: u64) -> Option<()> {
         let before = self.pool.used();

@@ -30,8 +30,8 @@ use crate::net::Route;
 use crate::sys::process::close_inherited;
 use crate::sys::resident::lock_program;
 
-/// The event loop counts as stalled after this many ticks (`Briefing::tick`) without an iteration. The other members
-/// have a failure timeout of 25 ticks or more.
+/// The event loop counts as stalled after this many ticks (`Briefing::tick`) without an iteration. That is well before
+/// the other members' failure timeout, which is 25 ticks or more.
 const STALL_TICKS: u32 = 8;
 /// The pauses before the further copies of the "ended" datagram. systemd starts the next daemon only after the last
 /// copy is sent.
@@ -39,7 +39,8 @@ const ENDED_PAUSES_MS: [u64; 3] = [2, 6, 12];
 /// How long writing the crash record may take. The limit is generous, because the host is busy after a crash, and the
 /// fencing that follows loses anything that is not on disk. A hung disk delays the next daemon by this much.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
-/// Without a pidfd, the sentinel checks at this interval after the hang-up whether the daemon has exited.
+/// The *hang-up* is when the daemon closes its end of the socket to the sentinel. From then on, a sentinel without a
+/// pidfd checks at this interval whether the daemon has exited.
 const EXIT_POLL: Duration = Duration::from_millis(2);
 /// Without a pidfd, the sentinel gives up and ends if the daemon has not exited this long after the hang-up.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -82,7 +83,8 @@ impl Watch {
     fn run(mut self) -> io::Result<()> {
         let mut check_at = Instant::now();
         loop {
-            // The exit is checked before the socket is read, so that an exit is announced with the last briefing.
+            // The exit is checked before the socket is read. If the daemon has exited, the read below then includes its
+            // last briefing, with which the exit is announced.
             let exited = self.parent.has_exited();
             let now = Instant::now();
             if self.read_briefings()? {
@@ -159,8 +161,9 @@ impl Watch {
 /// before the fencing.
 fn record_crash() -> Option<History> {
     let node = std::env::var(NODE).ok()?.parse().ok()?;
-    // The history creates its directory if that is missing. But a directory that is being removed together with the
-    // daemon must not reappear, so the sentinel enters it and writes through a relative path.
+    // `History` creates its directory if that is missing. But if the state directory is being removed together with the
+    // daemon, it must not reappear. So the sentinel changes into that directory, which fails if it is gone, and opens
+    // the history in `.`, which cannot be created anew.
     std::env::set_current_dir(std::env::var_os(STATE_DIR)?).ok()?;
     let mut history = History::open(Path::new("."), node);
     // `charged` lists the nodes to which the history attributes the event.

@@ -83,7 +83,8 @@ impl Daemon {
         self.first(&mut self.watch_quorum()?)
     }
 
-    /// The current quorum, and then each change. A partition keeps its quorum state until it has noticed a failure.
+    /// The current quorum, and then each change. After a network failure, a partition still reports its old quorum
+    /// state until it has detected that failure.
     pub fn watch_quorum(&self) -> Result<Watch<Quorum>> {
         self.track(|event| match event {
             ControlEvent::Quorum(quorum::Event::Quorum { quorate, ring, members }) => {

@@ -137,8 +137,9 @@ impl Connection {
 
     /// Sends a request that has no reply. `CS_ERR_TRY_AGAIN` under backpressure.
     ///
-    /// Callers cannot set header flags, here or in [`Connection::call`]: a forged zero-copy request would make the
-    /// daemon return a block that is still in use.
+    /// Callers cannot set header flags, here or in [`Connection::call`]. With those they could forge a zero-copy
+    /// request, and the daemon would then hand a block of the zero-copy area back to the client while it is still in
+    /// use.
     pub fn send(&self, kind: u16, body: &[IoSlice<'_>]) -> Result<(), Status> {
         self.requests.send(&self.channel, Request::new(kind, 0, 0, &[], body)?)
     }

@@ -48,7 +48,8 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
 
 /// Runs the client on node 1, and returns these fields of its result.
 fn run_client(target: &Target, arguments: &str, fields: &[&str]) -> Result<Vec<f64>, String> {
-    // `Target::run` waits for twice the given time plus 60 s, which adds up to `TIMEOUT`.
+    // `Target::run` waits for twice the given time plus 60 s. With a quarter of `TIMEOUT` (30 s), it waits for
+    // `TIMEOUT` in all.
     let values = target.run("crate", &format!("{CLIENT} {arguments}"), TIMEOUT.as_secs_f64() / 4.0)?;
     let figure = |field: &&str| values.first().and_then(|value| value[field].as_f64()).ok_or(format!("no {field}"));
     fields.iter().map(figure).collect()

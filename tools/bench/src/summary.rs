@@ -101,7 +101,8 @@ const CLASSIC: &[Line] = &[
     ("Chat, 10 rooms", "chat", "10 rooms, 300 messages, boost 0, beside TCP"),
 ];
 
-/// The rate with the nice value of the send threads lowered by 2 (the "boost"), compared with the rate without that.
+/// The chat benchmark's rate with a *boost* of 2, compared with its rate without a boost. The boost is the amount by
+/// which the nice value of the send threads is lowered.
 const CHAT: &[Line] = &[
     ("10 rooms", "chat", "10 rooms, 300 messages, boost 2 beside 0"),
     ("20 rooms", "chat", "20 rooms, 300 messages, boost 2 beside 0"),

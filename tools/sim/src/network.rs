@@ -101,8 +101,8 @@ impl Network {
         self.pairs.iter_mut().for_each(|pair| change(&mut pair.link));
     }
 
-    /// Cuts or restores the direction `from` → `to`. A cut from a host to itself drops nothing, but makes the
-    /// flow-control checker tolerate stalls.
+    /// Cuts or restores the direction `from` → `to`. A cut from a host to itself drops nothing. But `is_whole` then
+    /// returns false, which makes the flow-control checker tolerate stalls.
     pub fn set_cut(&mut self, from: usize, to: usize, cut: bool) {
         self.pairs[from * self.hosts + to].cut = cut;
     }
@@ -214,7 +214,8 @@ pub fn disguised(frame: Bytes) -> Bytes {
     patch_announcement(frame, 4, &u32::MAX.to_ne_bytes())
 }
 
-/// Undoes [`disguised`] for a retransmitted frame whose origin `is_evensong`, because corosync forwards it unchanged.
+/// Undoes what [`disguised`] did to a capability announcement, if `is_evensong` is true for the node that first sent
+/// the frame. A real corosync node would retransmit such a frame unchanged, so its simulated stand-in must too.
 pub fn restored(frame: Bytes, is_evensong: impl Fn(u32) -> bool) -> Bytes {
     use evensong_core::wire::frame::{MCAST_HEADER, RECOVERY};
     let header = |at: usize| FrameHeader::decode(frame.get(at..)?).ok().filter(|found| found.kind == FrameType::Mcast);
@@ -315,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn loss_and_duplication_come_about_as_often_as_asked() {
+    fn loss_and_duplication_roughly_match_their_probabilities() {
         let lost = arrivals(Link { loss: 500_000, ..Link::default() }, 200).len();
         assert!((60..140).contains(&lost), "{lost} of 200 frames arrived");
         let doubled = arrivals(Link { duplicate: 500_000, ..Link::default() }, 200).len();

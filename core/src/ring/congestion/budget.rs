@@ -14,10 +14,11 @@ use crate::time::{Instant, Span};
 
 /// Time that the load may add to a rotation. corosync needs several milliseconds to process a large visit.
 const DELAY_TARGET: Span = Span::from_millis(25);
-/// The smallest frame: three datagrams on Ethernet. 17 of these, a default visit, carry one 64 KiB frame of corosync.
+/// The smallest frame size: three datagrams on Ethernet. A default visit of 17 such frames carries about as much as one
+/// 64 KiB frame of corosync.
 pub const FRAME_MIN: u64 = 4096;
-/// The budget is split into at least this many frames (before rounding), so that single frames still pass a queue that
-/// the whole visit overflows.
+/// The budget is split into at least this many frames (before rounding). If a queue on the path is too small for the
+/// whole visit, some frames then still pass it intact.
 const PARTS_MIN: u32 = 4;
 /// The smallest budget.
 const BYTES_MIN: u64 = PARTS_MIN as u64 * FRAME_MIN;
@@ -63,8 +64,9 @@ impl Visit {
 pub struct Budget {
     /// Bytes per visit that meet the delay target.
     bytes: u64,
-    /// Bytes per visit that keep this node's share against a sender that does not back off, such as corosync. The
-    /// price is a light sender's latency, whose median rose from 6 to 11 ms in the simulator.
+    /// Bytes per visit that keep this node's share of the bandwidth against a sender that does not back off, such as
+    /// corosync. Matching such a sender delays light senders: in the simulator it raises their median latency from 6 to
+    /// 11 ms.
     matching: u64,
     /// Bytes per visit that the queues on the path hold.
     limit: u64,
@@ -72,7 +74,7 @@ pub struct Budget {
     buffered: u64,
     /// The budgets that would have met the delay target in the last loaded rotations.
     fitting: [u64; 3],
-    /// When the largest visit of a rotation last reached an eighth of the budget, which then counts as used.
+    /// When the budget last counted as used, which it does if the largest visit of a rotation reaches an eighth of it.
     validated: Instant,
     visits: VecDeque<Visit>,
 }
@@ -179,7 +181,9 @@ impl Controller for Budget {
             let long_path = if base > Span(DELAY_TARGET.0 / 4) { within(base.0.saturating_mul(4)) } else { 0 };
             within(DELAY_TARGET.0).min(drains.max(BYTES_INITIAL)).max(long_path)
         };
-        // Time for which the token may have been held neither grows nor shrinks the budget.
+        // The representative may have held the token for up to `hold`, so the load caused a delay between `least_delay`
+        // and `delay`. The budget grows only if even `delay` allows that, and shrinks only if even `least_delay`
+        // requires it.
         let fitting = self.bytes.clamp(fits(delay), fits(least_delay));
         self.fitting.rotate_right(1);
         self.fitting[0] = fitting;
@@ -228,7 +232,7 @@ mod tests {
     /// carries in `DELAY_TARGET`. At 1000 Mbit/s it is what drains in 0.5 s at `FALLBACK_RATE`, unless the path is
     /// long.
     #[test]
-    fn visits_and_frames_follow_the_path_and_only_a_long_one_remembers_them() {
+    fn budget_and_frame_size_follow_the_path_and_only_a_long_path_keeps_an_unused_budget() {
         for (mbit, ms, bytes, frame) in
             [(10, 1, 16_384, 4096), (100, 1, 156_250, 16_384), (1000, 1, 312_500, 32_768), (1000, 30, 17 << 16, 65_536)]
         {

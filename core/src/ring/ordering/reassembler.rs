@@ -30,7 +30,7 @@ struct Open {
     run: Run,
     /// The index in `run` of the next frame to unpack.
     next: usize,
-    /// Whether the frame before `next` belongs to service synchronization.
+    /// Whether the frame that is being unpacked, which has the index `next - 1`, belongs to service synchronization.
     sync: bool,
 }
 
@@ -38,7 +38,8 @@ struct Open {
 #[derive(Debug, Default)]
 pub struct Reassembler {
     open: Option<Open>,
-    /// One assembler per sender: index 0 for client messages, and index 1 for service synchronization.
+    /// Each sender has two assemblers: map 0 holds the one for its client messages, and map 1 the one for service
+    /// synchronization.
     assemblers: [BTreeMap<NodeId, Assembler>; 2],
     syncing: bool,
     bad_frames: u64,
@@ -81,7 +82,8 @@ impl Reassembler {
                 self.bad_frames += u64::from(assembler.take_discarded());
             }
         }
-        // `syncing` can change only after a message has been returned, so one assembler serves the whole loop below.
+        // `syncing` can change only after a message has been returned, and the loop below ends at its first message.
+        // All frames that the loop opens can therefore use the same assembler.
         open.sync = self.syncing;
         let assembler = self.assemblers[usize::from(open.sync)].entry(origin).or_default();
         while open.next < open.run.len() {

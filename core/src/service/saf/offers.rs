@@ -20,8 +20,9 @@ pub struct Offer {
     /// The serial number of the offer. A subscription that is made later does not receive this offer's events.
     pub number: u64,
     pub audience: Audience,
-    /// The indexes of the next handle, and of its next event.
+    /// The index in `audience` of the handle at which matching continues.
     pub handle: usize,
+    /// The index of the next event to match against that handle.
     pub event: usize,
 }
 

@@ -7,7 +7,7 @@
 //!
 //! - A *primary* is a ring that was quorate.
 //! - The *basis* is the number of votes of which a majority is needed, normally the expected votes.
-//! - The *holder* is the node whose half wins a tie under `auto_tie_breaker`.
+//! - The *holder* is the tie-breaker node: under `auto_tie_breaker`, the half of the cluster that has it wins a tie.
 //! - A threshold is *lowered* if `last_man_standing` has reduced the expected votes.
 
 use evensong_proto::ids::NodeId;
@@ -208,7 +208,7 @@ impl Ballot {
         voters.fold(0, |sum, entry| sum.saturating_add(entry.votes))
     }
 
-    /// The highest basis among the selected members, with its expected votes.
+    /// The highest basis among the selected members, and the expected votes of the member that has it.
     fn highest(&self, selected: impl Fn(&Entry) -> bool) -> Option<(u32, u32)> {
         self.entries.iter().filter(|entry| selected(entry)).map(|entry| (entry.report.basis, entry.expected)).max()
     }
@@ -227,7 +227,8 @@ impl Ballot {
             entry.waiting = !decision.quorate && report.claims(claim::WAIT_FOR_ALL);
             if decision.quorate {
                 (entry.expected, report.basis) = (decision.expected, decision.basis);
-                // This ring is the latest primary now, and all members belong to it. The highest epoch stands for it.
+                // This ring is the latest primary now, and all members belong to it. The largest possible epoch
+                // represents it, so that it is later than every primary in the reports.
                 report.epoch = Epoch(u64::MAX);
                 let tie = if report.claims(claim::KEEPS_HOLDER) { Epoch::default() } else { report.epoch };
                 report.objections = Objections { tie, ..Objections::default() };
@@ -288,7 +289,8 @@ impl Policy for Ballot {
     }
 
     fn expire_window(&mut self, state: &mut LocalState, context: &mut Context<'_>) {
-        // As in corosync, the threshold falls on this node at once, even if the token is already lost.
+        // As in corosync, this node lowers its threshold at once. It does not wait for the delivery of the message
+        // below, so the threshold falls even if the token is already lost.
         state.update_threshold(Recount::DropAbsent, context);
         state.send_nodeinfo(claim::WINDOW_EXPIRED, context);
     }
@@ -299,7 +301,8 @@ struct Count<'a> {
     ballot: &'a Ballot,
     /// The newest primary that any member remembers.
     latest: Epoch,
-    /// The quorum device's votes, if cast. Its arbiter chooses a ring, so a vote cast on one member counts for all.
+    /// The quorum device's votes if it has cast them, and otherwise 0. The device's arbiter grants its vote to a whole
+    /// ring, so a vote that is cast on one member counts for all members.
     cast: u32,
     total: u32,
     /// Whether the latest primary had a lowered threshold.
@@ -316,8 +319,9 @@ impl<'a> Count<'a> {
     fn new(ballot: &'a Ballot) -> Count<'a> {
         let latest = ballot.reports().map(|report| report.epoch).max().unwrap_or(Epoch::START);
         let current = || ballot.reports().filter(|report| report.epoch == latest);
-        // If the ring has a majority of the latest primary, including its tie-breaker node, one of those members would
-        // know of any newer primary. The objections of members that remember an older primary are then ignored.
+        // If the ring has a majority of the latest primary, including its tie-breaker node, no newer primary can exist,
+        // because one of those members would know of it. In that case (`certain`), the objections of members that
+        // remember an older primary are ignored.
         let lacks_holder = |report: &Report| report.claims(claim::TIE_BREAKER) && report.objections.tie >= latest;
         let informed = ballot.votes_of(|entry| entry.report.epoch == latest);
         let certain = current().all(|report| informed > report.primary_votes / 2 && !lacks_holder(report));
@@ -358,9 +362,10 @@ impl<'a> Count<'a> {
             ballot.highest(|entry| is_current(entry) && (entry.quorate || self.lowered)),
         ];
         let inherited = inherited.into_iter().flatten().map(|threshold| self.evaluate(threshold, self.total));
-        // Members that would be quorate by themselves are not blocked by one with an outdated configuration. So try
-        // each lower basis, and count only the members whose own basis is no higher. The basis must not be below the
-        // tracked expected votes of any member, or below the basis of a member of the latest primary.
+        // A member whose outdated configuration gives it a higher basis must not block members that would be quorate by
+        // themselves. So try each member's basis that is below the highest, and count only the votes of the members
+        // whose own basis is no higher. A basis is skipped if it is below the tracked expected votes of any member, or
+        // below the basis of a member of the latest primary.
         let by_themselves = || {
             let known = ballot.highest(is_current).map_or(0, |(basis, _)| basis);
             let least = ballot.reports().map(|report| report.tracked).fold(known, u32::max);

@@ -1,8 +1,8 @@
 //! A stub of `libcoroipcc.so.4`, the raw IPC client library of corosync 1.
 //!
-//! Every library of corosync 1 was linked with this one, so many programs need it to load although they never call it.
-//! The programs that did call it talked to their own service plug-ins in the daemon, and evensong has no plug-ins. They
-//! get the error that corosync 1 returned when a plug-in was not loaded, `CS_ERR_NOT_EXIST`.
+//! Every library of corosync 1 was linked with this one, so many programs cannot start without it although they never
+//! call it. The programs that did call it talked to their own service plug-ins in the daemon, and evensong has no
+//! plug-ins. Such programs get the error that corosync 1 returned when a plug-in was not loaded, `CS_ERR_NOT_EXIST`.
 //!
 //! Connecting never yields a handle, so the other functions never dereference their pointer arguments.
 

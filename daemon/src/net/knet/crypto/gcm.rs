@@ -24,7 +24,8 @@ pub struct GcmKey(Arc<Secret<LessSafeKey>>);
 impl GcmKey {
     /// Derives a key. HKDF's context (`info`) is `LABEL`, the node id (u32) and the phase (u64). The numbers are
     /// big-endian.
-    // Needs a stack frame of its own, which the caller wipes.
+    // This function is not inlined, so that the key material on its stack lies below the caller's frame. The caller
+    // wipes that part of the stack afterwards.
     #[inline(never)]
     pub(super) fn derive(cluster_key: &[u8], salt: &Salt, node: NodeId, phase: u64) -> GcmKey {
         GcmKey::expand(cluster_key, salt, &[LABEL, &node.0.to_be_bytes(), &phase.to_be_bytes()])
