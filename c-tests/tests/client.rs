@@ -65,7 +65,7 @@ fn exchange_zero_copy<const N: usize>(members: [Program; N], mode: &str) {
 }
 
 #[test]
-fn zero_copy_buffers_are_reusable_on_return_with_any_number_of_members() {
+fn zero_copy_buffers_are_reusable_once_the_send_returns_with_any_number_of_members() {
     let program = compile(&source("client/zcb.c"), Against::Staged);
     let daemons = [(); 3].map(|()| Daemon::start());
     exchange_zero_copy([daemons[0].client(&program)], "1");
@@ -98,6 +98,7 @@ fn zero_copy_messages_reach_all_nodes_once_and_do_not_wait_for_a_paused_daemon()
     sender.expect_line("24 received");
 }
 
+/// A client offers a zero-copy buffer by keeping its message there and waiting until the daemon has copied it.
 #[test]
 fn offered_buffers_and_bursts_are_validated_and_delivered_once() {
     assert_eq!(run("client/records.c"), "done\n");

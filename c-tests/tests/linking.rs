@@ -167,7 +167,7 @@ fn the_32_bit_libraries_install_beside_the_others() {
     let make = |target| {
         let make = Program::new("make").arg("-C").arg(stage::root()).args([target, "PREFIX=/usr"]);
         let make = make.arg(format!("DESTDIR={}", destdir.path().display())).timeout(Duration::from_secs(120));
-        // As under sudo, so that nothing is built.
+        // The Makefile builds nothing when it runs under sudo, which it detects by `SUDO_UID`.
         make.env("SUDO_UID", "0").env_remove("MAKEFLAGS").run().expect_success();
     };
     // Byte 4 of an ELF file is 1 for 32 bits and 2 for 64 bits.

@@ -180,7 +180,8 @@ fn block_signals() -> std::io::Result<SignalFd> {
     Ok(signals)
 }
 
-/// The name under which the daemon was started. It is the log's identifier, which log monitors match.
+/// The name under which the daemon was started. It is the daemon's identifier in the log, and monitoring tools
+/// select log lines by it.
 pub fn ident() -> String {
     let path = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
     let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
@@ -214,7 +215,7 @@ impl Environment for Process {
 
     fn ready(&mut self) -> std::io::Result<()> {
         // The state directory becomes the working directory, because cts-lab and crm_report look for core files there.
-        // The fallback is the root, because the daemon must not keep any other file system busy.
+        // If that fails, the daemon changes to `/`, because it must not keep any other file system busy.
         std::env::set_current_dir(&self.work_dir).or_else(|_| std::env::set_current_dir("/"))?;
         log::notice!(Subsystem::Main, "Ready for clients");
         if let Err(error) = evensong_notify::notify_ready() {

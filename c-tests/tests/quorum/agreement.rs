@@ -113,8 +113,9 @@ fn case_a05b_a_tie_breaker_list_in_a_mixed_ring_is_warned_about() {
     (1..=3).for_each(|number| _ = lab.node(number).wait_for_log("auto_tie_breaker_node lists several nodes"));
 }
 
-/// Node 5 breaks the tie. In the losing half, node 3 then stalls beyond the token timeout. When node 3 rejoins, node 5
-/// was not in the previous ring, so corosync lets the next listed node, 2, break the tie.
+/// Six nodes with the tie-breaker list "5 2" split into halves, and the half with node 5 keeps quorum. In the losing
+/// half, node 3 then stalls beyond the token timeout and rejoins. Corosync now skips node 5, because that node was not
+/// in the previous ring, and lets node 2 break the tie.
 fn reform_the_losing_half(engines: [Engine; 2]) {
     let Some(lab) = cluster(&engines.repeat(3), "auto_tie_breaker: 1\nauto_tie_breaker_node: 5 2") else { return };
     expect(&lab, &[1, 2, 3, 4, 5, 6], "quorate 1");
@@ -151,7 +152,8 @@ fn case_p5_two_node_is_ignored_with_three_nodes() {
     }
 }
 
-/// Node 1 admits node 3 although its own nodelist lacks it, and must pass it the token once node 2 is gone.
+/// Node 3 is missing from the nodelist of node 1. Node 1 admits it nevertheless, and must pass the token to node 3 once
+/// node 2 is gone.
 #[test]
 fn a_node_that_only_some_members_list_cannot_freeze_a_quorate_ring() {
     let Some(lab) = Lab::new(3) else { return };

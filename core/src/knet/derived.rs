@@ -2,9 +2,9 @@
 //!
 //! A sender changes its key with each *phase*, the high bits of its packet counter. The receiver must derive the key of
 //! the phase that a packet claims before it can authenticate the packet, and a derivation costs much more than a
-//! rejection. So the keys of the sender's current phase and the adjacent ones are derived once and cached, and earlier
-//! phases are rejected. Later phases cannot be rejected, because a sender's counter also advances with the packets that
-//! it sends to other members. They are tried at a limited rate.
+//! rejection. So the keys of the sender's current phase and the adjacent ones are derived once and cached, and phases
+//! before those are rejected. A phase further ahead may be authentic: the sender's counter also advances with its
+//! packets to other members, so this node can miss whole phases. Packets that claim one are tried at a limited rate.
 
 use super::keyring::Role;
 use crate::time::{Instant, Span};
@@ -39,7 +39,7 @@ impl Tries {
 /// The keys of the sender's current phase and the adjacent phases.
 #[derive(Debug)]
 pub(super) struct DerivedKeys<S> {
-    /// The highest phase of an authentic packet.
+    /// The sender's current phase: the highest that an authentic packet has had so far.
     phase: u64,
     keys: Vec<((Role, u64), S)>,
 }

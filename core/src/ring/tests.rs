@@ -99,7 +99,7 @@ fn joins_do_not_multiply_with_the_number_of_peers() {
 }
 
 #[test]
-fn a_foreign_join_ends_a_ring_of_one_unless_that_is_new_or_the_sender_withdraws() {
+fn a_foreign_join_ends_a_ring_of_one_unless_the_ring_is_new_or_the_sender_withdraws() {
     let peer = NodeId(9);
     // A ring of one counts as new for 50 ms (`totem.join`). A node withdraws by listing itself as failed.
     for (failed, ms, ends) in [(vec![peer], 50, false), (Vec::new(), 49, false), (Vec::new(), 50, true)] {
@@ -131,8 +131,8 @@ fn a_node_with_peers_looks_for_them() {
 #[test]
 fn merges_back_off_and_resume_when_the_path_heals() {
     const HEALS_MS: u64 = 70_000;
-    // `victims` marks the nodes that receive no large packets. Status frames test the path, so the nodes do not merge a
-    // second time until it heals.
+    // `victims` marks the nodes that receive no large packets. Before the nodes merge again, they test the path with
+    // status frames that are padded to full size. So there is no second merge until the path heals.
     for victims in [[true, true], [false, true]] {
         let nodes = [NodeId(7), NodeId(9)];
         let both = NodeConfig { nodes: nodes.to_vec(), ..config(false) };

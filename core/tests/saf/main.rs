@@ -159,7 +159,7 @@ fn a_departed_holder_loses_its_lock_and_learns_of_it() {
 }
 
 #[test]
-fn an_orphan_lock_stays_until_its_owner_returns_or_a_purge() {
+fn a_lock_is_an_orphan_until_its_owner_returns_or_it_is_purged() {
     let mut rig = Rig::new(3);
     (0..3).for_each(|at| succeed(&mut rig, at, &[open_resource()]));
     assert_eq!(call(&mut rig, 0, lock(true, None)), locked(LockStatus::Granted));
@@ -267,7 +267,8 @@ fn a_receiver_that_disconnects_consumes_nothing() {
 fn a_write_beyond_a_limit_changes_nothing() {
     let mut rig = Rig::new(2);
     (0..2).for_each(|at| succeed(&mut rig, at, &[open_checkpoint("c", Some(0))]));
-    // The first write would grow each section to 64 MiB, so its last element exceeds the limit of 256 MiB.
+    // The first write has four elements, each of which would grow one section to 64 MiB. The fourth fails, because
+    // the memory of all checkpoints is limited to 256 MiB.
     let ids = ["a", "b", "c", "d"];
     succeed(&mut rig, 0, &ids.map(|id| create(id, blob("old"), FOREVER)));
     for at in 0..2 {
@@ -320,8 +321,8 @@ fn a_stalled_subscriber_pauses_publishers_briefly_and_loses_low_priorities() {
         rig.run(ms);
         assert_eq!(rig.nodes[0].saf.demand().congested, congested);
     }
-    // 255 events fit into 16 MiB. The event of high priority then displaces the newest three, which are stored
-    // together.
+    // 255 events fit into the subscriber's backlog of 16 MiB. The event of high priority then displaces the newest
+    // three, because they share a segment of the backlog, and segments are dropped whole.
     let expected: Vec<u64> = [evt::LOST_ID, 2300].into_iter().chain(2000..2252).collect();
     assert_eq!(take_events(&mut rig, 1), expected);
 }

@@ -29,7 +29,7 @@ pub(super) enum ReloadState {
 }
 
 impl<S: Environment> EventLoop<S> {
-    /// Carries out or starts the work that is pending in the effects.
+    /// Carries out or starts the work that the node's outputs have requested, which is collected in `outputs.effects`.
     pub(super) fn start_tasks(&mut self) {
         if std::mem::take(&mut self.outputs.effects.reload) {
             self.read_configuration();

@@ -1,4 +1,5 @@
-//! An endless dispatch call that owns its connection. `evensong-client` receives its events through it.
+//! A connection together with a `Dispatch` that lasts as long as the connection does. `evensong-client` receives its
+//! events through this pair.
 
 use std::ptr::NonNull;
 use std::sync::Arc;
@@ -58,7 +59,8 @@ impl Receiver {
     #[inline(always)]
     pub fn take<'e, E: Decode<'e>>(&'e mut self) -> Result<E, Status> {
         let Claimed { header, body } = self.found.take().ok_or(Status::TryAgain)?;
-        // SAFETY: `dispatch` keeps the range until its next step, which `'e` prevents. Each event is taken once.
+        // SAFETY: `dispatch` keeps these bytes valid until it is asked for the next event, and the borrow of `self` for
+        // `'e` prevents that. Each event is taken once.
         let body = unsafe { std::slice::from_raw_parts_mut(body.as_ptr(), header.len as usize) };
         E::decode(Record { header, body })
     }

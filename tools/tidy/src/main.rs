@@ -13,8 +13,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-/// Strings that no file may contain, each with the reason. Each is split in two, so that this file passes its own
-/// check.
+/// Strings that no file may contain, as (first half, second half, reason). The strings are split so that this file
+/// passes its own check.
 const BANNED: [(&str, &str, &str); 6] = [
     ("/wo", "rk/", "a path of one machine"),
     ("/ro", "ot/", "a path of one machine"),

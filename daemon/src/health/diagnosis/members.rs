@@ -237,8 +237,8 @@ fn device(cluster: &Cluster<'_>) -> Vec<Problem> {
     states.into_iter().filter_map(problem).collect()
 }
 
-/// Reports an unstable membership. A node that keeps leaving sees the other nodes leave instead, so the problem names
-/// the nodes that most members saw leave.
+/// Reports an unstable membership. The members disagree about the cause, because to a node that keeps leaving it seems
+/// that the other nodes leave. The problem therefore names the nodes that most members saw leave.
 fn unstable(cluster: &Cluster<'_>) -> Option<Problem> {
     let mut views: BTreeMap<&[u32], Vec<&Finding>> = BTreeMap::new();
     for (_, finding) in cluster.findings().filter(|(_, finding)| finding.kind == Kind::Unstable) {

@@ -34,10 +34,11 @@ impl Current {
     /// Returns the request for the node, or the status with which the call ends at once. `buffer` starts with the
     /// call's frame.
     ///
-    /// `events` is the state of the event queue, and is given if flow control has already blocked this call. Such a
-    /// call normally keeps waiting, but the client cannot dispatch meanwhile. So the call fails with `CS_ERR_TRY_AGAIN`
-    /// once unread events fill more than half the quota, or once it has waited for `BLOCKED_MAX` and any event is
-    /// unread. Otherwise the client would wait for itself, or count as a slow reader.
+    /// `events` is `Some` if flow control has already blocked this call, and then holds the state of the event queue.
+    /// A blocked call normally keeps waiting, but its client cannot dispatch meanwhile. The client's own unread events
+    /// could then keep the call blocked, or make the client count as a slow reader. So the call fails with
+    /// `CS_ERR_TRY_AGAIN` once unread events fill more than half the quota, or once it has waited for `BLOCKED_MAX` and
+    /// any event is unread.
     pub fn incoming(&self, buffer: &Rc<Vec<u8>>, events: Option<QueueLevel>) -> Result<Incoming, Status> {
         let overdue = || self.since.elapsed() >= BLOCKED_MAX;
         if events.is_some_and(|events| events.unread > events.quota / 2 || (events.unread > 0 && overdue())) {
@@ -102,7 +103,8 @@ impl Session {
         }
     }
 
-    /// Records the result of probing the size of a reply.
+    /// Records whether the client reads the short form of the evs membership reply, whose node list is smaller. The
+    /// connection finds that out with a probe.
     pub fn set_short_form(&mut self, short: bool) {
         if let Format::Evs(evs) = &mut self.format {
             evs.set_short_form(short);
@@ -129,7 +131,8 @@ impl Session {
         Ok(call)
     }
 
-    /// Encodes the reply to `call`. Returns the size of its short form, if the client may read either.
+    /// Encodes the reply to `call`. If the reply has a short and a long form, and it is not yet known which of them the
+    /// client reads, returns the size of the short form.
     pub fn reply(&mut self, out: &mut Vec<u8>, call: &Call, reply: &Reply) -> Result<Option<usize>, Overflow> {
         self.joined = match &call.request {
             _ if reply.error != Status::Ok.code() => self.joined,
@@ -179,7 +182,8 @@ impl Session {
         }
     }
 
-    /// Encodes the start of one delivery for all fragments of a message; the protocol has no fragments.
+    /// Encodes the header of a delivery that carries a whole reassembled message, because the openais protocol has no
+    /// fragments.
     pub fn reassembled(&self, out: &mut Vec<u8>, first: Fragment) -> Result<(), Overflow> {
         match &self.format {
             Format::Cpg(cpg) => cpg.deliver(out, &self.queued_group, first.from, first.total as usize),

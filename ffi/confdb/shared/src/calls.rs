@@ -1,5 +1,5 @@
 //! The confdb operations on objects and keys, implemented with cmap requests. An object's path is its cmap key prefix;
-//! see `view.rs`.
+//! see `view.rs`. A hidden *marker key* keeps an object in existence while it has no other key.
 //!
 //! Corosync 1 reported every failure of its object database, such as a missing object or key or an invalid name, as
 //! `CS_ERR_ACCESS`, so these functions do too.
@@ -185,7 +185,7 @@ pub fn adjust(handle: u64, object: u32, key: &[u8], step: i32) -> Result<u32, St
         store::set(&instance, &path, key, Value::Binary(number.to_ne_bytes().to_vec()))?;
         return Ok(number as u32);
     }
-    // This also rejects an integer setting from corosync.conf, which confdb clients see as a string.
+    // Strings cannot be adjusted. That includes integer settings from corosync.conf, which clients see as strings.
     if view::to_client(&path, &existing).0 == Type::String {
         return Err(Status::Access);
     }

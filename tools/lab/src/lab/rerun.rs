@@ -20,7 +20,7 @@ pub(super) fn adapt(config: Config) -> Config {
     }
 }
 
-/// Runs the tests of this executable whose names contain one of `filters` again, over knet.
+/// Repeats, over knet, those tests of this executable whose names contain one of `filters`.
 pub fn rerun_over_knet(filters: &[&str]) {
     assert!(!is_rerun(), "with {OVER_KNET}=1, pass `--skip over_knet`");
     let tests = Program::new(std::env::current_exe().expect("the test's path")).args(filters).env(OVER_KNET, "1");

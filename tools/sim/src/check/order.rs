@@ -18,7 +18,8 @@ pub const CHANGE: u64 = 1 << 62;
 /// An upper bound on the bytes of the frame and message headers.
 const HEADERS: usize = 400;
 
-/// The key of a message that is too short to carry its number: a hash of its sender and content, and its length.
+/// The key of a message that is too short to carry its number: its length in the low three bits, and above them a hash
+/// of its sender and content.
 pub fn short_key(node: u32, pid: u32, bytes: &[u8]) -> u64 {
     let mut word = [0; 8];
     word[..bytes.len()].copy_from_slice(bytes);
@@ -77,7 +78,8 @@ impl Checker {
     }
 
     /// Whether some nodes may lose this message: the run has corosync nodes, and the message is fragmented and was sent
-    /// before the configuration `regular` was installed.
+    /// before the configuration `regular` was installed. A ring with corosync does not resend a fragmented message that
+    /// a membership change has interrupted, so the joining nodes lose it.
     fn may_be_interrupted(&self, regular: usize, message: &Message) -> bool {
         self.plain && message.len as usize + HEADERS > self.frame_size && message.after.0 != regular as u32
     }

@@ -1,5 +1,5 @@
-//! Checks that each ring has only one token. Each value of the token's hop counter must have one sender, one receiver
-//! and one content, so a retransmitted token must be identical.
+//! Checks that each ring has only one token. Each value of the token's hop counter (`token_seq`) must have one sender,
+//! one receiver and one content, so a retransmitted token must be identical.
 
 use evensong_core::seq::Seq;
 use evensong_proto::ids::NodeId;
@@ -30,8 +30,8 @@ struct Hop {
 #[derive(Debug)]
 struct TokenPath {
     id: [u8; 12],
-    /// Whether all hops since the first were recorded. Otherwise an unknown hop may be a retransmission, so the order
-    /// of hops is not checked.
+    /// Whether all hops since the first were recorded. If not, the order of hops is not checked, because a token with
+    /// an old hop counter may be the retransmission of a hop that was not recorded.
     is_complete: bool,
     /// The last hops, oldest first.
     hops: std::collections::VecDeque<Hop>,
@@ -43,7 +43,7 @@ pub struct Tokens {
     rings: Vec<TokenPath>,
     /// How many hops are kept for each ring.
     keep: usize,
-    /// Whether `forget` has been called, so that a ring may be first seen after its start.
+    /// Whether `forget` has been called. From then on, the recording of a ring may begin after its first hop.
     forgot: bool,
     /// The hop counter's first value on every ring.
     first: u32,

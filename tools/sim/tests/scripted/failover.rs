@@ -1,5 +1,8 @@
 //! Checks the targets of fast membership (`docs/FAILOVER.md`) at 3 and 16 nodes, with the default failure timeout and
 //! with 1000 ms.
+//!
+//! Hosts are numbered from 0, but member lists hold node ids, which start at 1. A path that drops large frames is
+//! modelled with `long_late`, which delays them beyond the end of the run.
 
 use evensong_sim::check::membership::Timeouts;
 use evensong_sim::failover::{options, Direction, NodeFault, Plan, Trial};
@@ -63,8 +66,8 @@ impl Case {
         (percent as u64, stalls / MILLI, world.checker.most_removals() > 0)
     }
 
-    /// Asserts that during a fault of 60 s, at least `least` percent of the messages reach all healthy nodes within 0.5
-    /// s.
+    /// Asserts that during a fault of 60 s, at least `least` percent of the messages reach all healthy nodes within
+    /// 0.5 s.
     fn assert_service(self, fault: NodeFault, least: u64) {
         let (percent, ..) = self.measure_fault(fault, 60_000);
         assert!(percent >= least, "{self:?}: {percent} % instead of {least} %");
@@ -91,6 +94,7 @@ fn a_silent_host_is_out_half_a_second_after_the_failure_timeout() {
     }
 }
 
+/// The second host fails 1 s after the first. Both must be out half a second after the second host's failure timeout.
 #[test]
 fn a_second_silent_host_adds_only_its_delay() {
     for case in Case::all() {
@@ -143,7 +147,8 @@ fn a_large_ring_removes_a_node_that_flaps() {
     while is_member(&scenario) {
         // Each outage exceeds the token timeout, but must not re-form the ring, because the silent node is known to be
         // the cause. The contract requires such a node to be removed within 90 s at the default failure timeout, which
-        // is 6.6 s with a `token_coefficient` of 0. That limit scales with the setting of 30 s, and one flap takes 8 s.
+        // is 6.6 s with a `token_coefficient` of 0. The timeout here is 30 s, so the limit is 90 s × 30 / 6.6. One flap
+        // takes 8 s.
         assert!(flaps * 8000 < 90_000_u64 * 30_000 / 6600 && scenario.rings(0) == rings, "after {flaps} outages");
         scenario.part(&[&[LARGE.bad]]);
         scenario.run(4000);
@@ -165,8 +170,8 @@ fn a_large_ring_survives_the_longest_documented_outage() {
         scenario.run(2000);
         let rings = scenario.rings(0);
         for parts in [vec![&hosts[1..2]], hosts.chunks(32).collect(), hosts.chunks(1).collect()] {
-            // Each kind of outage occurs only twice. A third would use up the isolated node's allowance of stalls (its
-            // stall budget), and remove it.
+            // An outage cuts off host 1, splits the ring into halves, or isolates every host. Each kind occurs only
+            // twice, because a third outage of host 1 alone would use up its stall budget, and remove it.
             for phase in [0, 53] {
                 scenario.part(&parts);
                 scenario.run(outage);
@@ -225,7 +230,7 @@ fn only_the_node_whose_large_frames_are_lost_is_removed() {
 }
 
 #[test]
-fn two_pauses_in_quick_succession_remove_neither_that_node_nor_a_distant_one() {
+fn two_pauses_in_quick_succession_remove_neither_the_paused_node_nor_a_distant_one() {
     for (setting, one_way_ms) in [(None, 90), (Some(1000), 0), (Some(1000), 17)] {
         let mut scenario = Scenario::with(options(5, setting));
         scenario.wait_for_one_ring(3000);
@@ -271,8 +276,8 @@ fn seeds_that_once_failed() {
     // Each of these failed in one of three ways: periodic faults hit the token but never a status frame; packet loss
     // was mistaken for two pauses; a node with too long a round trip was admitted.
     let stalls = [2934, 5351, 8115, 8440, 10_358, 10_368, 26_492, 48_275, 5849, 5990, 7360, 9603];
-    // The three seeds in the next line: a foreign node withdrew from a merge; a join overtook a commit token; a merged
-    // ring stalled but kept the node that had just joined.
+    // The last three seeds failed in these ways: a foreign node withdrew from a merge; a join overtook a commit token;
+    // a merged ring stalled but kept the node that had just joined.
     for seed in conflicts.into_iter().chain(ties).chain(stalls).chain([2177, 12_770, 20_697]) {
         assert_eq!(run(Options::draw(seed, Profile::Failover, None), 0).outcome, Outcome::Ok, "seed {seed}");
     }

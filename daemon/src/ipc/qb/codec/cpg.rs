@@ -21,8 +21,8 @@ const NAME_SIZE: usize = 8 + GROUP_NAME_MAX;
 const MCAST_PAYLOAD: u32 = 40;
 const FRAGMENT_PAYLOAD: u32 = 56;
 
-/// Offsets in a zero-copy buffer, which holds an `int`, the daemon's 64-bit key for the buffer, and a multicast
-/// request.
+/// Offsets in a zero-copy buffer, which holds three things: an `int`, then the daemon's 64-bit key for the buffer, and
+/// then a multicast request.
 pub const BUFFER_KEY: u32 = align_of::<u64>() as u32;
 const BUFFER_REQUEST: u32 = BUFFER_KEY + 8;
 pub const BUFFER_PAYLOAD: u32 = BUFFER_REQUEST + MCAST_PAYLOAD;
@@ -155,7 +155,7 @@ impl Default for Group {
 }
 
 impl Group {
-    /// Adopts the group of an encoded event if that is a configuration change.
+    /// If the encoded event is a configuration change, stores its group name for the following deliveries.
     #[inline]
     pub fn follow(&mut self, event: &[u8]) {
         if let (Ok(CONFCHG), Ok(name)) = (Fields(event).u32(0), Fields(event).bytes(24, NAME_SIZE)) {
