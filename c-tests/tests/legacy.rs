@@ -64,7 +64,7 @@ fn pload_coroipcc_and_sam_of_corosync_1() {
     assert_recorded_output("sam", &SAM);
 }
 
-/// The generations of cfg after openais 0.80 can shut a node down and kill it.
+/// The generations of cfg after openais 0.80 can end the daemon in two ways: by a shutdown, or by killing its node.
 #[test]
 fn cfg_ends_the_daemon() {
     for (generation, abi) in
@@ -181,6 +181,7 @@ fn case_l08_a_crash_of_a_0_97_client_names_the_variable() {
     let daemon = Daemon::start();
     // The test imitates a binary that was built with corosync's header of 0.97. Evensong's header of 0.97 would select
     // that release's ("early") callback signature automatically, so the client is built with the header of 1.4.
+    // The argument "early" makes it register a callback with the signature of 0.97 nevertheless.
     let client = EVS[4].environment(daemon.client(&EVS[4].compile("legacy/evs_first.c", AbiSource::Header)));
     let crashed = client.clone().arg("early").under(&["prlimit", "--core=0"]).run();
     assert_eq!(crashed.signal(), Some(11), "{crashed:?}");

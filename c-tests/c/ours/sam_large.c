@@ -1,6 +1,7 @@
 /*
- * Calls sam_data_store with impossible sizes, as a program does that passes an error result of -1 as a size. corosync's
- * library sends the memory after the data to the monitoring parent, which interprets it as commands.
+ * Calls sam_data_store with impossible sizes, such as an error result of -1 that a program passes as a size. corosync's
+ * library then reads beyond the end of the data, and sends those bytes to the monitoring parent, which interprets them
+ * as commands.
  */
 #include "../behaviour/scenes.h"
 

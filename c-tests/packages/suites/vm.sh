@@ -56,7 +56,7 @@ says() {
 	grep -qE "$3" "$scratch/report" || complain "evensong $2 on $1 lacks: $3"
 }
 
-# remembers NODE PATTERN: checks that `evensong history` has a matching entry that is at most 30 s older than the fault
+# remembers NODE PATTERN: checks that `evensong history` has a matching entry, from 30 s before the fault onwards
 remembers() { says "$1" "history --since $((SECONDS - began + 30))s" "$2"; }
 is_healthy() { [ "$daemon" = corosync ] || eventually on "$1" 'evensong status' || complain "$1 is not healthy"; }
 

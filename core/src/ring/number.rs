@@ -4,14 +4,14 @@
 //! forged join must not push them close to their maximum, where no new ring could be formed.
 //!
 //! Up to a value that no cluster reaches by itself, a node adopts a received number at once. Above it, each join raises
-//! the node's number by a limited step. A forged join thus has little effect, and the other nodes still catch up with a
-//! node that has received one.
+//! the node's number by a limited step. A forged join thus leaves the number far below its maximum, and the other nodes
+//! still catch up, step by step, with a node that has received such a join.
 
 /// Numbers of successive rings are this far apart, as in corosync.
 pub(super) const STEP: u64 = 4;
 /// Numbers up to this one are adopted at once. No cluster reaches it by itself: that would take 2^46 rings.
 const USUAL: u64 = 1 << 48;
-/// The most by which one join raises a number above `USUAL`.
+/// Above `USUAL`, one join raises a node's number by at most this much.
 const LEAP: u64 = 1 << 20;
 /// The highest number that a node accepts from its ring id file. Other nodes catch up with it within a minute: that
 /// takes about 1024 joins, which are 50 ms apart by default.

@@ -74,9 +74,9 @@ pub fn check(root: &Section, nodes: &[Node], local: usize, host: &Host, problems
 
 /// Checks that this host has the addresses of the `local` node.
 ///
-/// A missing address is normally reported only by `-t`, because a starting daemon waits for it to appear. The exception
-/// is a node that was not chosen with `evensong.local_node` (`is_guessed`): if the host has none of its addresses but
-/// has one of another node, the host name is probably wrong.
+/// A missing address is normally reported only by `-t`, because a starting daemon waits for it to appear. One case is
+/// always reported, because the host name is then probably wrong: the host has no address of `local`, but has an
+/// address of another node. That applies only if `evensong.local_node` is not set (`is_guessed`).
 fn check_local(local: &Node, is_guessed: bool, endpoints: &[Endpoint<'_>], host: &Host, problems: &mut Problems) {
     // With `here` true, this tests that the host has the endpoint's address; with `here` false, that the host lacks it.
     // Both tests fail for a loopback address and for an unresolved name.

@@ -204,8 +204,8 @@ pub fn check(id: NodeId, nodes: &[Node], ids: &[NodeId], before: &Keys, host: &H
 }
 
 /// Whether two names or addresses resolve to a common address. Also returns true if the old name does not resolve, so
-/// such a name may be replaced by anything. The address in use is not compared. It may differ from those of both names,
-/// because the transport keeps a link's address while the link works.
+/// such a name may be replaced by anything. The address that the link uses is not compared. Neither name need resolve
+/// to it any more, because the transport keeps a working link's address even if its name has moved to another.
 fn is_same_host(old: &str, new: &str, host: &Host) -> bool {
     let names: Vec<String> = [old, new].map(str::to_owned).into();
     let found = host.resolve(&names);
@@ -260,7 +260,8 @@ mod tests {
         assert_eq!(outcome.config.expect("a valid file").node.cluster_name, "lab");
     }
 
-    /// A reload keeps the sockets open, so a node that switched to the default port would reach no peer.
+    /// A reload keeps the sockets open on their old port. If removing the line made a node switch to the default port,
+    /// that node would therefore reach no peer.
     #[test]
     fn a_fixed_key_keeps_its_value_when_its_line_is_removed() {
         let without = |first: &str, line: &str| {

@@ -19,7 +19,7 @@ pub enum Progress {
 #[derive(Default)]
 pub struct PartialMessage {
     bytes: Vec<u8>,
-    /// Length of the whole message; 0: there is none.
+    /// The length of the whole message, or 0 if no message is being received.
     total: usize,
 }
 

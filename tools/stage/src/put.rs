@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 
 /// The result of an installation.
 pub struct Report {
-    /// files and links in the installation
+    /// The number of files and links in the installation.
     pub files: usize,
-    /// how many of them were not there or different before
+    /// How many of them this installation has created or changed.
     pub changed: usize,
 }
 

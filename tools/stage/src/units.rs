@@ -9,11 +9,11 @@ use crate::plan::Place;
 use crate::{put, Directories};
 
 const LINKS: &str = "/etc/systemd/system";
-/// Where systemd finds a unit without a link.
+/// The directories that systemd searches for units. A unit in one of them needs no link to be found.
 const SEARCH_PATH: [&str; 4] =
     [LINKS, "/usr/local/lib/systemd/system", "/lib/systemd/system", "/usr/lib/systemd/system"];
 
-/// A link to a unit in the installation's unit directory.
+/// A symbolic link below `LINKS` whose target is in the installation's unit directory.
 struct Link {
     path: PathBuf,
     target: PathBuf,
@@ -42,7 +42,8 @@ fn links(directories: &Directories) -> Vec<Link> {
 }
 
 /// Whether `evensongd.service` runs as a separate unit. The installation makes it an alias of `corosync.service`, and
-/// when `systemctl daemon-reload` merges two units, systemd may keep the state of either.
+/// when `systemctl daemon-reload` merges two units, systemd may keep the state of either. It could thus lose track of
+/// the running daemon.
 pub fn is_alias_running_alone() -> bool {
     let query = |unit| Command::new("systemctl").args(["is-active", unit]).output();
     let is_active = |unit| query(unit).is_ok_and(|output| output.status.success());

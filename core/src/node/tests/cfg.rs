@@ -143,7 +143,7 @@ fn a_shutdown_without_other_voters_proceeds() {
 }
 
 #[test]
-fn all_must_agree_in_time() {
+fn a_shutdown_needs_every_voter_to_agree_in_time() {
     let mut bench = Bench::new(4);
     (1..4).for_each(|client| drop(bench.ask(client, Request::TrackStart)));
     assert_eq!(bench.ask(0, STOP), [Seen::Asked(1, 0), Seen::Asked(2, 0), Seen::Asked(3, 0)]);

@@ -9,9 +9,14 @@
 //! confirmed a later ring, or a quorate ring has formed without it.
 //!
 //! Normally a ring that could be quorate is not formed until its members' promises to outside nodes have expired. A
-//! node with no quorum to lose is exempt in two cases: a node that merges while it lacks quorum waits only for its
-//! short promises as a candidate, and a restarted daemon does not wait for the promises of its predecessor. The ring
-//! then forms early, but withholds quorum until the promises expire. The ring is said to [owe](Permit::owed) that time.
+//! node with no quorum to lose is exempt in two cases:
+//!
+//! - A node that merges while it lacks quorum waits only for the short promises that it has made as a *candidate*,
+//!   that is, to the members of rings that it wanted to join.
+//! - A restarted daemon does not wait for the promises of its predecessor.
+//!
+//! The ring then forms early, but withholds quorum until the remaining promises expire. The ring is said to
+//! [owe](Permit::owed) that time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,7 +70,8 @@ pub struct Promises {
     as_candidate: BTreeMap<NodeId, Instant>,
     /// The expiry of the promises of the previous daemon on this machine, and their holders if those are known.
     inherited: (Instant, Option<Vec<NodeId>>),
-    /// The members of the last adopted ring, if it could be quorate. That ring would break a promise to any other node.
+    /// The members of the last adopted ring, if it could be quorate. No promise is made to a node outside that ring,
+    /// because the ring would break it.
     adopted: Option<Vec<NodeId>>,
 }
 
@@ -75,8 +81,9 @@ impl Promises {
         self.inherited = (now + inherited.left, inherited.holders);
     }
 
-    /// This node has installed a ring that need not withhold quorum, which includes any ring with corosync. If the ring
-    /// could be quorate, no node outside it is. The promises to such nodes then protect nothing, and are dropped.
+    /// Called when this node has installed a ring that need not withhold quorum; a ring with corosync never has to. If
+    /// that ring could be quorate, then no node outside it is quorate. The promises to the outside nodes then protect
+    /// nothing, and are dropped.
     pub fn settle(&mut self) {
         if let Some(members) = &self.adopted {
             self.inherited = Default::default();
@@ -165,8 +172,9 @@ impl Promises {
         self.made.get(&node).is_some_and(fits) && self.made.remove(&node).is_some()
     }
 
-    /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`, which need not be leased. A
-    /// delayed leave message of an earlier daemon has a lower sequence number, and drops nothing.
+    /// Drops the promise to a node that has sent a leave message on the ring `ring_seq`, whether or not that ring uses
+    /// fast membership. A delayed leave message of an earlier daemon has a lower sequence number than the promise, and
+    /// drops nothing.
     pub fn on_leave(&mut self, node: NodeId, ring_seq: u64) {
         self.made.retain(|holder, promise| *holder != node || promise.ring_seq > ring_seq);
     }
@@ -225,9 +233,9 @@ impl Promises {
         assert!(members.is_sorted(), "the members of a ring are sorted");
         let (made, candidate) = (self.made_until(members, rivals, rule), self.as_candidate_until(members, rule));
         let could_be_quorate = rule.could_be_quorate(members);
-        // A merging node without quorum waits only for the short promises that it made as a candidate. The ring that it
-        // joins may still have quorum, and would lose it if the merged ring had to withhold quorum until those short
-        // promises expire.
+        // A merging node without quorum does not wait for its ordinary promises, but it does wait for the short ones
+        // that it made as a candidate. The ring that it joins may still have quorum, and would lose it if the merged
+        // ring had to withhold quorum until those short promises expire.
         let from = match is_merge && rule.lacks_quorum() {
             true => Some(candidate).filter(|_| could_be_quorate).unwrap_or_default(),
             false => candidate.max(made),

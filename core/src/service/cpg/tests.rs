@@ -14,7 +14,7 @@ fn the_processes_of_a_remote_node_are_limited() {
     let many = PROCESSES_MAX as u32 + 9;
     (0..many).for_each(|pid| cpg.on_join(NodeId(2), &join(pid), &mut outputs));
     assert_eq!(cpg.groups.processes().len(), PROCESSES_MAX);
-    // The limit applies to each node separately, so the local node 1 and node 3 can still add a process each.
+    // The limit applies to each remote node separately, so node 3 can still add a process. So can the local node 1.
     [1, 3].iter().for_each(|node| cpg.on_join(NodeId(*node), &join(7), &mut outputs));
     assert_eq!(cpg.groups.processes().len(), PROCESSES_MAX + 2);
     // The limit also applies to the processes that a node reports in its joinlists.

@@ -39,7 +39,7 @@ impl Records {
     /// Takes up to `max` bytes as one message.
     pub fn cut(&mut self, ring: RingId, max: usize) -> Option<Outgoing> {
         let mut left = self.queue.front()?.len().min(max);
-        // Add further records only if they fit completely, which saves the receivers a copy.
+        // Add further records only if they fit completely, because receivers must copy a record that spans messages.
         for next in self.queue.iter().skip(1) {
             if left + next.len() > max {
                 break;
@@ -93,7 +93,8 @@ impl Undelivered {
         Some((record, events))
     }
 
-    /// Only for the simulator's self-test, which switches off `Rule::ResendOrder`.
+    /// Reverses the queue, so that the records are resent in the wrong order. This is only for the simulator's
+    /// self-test, which switches off `Rule::ResendOrder`.
     pub fn reverse(&mut self) {
         self.queue.make_contiguous().reverse();
     }

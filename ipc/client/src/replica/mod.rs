@@ -102,14 +102,15 @@ use crate::{Daemon, Error, Result};
 ///
 /// - An update **succeeds** once replicas on more than half of the nodes hold it in memory. Successful updates and
 ///   [`Replica::read`] are linearizable, and one replica's updates keep their order.
-/// - It **survives while fewer than half of the nodes have lost their state** or are unreachable. A node counts as
-///   having lost its state from when its last replica ends until a new one is ready.
+/// - A successful update **survives while fewer than half of the nodes have lost their state** or are unreachable. A
+///   node counts as having lost its state from when its last replica ends until a new one is ready.
 /// - After [`Error::UnknownOutcome`], the update takes effect once or never. After any other error, it never does.
 /// - A partition without quorum, or with replicas on at most half of the nodes, returns [`Error::Unavailable`] and
 ///   keeps its state. After a merge it adopts the state of the side that went on.
 /// - A majority also waits while an absent node may have updates that the majority lacks. That is the case if fewer
 ///   than half of the nodes have a replica that kept its state, and fewer than half have a freshly started one.
-///   [`Wait::AbsentNodes`] names the nodes.
+///   (With more freshly started replicas, the guarantee has ended; see below.) [`Wait::AbsentNodes`] names the absent
+///   nodes.
 /// - Replicas that are stopped or hang on a minority of the nodes hold up the others for about a second at each change
 ///   of the group. A new replica waits for a minute if the sender of its snapshot stops. The daemon disconnects a
 ///   replica that falls 160 MiB behind and then reads nothing for `evensong.replica_timeout_ms`, a second by default.
@@ -141,8 +142,9 @@ use crate::{Daemon, Error, Result};
 ///
 /// # Limits
 ///
-/// - A snapshot is held in memory on both sides. Updates continue during its transfer; if the donor leaves or the
-///   membership changes, it starts again. A replica that has missed a change of the group needs one.
+/// - A snapshot is held in memory on both sides. Updates continue during its transfer, which starts again if the
+///   snapshot's sender leaves or the membership changes. A replica that has missed a change of the group needs a
+///   snapshot.
 /// - A replica ends with [`Error::Stopped`] if 256 MiB of updates wait for its snapshot, if it is not among the first
 ///   128 members by node id and pid, or if a method of its state panics.
 pub struct Replica<S: StateMachine> {
@@ -183,7 +185,8 @@ impl<S: StateMachine> Replica<S> {
     /// Waits until the state or the status has changed since `seen`, and returns the new status. `None` after
     /// `timeout`.
     ///
-    /// Several changes may be reported as one. A [`StateMachine`] that holds a channel can report each.
+    /// Several changes may be reported as one. To see every update, let the [`StateMachine`] send each one to a channel
+    /// of the application.
     pub fn wait_for_change(&self, seen: &Status, timeout: Duration) -> Result<Option<Status>> {
         self.shared.wait(timeout, |inbox| inbox.status_after(seen)).transpose()
     }
@@ -193,7 +196,7 @@ impl<S: StateMachine> Replica<S> {
         self.shared.wait(timeout, |inbox| inbox.readiness()).unwrap_or_else(|| Err(self.shared.obstacle()))
     }
 
-    /// Applies an update on all replicas, and returns its output here. Waits during a change of membership.
+    /// Applies an update on all replicas, and returns its output on this replica. Waits during a change of membership.
     pub fn update(&self, update: &[u8]) -> Result<S::Output> {
         self.submit(update)?.wait()
     }

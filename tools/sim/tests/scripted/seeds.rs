@@ -66,8 +66,8 @@ fn miscellaneous_regression_seeds() {
     passes(&[1070, 1141]);
 }
 
-/// Short runs that failed because of the simulator itself: a daemon that was to stay down started after the fault
-/// phase, delayed joins broke a settled ring, and clients sent more than the run had time to deliver.
+/// These short runs failed because of the simulator itself. After the fault phase it started a daemon that should have
+/// stayed down, delayed joins broke a settled ring, and clients sent more than the run had time to deliver.
 #[test]
 fn late_effects_of_faults_do_not_fail_a_run() {
     for seed in [3004239, 3006586, 5003667, 5004337] {
@@ -107,8 +107,8 @@ fn a_pause_that_ends_early_releases_the_queued_frames() {
     scenario.end();
 }
 
-/// A host lost its stored ring sequence number while other nodes were forming a ring with it, and then created a ring
-/// with the same id. The simulator may erase that number only when no node still uses the ring.
+/// While other nodes were forming a ring with a host, that host lost its stored ring sequence number. It then created a
+/// second ring with the id of the first. The simulator may erase the number only when no node still uses the ring.
 #[test]
 fn a_ring_sequence_number_is_erased_only_when_no_node_uses_it() {
     let options = Options::draw(9100192, Profile::Mixed, None);

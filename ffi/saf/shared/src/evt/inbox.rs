@@ -19,7 +19,7 @@ pub struct Inbox {
     /// The offset in `records` of the first unread delivery.
     next: usize,
     /// The subscriptions, by channel handle and subscription id. The library keeps this copy because a callback may
-    /// cancel a subscription in the middle of a batch.
+    /// cancel a subscription in the middle of a batch, and the rest of the batch must then be matched again.
     subscriptions: BTreeMap<(u64, u32), (Object, Vec<Filter>)>,
 }
 
