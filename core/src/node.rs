@@ -2,8 +2,9 @@
 //! simulator).
 //!
 //! Two calls change it: [`Node::handle`] takes an event, and [`Node::submit`] the requests of a client. After each, the
-//! caller drains [`Node::poll_output`]. Deliveries beyond the `DeliveryBudget` of one call follow with the next ticks.
-//! A ring of one that builds no frames has no such backlog, and delivers a submitted message before the call returns.
+//! caller drains [`Node::poll_output`]. One call delivers only as many messages as its `DeliveryBudget` allows, and the
+//! following ticks deliver the rest. A ring of one that builds no frames never postpones a delivery: it delivers a
+//! submitted message before the call returns.
 //!
 //! `Node` only routes between its parts: `Flow` admits requests, `Multicast` carries cpg and evs messages, `Control`
 //! runs the other services, and `ServiceSync` synchronizes them after a membership change.
@@ -139,8 +140,9 @@ impl Node {
         let is_reload = matches!(input, Input::Reconfigure(_) | Input::Reloaded(_));
         let Node { shared, flow, multicast, control, .. } = self;
         match input {
-            // The first three inputs deliver nothing. They return early, because `drain_ring` would start the services'
-            // bulk traffic, which may be waiting for a tick (see `Control::send_bulk`).
+            // The first three arms deliver nothing, so they need no `drain_ring`. They return early, because
+            // `drain_ring` would start the services' bulk traffic, which may be waiting for a tick (see
+            // `Control::send_bulk`).
             Input::ReaderLevel { client, level } => {
                 return flow.on_level(client, level, &mut multicast.environment(shared));
             }
@@ -335,7 +337,8 @@ impl Node {
                 self.shared.outputs.push_back(Output::ReadStat { key });
             }
         }
-        // Even an empty call propagates changes, and so notifies the clients that track the keys updated above.
+        // `Control::call` propagates changes even if its closure does nothing. This notifies the clients that track the
+        // keys updated above.
         self.control.call(&mut self.shared, |_, _| ());
     }
 
@@ -367,7 +370,8 @@ impl Node {
 
     fn on_packets(&mut self, run: &Run) {
         self.monitor().check();
-        // The token may be among these frames, so any pending backpressure message is queued first.
+        // The token may be among these frames. Queue any pending backpressure message first, so that it can leave
+        // during that visit.
         self.flow.announce(&mut self.multicast.environment(&mut self.shared));
         let Shared { ring, outputs, now, .. } = &mut self.shared;
         let waiting = ring.waiting().0;
@@ -520,8 +524,8 @@ impl Node {
         deadlines.into_iter().chain([budget.deadline()]).flatten().min()
     }
 
-    /// The bytes of a [`Payload::Frame`] in an output. They stay valid until the first call after all outputs have been
-    /// drained. The result is empty for any other payload.
+    /// The bytes of a [`Payload::Frame`] in an output. They stay valid until all outputs have been drained and `handle`
+    /// or `submit` is called again. The result is empty for any other payload.
     pub fn payload(&self, payload: Payload) -> &[u8] {
         self.multicast.frames.bytes(payload).unwrap_or_default()
     }
@@ -606,8 +610,8 @@ impl Node {
         &self.control.maps.config
     }
 
-    /// The statistics key or prefix that a request reads. The caller must first update the statistics that it keeps
-    /// itself, with [`Input::Map`].
+    /// The statistics key or prefix that a request reads. Before it submits that request, the caller must send the
+    /// current values of its own statistics with [`Input::Map`].
     #[inline]
     pub fn reads_statistics<'a>(&self, client: ClientId, request: &'a Request) -> Option<&'a str> {
         let Request::Control(request) = request else { return None };
@@ -627,7 +631,7 @@ impl Node {
         self.multicast.cpg.client_in(group, *pid)
     }
 
-    /// Whether a client tracks the creation of statistics keys, which the caller must then report at once.
+    /// Whether any client tracks the creation of statistics keys. If so, the caller must report each new key at once.
     pub fn tracks_stats(&self) -> bool {
         self.control.registry.cmap().tracks_stats()
     }
@@ -685,7 +689,7 @@ impl Node {
         self.flow.has_holds()
     }
 
-    /// The hashes of the history and the contents of the SA Forum replica, for the simulator.
+    /// The hash of the SA Forum replica's history and the hash of its contents, for the simulator.
     #[cfg(feature = "simulated")]
     pub fn saf_digest(&self) -> Option<(u64, u64)> {
         self.control.registry.instance::<crate::service::saf::Saf>().digest()

@@ -127,7 +127,8 @@ static void in_turn(void)
 /*
  * Sends far more than the ring buffer holds without dispatching, so that a synchronous call has to wait for the
  * requests ahead of it. Then, twice, a child dispatches the pending messages below number `half`, and the parent
- * continues from there. `half` is the middle of the messages the first time, and the third from last the second time.
+ * continues from there. The first time, `half` is the number of the middle message. The second time, it is the number
+ * of the third message from the end, which is one of the fragmented ones.
  */
 static void with_much_unread(void)
 {

@@ -16,7 +16,7 @@ use c_tests::compile::{compile_as, compiler, source};
 use c_tests::lab::{Config, Engine, Lab, Node};
 use c_tests::stage;
 
-/// `RELEASE` of `openais/transport.h` for July 2005.
+/// The value of `RELEASE` in `c/openais/transport.h` that selects the openais of July 2005.
 const JULY_2005: u32 = 0;
 
 /// Builds a static client with a word size of `bits`. If a 32-bit C library is needed but missing, this function

@@ -31,8 +31,8 @@ fn clients_are_notified_only_of_complete_messages_from_other_nodes() {
     let program = compile(&source("client/huge.c"), Against::Staged);
     // The arguments of `huge.c` on both nodes: the group has 4 members, and the first 2 send one message of each size.
     let all = ["4", "2", "30000000", "100000000"];
-    // Before those come a node's first member and its number of members: node 1 runs member 0, and node 2 runs members
-    // 1 to 3.
+    // Two arguments come before those: the index of the first member that runs on the node, and how many members run
+    // there. Node 1 runs member 0, and node 2 runs members 1 to 3.
     let [first, second] = [["0", "1"], ["1", "3"]].map(|here| here.into_iter().chain(all));
     let timeout = Duration::from_secs(100);
     let first = lab.node(1).client(&program).args(first).timeout(timeout).spawn();

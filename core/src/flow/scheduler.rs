@@ -1,9 +1,10 @@
 //! Fair scheduling of local clients for the ring's send queue: deficit round robin, by bytes.
 //!
-//! In each round a client may queue one quantum. A longer message leaves a debt that later rounds pay off. The next
-//! round starts only when every client with credit has had space in the queue, so the order in which the daemon polls
-//! clients does not matter. (One sweep of the daemon over all clients is a *pass*.) A client's first few bytes in a
-//! round are accepted even into a full queue, so a light sender never waits for another client's turn.
+//! In each round a client may queue one quantum. A longer message leaves a debt that later rounds pay off. The daemon
+//! polls all clients in turn, and one such sweep is a *pass*. The next round starts only after a pass in which the
+//! queue refused no client that still had credit. A client that is polled last therefore gets its quantum too. A
+//! client's first few bytes in a round are accepted even into a full queue, so a light sender never waits for another
+//! client's turn.
 
 /// Bytes per client and round that a full queue still accepts.
 pub const LIGHT: u64 = 2048;
@@ -65,7 +66,8 @@ impl Scheduler {
 mod tests {
     use super::*;
 
-    /// Bytes that flooding clients with these message sizes get through a queue that drains `visit` bytes at a time.
+    /// Lets one client for each of the message `sizes` flood a queue that drains `visit` bytes at a time. Returns the
+    /// bytes that each client has queued.
     fn flood(sizes: &[u64], visit: u64) -> Vec<u64> {
         let (mut scheduler, mut queued) = (Scheduler::default(), 0u64);
         let mut clients = vec![(Account::default(), 0); sizes.len()];

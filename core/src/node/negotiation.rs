@@ -67,8 +67,8 @@ impl Negotiation {
     }
 
     /// Ends the exchange of salts, and returns them if all members have sent one. If a ring id file was lost, the ring
-    /// id may repeat an old one. So this node's own salt must be the one that it has just generated, and not a replayed
-    /// one.
+    /// id may repeat an old one, and replayed salts of that old ring would pass the check in `on_salt`. So the salt
+    /// that was delivered for this node must be the one that it has just generated.
     pub fn take_salts(&mut self, me: NodeId) -> Option<SessionStep> {
         let (own, salts) = (self.own_salt.take()?, std::mem::take(&mut self.salts));
         let is_complete = salts.len() == self.members.len() && salts.get(&me) == Some(&own);
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn session_keys_need_every_salt_and_use_only_a_fresh_one_of_this_node() {
+    fn session_keys_need_the_salts_of_all_members_and_a_fresh_salt_of_this_node() {
         let accepts = |salts: &[(u32, RingId, u8)]| {
             let mut negotiation = Negotiation::default();
             negotiation.start(RING, &[NodeId(1), NodeId(2)]);

@@ -52,7 +52,8 @@ pub fn stalled(duration: Span, culprit: Option<(NodeId, (u32, Span))>) -> String
     format!("The ring stalled for {} ms{cause}", duration.as_millis())
 }
 
-/// The line for a ring that must withhold quorum for `time`, because of promises to absent nodes.
+/// The line for a ring that must withhold quorum for `time`, because its members have promised absent nodes not to be
+/// quorate without them.
 pub fn owed(time: Span) -> String {
     format!(
         "Withholding quorum for {} ms, or until all nodes have joined: an absent node may still count on a vote of \
@@ -134,7 +135,7 @@ impl Leaves {
 pub enum Evidence {
     /// Another member misses a frame of this size.
     Undelivered(NodeId, usize),
-    /// This node misses a frame. The size of the largest later frame that arrived, if any did.
+    /// This node misses a frame. The value is the size of the largest later frame that has arrived, if any has.
     Received(Option<usize>),
 }
 

@@ -27,8 +27,8 @@ pub struct Stats {
     pub lost_other: u64,
     /// Reads that failed.
     pub read_errors: u64,
-    /// The error of the last failed send, from which the transport derives a symptom. The udp and udpu transports clear
-    /// it around each send.
+    /// The error of the last failed send, from which the transport derives a symptom for the diagnosis. The udp and
+    /// udpu transports clear it before each send, and again when they read it afterwards.
     pub last_error: Option<Errno>,
 }
 

@@ -65,7 +65,8 @@ unsafe impl Entry for NodeId {}
 // SAFETY: three `u32` in C layout.
 unsafe impl Entry for CpgMember {}
 
-/// Borrows the three lists at the end of `body`. Their decoded `copies` supply only the lengths.
+/// Borrows the three lists at the end of `body`. `copies` holds the same lists, already decoded, and is used only for
+/// their lengths.
 pub(crate) fn trailing_lists<'a, T: Entry>(body: &'a mut [u8], copies: [&[T]; 3]) -> Result<[&'a mut [T]; 3], Status> {
     let start = body.len().checked_sub(copies.into_iter().map(size_of_val).sum()).ok_or(Status::Library)?;
     // SAFETY: the contract of `Entry`.

@@ -1,7 +1,7 @@
 //! The shared memory of one connection: a sealed memfd that the daemon creates and passes to the client.
 //!
 //! The seals prevent a peer from truncating the memory, which would raise SIGBUS in the other process. The memfd has no
-//! name, so a killed process leaves nothing behind.
+//! path in the file system, so a killed process leaves nothing behind.
 
 use std::ffi::CString;
 use std::fs::File;
@@ -19,7 +19,7 @@ use crate::copy::copy;
 
 /// A mapping of the whole shared memory of one connection; unmapped on drop.
 ///
-/// Its copies are not atomic, so threads cannot share it without their own synchronization:
+/// Reads and writes of its areas are not atomic, so threads cannot share a `Memory` without their own synchronization:
 ///
 /// ```compile_fail,E0277
 /// fn shared<T: Sync>() {}
@@ -204,7 +204,8 @@ impl Memory {
         let from = self.pointer(area, at, u32::try_from(into.len()).expect("outside the area"));
         // SAFETY: `pointer` checked the range. A concurrent write by the peer can only change the copied bytes.
         unsafe { std::ptr::copy(from.as_ptr(), into.as_mut_ptr(), into.len()) };
-        // Callers validate the copy, so the compiler must not read the source again in its place.
+        // Callers validate the copy, so the compiler must not replace a later read of the copy with a second read of
+        // the shared memory.
         compiler_fence(Ordering::SeqCst);
     }
 

@@ -30,7 +30,8 @@ pub fn must_wake(flag: &AtomicU32) -> bool {
 /// position `published`, and the client has read up to `head`.
 ///
 /// A client that has already read all events must not be woken: many clients answer a readable socket with a dispatch
-/// call that would block until the next event. In that case the flag is set again.
+/// call that would block until the next event. For a client that has read everything, this function sets the flag
+/// again, so that the next event wakes it.
 #[inline]
 pub fn must_notify(flag: &AtomicU32, head: &AtomicU32, published: u32) -> bool {
     if !must_wake(flag) {

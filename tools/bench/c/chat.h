@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 
 #define CHAT_USERS 20
-/* The relay's connections fit the usual limit of 1024 descriptors. */
+/* With this many rooms, the relay's connections, one per user, still fit the usual limit of 1024 descriptors. */
 #define CHAT_ROOMS_MAX 50
 #define CHAT_MESSAGES_MAX 10000
 

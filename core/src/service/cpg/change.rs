@@ -31,8 +31,9 @@ pub(super) struct Change {
     config: Arc<TotemConfchg>,
     /// The processes in the joinlists that other nodes have sent so far.
     pub(super) reported: Vec<(NodeId, u32, GroupName)>,
-    /// Processes that left during synchronization. A corosync node sends such a leave at once, but may list the process
-    /// in a joinlist before or after the leave. Such joinlist entries are ignored.
+    /// Processes that left during synchronization. A corosync node sends such a leave at once, but its joinlist may
+    /// still name the process, whether that list arrives before or after the leave. Joinlist entries for these
+    /// processes are ignored.
     gone: BTreeSet<(NodeId, u32, GroupName)>,
 }
 

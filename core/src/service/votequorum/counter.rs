@@ -16,7 +16,7 @@ use crate::service::context::Context;
 pub struct Inherited {
     /// Their highest expected votes.
     expected: Option<u32>,
-    /// Whether one of them ends `wait_for_all` for this node.
+    /// Whether one of them has stopped waiting for all nodes (`wait_for_all`), which ends this node's wait too.
     ends_wait: bool,
 }
 
@@ -81,8 +81,9 @@ impl Counter {
     fn wins_tie(&self, state: &LocalState, total: u32, with_corosync: bool) -> bool {
         let Some(tie_breaker) = &state.settings.tie_breaker else { return false };
         let (nodes, members, expected) = (&state.nodes, &state.view.members, state.nodes.me().expected);
-        // With an odd total, half is rounded down, so the members of the previous ring that are now absent may be a
-        // majority. corosync checks only how many they are; evensong also checks their votes.
+        // If the expected votes are odd, `expected / 2` is less than half. The members of the previous ring that are
+        // now absent may then be a majority, and this ring must not win. corosync checks only how many they are;
+        // evensong also checks their votes.
         let absent = self.previous.iter().filter(|node| !members.contains(node)).filter_map(|node| nodes.get(*node));
         let absent = absent.fold(0_u32, |votes, voter| votes.saturating_add(voter.votes));
         let absent = absent.max(self.previous.len().saturating_sub(members.len()) as u32);
@@ -92,17 +93,19 @@ impl Counter {
         // Whether a node is a member whose votes count.
         let votes = |node| nodes.members().any(|voter| voter.node == node);
         // A listed node may be running elsewhere if it was in the last quorate ring. corosync looks at the previous
-        // ring instead, quorate or not. In a ring with corosync, this node must deny quorum whenever corosync does.
+        // ring instead, quorate or not. In a ring with corosync, this node must deny quorum whenever corosync does, so
+        // it checks both rings.
         let may_run = |node| self.last_quorate.contains(node) || with_corosync && self.previous.contains(node);
         match tie_breaker {
             TieBreaker::Lowest => state.id_range.is_some_and(|(lowest, _)| votes(lowest)),
             TieBreaker::Highest => state.id_range.is_some_and(|(_, highest)| votes(highest)),
             TieBreaker::Nodes(list) => match list.iter().position(|node| members.contains(node)) {
                 // After a restart, this node remembers no quorate ring. It can then rule out a second quorate ring only
-                // if its own ring has exactly half of the votes and the first listed node. corosync does not check
-                // this, so in a ring with corosync the check is skipped to reach the same verdict.
+                // if its own ring has exactly half of the votes and contains the first listed node. corosync does not
+                // check this, so in a ring with corosync the check is skipped to reach the same verdict.
                 Some(first) if state.id_range.is_none() && !with_corosync => first == 0 && expected.is_multiple_of(2),
-                // The first listed member decides, unless an earlier node may be running elsewhere.
+                // The ring wins through its first listed member, unless a node that comes earlier in the list may be
+                // running elsewhere.
                 Some(first) => !list[..first].iter().any(may_run),
                 None => false,
             },
@@ -211,7 +214,7 @@ mod tests {
     use crate::config::NodeConfig;
 
     #[test]
-    fn beside_corosync_an_earlier_listed_node_in_either_remembered_ring_denies_the_tie() {
+    fn with_corosync_the_tie_is_lost_if_a_remembered_ring_has_an_earlier_listed_node() {
         let mut state = LocalState::new(&NodeConfig::default());
         state.settings.tie_breaker = Some(TieBreaker::Nodes(vec![NodeId(5), NodeId(2)]));
         state.view.members = [1, 2, 3].map(NodeId).to_vec();

@@ -18,9 +18,9 @@ const WARM: u32 = 256 * 1024;
 /// The reused part while wake-ups are coalesced, which lets more events accumulate.
 const WARM_STREAM: u32 = 1 << 20;
 /// With several nodes, writing wraps early to the start of the ring buffer only if `free` bytes are free there and at
-/// most `unread` bytes are unread. The space is for the messages of the token visits that still arrive after flow
-/// control has begun to slow down the senders. The price is that a new connection is slower at first, because of page
-/// faults.
+/// most `unread` bytes are unread. The free space takes the messages that still arrive in the token visits after flow
+/// control has begun to slow down the senders. Using this much of the buffer makes a new connection slower at first,
+/// because of page faults.
 const WARM_MULTI_NODE: Return = Return { free: 6_000_000, unread: 2_000_000 };
 
 /// Events of one client.
@@ -55,7 +55,8 @@ impl EventQueue {
     }
 
     /// On a single node, widens the reused part (see `WARM`) for the events that accumulate while a wake-up is held.
-    /// With many senders the quota is small, and the part stays at `WARM`.
+    /// The part grows to at most an eighth of the quota. With many senders the quota is small, so the part stays at
+    /// `WARM`.
     pub fn expect_stream(&mut self) {
         if !self.multi_node {
             self.producer.set_return(Return::within((self.quota / 8).clamp(WARM, WARM_STREAM)));
@@ -154,8 +155,8 @@ impl EventQueue {
         })
     }
 
-    /// Publishes the written events. A backlog is announced before them and withdrawn after them, so a client that
-    /// sees neither events nor a backlog has read everything.
+    /// Publishes the written events. The flag that tells the client of a backlog is set before the events are
+    /// published, or cleared after they are. So a client that sees neither events nor that flag has read everything.
     pub fn publish(&mut self, memory: &Memory, backlog: BacklogState) {
         let control = Control(memory);
         let changed = std::mem::replace(&mut self.backlog, backlog) != backlog;

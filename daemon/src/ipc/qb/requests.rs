@@ -17,8 +17,8 @@ use crate::ipc::shared::{intact, ZeroCopyBuffers};
 
 /// The maximum number of unanswered calls of one client.
 const CALLS_MAX: usize = 64;
-/// A zero-copy send is a call, during which the client may be unable to read. If flow control blocks it for this long,
-/// it returns `CS_ERR_TRY_AGAIN`.
+/// A zero-copy send is a call, and the client may be unable to read its events until that call returns. So if flow
+/// control blocks the send for this long, the daemon answers it with `CS_ERR_TRY_AGAIN`.
 const ZERO_COPY_WAIT: Duration = Duration::from_millis(100);
 
 /// The request that was peeked and is not consumed yet.
@@ -53,8 +53,8 @@ impl RequestQueue {
         RequestQueue { ring, codec, responses, uid, buffers, current: None, calls, answered: false, arguments }
     }
 
-    /// Decodes the oldest request. One that does not concern the node is answered here and yields `None`, as is a
-    /// zero-copy send that is invalid or has waited for `ZERO_COPY_WAIT`.
+    /// Decodes the oldest request. This function answers two kinds of request itself, and then returns `None`: a
+    /// request that does not concern the node, and a zero-copy send that is invalid or has waited for `ZERO_COPY_WAIT`.
     #[inline]
     pub fn peek(&mut self) -> Result<Option<Incoming>, Fault> {
         let Some(chunk) = self.ring.peek()? else { return Ok(None) };
@@ -134,8 +134,8 @@ impl RequestQueue {
         let Some(response) = response else { return Ok(()) };
         let mut message = Message::default();
         self.codec.encode(&mut message, response, reply);
-        // This fails if the header file of the ring buffer was truncated. The client would never see a response
-        // published there, and would wait forever.
+        // `unread` is called only as a check: it fails if the file with the ring buffer's header was truncated. Without
+        // the check, the client would never see the response, and would wait forever.
         self.responses.unread()?;
         self.answered = self.responses.push(&message, &[])?;
         self.answered.then_some(()).ok_or_else(|| Fault::invalid("it does not read its responses"))

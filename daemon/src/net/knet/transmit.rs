@@ -22,7 +22,8 @@ use crate::net::port::{Destination, Port};
 use crate::net::sender::Sender;
 use crate::net::Stats;
 
-/// The default of `totem.threads`. Workers help only while the sender has a free CPU and encryption limits the rate.
+/// The default of `totem.threads`. It starts no send workers, because they help only while the sending node has a free
+/// CPU and encryption limits its rate.
 const DEFAULT_THREADS: u32 = 0;
 
 /// A send that the kernel did not take at once. `errors` counts the lost packets, and `retries` is 1 if packets were
@@ -155,8 +156,8 @@ impl Egress {
             sender.send(to, runs, stats);
             if sender.has_queued() {
                 retries = 1;
-                // Fails if the socket is in the epoll set already. After any other failure, the next send tries again,
-                // at the latest with the next ping.
+                // This fails harmlessly if the socket is in the epoll set already. After any other failure, the next
+                // send on this link adds the socket again; the next ping is such a send.
                 let _watched = self.epoll.add(&*sender, EpollEvent::new(EpollFlags::EPOLLOUT, 0));
             }
         } else {

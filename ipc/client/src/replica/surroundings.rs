@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use crate::{Change, Daemon, Error, Group, Map, Quorum, Result, Value, Watch};
 
-/// How long `refresh` waits for the daemon. It is short, because the replica's thread must also fail the calls whose
-/// time is up, even if the daemon is frozen.
+/// How long `refresh` waits for the daemon. It is short, because `refresh` blocks the replica's thread, which must go
+/// on failing the calls that time out even if the daemon is frozen.
 const REFRESH_TIMEOUT: Duration = Duration::from_millis(200);
 const REFRESH_RETRY: Duration = Duration::from_secs(1);
 
@@ -75,7 +75,8 @@ impl Surroundings {
         Ok(self.refresh_at.is_none())
     }
 
-    /// Makes the next `refresh` reread the size, which can also change in cmap without a reload.
+    /// Makes `refresh` reread the size: on its next call, or at the time of a retry that is already scheduled. This is
+    /// needed because the size can also change in cmap without a reload.
     pub fn invalidate(&mut self, now: Instant) {
         self.refresh_at.get_or_insert(now);
     }

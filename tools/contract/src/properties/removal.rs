@@ -17,12 +17,13 @@ const FREE_STALLS: usize = 2;
 /// this limit in proportion.
 const STALLING_LIMIT: Duration = Duration::from_secs(90);
 
-/// Checks that no member stalls the ring for too long. Only the comparison with corosync can show whether a removal was
-/// needless.
+/// Checks that no member stalls the ring for too long. This function does not look for needless removals, because only
+/// a comparison with corosync can show them.
 pub fn check(run: &Run<'_>) -> Option<String> {
     let limit = run.cluster.scaled(STALLING_LIMIT).max(STALLING_LIMIT);
     for (witness, node) in run.cluster.all().pairs().filter(|(witness, node)| witness != node) {
-        // On a very slow ring every rotation is a stall, so count only stalls near a fault of this node.
+        // On a very slow ring every rotation is a stall, so count only the stalls that a current or recent fault of
+        // `node` can have caused.
         let mut stalls = run.stalls(witness);
         stalls.retain(|stall| run.causes(stall).involve(node));
         let periods = stalls.iter().map(|stall| stall.start..stall.start + limit);
@@ -46,7 +47,7 @@ pub fn check(run: &Run<'_>) -> Option<String> {
 }
 
 /// Whether `witness` keeps `node` in its ring throughout the period, although `node` accounts for all faults of that
-/// period and the other members are a majority.
+/// period and the other members are a majority. If the fault is a bad link, either of its ends accounts for it.
 fn is_kept_and_to_blame(run: &Run<'_>, witness: usize, node: usize, period: &Period) -> bool {
     let Some(view) = run.view_at(witness, period.start).filter(|view| view.members.contains(node)) else {
         return false;
@@ -77,8 +78,8 @@ pub fn has_used_up_budget(run: &Run<'_>, node: usize, time: Duration) -> bool {
 }
 
 /// Whether the failure timeout is shorter than corosync's, and the node recently had a fault that lasted at least half
-/// of it. Half is enough because the manual tells operators to choose twice the longest silence that they want to
-/// survive.
+/// of it. Such a fault justifies a removal, because the manual tells operators to set the timeout to twice the longest
+/// silence that a node is to survive.
 pub fn has_met_short_timeout(run: &Run<'_>, node: usize, time: Duration) -> bool {
     let failure = run.cluster.failure();
     let recently = time.saturating_sub(2 * failure + super::GAP_MARGIN)..time;
