@@ -51,7 +51,8 @@ fn text_output_has_the_classic_format() {
 }
 
 /// Each generation of evsbench first prints the results of its setup calls and a configuration change. The oldest
-/// prints nodes by address, later ones by id. Those of openais also leave a group.
+/// generation prints nodes by address, and later generations print them by id. The generations of openais also leave a
+/// group.
 #[test]
 fn the_evsbench_of_each_generation_prints_its_classic_header() {
     let daemon = Daemon::start();

@@ -104,7 +104,7 @@ static void exhaustion(void)
 	assert(is_filled(first, 0) && cpg_zcb_free(handle, second) == CS_OK && allocate() == second);
 }
 
-/* Parent and child each free a buffer that the other goes on using, which must not affect the other. */
+/* Parent and child each free a buffer that the other goes on using. The other process must find that buffer intact. */
 static void forked(void)
 {
 	char *parents = allocate(), *childs = allocate(), byte;

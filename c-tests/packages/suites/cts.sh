@@ -1,13 +1,14 @@
-# Runs each test of Pacemaker's cts-lab once, with its resources and with fencing. cts-lab runs on node4 and tests nodes
-# 1 to 3. DAEMON=corosync runs it on corosync for comparison. CTS_ARGS selects other tests, as in '--choose Restart'.
+# Runs each test of Pacemaker's cts-lab once, with the resources that cts-lab creates and with fencing. cts-lab runs on
+# node4 and tests nodes 1 to 3. DAEMON=corosync runs it on corosync for comparison. CTS_ARGS selects other tests, as in
+# '--choose Restart'.
 
 nodes=(node1 node2 node3)
 daemon=${DAEMON:-evensong}
 
 step "three nodes on $daemon"
 ssh-keygen -q -N '' -t ed25519 -f "$scratch/share/key"
-# Four tests restart a member as a remote node. Debian's pacemaker-remote conflicts with pacemaker, so it is only
-# unpacked, not installed.
+# Four tests restart a member as a remote node. Debian's pacemaker-remote conflicts with pacemaker, so the loop below
+# only unpacks that package and does not install it.
 for node in "${nodes[@]}" node4; do
 	create "$node" cluster
 	install_fence_agent "$node" fence_container

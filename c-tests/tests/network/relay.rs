@@ -25,8 +25,8 @@ fn sender_over_successor(cluster: &mut Cluster, count: u64) -> f64 {
     sender / successor
 }
 
-/// This test is timed because the sender decides whether to relay from the rates that it measures, and those depend on
-/// the other load of the host.
+/// This is a `timed_` test, because its result depends on the other load of the host: that load affects the rates that
+/// the sender measures, and the sender uses those rates to decide whether to relay.
 #[test]
 fn timed_a_sender_behind_a_slow_link_sends_one_copy() {
     c_tests::timed(Duration::from_millis(100), || {
@@ -55,7 +55,7 @@ fn relays(cluster: &Cluster) -> bool {
 }
 
 #[test]
-fn the_members_behind_a_killed_one_recover_what_it_did_not_relay() {
+fn the_successors_of_a_killed_member_recover_the_frames_that_it_did_not_relay() {
     let Some(mut cluster) = shaped(&[Evensong; 5], Config::default().knet()) else { return };
     cluster.group.talk(&[1], 120, SIZE);
     cluster.wait_until("relaying", |cluster| relays(cluster));

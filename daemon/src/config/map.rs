@@ -57,7 +57,7 @@ pub fn keys(root: &Section, facts: &Facts<'_>, problems: &mut Problems) -> Keys 
     writer.keys
 }
 
-/// A reload deletes the keys with these prefixes that the new file does not set.
+/// A reload deletes a key with one of these prefixes if the new file does not set that key.
 const DELETED_ON_RELOAD: [&str; 7] =
     ["logging.", "totem.", "nodelist.", "quorum.", "uidgid.config.", "nozzle.", "evensong."];
 
@@ -172,8 +172,9 @@ fn last<'a>(section: &'a Section, key: &str) -> Option<&'a Entry> {
     section.entries.iter().rfind(|entry| entry.key == key && !entry.value.is_empty())
 }
 
-/// The cmap value of an entry in the section `path`, with the type of its key. Returns `None` for the cluster key, for
-/// empty free text, and if a numeric key's value is not a number of that type.
+/// The cmap value of an entry in the section `path`, with the type of its key. Returns `None` for the cluster's secret
+/// (`totem.key`), for an empty value of a text key, and for a value of a numeric key that is not a number of the key's
+/// type.
 pub fn value(path: &str, entry: &Entry) -> Option<Value> {
     let text = || Some(Value::text(entry.value.clone()));
     let number = parse_int(&entry.value);

@@ -1,9 +1,9 @@
 //! Detects scheduling pauses: the process was stopped, or starved of CPU.
 //!
-//! A node that pauses for the token timeout makes the ring lose its token. As in corosync, the loop runs at least every
-//! third of that timeout, and a gap between iterations of more than 80 % of the timeout counts as a pause. Measuring
+//! A node that pauses for the token timeout makes the ring lose its token. As in corosync, the loop sleeps for at most
+//! a third of that timeout, and a gap between iterations of more than 80 % of the timeout counts as a pause. Measuring
 //! how late timers fire would miss pauses, because a node that waits for the token may have no timer other than the
-//! token timeout itself.
+//! token timeout itself. A pause that ends before that timeout would then make no timer late.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -58,11 +58,12 @@ impl<S: Environment> EventLoop<S> {
         self.node.map().get("runtime.config.totem.token").and_then(Value::as_u64).map(Duration::from_millis)
     }
 
-    /// Plans a sleep: returns the longest one that cannot be mistaken for a pause.
+    /// Returns how long the loop may sleep: a third of the token timeout, which cannot be mistaken for a pause.
     pub(super) fn longest_sleep(&mut self) -> Option<Duration> {
         let (previous, _) = self.delays.previous?;
         let longest = self.token_timeout()? / 3;
-        // The planned length is stored, because a reload may shorten the token timeout before the next iteration.
+        // A reload may shorten the token timeout before the next iteration, and this sleep could then look like a
+        // pause. So its planned length is stored for `Delays::gap`.
         self.delays.previous = Some((previous, longest));
         Some(longest)
     }
@@ -99,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_is_the_first_and_ten_are_kept() {
+    fn the_ten_latest_pauses_are_kept_newest_first() {
         let mut delays = Delays::default();
         (0..12).for_each(|ended| delays.add(Pause { ended, length: NO_PAUSE }));
         assert!(delays.pauses.iter().map(|pause| pause.ended).eq((2..12).rev()));

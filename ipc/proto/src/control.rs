@@ -1,9 +1,9 @@
 //! Requests, answers and events of the control services: all services except cpg and evs.
 //!
-//! All their requests are synchronous, except for `saf::Request::Publish`. The number of a request or an event is the
-//! kind of its record, whose high byte is the service's number; the answer to a request starts with its own number, 16
-//! bits. Each service declares its requests, answers and events in a file beside this one (see `coded.rs` for the
-//! layout).
+//! All their requests are synchronous, except for `saf::Request::Publish`. Each request, answer and event has a 16-bit
+//! number. A request or an event carries it as the kind of its record, and the high byte of that kind is the service's
+//! number. An answer carries its number in its first two bytes. Each service declares its requests, answers and events
+//! in a file beside this one (see `coded.rs` for the layout).
 
 use super::coded::Coded;
 #[cfg(feature = "test-service")]

@@ -2,8 +2,9 @@
 //!
 //! The client may reuse the buffer as soon as the send call returns, so it offers the buffer and waits. Either the
 //! daemon claims the offer, copies the message and completes the offer, or the client withdraws the offer first and
-//! sends a copy. So a call never waits for flow control, and the message is sent exactly once. A connection has one
-//! offer at a time; a withdrawn offer lasts until the daemon has skipped its request.
+//! sends a copy. The client withdraws an offer that is not claimed soon, so the call never waits for flow control. Only
+//! one of claim and withdrawal can succeed, so the message is sent exactly once. A connection has one offer at a time;
+//! a withdrawn offer lasts until the daemon has skipped its request.
 
 #[cfg(loom)]
 use loom::sync::atomic::{AtomicU32, Ordering};
@@ -62,7 +63,8 @@ impl Offer<'_> {
         claimed
     }
 
-    /// Daemon: returns a claimed buffer. True if the client has announced in `waiting` that it must be woken.
+    /// Daemon: gives a claimed buffer back to the client. True if the client has announced in `waiting` that it must be
+    /// woken.
     pub fn complete(self, waiting: &AtomicU32) -> bool {
         self.change(CLAIMED, COMPLETE) && signal::must_wake(waiting)
     }

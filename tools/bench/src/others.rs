@@ -63,7 +63,7 @@ fn busy_ticks() -> f64 {
 fn own_ticks(pids: &[u32]) -> f64 {
     let of = |pid: &str, fields: &[usize]| {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-        // Count fields from the end of the process name, which may contain spaces and parentheses.
+        // The process name may contain spaces and parentheses, so the fields are numbered from 0 after that name.
         let rest = stat.rfind(')').and_then(|end| stat.get(end + 2..)).unwrap_or_default();
         let values: Vec<&str> = rest.split(' ').collect();
         fields.iter().filter_map(|at| values.get(*at)?.parse::<f64>().ok()).sum::<f64>()

@@ -8,7 +8,7 @@ use evensong_contract::known;
 /// The exit codes of a broken invariant and of a run that did not settle.
 const FAULTS: [Option<i32>; 2] = [Some(10), Some(11)];
 
-/// Runs every second line from `first` on, so that two tests share the work.
+/// Runs every other line of `seeds.txt`, starting at index `first`, so that two tests share the work.
 fn run_lines(first: usize) {
     let lines = include_str!("../seeds.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     let lines = Vec::from_iter(lines.skip(first).step_by(2));

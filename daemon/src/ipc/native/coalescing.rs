@@ -5,8 +5,8 @@
 
 use std::time::{Duration, Instant};
 
-/// The deliveries since the last wake-up count as a stream once they reach this many messages, or this many bytes in at
-/// least two messages.
+/// The deliveries since the last wake-up count as a stream once there are `messages` of them, or once there are at
+/// least two and they total `bytes`.
 const STREAM: Volume = Volume { messages: 16, bytes: 32 * 1024 };
 /// A held wake-up is sent once this many further bytes have been delivered.
 const HOLD_BYTES: u64 = 400 * 1024;
@@ -105,7 +105,8 @@ mod tests {
                 coalescing.is_due(start + Duration::from_micros(5 * poll))
             })
         };
-        // The second poll shows a pause, four messages of 100 KiB reach `HOLD_BYTES`, and 200 polls reach `HOLD_TIME`.
+        // Without messages, the second poll shows a pause. With 100 KiB per poll, the fourth reaches `HOLD_BYTES`. With
+        // one byte per poll, the 200th reaches `HOLD_TIME`.
         assert_eq!([(0, 0), (1, 100 * 1024), (1, 1)].map(polls), [Some(2), Some(4), Some(200)]);
     }
 }

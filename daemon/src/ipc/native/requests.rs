@@ -18,15 +18,16 @@ use crate::ipc::burst;
 use crate::ipc::connection::{Buffer, Incoming};
 use crate::ipc::fault::Fault;
 
-/// Most unanswered synchronous requests of one client.
+/// The maximum number of unanswered synchronous requests of one client.
 const CALLS_MAX: usize = 64;
-/// Most messages in a burst.
+/// The maximum number of messages in a burst.
 const BURST_MESSAGES: usize = 256;
-/// Most bytes of a burst, which stays in the L1 cache while it is copied to each recipient.
+/// The maximum size of a burst, in bytes. A burst of this size stays in the L1 cache while it is copied to each
+/// recipient.
 const BURST_BYTES: u32 = 16 * 1024;
 const _: () = assert!(BURST_BYTES >= record_size(LOAN_LEAST), "a burst is never empty");
 const _: () = assert!(burst::HEADER == record_size(0) && burst::stride(1) == record_size(1), "the layouts agree");
-/// Capacity of the argument buffer that is kept between requests.
+/// The capacity to which `scratch` shrinks after each batch of requests.
 const ARGUMENTS_KEPT: usize = 4096;
 
 impl Buffer for Memory {

@@ -3,7 +3,7 @@
 //! In this module a *frame* is one IPC request, reply or event, not a Totem frame. All releases have the same kind of
 //! frames (`codec`), which `session` translates to and from the node's types. From openais 0.80.6 they travel through
 //! shared memory (`shm`). In earlier releases, a client has two sockets, one for synchronous calls and one for events:
-//! `handshake` pairs them, `channel` buffers one of them, and `connection` offers the pair to the IPC server.
+//! `handshake` pairs them, `channel` buffers the data of a socket, and `connection` offers the pair to the IPC server.
 
 mod channel;
 mod codec;

@@ -1,7 +1,7 @@
 //! A socket that carries one byte per event, in the epoll set that the event loop polls for its connection.
 //!
 //! The client does not report free space. But the kernel signals writability whenever the client has read all bytes of
-//! one `send`, so edge-triggered polling follows its progress.
+//! one `send`, so edge-triggered polling for `EPOLLOUT` tells the daemon when the client makes progress.
 
 use std::io::{self, ErrorKind};
 use std::os::unix::net::UnixStream;
@@ -12,7 +12,8 @@ use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFl
 
 use super::{send, INPUT};
 
-/// The maximum number of bytes per `send`, so that space is reported before the event ring buffer runs empty.
+/// The maximum number of bytes per `send`. The kernel reports progress only when a whole `send` has been read, so this
+/// limit lets the daemon learn of free space before the client has emptied the event ring buffer.
 const SEND_MAX: usize = 512;
 
 /// The socket, its epoll set, and a timer that is created on first use.
@@ -64,8 +65,9 @@ impl EventSocket {
         self.watch(EpollFlags::EPOLLOUT, true);
     }
 
-    /// Called after readiness was handled. `EPOLLOUT` stays registered for one more round, because the server usually
-    /// asks for space again, and a new registration would make the descriptor ready at once.
+    /// Called after readiness was handled. After a `notify_on_space`, `EPOLLOUT` stays registered through one call of
+    /// this function. The server usually asks for space again, and registering `EPOLLOUT` afresh would make the
+    /// descriptor ready at once, even if the client had read nothing.
     pub fn rearm(&mut self) {
         let wanted = std::mem::take(&mut self.wants_space);
         self.watch(EpollFlags::EPOLLOUT, wanted || self.owed > 0);

@@ -1,5 +1,5 @@
-//! Helpers that the openais and libqb protocols share. Their clients control the shared memory and files, and can name,
-//! overwrite and truncate them, so every access is checked.
+//! Helpers that the openais and libqb protocols share. The clients of those protocols control the shared memory and its
+//! files: they can choose the files' names, overwrite them and truncate them. So the daemon checks every access.
 
 mod event_socket;
 mod file;

@@ -34,7 +34,7 @@ pub struct Timeouts {
     pub token: u64,
     /// The interval of status frames.
     pub tick: u64,
-    /// The guard time *G*, which an isolated node gets to give up quorum before the others may remove it.
+    /// The guard time *G*: the time that an isolated node has for giving up quorum before the others may remove it.
     pub guard: u64,
 }
 
@@ -75,7 +75,7 @@ impl Timeouts {
 pub struct Membership {
     tolerated: Tolerated,
     minority: Option<MinorityFirst>,
-    /// The index of the configuration from which on every configuration must have all nodes.
+    /// Every configuration with this index or a higher one must contain all nodes.
     complete_from: Option<usize>,
     /// Checks that the healthy nodes stay together.
     pub containment: Option<Containment>,

@@ -15,7 +15,7 @@ fn is_numbered(key: u64) -> bool {
 
 impl Checker {
     /// Checks the partitions of a regular configuration, at the end of the run. Only the first segment of each channel
-    /// is compared.
+    /// is compared; `config::Channel` explains segments.
     pub(super) fn check_parts(&self, config: usize) -> Checked {
         let regular = &self.configs[config];
         let went = regular.visits.iter().filter_map(|visit| match visit.next {
@@ -82,8 +82,8 @@ impl Checker {
         Ok(())
     }
 
-    /// Checks causal order: a message in a transitional configuration must follow all messages that its sender had
-    /// delivered before sending it.
+    /// Checks causal order: before a message is delivered in a transitional configuration, all messages that its sender
+    /// had received before sending it must have been delivered.
     pub(super) fn check_causes(&self, config: usize, regular: usize, channel: usize, key: u64) -> Checked {
         let (sent_in, after) = self.messages[key as usize].after;
         let Some(left) = self.configs[regular].left_at.get(&(config, channel)) else { return Ok(()) };

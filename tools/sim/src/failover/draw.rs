@@ -23,8 +23,8 @@ pub fn options(nodes: usize, failure_timeout: Option<u32>) -> Options {
     Options { quorum: Rule::Majority, fault_time: 0, ..options }
 }
 
-/// The options of a run of [`Profile::Failover`]. Most rings are small and have a short token timeout, so that a seed
-/// takes few events.
+/// The options of a run of [`Profile::Failover`]. Most rings are small and have a short token timeout, so that a run
+/// has few events to simulate.
 pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
     let rng = &mut Rng::new(seed, 31);
     let drawn = if rng.one_in(50) { rng.between(7, 16) as usize } else { rng.pick(&[3, 3, 3, 3, 3, 4, 4, 5, 5, 6]) };
@@ -54,7 +54,7 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
 }
 
 /// The options of a run of [`Profile::Large`]. The number of events grows with the square of the node count, so most
-/// rings have 64 to 72 nodes.
+/// rings are kept to 64 to 72 nodes, the low end of the range.
 pub(crate) fn draw_large(seed: u64, nodes: Option<usize>) -> Options {
     let rng = &mut Rng::new(seed, 34);
     let (least, most) = rng.pick(&[[(64, 72); 16].as_slice(), &[(64, 128); 3], &[(128, 256)]].concat());

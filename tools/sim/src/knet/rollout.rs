@@ -12,7 +12,7 @@ use crate::rng::Rng;
 use crate::submission::Requests;
 use crate::world::World;
 
-/// The connection of `corosync-cfgtool -R`. It does not wait for its reply.
+/// The connection of `corosync-cfgtool -R`. The simulated tool disconnects without waiting for its reply.
 const CFGTOOL: ClientId = ClientId(u32::MAX - 1);
 
 /// A step of a rollout on one host.
@@ -101,7 +101,7 @@ impl Rollout {
         world.queue.push(at, Event::Key { host, event: KeyEvent::Read(world.hosts[host].life) });
     }
 
-    /// Carries out a step. A rollout continues after the faults have ended.
+    /// Carries out a step of a rollout, even if the run's period of faults has ended.
     pub fn run(world: &mut World, host: usize, event: KeyEvent) {
         let Some(knet) = &mut world.knet else { return };
         match event {

@@ -81,8 +81,9 @@ fn a_status_without_a_valid_echo_removes_nobody() {
             inject(&mut cluster, to, &StatusFrame { incarnation, body, ..real.clone() });
         }
     }
-    // Real status frames must still be accepted afterwards. So while the token is lost, no node may be logged as
-    // failed, which would put "(node N: cause)" into the line.
+    // Real status frames must still be accepted afterwards. While the token is lost, only those frames show that the
+    // nodes are alive, so a node whose frames were rejected would be logged as failed. Such a log line contains
+    // "(node N: cause)".
     cluster.filtered = Some(FrameType::Token);
     cluster.run(2 * TIMEOUT_MS);
     assert!(!cluster.logs.iter().any(|(_, line)| line.contains("(node ")), "{:?}", cluster.logs);
@@ -93,7 +94,8 @@ fn replayed_frames_extend_neither_a_promise_nor_a_lease() {
     let (mut cluster, frames) = formed();
     cluster.cut = vec![(1, 3), (2, 3)];
     let stalled = StatusFrame { to: NodeId(0), ring: RingId::default(), body: Body::Stalled, ..frames[0].1.clone() };
-    // A silent node is removed within the failure timeout plus 0.5 s, depending on where the token was held.
+    // A silent node is removed within the failure timeout plus 0.5 s. The exact time depends on where the token was
+    // held.
     for _ in 0..(TIMEOUT_MS + 500) / 100 {
         frames.iter().for_each(|(to, frame)| inject(&mut cluster, *to, frame));
         inject(&mut cluster, 1, &stalled);
