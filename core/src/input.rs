@@ -109,8 +109,8 @@ pub enum Input {
 /// The state of a client's unread events, as the caller of the node measures it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReaderLevel {
-    /// Whether the client is behind: its unread events have outgrown its event queue or, with several nodes, the CPU
-    /// cache.
+    /// Whether the client is behind: its unread events no longer fit into its event queue. With several nodes, it is
+    /// also behind if they exceed a fixed size that stands for the CPU cache.
     pub behind: bool,
     /// Bytes that the client has read since it connected.
     pub read: u64,
@@ -118,8 +118,8 @@ pub struct ReaderLevel {
     pub backlog: u64,
     /// The part of the backlog that the client sent itself.
     pub own: u64,
-    /// The part of the backlog that is in fragmented messages. It does not count towards disconnection, because a
-    /// single such message may exceed the hard limit.
+    /// The part of the backlog that is in fragmented messages. It does not count towards the hard limit, at which the
+    /// client is disconnected, because a single such message may exceed that limit.
     pub fragmented: u64,
     /// Bytes that the client has sent and that have not been delivered back to it yet.
     pub in_flight: u64,

@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 /*
- * The number of messages that the parent queues. It is more than the daemon can process before it notices the child's
- * exit, which takes the daemon two polls of its descriptors.
+ * The number of messages that the parent queues. The daemon needs two polls of its descriptors to notice the child's
+ * exit, and cannot process this many messages in that time.
  */
 #define MESSAGES 25000
 

@@ -6,7 +6,7 @@ use crate::time::{Instant, Span};
 /// A stream exceeds the rate only if the bucket needs longer than this to run empty, so that a single read or message
 /// does not count.
 const LEAD: Span = Span::from_millis(5);
-/// A stream still counts as fast for up to this long after it stops, which covers a process that is waiting for a CPU.
+/// A stream still counts as fast for up to this long after it stops, because its process may only be waiting for a CPU.
 const MEMORY: Span = Span::from_millis(20);
 
 /// A rate to compare with.

@@ -33,7 +33,8 @@ const PROBE_REPLY: u8 = 0x84;
 pub enum Rejected {
     /// Shorter than its header, or data without a payload.
     Truncated,
-    /// Unknown version or type, or a packet under a session key that is not data from the owner of that key.
+    /// The version or type is unknown. Or a session key has sealed the packet, although it is not a data packet from
+    /// the node that owns that key.
     Format,
     /// Impossible fragment numbers or sizes.
     Fragment,

@@ -53,7 +53,8 @@ impl PidFile {
     fn try_claim(path: &Path) -> io::Result<Option<PidFile>> {
         // `drop` needs an absolute path, because the working directory changes later.
         let path = std::path::absolute(path)?;
-        // Not readable by others, as with corosync: a read lock on a stale file would prevent the start.
+        // As with corosync, other users may not read the file. Otherwise they could take a read lock on a stale file,
+        // and so keep the daemon from starting.
         let file = File::options()
             .write(true)
             .create(true)

@@ -53,8 +53,8 @@ impl Against {
     }
 }
 
-/// The C compiler, or with `cpp` the C++ compiler, with the options that the cc crate gives it for this target. Decoys
-/// hide the files of an installed corosync from it.
+/// The C compiler, or with `cpp` the C++ compiler, with the options that the cc crate gives it for this target. The
+/// compiler finds decoys (see `decoys.rs`) in place of the files of an installed corosync.
 pub fn compiler(cpp: bool) -> Command {
     // The result is cached: detecting the compiler takes six processes, which is more work than most compilations here.
     static TOOLS: [OnceLock<cc::Tool>; 2] = [OnceLock::new(), OnceLock::new()];

@@ -36,7 +36,7 @@ fn ask(node: &mut Node, count: u32, size: u32, now: Instant) -> (Vec<u32>, Vec<S
 }
 
 #[test]
-fn a_test_ends_with_a_line_in_the_log() {
+fn a_load_test_ends_with_its_result_in_the_log() {
     let (mut node, mut now) = (Node::new(NodeConfig::default()), Instant(1));
     feed(&mut node, Input::Start, now);
     feed(&mut node, Input::Connect { client: CLIENT, service: Service::Pload, pid: 1 }, now);

@@ -63,9 +63,10 @@ use crate::wire::service::Incoming;
 
 /// The maximum number of unfinished calls of a node.
 const CALLS_MAX: usize = 2 * saf::lck::LOCKS_MAX;
-/// The maximum size of the node's records that the ring has not delivered yet.
+/// The maximum total size, in bytes, of the node's records that the ring has not delivered yet.
 const UNDELIVERED_MAX: usize = 64 << 20;
-/// A batch of events is sent at this size, or else in the event loop's next iteration.
+/// A batch of events is sent when the next event would bring it to this size, and at the latest in the event loop's
+/// next iteration.
 const BATCH_BYTES: usize = 32 * 1024;
 /// Clients get event ids in blocks ("leases") of at most this size. A client's first blocks are small, so that
 /// short-lived publishers waste few of the node's ids.
@@ -186,8 +187,8 @@ impl Saf {
         self.engine.is_serving().then(|| (self.engine.replica.version.history, self.engine.replica.digest()))
     }
 
-    /// The fast path of [`Request::Publish`]. Appends the event to the open batch if it has the same publisher and
-    /// fits, and returns whether it did. This has no other effect.
+    /// The fast path of [`Request::Publish`]. Appends the event to the open batch if the batch is from the same
+    /// publisher and has space for it. Otherwise it changes nothing and returns false.
     #[inline]
     fn extend_batch(&mut self, client: ClientId, handle: u64, event: &[u8]) -> bool {
         let Batch { publisher, events } = &mut self.batch;

@@ -110,7 +110,8 @@ impl Votequorum {
         let unaided = basis / 2 + 1;
         let with_help = match settings.tie_breaker {
             _ if nodes.any_member(flag::DEVICE_WINS) => 0,
-            // With an odd total, the smaller half can win a tie only if it also has half of the current ring's votes.
+            // With an odd total, half of the votes, rounded down, counts as a tie. A later ring can win such a tie only
+            // if it also has at least half of the votes of the current ring.
             Some(_) => threshold.needed.min((basis / 2).max(present.total.div_ceil(2))),
             None => threshold.needed.min(unaided).saturating_sub(nodes.device_votes),
         };
@@ -173,8 +174,9 @@ impl Votequorum {
         }
         match *message {
             Message::ExtraInfo { node, ref info } if node == origin => {
-                // Messages of the synchronization overtake those queued before it, so this one may be outdated. If so,
-                // send the current information again.
+                // The messages that a node sends during synchronization overtake those that it had queued earlier, so
+                // this message may replace newer information. If it is this node's own and is outdated, send the
+                // current information again.
                 if node == context.config.node && info != state.device.extra_info() {
                     requests::send_extra_info(state, context);
                 }
@@ -301,7 +303,7 @@ impl ControlService for Votequorum {
     fn on_reconfigure(&mut self, context: &mut Context<'_>) {
         if self.enabled && self.state.options != context.config.quorum {
             self.state.options.clone_from(&context.config.quorum);
-            // During a reload of the file, `on_change` applies the options at its end.
+            // If the configuration file is being reloaded, `on_change` applies the options when the reload ends.
             if context.maps.config.get(RELOADING) != Some(&Value::U8(1)) {
                 self.state.reload(context);
             }
@@ -378,7 +380,8 @@ impl ControlService for Votequorum {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        // `last_man_standing` must not drop absent nodes before it is known whether the ring is quorate without them.
+        // The window cannot expire during synchronization: `last_man_standing` must not drop absent nodes before it is
+        // known whether the ring is quorate without them.
         let window = self.window_end.filter(|_| !self.state.view.synchronizing);
         [window, self.state.device.deadline()].into_iter().flatten().min()
     }

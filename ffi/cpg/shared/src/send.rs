@@ -38,7 +38,8 @@ pub(crate) unsafe fn mcast(connection: &Connection, number: u32, iov: *const lib
     unsafe { with_iovecs(iov, iov_len, send) }.err().unwrap_or(Status::Ok)
 }
 
-/// Sends a message in fragments. That may sleep, so thread cancellation must be disabled.
+/// Sends a message in fragments. That may sleep, which is a cancellation point, so this function disables thread
+/// cancellation through `guard`.
 #[cold]
 fn send_large(connection: &Connection, guarantee: Guarantee, message: &[IoSlice<'_>]) -> Result<(), Status> {
     to_result(guard(|| cpg::send(connection, guarantee, message).err().unwrap_or(Status::Ok)))

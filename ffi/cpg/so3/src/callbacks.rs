@@ -1,7 +1,7 @@
 //! The callbacks of `libcpg.so.3`.
 //!
-//! Until 22 April 2009, upstream's `cpg_callbacks_t` had a third member. No library with this soname called it, so this
-//! one does not read it.
+//! Until 22 April 2009, upstream's `cpg_callbacks_t` had a third member. No upstream library with this soname called
+//! that member, so evensong's library does not read it.
 
 use std::ffi::{c_int, c_void};
 use std::thread::LocalKey;

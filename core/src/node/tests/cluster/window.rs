@@ -37,6 +37,8 @@ fn the_announced_window_is_not_taken_for_a_fixed_one() {
     assert_eq!(node.shared.negotiation.features().adaptive_window, Some(3000));
 }
 
+/// A sender obeys a window limit in the token only if a member has set it. Feedback that no member renews disappears
+/// from the token.
 #[test]
 fn feedback_in_the_token_is_obeyed_and_then_withdrawn() {
     // The feedback consists of the token's fields `limit` and `light`. It claims to come from node 2, a member, or from

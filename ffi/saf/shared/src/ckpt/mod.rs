@@ -144,8 +144,9 @@ pub unsafe fn section_id<'a>(id: *const SaCkptSectionIdT) -> Result<&'a [u8]> {
     unsafe { input(id).and_then(|id| array(id.id, id.idLen.into())) }
 }
 
-/// Converts an expiration time. A negative time means "never", because openais reads it as unsigned. The value
-/// 0xffffffff also means "never", because openais's benchmarks pass it with that meaning.
+/// Converts an expiration time. A negative time means "never", because openais reads it as an unsigned number, which
+/// lies in the far future. The value 0xffffffff also means "never", because openais's benchmarks pass it with that
+/// meaning.
 fn expiry(time: SaTimeT) -> Expiry {
     match time {
         ..0 | 0xffff_ffff | SaTimeT::MAX => Expiry { time: SaTimeT::MAX, after: FOREVER },

@@ -107,7 +107,8 @@ impl Schedule {
         loop {
             let overdue = |clock: usize| self.clocks[clock].first().map(|(deadline, id)| (now[clock] - deadline, id));
             let Some((late, id)) = overdue(WALL).max(overdue(MONOTONIC)).filter(|(late, _)| *late >= 0) else {
-                // Rearm the timerfd. Otherwise it would stay readable if the clock was set back after it expired.
+                // Rearm the timerfd. If the wall clock was set back after the timerfd had expired, no timer is due, but
+                // the timerfd would stay readable.
                 self.clocks[WALL].arm();
                 return None;
             };
