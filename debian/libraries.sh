@@ -1,8 +1,9 @@
 #!/bin/sh
 # libraries.sh LIBDIR - move the libraries that corosync's packages also have to a directory of their own.
 #
-# Both sets are then installed side by side. The daemon's package puts that directory first in the dynamic linker's
-# search path, so programs always get libraries that can connect to the installed daemon.
+# evensong's and corosync's libraries can then be installed side by side. Only the package of evensong's daemon puts
+# that directory first in the dynamic linker's search path, so programs always get the libraries that can connect to the
+# installed daemon.
 set -eu
 cd debian/tmp
 libdir=$1

@@ -115,7 +115,8 @@ STEP(calls)
 	OK(saLckResourceUnlock(pending, LONG));
 
 	/*
-	 * The handle stays usable while a thread blocks in a lock call. The request cancelled above gets no callback.
+	 * The handle stays usable while a thread blocks in a lock call. The request with invocation 3, which the unlock
+	 * above has cancelled, gets no callback.
 	 */
 	pthread_t thread = spawn(reader, &other);
 	DISPATCH_UNTIL(Lck, service, signalled == 42);

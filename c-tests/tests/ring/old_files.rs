@@ -79,13 +79,16 @@ fn members_learn_each_others_ids_and_refuse_a_duplicate() {
     exercise(&lab);
 }
 
+/// The daemon refuses an old file that asks for the old encryption. After `evensong config upgrade` has converted the
+/// file, the nodes form an encrypted ring with corosync.
 #[test]
 fn a_refused_file_forms_an_encrypted_ring_with_corosync_after_the_upgrade() {
     let Some(lab) = Lab::new(3).filter(|_| Engine::Corosync.is_available()) else { return };
     for node in lab.nodes() {
         node.write("/etc/corosync/authkey", [7; 128]);
         node.shell("chmod 400 /etc/corosync/authkey");
-        // The file does not set `secauth`, which was on by default in those releases, so it asks for their encryption.
+        // The file does not set `secauth`. That option was on by default in openais and corosync 1, so the file asks
+        // for the encryption of those releases.
         node.write("/run/old.conf", old_file("transport: udpu", &members()));
         let (code, text) = run(node, "evensongd -f -c /run/old.conf");
         assert!(code == Some(8) && text.contains("evensong config upgrade"), "{text}");

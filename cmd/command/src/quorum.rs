@@ -135,7 +135,7 @@ impl Cluster {
         self.names.get(&node).map(String::as_str)
     }
 
-    /// The addresses of a node, one for each link whose address is resolved. The error is a `cs_error_t`.
+    /// The addresses of a node, one for each link whose address is resolved.
     pub fn addresses(&self, node: u32) -> Result<Vec<IpAddr>, Status> {
         match self.cfg.ask(cfg::Request::Addresses { node: NodeId(node) })? {
             Some(ControlAnswer::Cfg(cfg::Answer::Addresses { addresses })) => Ok(addresses),

@@ -57,7 +57,7 @@ pub struct Standing {
     pub probation: Span,
 }
 
-/// The time in which the protocol replaces a ring with a failed member.
+/// The time that the protocol needs to form a new ring after a member has failed.
 pub fn recovery_time(config: &TotemConfig) -> Span {
     Span(config.token.0.saturating_add(config.consensus.0))
 }

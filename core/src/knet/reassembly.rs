@@ -5,7 +5,8 @@ use super::wire::{Data, Rejected};
 use super::FRAME_MAX;
 use crate::time::{Instant, Span};
 
-/// Incomplete frames kept per peer. Senders keep the fragments of a frame together, so few are ever needed.
+/// The maximum number of incomplete frames per peer. A peer sends the fragments of a frame consecutively, so few frames
+/// are incomplete at a time.
 const PARTIALS_MAX: usize = 16;
 /// The maximum number of bytes in the incomplete frames of one peer.
 pub const REASSEMBLY_MAX: usize = PARTIALS_MAX * FRAME_MAX;
@@ -100,8 +101,8 @@ impl PartialFrames {
         Ok(Some(body))
     }
 
-    /// Drops the incomplete frames that have timed out or whose sequence number is no longer recent, before that number
-    /// is used again.
+    /// Drops the incomplete frames that have timed out. It also drops those whose sequence number is no longer recent,
+    /// because a later frame will reuse that number.
     pub fn expire(&mut self, now: Instant, is_recent: impl Fn(u16) -> bool) {
         self.0.retain(|partial| is_recent(partial.header.seq) && now.since(partial.updated) < TIMEOUT);
     }

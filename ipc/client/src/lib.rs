@@ -38,8 +38,8 @@
 //! # When the daemon goes away
 //!
 //! After the daemon has stopped or restarted, each handle returns its remaining events and then
-//! [`Error::Disconnected`]. The process has then left its groups and missed messages, so nothing reconnects by itself:
-//! drop the handle and join again.
+//! [`Error::Disconnected`]. A handle does not reconnect by itself, because that would hide that the process has left
+//! its groups and missed messages. Drop the handle and join again.
 
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]

@@ -15,7 +15,7 @@ use evensong_shm::{signal, Consumer};
 use crate::channel::{Channel, Wakeup};
 use crate::sys;
 
-/// How many times the client tries to read a byte that the daemon is about to send before it sleeps.
+/// When the daemon is about to send its byte, the client tries this many times to read it, and then sleeps.
 const BYTE_ATTEMPTS: u32 = 40;
 /// The number of spins between two of those attempts.
 const BYTE_SPINS: u32 = 8;
@@ -94,7 +94,8 @@ impl Readiness {
         if !self.byte_missing {
             match drain(channel, consumer) {
                 Drained::Byte => {}
-                // Arming twice could cause two bytes: the daemon may have disarmed the socket again by now.
+                // Do not arm the socket here. The daemon may have disarmed it in order to send a byte, and arming it
+                // again could cause a second byte.
                 Drained::Rearmed | Drained::Late => return consumer.is_empty(tail),
                 Drained::Interrupted => return false,
             }
@@ -105,8 +106,9 @@ impl Readiness {
         empty
     }
 
-    /// Ends the `byte_missing` state before an event is delivered, because its callback or another thread may poll for
-    /// the next event. Arms the socket if no further event is pending, and otherwise asks the daemon for a byte.
+    /// Ends the `byte_missing` state, in which a poll of the socket would miss events. Call this before an event is
+    /// delivered, because the callback or another thread may poll for the next event. Arms the socket if no further
+    /// event is pending, and otherwise asks the daemon for a byte.
     #[cold]
     pub fn restore(&mut self, channel: &Channel, consumer: &mut Consumer) {
         self.byte_missing = false;
@@ -153,14 +155,14 @@ fn drain(channel: &Channel, consumer: &mut Consumer) -> Drained {
                 if channel.control().event_armed().load(Ordering::Acquire) != 0 {
                     return Drained::Rearmed;
                 }
-                // A byte that the client has requested can take long if the daemon is busy, so stop waiting for it when
-                // a new event is in the ring buffer.
+                // A busy daemon can take long to send a byte that the client has asked for with `request_byte`, so stop
+                // waiting when a new event is in the ring buffer.
                 if !consumer.is_empty(channel.control().event_tail()) {
                     return Drained::Interrupted;
                 }
                 attempts += 1;
-                // Only a connection with a timeout gives up. A C client must keep waiting: a late byte would make its
-                // socket readable without an event, and its next dispatch call could then block.
+                // Only a connection with a timeout gives up. A C client has no timeout and must keep waiting: a late
+                // byte would make its socket readable without an event, and its next dispatch call could then block.
                 if attempts > BYTE_ATTEMPTS + 1 && channel.timeout.is_some() {
                     return Drained::Late;
                 } else if attempts > BYTE_ATTEMPTS {

@@ -3,8 +3,9 @@
 //! In names, "lent" and "loan" refer to a message in the client's zero-copy area: only its offset and length pass
 //! through the ring buffer.
 //!
-//! The high byte of a kind is the service's number. Fields of the record header and layout of
-//! the body, per kind ("name" is a group name of 132 bytes: length u32, then 128 bytes):
+//! A request is a record with a header and a body. The header's `kind` is the type of the request, and its high byte is
+//! the service's number. For each kind, the table gives the header's fields `flags` and `a`, and the layout of the
+//! body. A "name" is a group name of 132 bytes: length u32, then 128 bytes.
 //!
 //! | kind | flags | a | body |
 //! |---|---|---|---|
@@ -24,7 +25,8 @@
 //! | control services | | | see `control.rs` |
 //!
 //! Synchronous requests carry their non-zero sequence number in `b`. The daemon copies header and arguments out of the
-//! shared memory before it decodes them. It does not decode messages, so it need not copy those.
+//! shared memory before it decodes them. It does not decode the message that a request carries, so it need not copy
+//! that first.
 
 use super::control::{self, ControlRequest};
 use super::fields::{self, EVS_GROUP_SIZE};
@@ -75,7 +77,8 @@ pub const JOIN_EXPENDABLE: u32 = 1 << 16;
 
 /// Flag of a `CPG_MCAST` whose message is in the client's zero-copy area.
 pub const LENT: u16 = 0x100;
-/// With [`LENT`]: the client keeps the buffer, and waits until the daemon has copied the message.
+/// With [`LENT`]: the client keeps the buffer. It waits until the daemon has copied the message, unless it withdraws
+/// the offer first (see `ipc/shm/src/offer.rs`).
 pub const OFFERED: u16 = 0x200;
 
 /// Whether a request has both [`LENT`] and [`OFFERED`].
@@ -118,7 +121,8 @@ impl From<DecodeError> for BadRequest {
     }
 }
 
-/// The offset that errors report for a field of the header. Offsets count from the body, so such a field has none.
+/// The placeholder that errors report as the offset of a header field. Offsets count from the start of the body, so
+/// such a field has no real offset.
 const IN_HEADER: u32 = 0;
 
 fn header_fault(field: &'static str, fault: Fault) -> BadRequest {

@@ -39,13 +39,14 @@ fn frame() -> impl Strategy<Value = StatusFrame> {
 
 proptest! {
     #[test]
-    fn a_frame_survives_both_orders_and_padding_but_no_truncation(frame in frame()) {
+    fn a_frame_decodes_in_both_byte_orders_and_with_padding_but_not_if_truncated(frame in frame()) {
         for order in [Order::Little, Order::Big] {
             let mut bytes = frame.encode(order);
             prop_assert!((0..bytes.len()).all(|len| StatusFrame::decode(&bytes[..len]).is_err()));
             bytes.extend([0; 9]);
             prop_assert_eq!(StatusFrame::decode(&bytes), Ok(frame.clone()));
-            // Daemons without fast membership see a hold cancel whose ring id is all zeros, which matches no ring.
+            // Daemons without fast membership decode the frame as a hold cancel whose ring id is all zeros, which
+            // matches no ring.
             prop_assert_eq!(decode_hold_cancel(&bytes, order), Ok(RingId::default()));
         }
     }

@@ -36,7 +36,8 @@ impl<'a> Evidence<'a> {
     }
 
     /// Chooses the cause of the absence, and returns it with the members whose findings show it. For
-    /// `PartialConnectivity`, it returns instead the members that receive nothing from the node, without findings.
+    /// `PartialConnectivity`, it returns instead the members that receive nothing from the node, each with `None` as
+    /// its finding.
     fn choose_cause(
         &self,
         cluster: &Cluster<'_>,
@@ -48,7 +49,7 @@ impl<'a> Evidence<'a> {
         let (heard, unreachable) = (self.reporters(Kind::Heard), self.reporters(Kind::Unreachable));
         let is_decisive = |kind: &Kind| match kind {
             // These faults explain the absence only if one of their reporters receives no valid packets from the node.
-            // Such packets would show that another link works.
+            // A reporter that does receive valid packets has another link that works.
             Kind::Incompatible | Kind::WrongKey | Kind::Misaddressed => {
                 self.reporters(*kind).iter().any(|node| heard.binary_search(node).is_err())
             }
@@ -139,8 +140,8 @@ fn describe(cluster: &Cluster<'_>, kind: Kind, Group { nodes, reports }: &Group<
     let (layout, Finding { link, detail, .. }) = (cluster.layout, reports.first);
     let (names, are, ports) = (layout.names(nodes), layout.subject(nodes, "is", "are"), layout.ports(None));
     let members = cluster.ids();
-    // A fault between the members and the nodes beyond it is blamed on the smaller side, even if only one path between
-    // the sides has shown it. In a tie, the absent nodes are blamed.
+    // A network fault has two sides: the members, and the absent nodes behind the fault. The side with fewer nodes is
+    // blamed, even if the fault has shown on only one path between the sides. In a tie, the absent nodes are blamed.
     let fewer = if members.len() < beyond { &members } else { nodes };
     let outside = |problem: Problem| Problem { what: format!("{are} not in the ring. {}", problem.what), ..problem };
     let start = "systemctl start corosync";

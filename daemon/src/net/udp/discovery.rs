@@ -1,7 +1,8 @@
 //! Learns the address of each node id from its frames, for nodes that are in no nodelist.
 //!
-//! Tokens are unicast, and frames name only ids. Every member of a ring has sent a join message from its own address
-//! before the first token. While a node is a member, no other address can claim its id.
+//! A node needs its successor's address to send it the token, but frames contain only node ids. The address is known in
+//! time, because every member of a ring has sent a join message from its own address before the first token. While a
+//! node is a member, no other address can claim its id.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -10,8 +11,9 @@ use evensong_core::wire::frame::{FrameHeader, FrameType};
 use evensong_core::wire::status::is_status;
 use evensong_proto::ids::{NodeId, NODES_MAX};
 
-/// The node that a frame shows to be at its source address. Only join, merge-detect and status frames count, because a
-/// retransmitted frame carries the id of its first sender. Leave messages, which are joins from node 0, do not count.
+/// The id of the node at a frame's source address. Only join, merge-detect and status frames count, because a frame
+/// that another node retransmits still carries the id of its first sender. Leave messages, which are joins from node 0,
+/// do not count.
 pub fn announced(frame: &[u8]) -> Option<NodeId> {
     let FrameHeader { kind, node, .. } = FrameHeader::decode(frame).ok()?;
     (node != NodeId(0) && (matches!(kind, FrameType::Join | FrameType::MergeDetect) || is_status(frame)))

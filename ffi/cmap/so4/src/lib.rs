@@ -143,7 +143,8 @@ pub extern "C" fn cmap_context_set(handle: cmap_handle_t, context: *const c_void
 ///
 /// - `CS_ERR_INVALID_PARAM`: `type` is unknown, the length does not match it or exceeds 16384
 ///   bytes, or a string contains a NUL before its last byte.
-/// - `CS_ERR_TOO_BIG`: The length is about 1 MiB or more.
+/// - `CS_ERR_TOO_BIG`: The length is about 1 MiB or more. This is checked before the other errors
+///   of type and length.
 /// - `CS_ERR_ACCESS`: The key is read-only.
 /// - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
 /// - `CS_ERR_NO_MEMORY`: The map is full.
@@ -738,7 +739,7 @@ pub extern "C" fn cmap_iter_finalize(handle: cmap_handle_t, iter_handle: cmap_it
 /// - `CS_ERR_INVALID_PARAM`: `notify_fn` is NULL, or `track_type` has unknown bits.
 /// - `CS_ERR_NOT_SUPPORTED`: A prefix of the statistics map is tracked without both
 ///   `CMAP_TRACK_ADD` and `CMAP_TRACK_DELETE`.
-/// - `CS_ERR_NO_RESOURCES`: The connection already has 4096 trackers, or the node 131,072.
+/// - `CS_ERR_NO_RESOURCES`: The connection already has 4096 trackers, or the node has 131,072.
 #[no_mangle]
 pub unsafe extern "C" fn cmap_track_add(
     handle: cmap_handle_t,

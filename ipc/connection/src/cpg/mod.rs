@@ -51,7 +51,8 @@ fn call_until_accepted(connection: &Connection, kind: u16, arguments: &[u8]) -> 
             Status::Busy => std::thread::sleep(BUSY_PAUSE),
             error => return Err(error),
         }
-        // Each answer shows that the daemon runs, so a slow membership change yields `CS_ERR_TRY_AGAIN`, not a timeout.
+        // The deadline can pass during a slow membership change. The daemon is still answering then, so the error is
+        // `CS_ERR_TRY_AGAIN` instead of `CS_ERR_TIMEOUT`.
         deadline.check().map_err(|_| Status::TryAgain)?;
     }
 }

@@ -63,7 +63,8 @@ pub(crate) fn draw(seed: u64, profile: Profile, nodes: Option<usize>) -> Options
     options
 }
 
-/// The options of a run of [`Profile::Relay`]. The faults come quickly, so that a seed takes few events.
+/// The options of a run of [`Profile::Relay`]. The faults follow each other quickly, so that a run needs few simulator
+/// events.
 pub(crate) fn draw_relay(seed: u64, nodes: Option<usize>) -> Options {
     let rng = &mut Rng::new(seed, 14);
     let (nodes, mbit) = (nodes.unwrap_or(rng.pick(&[3, 3, 3, 4, 4, 5, 6, 8])), rng.pick(&[10u64, 30, 30, 100]));
@@ -151,7 +152,7 @@ fn add_shapes(rng: &mut Rng, options: &mut Options, mbit: u64) {
     }
     let nodes = options.ids.len();
     for _ in 0..rng.pick(&[0, 0, 1, 3]) {
-        // Fast links reach the run's event limit sooner, so the change comes earlier.
+        // A run with fast links reaches `events_max` sooner, so the link's rate must change earlier in it.
         let at = Spec::START + rng.below(DURATION * 50 / mbit.max(50));
         let shape = Shape { mbit: rng.pick(&[10, 100, mbit]), ..shape };
         options.shapes.push(Reshape { at, host: rng.one_in(2).then(|| rng.index(nodes)), side, shape });

@@ -1,7 +1,7 @@
 //! Takes over the shared memory and semaphores that an openais 0.80.6 or corosync 1 client names in its handshake.
 //!
-//! Most libraries do not remove these objects when their connection is refused. So for an authorized peer, every valid
-//! object is claimed, and thereby removed, before any error is reported.
+//! Most libraries do not remove these objects when their connection is refused. So the daemon claims the valid objects
+//! of an authorized peer before it reports an error, and it removes every object that it has claimed.
 
 use std::io;
 use std::os::fd::AsRawFd;

@@ -1,7 +1,8 @@
-//! The kinds of known faults that do not end a run of a fault profile.
+//! The known kinds of violations that do not end a run of a fault profile (a profile that injects faults).
 //!
-//! The profiles have too many seeds to list each failing one, and a run that ended at a known fault would check nothing
-//! after it. So `known-faults.txt` lists kinds, each with a seed that must fail with `--strict`.
+//! The profiles have too many seeds to list each failing one, and a run that ended at a known violation would check
+//! nothing after it. So `known-faults.txt` lists kinds of violations, each with a seed that must fail with `--strict`,
+//! which tolerates none.
 
 use std::sync::LazyLock;
 
@@ -22,7 +23,7 @@ impl Tolerated {
         Tolerated(if strict { &[] } else { &KINDS })
     }
 
-    /// Returns a violation of `property`, unless this kind of fault is tolerated.
+    /// Returns a violation of `property`, unless its `kind` is tolerated.
     pub fn or_wrong(&self, kind: &str, property: Property, text: impl FnOnce() -> String) -> Checked {
         match self.0.iter().any(|listed| listed == kind) {
             true => Ok(()),
