@@ -131,7 +131,7 @@ pub enum Output {
         /// Identifies the request in the answer.
         ticket: u64,
     },
-    /// cmap keys have changed that configure this part of the caller, which must read them again.
+    /// The cmap keys that configure this part of the caller have changed. The caller must read them again.
     Follow(Follower),
     /// Update statistics through `Input::Map`, because a client tracks them.
     ReadStat {

@@ -38,7 +38,7 @@ static void expect_message(const char *text, uint32_t len)
 		assert(((char *)(event + 1))[len] == 0);
 }
 
-/* Sets the offer's state word to `before` and submits it. Returns that word after the daemon has read the request. */
+/* Offers `text` with the state word set to `before`. Returns that word after the daemon has read the request. */
 static uint32_t offer(uint32_t before, const char *text)
 {
 	uint32_t len = strlen(text), at = peer.welcome.loan_size - len;

@@ -119,8 +119,8 @@ fn a_client_that_never_reads_replies_is_disconnected() {
     bystander.echo(10);
 }
 
-/// The openais libraries cannot dispatch while they wait for a reply, so a daemon that delayed the reply would deadlock
-/// the client.
+/// The openais libraries cannot dispatch while they wait for a reply, so the client would deadlock if the daemon
+/// delayed the reply to a multicast until the client had read its events.
 #[test]
 fn a_sender_that_lags_gets_try_again_and_loses_nothing() {
     for nodes in [1, 2] {

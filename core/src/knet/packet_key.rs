@@ -87,7 +87,7 @@ impl Overhead {
         plain.checked_rem(self.block).map_or(0, |partial| self.block - partial)
     }
 
-    /// The payload of one packet at this IP MTU. Like libknet, it reserves space for the largest knet header.
+    /// The largest payload of a packet at this IP MTU. As in libknet, space for the largest knet header is reserved.
     pub fn data_mtu(self, ip_mtu: u32, ipv6: bool) -> u32 {
         // The IP and UDP headers take 48 bytes with IPv6, and 28 with IPv4.
         let body = (ip_mtu as usize).saturating_sub(if ipv6 { 48 } else { 28 } + self.header + self.tag);

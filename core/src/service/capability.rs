@@ -27,12 +27,13 @@ use crate::wire::service::{begin, SERVICE_HEADER};
 pub const SERVICE: u32 = evensong_proto::Service::Evs as u32;
 /// The function id.
 pub const ANNOUNCE: u32 = 1;
-/// Flag: the node has congestion control. Its `window` is an upper bound, and its `max_messages` is 0, which keeps
-/// nodes of release 0.1.0 at corosync's window instead of a fixed large one.
+/// Flag: the node has congestion control, and the `window` that it announces is only an upper bound. It announces a
+/// `max_messages` of 0, so that nodes of release 0.1.0 keep corosync's window. With any other value they would use the
+/// large `window` as a fixed one.
 ///
-/// Release 0.2.0 announces congestion control with the flag of value 2, which must not be sent. If all members set that
-/// flag, a 0.2.0 node postpones its token timeout while old frames arrive, and so keeps quorum when it is cut off.
-/// Without the flag it uses corosync's window and timeout.
+/// Release 0.2.0 announces congestion control with another flag, of value 2, which this build must not send. If all
+/// members set that flag, a 0.2.0 node postpones its token timeout while old frames arrive, and so wrongly keeps quorum
+/// when it is cut off. Without that flag, it uses corosync's window and timeout.
 pub const CONGESTION_CONTROL: u64 = 1 << 8;
 /// Flag: the node decodes [compact](super::cpg::compact) cpg messages.
 pub const COMPACT_CPG: u64 = 1 << 3;

@@ -10,7 +10,7 @@ pub struct Nodes(u32);
 impl Nodes {
     /// The empty set.
     pub const NONE: Nodes = Nodes(0);
-    /// The most nodes in a scenario. Some checks try every subset.
+    /// The maximum number of nodes in a scenario. It must stay small, because some checks try every subset of them.
     pub const MAX: usize = 9;
 
     /// The set of one node.

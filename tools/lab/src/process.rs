@@ -63,7 +63,7 @@ pub fn find_in_path(name: &str) -> Option<PathBuf> {
 }
 
 /// The full path of `setpriv`, looked up once. With a bare name and a changed `PATH`, std would fork the whole test
-/// process for every program.
+/// process for every program, instead of using `posix_spawn`.
 fn setpriv() -> &'static Path {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
     FOUND.get_or_init(|| find_in_path("setpriv").expect("setpriv is not in PATH: install util-linux"))
@@ -216,8 +216,8 @@ impl Running {
         Some(line.trim_end_matches('\n').to_owned())
     }
 
-    /// Reads lines until one begins with `start`, and returns that. Panics, with everything it
-    /// printed, when there is none.
+    /// Reads lines until one begins with `start`, and returns that line. If none does, panics with all output of the
+    /// program.
     pub fn expect_line(&mut self, start: &str) -> String {
         while let Some(line) = self.line() {
             if line.starts_with(start) {

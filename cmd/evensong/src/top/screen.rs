@@ -18,8 +18,8 @@ use crate::table::{self, folded, Look, Table};
 const INTERVALS: [u64; 7] = [200, 500, 1000, 2000, 5000, 10_000, 60_000];
 /// The daemon is shown as unresponsive once an update is this late.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The intended height of the problem list, in lines. Near this height, the remaining problems are only counted, unless
-/// just one remains.
+/// The intended height of the problem list, in lines. Near this height, one line with the number of remaining problems
+/// replaces them. A single remaining problem is shown in full.
 const PROBLEM_LINES: usize = 6;
 /// The minimum height of the list at the bottom, in lines.
 const LIST_HEIGHT_MIN: u16 = 5;
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn case_u11_a_long_problem_keeps_the_node() {
+    fn case_u11_a_long_problem_text_is_wrapped_and_still_names_the_node() {
         let mut snapshot = alone();
         snapshot.problems[0].what = format!("{}waiting for node 3", "Message delivery stalled. ".repeat(3));
         assert!(shown(&mut Screen::new(snapshot, SECOND), 80, 24)[2].ends_with("waiting for node 3"));

@@ -1,8 +1,8 @@
 //! Holds the objects of all SA Forum services, and manages their names, handles, retention and memory limits.
 //!
 //! Every change to a stored object goes through [`Store::change`], or through `amend` during a merge. Both keep the
-//! timer index and the totals consistent. Memory is accounted with fixed costs, and the members agree on the limits, so
-//! a call succeeds or fails equally on all nodes.
+//! timer index and the totals consistent. Memory use is computed from fixed costs instead of being measured, and the
+//! members agree on the limits, so a call has the same result on all nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,7 +99,7 @@ impl Store {
         self.handles.get(&handle).and_then(|id| self.get(*id)).ok_or(Status::BadHandle)
     }
 
-    /// The object of a handle that must have this kind and access.
+    /// The object of a handle. Fails unless the object is of this `kind` and the handle has this `access`.
     pub fn opened(&self, handle: Handle, kind: Kind, access: u8) -> Result<&Object, Status> {
         let object = self.of_handle(handle)?;
         require(object.kind() == kind, Status::BadHandle)?;
@@ -224,8 +224,8 @@ impl Store {
         Ok(id)
     }
 
-    /// Opens an object. If `new` is given, it is created if the name is free, and must otherwise have the existing
-    /// object's attributes. A queue can have only one handle at a time.
+    /// Opens an object. If the name is free, `new` is created under it. If the name exists and `new` is given, the two
+    /// objects must have the same attributes. A queue can have only one handle at a time.
     pub fn open(
         &mut self,
         (handle, access): (Handle, u8),
@@ -235,7 +235,8 @@ impl Store {
     ) -> Result<Id, Status> {
         require(!self.handles.contains_key(&handle), Status::InvalidParam)?;
         require(self.usage(kind).handles < HANDLES_MAX, Status::NoResources)?;
-        // An existing object can be opened even at the memory limit. Otherwise no client could delete anything.
+        // An existing object can be opened even at the memory limit, although a handle costs memory. A client needs
+        // that handle to delete the object's contents.
         let id = match (self.named(kind, &name), new) {
             (Ok(old), Some(new)) if !old.is_like(&new) => return Err(Status::Exist),
             (Ok(old), _) if kind == Kind::Queue && !old.handles.is_empty() => return Err(Status::Busy),

@@ -44,7 +44,7 @@ const WRITABLE: u64 = SOCKET + 3;
 /// How often unresolved names are looked up.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Upper limit of the preferred frame size: larger frames would make Totem's window, which counts frames, too coarse.
-/// It is also the preferred size with compression, which gains little on a single datagram.
+/// With compression, this size is always preferred, because a frame as small as one datagram compresses poorly.
 const LARGE_FRAME: u32 = 9000;
 /// The time limit for compressing the frames of one token visit, because the token and the pings wait meanwhile. Once
 /// it has passed, the remaining frames are sent uncompressed.
@@ -453,7 +453,7 @@ impl Transport for Knet {
 
     fn socket_buffers(&self) -> Option<SocketBuffers> {
         let granted = self.sockets.ports().next()?.1.buffers().ok()?;
-        // The copies of a frame for all peers share one send buffer.
+        // The copies of a frame for all peers share one send buffer, so report one peer's part of it.
         Some(SocketBuffers { send: granted.send / self.config.peers.len().max(1), ..granted })
     }
 

@@ -39,7 +39,7 @@ use crate::net::{foreign, links, Event, Route, SocketBuffers, Symptom, Symptoms,
 
 /// How often unresolved names are looked up again.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
-/// Most batches of multicasts that one `receive` call reads before it delivers the held tokens.
+/// The maximum number of batches of multicasts that one `receive` call reads before it delivers the held tokens.
 const BATCHES: usize = 16;
 
 /// Bytes that are sent to one peer before the same frames are sent to the next. If the peers' links are slower than
@@ -218,9 +218,10 @@ impl Udp {
     }
 
     /// Sends the status frames (evensong's messages for failure detection) whose addressee has no known address. With
-    /// udp they go to the multicast group, and with udpu to all peers with unknown ids. This is needed because, of the
-    /// members of another ring, only the representative reveals its address. A status frame names its addressee, so
-    /// only that node answers. All other frames stay in `outbox`.
+    /// udp they go to the multicast group, and with udpu to all peers with unknown ids. A status frame names its
+    /// addressee, so only that node answers. All other frames stay in `outbox`.
+    ///
+    /// The address of another ring's member can be unknown, because only that ring's representative reveals its own.
     fn send_to_unknown(&mut self, outbox: &mut Outbox) {
         let is_unknown =
             |(to, run): &(NodeId, Run)| to.0 != 0 && is_status(run.bytes()) && self.destination(*to).is_none();
@@ -484,7 +485,7 @@ impl Transport for Udp {
         // Without a nodelist, udp accepts any sender, while udpu accepts only the configured addresses, to which it can
         // reply.
         let blocks = if config.discovery { config.transport == TransportKind::Udpu } else { config.block_unlisted };
-        // With udpu an unlisted node receives nothing, so it could only disturb the ring.
+        // Only udp admits unlisted nodes. With udpu they would receive nothing, and so could only disturb the ring.
         let takes_guests = config.transport == TransportKind::Udp;
         let mut accept = |from: IpAddr, stats: &mut Stats| {
             if Some(from) == own {
@@ -503,7 +504,7 @@ impl Transport for Udp {
                 *foreign = Some((from, protocol));
             }
             let admitted = match discovery {
-                // Every frame is checked, because a join can arrive in one run with the frames before it.
+                // Every frame is checked, because a join need not be the first frame of its run.
                 Some(discovery) => run.frames().all(|frame| discovery.admit(from, frame)),
                 None => identities.admit(from, run.frame(0), peers, takes_guests),
             };

@@ -49,8 +49,8 @@ fn start(config: NetConfig) -> Udp {
     Udp::new(NodeId(1), config, Instant::now()).expect("the transport opens")
 }
 
-/// A port for one test, below the ephemeral range. It is not probed by binding: a child process that another test
-/// starts at that moment would inherit the socket for a while.
+/// A port for one test, below the ephemeral range. This function does not bind the port to check that it is free: a
+/// child process that another test starts at that moment would inherit the socket, and occupy the port for a while.
 pub fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = std::process::id() as u16 % 64 * 256;
@@ -262,7 +262,7 @@ fn packets_from_unlisted_addresses_are_dropped_and_counted() {
 }
 
 #[test]
-fn a_reader_that_does_not_read_costs_frames_and_nothing_else() {
+fn a_receiver_that_does_not_read_loses_frames_but_gets_later_ones() {
     let (mut one, mut two, _) = pair(|_| ());
     let sent: Vec<Bytes> = (0..20_000).map(|number| frame(number, 1455)).collect();
     for part in sent.chunks(500) {
@@ -404,7 +404,7 @@ fn multicast_reaches_the_group() {
         ip("address add 10.7.0.1/24 dev lo");
         ip("address add 10.7.0.2/24 dev lo");
         exchange(start(multicast("10.7.0.1", "10.7.0.2")), start(multicast("10.7.0.2", "10.7.0.1")), 1455);
-        // IPv6 does not bring multicasts back over lo.
+        // The kernel does not deliver IPv6 multicasts over lo, so this part uses a veth pair.
         ip("link add d0 type veth peer name d1");
         connect(["fd00::1/64 nodad", "fd00::2/64 nodad"]);
         exchange(start(multicast("fd00::1", "fd00::2")), start(multicast("fd00::2", "fd00::1")), 1452);
@@ -522,7 +522,8 @@ fn a_node_that_alternates_protocols_does_not_fill_the_log() {
     assert_eq!(logged.iter().filter(|text| text.contains("speaks")).count(), 2, "{logged:?}");
 }
 
-/// Frames that wait for an ARP reply count against the send buffer of their socket.
+/// Frames for a dead peer wait for an ARP reply, and meanwhile count against the send buffer of their socket. They must
+/// not take the space that frames for a live peer need.
 #[test]
 fn dead_peers_do_not_block_sends_to_others() {
     in_own_network(|| {

@@ -10,8 +10,9 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::{Error, Result};
 
-/// The replica's thread fails a call at its deadline, with the reason. If the thread has not done so this long after
-/// the deadline, it is blocked in the application's state, and the caller stops waiting.
+/// How long the caller keeps waiting after a call's deadline. Normally the replica's thread fails the call at the
+/// deadline, with an error that gives the reason. If it has not done so within this time, it is blocked in a method or
+/// a read of the application's state.
 const GRACE: Duration = Duration::from_millis(500);
 
 /// An update from [`Replica::submit`](super::Replica::submit). Wait for it, or await it on any executor. The future has

@@ -1,4 +1,4 @@
-//! Tests of the checks on synthetic histories, so that each bound is tested from both sides.
+//! Tests of the checks. They use synthetic histories, which can be made to just meet or just miss each bound.
 
 mod comparison;
 mod format;

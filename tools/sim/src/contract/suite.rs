@@ -9,7 +9,7 @@ use evensong_contract::{draw, judge, judge_once, judge_reference, summary, Engin
 
 use super::{explorer, Player};
 
-/// The most new faults of one suite that are printed with their scenarios.
+/// At most this many runs with new faults are printed with their scenarios, for each suite.
 const SHOWN: usize = 5;
 
 /// Plays scenarios, and checks them against the membership contract and against corosync.
@@ -79,7 +79,7 @@ pub fn check(scenario: &Scenario, player: Player) -> Vec<Violation> {
     judge(scenario, Repeats::SIMULATOR, |engine, number| player.play(scenario, engine, number))
 }
 
-/// Applies only the checks that need a single run of evensong; see `judge_once`.
+/// Applies the checks that need a single run of evensong, and only one comparison with corosync; see `judge_once`.
 fn check_once(scenario: &Scenario, player: Player) -> Vec<Violation> {
     judge_once(scenario, Repeats::SIMULATOR, |engine, number| player.play(scenario, engine, number))
 }

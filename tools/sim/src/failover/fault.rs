@@ -58,7 +58,7 @@ impl NodeFault {
         }
     }
 
-    /// Starts the fault on a host. A pause ends by itself after `lasts`.
+    /// Starts the fault on a host. `Stall`, `Overload` and `Freeze` pause it, and that pause ends after `lasts`.
     pub fn begin(self, world: &mut World, bad: usize, lasts: u64) {
         match self {
             NodeFault::Crash => drop(world.crash(bad)),

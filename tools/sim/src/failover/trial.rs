@@ -64,8 +64,8 @@ impl<'a> Trial<'a> {
         let is_majority = 2 * (world.hosts.len() - 1 - usize::from(plan.second.is_some())) > world.hosts.len();
         let is_contained = is_majority && !matches!(world.options.quorum, Rule::Drawn(_));
         let is_contained = is_contained && plan.fault != NodeFault::Blackout;
-        // The removal of a second node can leave the bad one with a single broken path, of which either end may be
-        // removed.
+        // The removal of a second node can leave the bad one with a single broken path. The ring may then remove either
+        // end of that path, including the healthy one.
         let is_ambiguous = matches!(plan.fault, NodeFault::Partial { .. }) && plan.second.is_some();
         if is_contained && !is_ambiguous {
             let is_bounded = plan.second.is_none() && !is_long_path(plan.fault, &timeouts);
@@ -97,7 +97,8 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Ends all faults and waits for the ring of all nodes. The wait allows for a timeout that the fault has started.
+    /// Ends all faults and waits for the ring of all nodes.
+    /// The limit of that wait allows for a timeout that began during the fault and is still running.
     pub fn recover(mut self) -> Result<(), Outcome> {
         if self.plan.second.is_some() {
             self.run_for(self.world.options.outage);
@@ -183,6 +184,7 @@ impl<'a> Trial<'a> {
 
 /// Whether the fault is a delay that the ring tolerates, as corosync does: a round trip of up to about 1 s, and at most
 /// half the failure timeout. Every rotation then takes that long, and a membership change takes about twenty rotations.
+/// The trial therefore sets no limit on the gap in delivery.
 fn is_long_path(fault: NodeFault, timeouts: &Timeouts) -> bool {
     let NodeFault::Latency(most, direction) = fault else { return false };
     let shortest_round_trip = if direction == Direction::Both { most } else { most / 2 };
@@ -201,7 +203,8 @@ fn outvotes_the_rest(world: &World, host: usize) -> bool {
 /// Whether the plan must remove no node: it has no fault apart from replays, or a single short silence or stall.
 ///
 /// `alone` is whether the bad node has quorum by its own votes. If such a daemon hangs, it could remove the others when
-/// it resumes. They therefore leave the ring after the timeout for a silent node, and not after the longer stall limit.
+/// it resumes. The others therefore leave its ring after the timeout for a silent node, and do not wait for the longer
+/// stall limit.
 fn is_survived(plan: &Plan, timeouts: &Timeouts, alone: bool) -> bool {
     let limit = match plan.fault {
         NodeFault::None => NEVER,

@@ -115,8 +115,8 @@ fn a_slow_reader_does_not_delay_other_groups() {
     }
 }
 
-/// At 10 MB/s, the sender is blocked after about 0.1 s, so the reader's timeout of 1 s expires about 1.1 s into its
-/// stall.
+/// At 10 MB/s, the backlog reaches the soft limit after about 0.1 s, which blocks the sender. The reader's timeout of
+/// 1 s starts then, so it expires about 1.1 s into the stall.
 #[test]
 fn a_blocking_reader_is_disconnected_only_after_the_timeout() {
     for (host, evs) in [(0, false), (1, false), (0, true)] {
@@ -191,7 +191,7 @@ fn a_sender_that_ignores_holds_neither_evicts_a_slow_reader_nor_starves_its_grou
 }
 
 #[test]
-fn a_light_sender_does_not_hold_the_token_in_a_mixed_ring() {
+fn a_backlog_from_a_light_sender_does_not_delay_the_token_in_a_mixed_ring() {
     let programs = [stalled(90_000), Spec::sender(2, 1, 9, 10_000), Spec::sender(2, 2, 5, 100)];
     let scenario = Scenario::loaded(Options { incapable: Some(0), ..with_small_limits(&programs) }, 40_000);
     let (reader, other) = (scenario.program(0), &scenario.program(2).stats);
@@ -240,8 +240,8 @@ fn a_hold_ends_with_a_partition_and_returns_with_the_merge() {
     scenario.end();
 }
 
-/// Queued behind a safe message, the hold is delivered in a transitional configuration that no longer has the reader's
-/// node.
+/// The test varies the time of the restart to reach this case: the hold waits behind a safe message, and is then
+/// delivered in a transitional configuration that no longer has the reader's node.
 #[test]
 fn a_hold_does_not_survive_a_quick_restart_of_its_node() {
     for delay in (0..12).map(|step| step * MILLI / 4) {

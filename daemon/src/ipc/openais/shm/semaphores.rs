@@ -85,9 +85,9 @@ impl Semaphores {
 
     /// Blocks until there is a request, and does not take it. May return early.
     ///
-    /// A client that only dispatches must neither overflow the wake semaphore nor wake the daemon each time. So the
-    /// thread waits on that semaphore only until the first post, and then on the request semaphore for at most
-    /// `limited`.
+    /// A client posts the wake semaphore even if it only dispatches, and must not wake the daemon each time. So the
+    /// thread waits on that semaphore only until the first post, clears it, and then waits on the request semaphore.
+    /// The timeout `limited` ends this second wait before the wake semaphore can overflow.
     pub fn wait_for_request(&self, unlimited: &Timeout, limited: &Timeout) {
         match self {
             // An error is ignored here, because the event loop gets it too when it tries to take the request.
@@ -106,7 +106,8 @@ impl Semaphores {
     /// Adds a positive `count`.
     pub fn post(&self, role: Role, count: u32) -> Result<(), Fault> {
         match self {
-            // The largest event ring buffer holds 32767 of the smallest events, which is also the limit of a semaphore.
+            // A System V semaphore counts up to 32767. That is enough, because even the largest event ring buffer holds
+            // no more events than that.
             Semaphores::SystemV(set) => {
                 i16::try_from(count).map_or(Err(Errno::ERANGE), |count| set.add(role as u16, count)).map_err(failed)
             }
