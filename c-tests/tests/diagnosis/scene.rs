@@ -62,8 +62,9 @@ impl Scene {
         serde_json::from_str(&self.evensong(node, "history --json").expect_success().stdout).expect("JSON")
     }
 
-    /// The problems that each of `nodes` lists. A busy machine causes real scheduling pauses. Unless the caller expects
-    /// `pauses`, this clears their record as status advises, so that the next call does not list them.
+    /// The problems that each of `nodes` lists. A busy machine causes real scheduling pauses. If status lists one
+    /// and `pauses` is false, this method clears the daemons' records of pauses, as status advises, so that the next
+    /// call does not list them.
     pub fn problems(&self, nodes: &[usize], pauses: bool) -> Vec<Vec<Value>> {
         let running: Vec<Running> = nodes.iter().map(|node| self.command(*node, "status --json").spawn()).collect();
         let problems = |running: Running| {

@@ -23,8 +23,9 @@ fn reaches(lab: &Lab, counter: &mut Running, answer: &str) {
     lab.wait_until(answer, || ask(counter, "").starts_with(answer));
 }
 
-/// Runs a counter program through a join, a partition and a merge. `refusal` is how its answer begins without a
-/// majority. `exits_at_next_line` says whether the program notices its daemon's death only at the next input.
+/// Runs a counter program through a join, a partition and a merge. `refusal` is the start of the answer that the
+/// program gives while it has no majority. `exits_at_next_line` says whether the program notices its daemon's death
+/// only at the next input.
 fn survives(program: &Path, refusal: &str, exits_at_next_line: bool) {
     let Some(lab) = cluster() else { return };
     let start = |node: usize| {

@@ -111,8 +111,8 @@ fn sbd_watches_the_cluster_and_obeys_a_poison_pill() {
         &["sbd:cluster", "1 (10.88.0.1)", "2 (10.88.0.2)", "3 (10.88.0.3)"],
     );
     assert_evensong_libraries(&lab, 1);
-    // sbd clears its slot once more when it begins to watch, so the reset message is repeated until it takes effect.
-    // Node 2 then reboots, which in the lab ends all its processes.
+    // sbd clears its slot once more when it begins to watch, which can erase the reset message. So the message is
+    // repeated until it takes effect. Node 2 then reboots, which in the lab ends all its processes.
     let _sender = serve(&lab, 1, &format!("sh -c 'while :; do timeout 2 sbd -d {disk} message node2 reset; done'"));
     await_output(&lab, 1, "/usr/sbin/corosync-quorumtool -s", &["Nodes: 2", "Quorate: Yes"]);
 }

@@ -14,8 +14,8 @@ pub const HOLDS_MAX: usize = 4096;
 /// A reader in more evs groups than this places one hold on all evs groups instead.
 pub const EVS_GROUPS_MAX: usize = 64;
 
-/// Identifies a group: the 64-bit FNV-1a hash of its service's letter and its name. A collision merely extends
-/// backpressure to a second group.
+/// Identifies a group: the 64-bit FNV-1a hash of a letter (`c` for cpg, `e` for evs) followed by the group's name. A
+/// collision merely extends backpressure to a second group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GroupKey(pub u64);
 
@@ -50,8 +50,8 @@ pub struct Hold {
     pub pid: u32,
     /// A counter that changes each time the reader starts to block again. It tells senders that the hold was released
     /// in between, which they may not have seen if the release was short. It also changes when senders that ignore
-    /// holds keep the backlog from draining (`Reader::is_outrun`), which lets the waiting senders send a little. It is
-    /// 0 in a pacing hold.
+    /// holds keep the backlog from draining (`Reader::is_outrun`). That change lets the waiting senders send a little.
+    /// The counter is 0 in a pacing hold.
     pub episode: u32,
 }
 

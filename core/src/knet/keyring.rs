@@ -2,14 +2,14 @@
 //!
 //! corosync takes each step on delivery of its own `crypto_reconfig` message, trusting that one token rotation has let
 //! every node catch up. That does not hold if the reload runs in the background or the token is held, so each step here
-//! waits for the message of all members. A corosync node does not wait, so its first packet with the new key ends the
-//! wait.
+//! waits for that message from every member. A corosync member may switch to the new key sooner. Its first packet with
+//! that key then ends this node's wait.
 
 use crate::output::CryptoPhase;
 use crate::time::{Instant, Span};
 
 /// How long to wait for another member to load the new key before switching anyway. Switching cuts off members that
-/// lack the key, and they can lag if each node reloads by itself or a name lookup is slow.
+/// lack the key, and a member can load it late if each node reloads by itself or a name lookup is slow.
 pub const CONFIRM_TIMEOUT: Span = Span::from_millis(30_000);
 /// How long the old key is still accepted after all members have switched, for packets in flight.
 const LINGER: Span = Span::from_millis(250);

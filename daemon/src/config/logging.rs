@@ -96,7 +96,7 @@ fn subsystem(config: &mut LogConfig, section: &Section, problems: &mut Problems)
         problems.error(&section.at, "logging.logger_subsys.subsys", "missing: name the subsystem to configure");
         return;
     };
-    // `known` is the name under which the logger looks up the subsystem. It is not yet checked to exist.
+    // `known` is the name under which the logger looks up the subsystem. The subsystem need not exist.
     let known = name.value.to_ascii_uppercase();
     let mut target = config.subsystems.get(&known).unwrap_or(&config.general).clone();
     // If a key is repeated in this section, the first value applies, as in corosync.
@@ -175,8 +175,9 @@ fn facility(word: &str) -> Option<u8> {
     })
 }
 
-/// Checks that the directory of each enabled log file exists. A failure rejects the file in `-t`, but the daemon starts
-/// without that log file. This check can block, so `from_map` skips it and leaves the files to the logging thread.
+/// Checks that the directory of each enabled log file exists. If one does not, `-t` rejects the configuration, but a
+/// daemon still starts, without that log file. This check can block, so `from_map` skips it and leaves the files to the
+/// logging thread.
 pub fn check_files(root: &Section, config: &LogConfig, problems: &mut Problems) {
     let mut sections = root.all("logging");
     sections.extend(root.all("logging.logger_subsys"));

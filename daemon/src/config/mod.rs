@@ -86,7 +86,7 @@ const MTU_MIN: u32 = 576;
 pub fn run_dir() -> PathBuf {
     let named = std::env::var_os(RUN_DIR_ENV).filter(|name| !name.is_empty());
     let dir = named.map_or_else(|| PathBuf::from(DEFAULT_RUN_DIR), PathBuf::from);
-    // The daemon changes its working directory later.
+    // The path must be absolute, because the daemon changes its working directory later.
     std::path::absolute(&dir).unwrap_or(dir)
 }
 
@@ -129,7 +129,8 @@ pub struct DaemonConfig {
     pub node: NodeConfig,
     /// The settings as cmap keys.
     pub keys: Keys,
-    /// The network settings; `None` if the node has no peers and does not discover any, as it does with a legacy file.
+    /// The network settings; `None` if the node has no peers and does not discover any. A node with a legacy file
+    /// discovers its peers.
     pub net: Option<NetConfig>,
     /// The configured transport, even if the node has no peers.
     pub transport: TransportKind,
@@ -220,7 +221,7 @@ fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     let file = std::fs::File::open(path).map_err(failed)?;
     let limit = parse::FILE_MAX as u64 + 1;
     let size = file.metadata().ok().filter(|data| data.is_file()).map_or(limit, |data| data.len().min(limit));
-    // The text may hold the cluster key, and a growing buffer would leave copies behind.
+    // Allocate the whole buffer at once: the text may hold the cluster key, and a reallocation would leave a copy.
     let mut text = Zeroizing::new(Vec::with_capacity(size as usize + 4096));
     file.take(limit).read_to_end(&mut text).map_err(failed)?;
     Ok(text)
@@ -424,7 +425,7 @@ fn membership(
     addresses::check(root, nodes, local, host, problems);
     let node = &nodes[local];
     let id = node.ring_id(clear).map(NodeId);
-    // An address from which no id can be derived has already been reported.
+    // Report only a missing address here. An address from which no id can be derived has already been reported.
     if id.is_none() && node.addresses[0].is_none() {
         let text = format!("{} has no nodeid, and no ring0_addr to derive one from", node.label());
         problems.error(&node.at, "nodelist.node.nodeid", text);

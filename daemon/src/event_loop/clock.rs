@@ -14,9 +14,9 @@ use crate::sys::clock::boot_time;
 
 /// `CLOCK_BOOTTIME` since the loop's start.
 ///
-/// An epoll timeout does not count suspend, and a `CLOCK_BOOTTIME` timer would cost a system call for each sleep.
-/// Instead, this clock has a descriptor that becomes readable when the host resumes, so that the loop recomputes its
-/// timeout.
+/// An epoll timeout stops running while the host is suspended. A `CLOCK_BOOTTIME` timer would keep running, but cost a
+/// system call each time that the loop sleeps. Instead, this clock has a descriptor that becomes readable when the host
+/// resumes, so that the loop recomputes its timeout.
 #[derive(Debug)]
 pub struct Clock {
     epoch: Duration,

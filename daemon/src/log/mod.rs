@@ -5,8 +5,8 @@
 //! dropped records is logged later. Before [`init`] and after the [`Logger`] is dropped, messages go directly to
 //! standard error.
 //!
-//! Use the macros: `log::notice!(Subsystem::Main, "ring {id} formed")`. The flight recorder gets every message,
-//! whatever the configured levels.
+//! Use the macros: `log::notice!(Subsystem::Main, "ring {id} formed")`. While the flight recorder is on, it gets every
+//! message, whatever the configured levels.
 
 pub mod flight;
 mod format;
@@ -50,14 +50,14 @@ const TEXT_MAX: usize = 4096;
 /// How long an exiting daemon waits for the logging thread.
 const FLUSH_MAX: Duration = Duration::from_secs(2);
 
-/// Least important level that is written, per subsystem, plus one; 0 means none.
+/// For each subsystem, one more than the number of the least important level that is written; 0 if nothing is written.
 static LEVELS: [AtomicU8; Subsystem::ALL.len()] =
     [const { AtomicU8::new(Level::Info as u8 + 1) }; Subsystem::ALL.len()];
 static QUEUE: OnceLock<Queue> = OnceLock::new();
 
 enum Message {
     Record(Record),
-    /// Reopen the log files, and report on the channel, if there is one, whether all are open.
+    /// Reopen the log files. If a channel is given, reply through it whether all are open.
     Reopen(Option<SyncSender<bool>>),
     /// Apply the settings in `PendingConfig`.
     Configure,

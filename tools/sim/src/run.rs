@@ -14,7 +14,8 @@ use crate::world::World;
 
 const MILLI: u64 = 1_000_000;
 
-/// A run with an event limit (`Options::events_max`) must settle within that many further events plus this number.
+/// Once its clients have stopped sending, a run with an event limit must settle within
+/// `Options::events_max + CALM_EVENTS` events.
 const CALM_EVENTS: u64 = 5_000_000;
 
 /// The outcome of a run.
@@ -24,7 +25,7 @@ pub enum Outcome {
     Ok,
     /// An invariant was violated.
     Wrong(Box<Wrong>),
-    /// It did not settle after the faults.
+    /// The cluster did not settle after the faults.
     Stuck(String),
     /// Something panicked.
     Crash(String),
@@ -149,13 +150,13 @@ pub fn play(world: &mut World) -> Outcome {
     finish(world)
 }
 
-/// How long the membership contract lets a restarted daemon withhold quorum while a node is absent. Its predecessor may
-/// have promised not to remove that node yet.
+/// How long the membership contract lets a restarted daemon withhold quorum while a node is absent. The previous daemon
+/// on its host may have promised not to remove that node yet.
 fn promise_wait(world: &World) -> u64 {
     let is_incomplete = world.hosts.iter().any(|host| host.daemon.is_none());
     let timeouts = Timeouts::of(&world.totem).filter(|_| is_incomplete);
     // corosync-qnetd needs 12 s to drop a silent node. With a quorum device, the daemon therefore raises a shortened
-    // failure timeout to 12 s less `sync_timeout`, but not above the default.
+    // failure timeout until that timeout and `sync_timeout` add up to 12 s, but not above its default.
     let sync_ms = world.config_of(0).quorum.device.and_then(|device| device.sync_timeout_ms);
     let needed = sync_ms.map_or(0, |ms| 12_000u64.saturating_sub(ms.into()) * MILLI);
     let failure = |timeouts: Timeouts| timeouts.failure.max(needed.min(timeouts.stall_limit));
@@ -179,8 +180,8 @@ fn last_arrival(world: &World) -> u64 {
 /// fast membership, a removed node must also wait out its probation before it is readmitted.
 ///
 /// corosync's gather has no such bound, because the failed lists of one round disturb the next. Nine nodes that all
-/// emulate corosync miss it in 2 % of the seeds of the profile `membership`. So a run with such a node is allowed one
-/// round per node.
+/// emulate corosync need more than two rounds in 2 % of the seeds of the profile `membership`. So a run in which any
+/// node emulates corosync is allowed one round per node.
 pub fn bound(world: &World) -> Span {
     let classic = world.totem.token.0 + world.totem.consensus.0;
     let (removal, probation) = Timeouts::of(&world.totem).map_or((classic, 0), |timeouts| {

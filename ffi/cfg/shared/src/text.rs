@@ -10,7 +10,7 @@ pub struct List {
 
 /// Copies strings into a new array. Returns `None` if allocation fails. An empty array is allocated too.
 pub fn list<'a>(texts: impl ExactSizeIterator<Item = &'a str>) -> Option<List> {
-    // SAFETY: plain allocation; `calloc` checks the product.
+    // SAFETY: `calloc` accepts any arguments, and itself checks their product for overflow.
     let start = unsafe { libc::calloc(texts.len().max(1), size_of::<*mut c_char>()) }.cast::<*mut c_char>();
     if start.is_null() {
         return None;
@@ -41,10 +41,10 @@ impl List {
 impl Drop for List {
     fn drop(&mut self) {
         for at in 0..self.len {
-            // SAFETY: written above, freed once.
+            // SAFETY: `list` has filled the first `len` elements with strings from `strndup`. Each is freed once.
             unsafe { libc::free(self.start.add(at).read().cast()) };
         }
-        // SAFETY: from `calloc`, freed once.
+        // SAFETY: the array comes from `calloc`, and is freed once.
         unsafe { libc::free(self.start.cast()) };
     }
 }

@@ -216,7 +216,7 @@ pub fn selection_object(api: ApiId, handle: u64) -> Result<SaSelectionObjectT> {
 
 pub fn dispatch(api: ApiId, handle: u64, flags: u32) -> SaAisErrorT {
     let Some(mode) = mode(flags) else { return SaAisErrorT::SA_AIS_ERR_INVALID_PARAM };
-    // SAFETY: the dispatch loop holds the callback until it has returned.
+    // SAFETY: the dispatch loop keeps the closure that `callback` points to alive until that closure has returned.
     let invoke = |session: &Session, callback: *const Invoke| unsafe { (*callback)(session, mode) };
     SaAisErrorT::from_status(match status(|| check(api, handle)) {
         Status::Ok => evensong_runtime::dispatch::dispatch(handle, mode, Finalized::always(Status::Ok), invoke),

@@ -37,8 +37,8 @@ pub enum Wait {
         /// All nodes of the cluster.
         nodes: u64,
     },
-    /// A replica on one of these nodes may have newer updates than all that are present. The list is empty if the
-    /// configuration has no node ids.
+    /// A replica on one of these nodes may have newer updates than any replica that is present. The list is empty if
+    /// the configuration has no node ids.
     AbsentNodes(Vec<u32>),
     /// These replicas are in the group but do not answer, and the others are too few without them.
     Replicas(Vec<Member>),

@@ -26,7 +26,7 @@ pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malform
         5 => (Request::Addresses { node: fields.node(16)? }, 11, 32),
         6 => (Request::LocalGet, 12, 32),
         7 => (Request::Reload, 14, STATUS),
-        // With arguments, this is a different request of corosync 2.
+        // corosync 2 uses id 8 for a different request, which can be recognized by having arguments.
         8 if fields.0.len() > REQUEST_HEADER as usize => return unsupported(14),
         8 => (Request::ReopenLogs, 15, STATUS),
         9 if fields.u32(24)? != NODE_STATUS_VERSION => return unsupported(16),

@@ -1,4 +1,4 @@
-//! Properties of the codec. The tests with corosync's libraries check its layouts.
+//! Property tests of the codec. The layouts of its messages are checked elsewhere, by tests with corosync's libraries.
 
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::{TotemConfchg, Value, MAX_ATOMIC};
@@ -43,6 +43,6 @@ fn a_large_ring_does_not_overrun_the_library() {
     let (members, mut out) = ((1..=200).map(NodeId).collect(), Message::default());
     let change = TotemConfchg { transitional: false, ring: RingId::default(), members, left: vec![], joined: vec![] };
     cpg::totem_confchg(&mut out, &change);
-    // The list is cut to the library's 128 members, which take 4 bytes each in addition to a structure of 48.
+    // The list is cut to the library's 128 members, which take 4 bytes each. The rest of the event has 48 bytes.
     assert_eq!((Fields(&out).u32(40), out.len()), (Ok(128), 560));
 }

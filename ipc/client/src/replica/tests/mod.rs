@@ -192,9 +192,9 @@ fn a_node_counts_with_the_lowest_acknowledgement_of_its_replicas() {
     assert_eq!(committed, [None, None, Some(3)]);
 }
 
-/// Of three nodes, two must vouch for the log: confirm that it has every committed entry that they have acknowledged.
-/// The first has the log up to index 7. The second has no state, so it vouches only if it has witnessed a view, and
-/// that view began no later than the end of this log.
+/// A view of three nodes forms only if two vouch for its log. A node vouches if the log is certain to have every
+/// committed entry that the node has acknowledged. Here the first node has the log, up to index 7. The second has no
+/// state, so it vouches only if it has witnessed a view, and that view began no later than the end of this log.
 #[test]
 fn a_replica_without_state_vouches_only_for_a_log_as_late_as_its_last_view() {
     let [first, second] = [1, 2].map(|node| Member { node, pid: 1 });
@@ -204,7 +204,7 @@ fn a_replica_without_state_vouches_only_for_a_log_as_late_as_its_last_view() {
 }
 
 #[test]
-fn a_stale_replica_neither_outranks_nor_is_alarmed_by_a_state_that_came_through_release_0_3_0() {
+fn a_state_that_came_through_release_0_3_0_outranks_a_stale_replica_and_no_loss_is_reported() {
     // Builds the report of a replica that took over a 0.3.0 state at index `from`, entered a view with this history and
     // ring, and then applied `updates` updates.
     let report = |from: u64, history: u64, ring: u64, updates: u64| {
