@@ -11,9 +11,10 @@ has_service() { nsenter --target "${leader[$1]}" --all test -e /run/Dummy-servic
 is_up() { kill -0 "${leader[$1]}" 2>/dev/null; }
 has_flag() { for node in "${pair[@]}"; do eventually on "$node" "corosync-quorumtool | grep '^Flags:.* $1'"; done; }
 
-# Makes sure that sbd can reset only its own container, as reboot(2) does in a PID namespace. A plain file stands in for
-# the watchdog, so sbd gets -T, which keeps it from setting the watchdog's timeout. -R keeps sbd from asking for
-# real-time priority, which a container does not have.
+# Makes sure that sbd cannot reset the host: the container must have no writable sysrq and no watchdog device. That
+# leaves sbd with reboot(2), which in a PID namespace ends only the container. A plain file stands in for the watchdog,
+# so sbd gets -T, which keeps it from setting the watchdog's timeout. -R keeps sbd from asking for real-time priority,
+# which a container does not have.
 confine_sbd() {
 	on "$1" 'test ! -w /proc/sysrq-trigger; test ! -w /proc/sys/kernel/sysrq; test ! -c /dev/watchdog
 		echo "f /dev/watchdog" >/etc/tmpfiles.d/watchdog.conf; systemd-tmpfiles --create watchdog.conf

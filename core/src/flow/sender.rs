@@ -19,7 +19,7 @@ const CALL_WAIT: Span = Span::from_millis(100);
 const TOKEN_WAIT: Span = Span::from_millis(500);
 /// A sender counts as flooding if it sends at least 10 MB/s, divided by `Rate::contention`.
 const FLOOD_NS_PER_BYTE: u64 = 100;
-/// Bytes that each waiting sender may send when a reader releases its hold, even if it blocks again at once.
+/// Bytes that each waiting sender may send when a reader releases its hold, even if a new hold follows at once.
 const GRANT: u64 = 64 * 1024;
 /// How often a blocked sender reports to the readers of its group that it is waiting.
 const DEMAND_EVERY: Span = Span::from_millis(100);
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_release_that_was_never_seen_still_lets_a_waiting_sender_send() {
+    fn a_waiting_sender_gets_a_grant_when_one_hold_replaces_another() {
         let (mut sender, now) = (Sender::new(&ReaderLimits::default(), false), Instant(0));
         assert_eq!(
             [1, 1, 2, 2].map(|serial| sender.is_stopped_by(
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn the_token_is_missed_only_while_it_does_not_visit() {
+    fn each_token_visit_restarts_the_wait_for_the_token() {
         let mut sender = Sender::default();
         let missed = [(1, 0), (2, 400), (2, 800), (2, 900), (3, 901)]
             .map(|(visit, ms)| sender.misses_token(Seq(visit), Instant(ms * 1_000_000)));

@@ -10,7 +10,8 @@ use evensong_proto::ids::ClientId;
 pub struct Clients<T> {
     ids: Vec<ClientId>,
     states: Vec<T>,
-    /// The position of the last lookup. It usually hits, because a client's requests are handled in batches.
+    /// The position that the last lookup found. The next lookup is usually for the same client, because a client's
+    /// requests are handled in batches.
     recent: Cell<usize>,
 }
 

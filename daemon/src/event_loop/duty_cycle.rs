@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 /// The share of a CPU that the loop may use, in percent.
 const SHARE: u32 = 94;
-/// The CPU time above `SHARE` that may accumulate before the loop pauses. A saturated loop exceeds its share by 6 %, so
-/// it runs for about 80 ms without a pause.
+/// The CPU time above `SHARE` that may accumulate before the loop pauses. A saturated loop exceeds its share by 6 % of
+/// the elapsed time, so it takes about 80 ms to accumulate this much.
 const TOLERANCE: Duration = Duration::from_millis(5);
 /// Time between two checks.
 const INTERVAL: Duration = Duration::from_millis(4);

@@ -18,7 +18,8 @@ pub struct Access {
 
 /// Whether a peer with these credentials may connect.
 pub fn may_connect(map: &Map, user: u32, group: u32) -> bool {
-    // `uidgid.config.*` mirrors the files and is read-only. Clients and operators set the other keys at run time.
+    // `uidgid.config.*` mirrors the configuration files and is read-only. Clients and operators set `uidgid.uid.*` and
+    // `uidgid.gid.*` at run time.
     let listed = |what: &str, id: u32| {
         ["uidgid", "uidgid.config"].iter().any(|path| map.get(&format!("{path}.{what}.{id}")) == Some(&Value::U8(1)))
     };

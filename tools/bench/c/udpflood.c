@@ -1,9 +1,9 @@
 /*
  * udpflood SECONDS [ADDRESS...] - measures the kernel's raw UDP throughput, without a protocol, encryption or clients.
  *
- * With addresses, it sends GSO batches of full datagrams to each in turn until it is killed. Without, it receives: it
- * prints "bound", and after a warm-up the bytes per second that arrive in SECONDS. A receiver sleeps between reads
- * instead of blocking, so that the sender does not pay for waking it.
+ * With addresses, it sends GSO batches of full datagrams to each in turn until it is killed. Without addresses, it is a
+ * receiver: it prints "bound", warms up, measures for SECONDS, and prints the bytes received per second. A receiver
+ * sleeps between reads instead of blocking, so that the sender does not pay for waking it.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>

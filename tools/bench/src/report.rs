@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn the_median_does_not_hide_a_token_loss() {
+    fn one_nonzero_run_fails_a_goal_of_zero_even_if_the_median_is_zero() {
         let met = |values| row(values, &[], Goal::Never).met;
         assert_eq!([met(&[0.0, 1.0, 0.0]), met(&[0.0]), met(&[])], [Some(false), Some(true), None]);
     }

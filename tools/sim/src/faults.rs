@@ -87,8 +87,8 @@ pub struct Trap {
     pub strike: Strike,
 }
 
-/// Log lines that a trap does not count as outputs. List every log line here that is added to the core: counting it
-/// would shift the traps, and recorded seeds would no longer reproduce their runs.
+/// Log lines that a trap does not count as outputs. When you add a log line to the core, list it here. Otherwise
+/// `Moment::Outputs` traps would count it and trigger earlier, and recorded seeds would no longer reproduce their runs.
 const UNCOUNTED: [&str; 3] = ["Completed service synchronization", "Retransmit List", "Failed to receive the leave"];
 
 impl Trap {

@@ -25,7 +25,7 @@ pub enum Rule {
 }
 
 impl Rule {
-    /// Draws from a separate random stream, so the rest of a run does not depend on it.
+    /// Draws a rule. It uses a separate random stream, so that the draw does not shift the run's other random numbers.
     pub fn draw(seed: u64) -> Rule {
         let mut rng = Rng::new(seed, 7);
         if rng.one_in(8) {

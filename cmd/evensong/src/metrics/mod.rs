@@ -44,7 +44,7 @@ pub fn run(options: &Options) -> Result<(), Failure> {
             scrape.failure.map_or(Ok(()), Err)
         }
     };
-    // Dropping the runtime would wait for a query of a frozen daemon.
+    // A query may still be blocked on a frozen daemon, and dropping the runtime would wait for it to return.
     runtime.shutdown_background();
     result
 }
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_explicit_address_leaves_loopback() {
+    fn the_exporter_listens_on_loopback_unless_an_ip_address_is_given() {
         for (text, expected) in [("80", "127.0.0.1:80"), ("::", "[::]:9405"), ("192.0.2.1:81", "192.0.2.1:81")] {
             assert_eq!(address(text).map(|address| address.to_string()).as_deref(), Ok(expected));
         }

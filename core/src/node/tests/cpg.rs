@@ -116,7 +116,7 @@ fn a_client_that_left_gets_no_events_and_can_join_again() {
 }
 
 #[test]
-fn a_leave_that_names_another_group() {
+fn a_leave_that_names_another_group_is_refused() {
     both(|bench| {
         bench.join(3, 10, "C");
         bench.join(4, 10, "B");
@@ -131,7 +131,7 @@ fn a_leave_that_names_another_group() {
 }
 
 #[test]
-fn finalize_ends_events_and_the_disconnect_leaves() {
+fn a_finalized_client_gets_no_events_but_stays_a_member_until_it_disconnects() {
     both(|bench| {
         bench.join(1, 10, "A");
         bench.join(2, 20, "A");

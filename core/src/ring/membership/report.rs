@@ -13,7 +13,7 @@ use crate::stats::RingCounters;
 use crate::time::{Instant, Span};
 
 impl Membership {
-    /// The agreed timeouts of the ring in recovery or operation, if it is leased.
+    /// The timeouts that the members of the last ring to reach recovery have agreed on, if that ring is leased.
     pub fn terms(&self) -> Option<Terms> {
         self.negotiation.terms
     }
@@ -53,15 +53,16 @@ impl Membership {
         }
     }
 
-    /// Why running nodes are not admitted. Probation counts as a fault only on a ring with a majority; on others it is
-    /// short.
+    /// Why running nodes are not admitted. Probation counts as a fault only on a leased ring that has several members
+    /// and a majority of the votes. Other rings impose only a short probation.
     pub fn exclusion(&self, now: Instant) -> Option<Fault> {
         let (nodes, times): (Vec<NodeId>, Vec<Span>) = self.peers.on_probation(now).into_iter().unzip();
         let remaining = times.into_iter().max().filter(|_| self.admission.is_protected);
         self.peers.exclusion(now).or(remaining.map(|remaining| Fault::Probation { nodes, remaining }))
     }
 
-    /// The active members with recent stalls. A leased ring with a majority also lists the nodes on probation.
+    /// The members that have recently been charged for stalls, except rejected ones. On a leased ring with several
+    /// members and a majority, the list also has the nodes on probation.
     pub fn standings(&self, now: Instant) -> Vec<Standing> {
         let charged = self.monitor.leases.active().filter_map(|(node, _)| {
             let (stalls, stalled) = self.peers[node].budget.charges(now);

@@ -78,7 +78,7 @@ fn bindnetaddr_selects_the_address_and_the_id() {
 }
 
 #[test]
-fn members_are_the_peers_and_the_expected_votes() {
+fn member_sections_determine_the_peers_and_the_expected_votes() {
     let config = start(&(unicast() + QUORUM));
     assert_eq!((config.node.quorum.expected_votes, &config.keys["quorum.expected_votes"]), (Some(3), &Value::U32(3)));
     let peers: Vec<_> = config.net.expect("it has peers").peers.into_iter().map(|peer| peer.host).collect();
@@ -88,7 +88,7 @@ fn members_are_the_peers_and_the_expected_votes() {
 }
 
 #[test]
-fn protection_is_never_dropped_silently() {
+fn encryption_and_redundant_rings_are_never_dropped_silently() {
     for text in [MULTICAST.to_owned(), unicast()] {
         for (old, new, key) in [
             ("secauth: off", "secauth: on", "secauth"),

@@ -23,7 +23,7 @@ pub const RINGS: [&str; 3] = ["request", "response", "event"];
 /// The connection of a client that uses corosync's libraries.
 #[derive(Debug)]
 pub struct QbConnection {
-    /// Kept until the first request shows that the client has opened the files.
+    /// The ring buffers' files. They are removed when the first request shows that the client has opened them.
     directory: Option<Directory>,
     requests: RequestQueue,
     events: EventQueue,
@@ -61,8 +61,8 @@ impl QbConnection {
 }
 
 /// Fails if the client's libqb expects a different layout of the ring buffers than the daemon has created. The file
-/// sizes show that, because libqb resizes the files to its own layout. With another word size, the client's calls would
-/// never return. With another data size, every message that wraps around would be corrupted.
+/// sizes reveal a mismatch, because libqb resizes the files to its own layout. With another word size, the client's
+/// calls would never return. With another data size, every message that wraps around would be corrupted.
 #[cold]
 fn check_layout(directory: &Directory) -> Result<(), Fault> {
     let size = |name: &str| std::fs::symlink_metadata(directory.path(name)).ok().map(|file| file.len());

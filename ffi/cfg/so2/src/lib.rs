@@ -39,7 +39,7 @@ pub unsafe extern "C" fn openais_cfg_initialize(
     cfg_handle: *mut openais_cfg_handle_t,
     cfgCallbacks: *const OpenaisCfgCallbacksT,
 ) -> SaAisErrorT {
-    // The callbacks are ignored: the only one reports state changes, which never occur.
+    // `cfgCallbacks` is ignored. Its only callback reports state changes, which never occur.
     let _ = cfgCallbacks;
     // SAFETY: the client passes NULL or a valid pointer.
     SaAisErrorT::from_status(unsafe { evensong_cfg::initialize(cfg_handle, None, &QUIRKS) })

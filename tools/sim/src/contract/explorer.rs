@@ -18,7 +18,7 @@ use super::Player;
 const TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a restart takes.
 const RESTART: Duration = Duration::from_millis(10);
-/// The time after the last repair: a little more than the contract allows a node for its return.
+/// How long a run continues after the last repair: a little longer than the contract allows a node to take to rejoin.
 const AFTERMATH: Duration = Duration::from_millis(3250);
 /// The most schedules for one cluster at depth one and two. If there are more, an evenly spaced sample is played.
 const BUDGETS: [usize; 2] = [400, 12_000];
@@ -111,7 +111,8 @@ impl Change {
     }
 }
 
-/// Lets the faults last beyond the contract's longest gap, repairs them, and leaves time for all nodes to return.
+/// Completes a schedule. Its faults last longer than the longest gap in delivery that the contract allows. They are
+/// then repaired, and all nodes get time to rejoin.
 fn finished(cluster: Cluster, mut steps: Vec<Step>) -> Scenario {
     let last = steps.iter().map(|step| step.at).max().unwrap_or_default();
     let has_hang = steps.iter().any(|step| matches!(step.action, Action::Hang(_)));
@@ -150,8 +151,8 @@ fn host_changes(cluster: &Cluster) -> Vec<Change> {
 
 /// The candidates for the first change of a schedule: the faults of each node, and network cuts. With up to three
 /// nodes, every set of directed links is cut. With more, each single link and each split into two sides is cut, in one
-/// direction and in both. A node is also cut off from the quorum device's arbiter, both alone and together with its
-/// links to the other nodes.
+/// direction and in both. With a quorum device, each node is also cut off from the arbiter only, and from both the
+/// arbiter and the other nodes.
 fn all_changes(cluster: &Cluster) -> Vec<Change> {
     let links = Vec::from_iter(links(cluster));
     let mut cuts: Vec<Vec<Action>> = Vec::new();

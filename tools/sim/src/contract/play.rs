@@ -33,7 +33,8 @@ pub struct Player {
     pub seed: u64,
     /// A protocol rule to disable, for the self-test.
     pub rule_off: Option<Mutation>,
-    /// Whether the representative holds the token after three idle rotations instead of 30. That saves most events.
+    /// Whether the representative holds the token after three idle rotations instead of 30. The simulator then has far
+    /// fewer events to process.
     pub rests_early: bool,
     /// How many lines from the end of the trace to print.
     pub trace_lines: usize,
@@ -114,7 +115,7 @@ fn settle(world: &mut World, engine: Engine) -> Result<(), String> {
         }
         world.run_until(world.now + 100 * MILLI);
     }
-    // libknet uses a longer timeout during a link's first ten seconds.
+    // libknet uses a longer timeout during a link's first ten seconds, so a corosync run waits until they are over.
     let rest = if engine == Engine::Corosync { 10 * SECOND } else { SECOND };
     // The random wait covers one period of the quorum device's heartbeat, which is 8 s.
     let phase = if world.qnetd.is_some() { 8 * SECOND } else { SECOND };
@@ -141,7 +142,8 @@ impl<'a> Playback<'a> {
     }
 
     fn play(mut self) {
-        // The clients start to send before the first fault. Otherwise the timeouts would start while the token is held.
+        // The clients start to send before the first fault. Otherwise the ring would be idle, and the timeouts that
+        // detect the fault would start while the representative holds the token.
         self.run_until(PROBE_INTERVAL);
         self.start = self.world.now;
         witness(self.world).begin(self.start);

@@ -114,7 +114,8 @@ impl Injector {
         });
     }
 
-    /// Carries out an event, unless the faults are over. A redundant run gets no faults until its ring has formed.
+    /// Carries out an event, unless the fault phase is over. A redundant run, in which every pair of hosts keeps a
+    /// working link, gets no faults until its ring has formed.
     pub(crate) fn run(world: &mut World, event: LinkEvent) {
         let Some(mut knet) = world.knet.take_if(|_| !world.calm) else { return };
         let Knet { file, fabric, injector, rollout, failover, .. } = &mut *knet;
@@ -159,7 +160,7 @@ impl Injection<'_> {
         let (rng, hosts, now) = (&mut self.injector.rng, self.world.hosts.len(), self.world.now);
         let mut links: Vec<usize> = self.file.configured().collect();
         links.sort_by_key(|link| std::cmp::Reverse(self.file.links[*link].priority));
-        // Preferred links fail more often, since they carry the data.
+        // Choose links of high priority more often, since they carry the data.
         let link = links[rng.index(links.len()).min(rng.index(links.len()))];
         let (kind, host) = (rng.pick(&self.file.faults), rng.index(hosts));
         let other = (host + 1 + rng.index(hosts.max(2) - 1)) % hosts;
@@ -244,8 +245,8 @@ impl Injection<'_> {
         }
     }
 
-    /// Whether a link may fail. In a redundant run (`KnetOptions::redundant`), another link must have worked for a
-    /// token timeout, which is enough for it to come up.
+    /// Whether `link` may fail between the hosts `a` and `b`. In a redundant run (`KnetOptions::redundant`), another
+    /// link between them must have been free of faults for a token timeout, so that knet has had time to bring it up.
     fn may_fail(&self, a: usize, b: usize, link: usize) -> bool {
         let works = |other: usize| {
             let since = self.fabric.impaired_until(a, b, other).max(self.injector.added[other]);
