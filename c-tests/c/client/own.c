@@ -165,7 +165,10 @@ int main(void)
 	read_all(handle, &reader);
 	report("sent from the callback", first, &reader);
 
-	/* A second member joins and leaves. Both must read the same data, although each overwrites its messages. */
+	/*
+	 * A second member joins and leaves. Each member overwrites a delivered message after checking it, which must
+	 * not change the data that the other reads.
+	 */
 	first = reader.next;
 	child = fork();
 	if (child == 0)

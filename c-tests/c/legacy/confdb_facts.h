@@ -7,7 +7,7 @@
  * | 80 (openais 0.80.6) | 4 bytes | int | 0 | 8 bytes: the change callback |
  * | 140 (corosync 1.2.2 to 1.4.10) | 8 bytes | 8 bytes | 0xffffffff00000000 | 32 bytes: see below |
  *
- * The callbacks of corosync 1 are object created at 0, object destroyed at 8, key changed at 16 and reload at 24.
+ * Corosync 1 has the callbacks "object created" at 0, "object destroyed" at 8, "key changed" at 16 and "reload" at 24.
  * Functions return an int, and CS_ERR_CONTEXT_NOT_FOUND is 28. The *_typed2 functions allocate the value with malloc;
  * the others limit names and values to 256 bytes. A value type is 4 bytes: int16 is 0, uint16 1, int32 2, uint32 3,
  * int64 4, uint64 5, float 6, double 7, string 8 and any 9.

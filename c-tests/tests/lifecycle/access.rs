@@ -23,8 +23,8 @@ fn public(daemon: &Daemon) -> PathBuf {
     copy
 }
 
-/// Copies a program by running `install`. If this process wrote the file, a child forked by another test could hold it
-/// open for a moment, and running it would fail with `ETXTBSY`.
+/// Copies a program by running `install`. If this process wrote the copy itself, a child forked by another test could
+/// inherit the open descriptor for a moment, and running the copy would then fail with `ETXTBSY`.
 fn install(program: &Path, copy: &Path, mode: &str) {
     if !copy.exists() {
         c_tests::Program::new("install").args(["-m", mode]).arg(program).arg(copy).run().expect_success();

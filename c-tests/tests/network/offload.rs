@@ -1,4 +1,4 @@
-//! Paths that silently drop GSO batches, which must make the sender turn segmentation offload off.
+//! Tests that a sender turns segmentation offload off if a network path silently drops its GSO batches.
 //!
 //! veth passes a batch on without segmenting it, so a size limit of 1514 bytes, just above the MTU, drops only batches.
 
@@ -74,8 +74,8 @@ fn case_c02_one_node_later_with_send_workers() {
     later(config().knet().crypto("aes256", "sha256").totem("threads: 2"), &[2, 3]);
 }
 
-/// Only node 2 loses batches. Node 3 serves node 2's retransmit requests, so the sender, node 1, never finds them in
-/// the token.
+/// Only node 2 loses batches. Node 3 gets the token next and serves node 2's retransmit requests, so the sender,
+/// node 1, never finds those requests in the token.
 #[test]
 fn case_c02_one_path_later() {
     later(config(), &[2]);

@@ -79,8 +79,8 @@ fn fuzz_message(data: &[u8], order: Order) -> bool {
     as_cpg.is_ok() || as_evs.is_ok()
 }
 
-/// Splits `data` at the offset given by its first byte, and reassembles three frames of one sender: the first part, the
-/// second part, and the first part again.
+/// The first byte of `data` gives the offset at which the remaining bytes are split in two. The assembler then gets
+/// three frames of one sender: the first part, the second part, and the first part again.
 fn fuzz_reassembly(data: &[u8], order: Order) -> bool {
     let Some((cut, rest)) = data.split_first() else { return false };
     let (first, second) = rest.split_at(usize::from(*cut).min(rest.len()));

@@ -39,10 +39,11 @@ impl FailureConfig {
         FailureConfig { timeout, stall_limit: ms(default).max(timeout), token, stall_budget }
     }
 
-    /// Adapts the failure timeout to a quorum device. A new ring waits for the device for `sync_timeout_ms`, and that
-    /// wait must not end before corosync-qnetd has dropped the missing node. So the failure timeout is raised until it
-    /// and `sync_timeout_ms` add up to `ARBITER_TIMEOUT`. It is not raised above `stall_limit`, which by default is the
-    /// time that corosync takes to remove a node.
+    /// Adapts the failure timeout to a quorum device. When a node falls silent, a new ring forms after the failure
+    /// timeout, and then waits for the device for up to `sync_timeout_ms`. That wait must not end before corosync-qnetd
+    /// has dropped the silent node. So the failure timeout is raised until it and `sync_timeout_ms` add up to
+    /// `ARBITER_TIMEOUT`. It is not raised above `stall_limit`, which by default is the time that corosync takes to
+    /// remove a node.
     pub fn with_device(self, sync_timeout_ms: u32) -> FailureConfig {
         let needed = ARBITER_TIMEOUT - Span::from_millis(sync_timeout_ms.into());
         FailureConfig { timeout: self.timeout.max(needed.min(self.stall_limit)), ..self }

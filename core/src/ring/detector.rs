@@ -22,9 +22,11 @@ const FUTILE_ROTATIONS: u32 = 48;
 /// both have passed. After this many extra rotations the frame's sender may leave the ring (`FailedToSend`). The
 /// lagging member leaves only after twice as many (`FailedToReceive`).
 const LAST_CHANCES: u32 = 3;
-/// A frame may be this late on a healthy network, so a shorter lag is no stall unless the member is about to leave.
+/// A frame may be this late on a healthy network, so a shorter lag is no stall. The exception is a member that is about
+/// to leave the ring: one that has lagged for 3/4 of `fail_recv_const` rotations.
 const STALL_AFTER: Span = Span::from_millis(20);
-/// A stall is confirmed after this time, or earlier if the member would leave first.
+/// A stall is confirmed after this time. So that this happens before the lagging member leaves the ring, half of
+/// `fail_recv_time` or 3/4 of `fail_recv_const` rotations also suffice.
 const CONFIRM_AFTER: Span = Span::from_millis(500);
 
 /// Why the ring is suspected to have failed.
@@ -94,7 +96,7 @@ impl FailureDetector {
         self.resumed_at == Some(now)
     }
 
-    /// Applies a shorter token timeout at once, because the token may never come again.
+    /// Applies a shorter token timeout at once. It cannot wait for the next visit, because the token may never return.
     pub fn reconfigure(&mut self, env: &Env) {
         self.token.hasten(env.now.after(env.config.token));
         if env.config.heartbeat.is_none() {
@@ -159,7 +161,8 @@ impl FailureDetector {
 
     /// Whether the lagging member has used up this many sixteenths of both limits, `fail_recv_const` and
     /// `fail_recv_time`. With fast membership, a stall of 7/8 of `Terms::stall_limit` also counts as `fail_recv_const`
-    /// rotations. Otherwise, if rotations are slow, a new ring would form at the stall limit and restart the count.
+    /// rotations. Without that rule, slow rotations would let the stall reach the limit first. A new ring would then
+    /// form and restart the count of rotations.
     fn has_lagged(&self, sixteenths: u64, env: &Env) -> bool {
         let (lasted, part) = (env.now.since(self.lagging_since), |limit: u64| limit.saturating_mul(sixteenths) / 16);
         // Pacing must not prolong `fail_recv_const`, so the rotations that it prevented count too.

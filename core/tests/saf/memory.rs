@@ -11,8 +11,8 @@ use crate::fuzz::ops::*;
 use crate::fuzz::rig::{Reply, Rig};
 use crate::{ask, bad, call, data, locked, succeed, LockStatus};
 
-/// With this much memory, the limits are 1/128 of the full ones, so checkpoints may have 2 MiB. The node withdraws if
-/// its replica exceeds 12 MiB, three quarters of its memory.
+/// With this much memory, the limits are 1/128 of the full ones, so all checkpoints together may have 2 MiB. The node
+/// withdraws if its replica exceeds 12 MiB, three quarters of its memory.
 const SMALL: Option<u64> = Some(16 << 20);
 
 /// Opens a checkpoint on `nodes`, and creates the sections `s` and `t`.
@@ -57,7 +57,7 @@ fn a_reload_changes_the_limit_without_a_new_ring() {
 #[test]
 fn beside_an_older_daemon_the_full_limits_apply_and_a_small_node_withdraws() {
     let mut rig = Rig::with_memory(&[SMALL, None, None]);
-    // Node 1 imitates the older daemon.
+    // Node 1 imitates an older daemon, which does not announce what fraction of the limits it has memory for.
     rig.nodes[1].hidden_flags = SAF_SHARE;
     rig.form(&[0, 1, 2], None);
     prepare(&mut rig, &[0, 1, 2]);
@@ -103,7 +103,7 @@ fn a_node_with_the_services_off_refuses_clients_and_limits_nobody() {
 }
 
 #[test]
-fn the_calls_of_all_members_together_fit_the_smallest() {
+fn the_request_limit_lets_the_smallest_node_hold_one_request_of_each_member() {
     let mut rig = Rig::with_memory(&[SMALL, None, None, None, None, None, None]);
     prepare(&mut rig, &[1]);
     // With seven nodes, the largest request is 768 MiB / 128 / (7 + 1) = 768 KiB (docs/SAF.md).

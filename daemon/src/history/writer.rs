@@ -20,7 +20,7 @@ const RETRY: Duration = Duration::from_secs(2);
 /// How long a shutdown waits for the disk.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The number of records dropped since the last one was queued, and the next record.
+/// An entry of the queue: the number of records that were dropped since the previous entry, and a record.
 type Queued = (u64, Box<Record>);
 
 /// The writer of the running daemon's history. Only `close` and `drop` block.
@@ -163,7 +163,7 @@ impl Appender {
             File::open(dir)?.sync_all()?;
             return Ok((file, 0));
         }
-        // A crash may have cut the last line short.
+        // A crash may have cut the last line short. In that case, end the line, so that the next record starts its own.
         file.read_exact_at(&mut last, size - 1)?;
         let missing: &[u8] = if last == *b"\n" { b"" } else { b"\n" };
         file.write_all(missing)?;

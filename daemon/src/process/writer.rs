@@ -43,8 +43,8 @@ struct Shared {
 struct WriteQueue {
     ring_seq: Option<u64>,
     votes: Option<u32>,
-    /// The ring sequence number that the thread last wrote, or 0 before its first write. After a restart, new rings
-    /// have higher numbers.
+    /// The ring sequence number that the thread last wrote, or 0 before its first write. A restarted daemon gives its
+    /// rings higher numbers than this.
     stored: u64,
     /// Whether the thread has taken values and is writing them.
     writing: bool,
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_stalls_is_waited_for_once_and_gets_the_latest() {
+    fn frames_wait_once_for_a_stalled_disk_and_the_latest_values_are_written_when_it_recovers() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let state = State::new(dir.path(), NodeId(7), false);
         let mut writer = Writer::new(state.clone(), 0);
@@ -273,7 +273,7 @@ mod tests {
     /// After a start, the first write may still be in progress with another queued behind it. A ring waits only for the
     /// write that covers its number.
     #[test]
-    fn a_ring_does_not_wait_for_more_than_its_number() {
+    fn a_ring_waits_only_for_the_write_that_covers_its_number() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let mut writer = Writer {
             state: State::new(dir.path(), NodeId(7), false),

@@ -9,7 +9,7 @@ use nix::sched::{sched_getaffinity, sched_setaffinity, CpuSet};
 use nix::unistd::Pid;
 
 /// Puts the calling thread into the round-robin real-time class at its highest priority, and
-/// returns that priority. Threads started later go back to the ordinary class.
+/// returns that priority. Threads that the caller starts later run in the ordinary class.
 pub fn set_round_robin() -> io::Result<i32> {
     // SAFETY: takes no pointer.
     let priority = unsafe { libc::sched_get_priority_max(libc::SCHED_RR) };

@@ -86,7 +86,7 @@ pub unsafe extern "C" fn saLckResourceOpen(
 
 /// Opens or creates a lock resource without waiting.
 ///
-/// The open callback receives `invocation`, and the handle or error of `saLckResourceOpen`.
+/// The open callback receives `invocation`, and the handle or error that `saLckResourceOpen` would return.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_INIT`: the handle has no open callback.
@@ -149,8 +149,8 @@ pub unsafe extern "C" fn saLckResourceLock(
 
 /// Requests a lock without waiting.
 ///
-/// The grant callback receives `invocation` and the result of `saLckResourceLock`. `saLckResourceUnlock`
-/// cancels the request, and the grant callback is then not called.
+/// The grant callback receives `invocation` and the result that `saLckResourceLock` would return.
+/// `saLckResourceUnlock` cancels the request, and the grant callback is then not called.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_INIT`: the handle has no grant callback.
@@ -185,7 +185,7 @@ pub extern "C" fn saLckResourceUnlock(lockId: SaLckLockIdT, _timeout: SaTimeT) -
 
 /// Releases a lock without waiting.
 ///
-/// The unlock callback receives `invocation` and the result of `saLckResourceUnlock`.
+/// The unlock callback receives `invocation` and the result that `saLckResourceUnlock` would return.
 ///
 /// # Errors
 /// - `SA_AIS_ERR_INIT`: the handle has no unlock callback.

@@ -40,7 +40,7 @@ impl Claims {
         self.queue.is_empty()
     }
 
-    /// Moves the freed position, after another process has read the ring buffer up to there.
+    /// Moves the freed position to `position`, up to which another process has read the ring buffer after a fork.
     pub fn restart_at(&mut self, position: u32) {
         debug_assert!(self.is_empty());
         self.freed = position;
@@ -53,8 +53,8 @@ impl Claims {
         ClaimId(self.first + self.queue.len() as u64 - 1)
     }
 
-    /// The fast path for one dispatching thread: if `id` is the only claim and has no block, moves it to the next
-    /// record. `next` finds that record, and returns its end and a value to pass on.
+    /// The fast path for one dispatching thread: if `id` is the only claim and has no block, frees its record and moves
+    /// the claim to the next one. `next` finds that record, and returns its end and a value to pass on.
     #[inline(always)]
     pub fn move_only<T>(&mut self, id: &ClaimId, next: impl FnOnce() -> Option<(u32, T)>) -> Option<T> {
         if self.queue.len() != 1 {

@@ -99,8 +99,8 @@ pub fn problems(cluster: &Cluster<'_>) -> Vec<Problem> {
     all.iter().filter_map(problem).collect()
 }
 
-/// Builds the problem for a fault in [`ONE_SIDED`]. If either the reporters or their peers could be misconfigured, it
-/// blames the smaller set, or both sets in a tie.
+/// Builds the problem for a fault in [`ONE_SIDED`]. If the wrong setting could be on the reporters as well as on their
+/// peers, it blames the smaller of these two sets, or both sets in a tie.
 pub fn one_sided(layout: &Layout, link: u8, reports: &Reports<'_>) -> Problem {
     let (Finding { kind, detail, .. }, reporters, peers) = (reports.first, reports.reporters(), reports.peers());
     // If the reporters use knet and the other nodes form a udp or udpu ring, the reporters get packets only from that
@@ -170,9 +170,10 @@ pub fn one_way(layout: &Layout, link: Option<u8>, reports: &Reports<'_>) -> Prob
     Problem { link, ..Problem::new(Kind::OneWay, &nodes, what, advice) }
 }
 
-/// Locates a fault between these pairs: at a node that is in all of them (if there are several), between all members,
-/// or else between the pairs themselves. `members` is the size of the ring; 0 rules out "between all members". Returns
-/// the nodes to check, and the text for the location.
+/// Locates a fault that affects these pairs of nodes. If there are several pairs and one node is in all of them, the
+/// fault is at that node. Otherwise it is "between all members" if every pair of members is affected, and else between
+/// the two nodes of each pair. `members` is the size of the ring; 0 rules out "between all members". Returns the nodes
+/// to check, and the text for the location.
 pub fn locate(layout: &Layout, pairs: &[(u32, u32)], members: usize) -> (Vec<u32>, String) {
     let pairs = distinct(pairs.iter().copied().map(unordered));
     let is_shared = |node: &u32| pairs.len() > 1 && pairs.iter().all(|pair| pair.0 == *node || pair.1 == *node);
@@ -193,8 +194,8 @@ pub fn locate(layout: &Layout, pairs: &[(u32, u32)], members: usize) -> (Vec<u32
 pub fn two_sided(cluster: &Cluster<'_>, link: u8, reports: &Reports<'_>) -> Problem {
     let (layout, kind, worst) = (cluster.layout, reports.first.kind, reports.worst);
     let (nodes, place) = locate(layout, &reports.pairs, cluster.members.len());
-    // All members show the same text, so it names both ends. A single address would be the local address on one of
-    // them.
+    // The text names both ends of the route, because all members show the same text. With only one address, the node
+    // that has this address would be told to check the route to itself.
     let (one, other) = reports.pairs.iter().copied().map(unordered).min().unwrap_or_default();
     let route = format!("the route between {} and {}", layout.host(one, Some(link)), layout.host(other, Some(link)));
     let cabling = format!("Check cables, bonds and switch ports on {route}: ip -s link");

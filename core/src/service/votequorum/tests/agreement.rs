@@ -72,7 +72,7 @@ fn a_shrunken_cluster_survives_the_restart_of_a_member() {
 }
 
 #[test]
-fn an_operator_can_overrule_the_history() {
+fn setting_the_expected_votes_overrules_the_history_of_primaries() {
     let mut cluster = play(5, &last_man(5, true), "123+ 45- w 34-");
     assert_eq!(cluster.ask(3, Request::SetExpected { votes: 2 }), Ok(None));
     assert!(cluster.quorate(3) && cluster.quorate(4));
@@ -97,7 +97,7 @@ fn the_latest_primary_names_the_tie_breaker_node() {
 }
 
 #[test]
-fn an_odd_cluster_has_no_majority_beside_the_winner_of_a_tie() {
+fn in_an_odd_cluster_a_majority_and_the_winner_of_a_tie_are_never_both_quorate() {
     let options = QuorumOptions { wait_for_all: Some(true), ..tie_breaker(5, "lowest") };
     play(5, &options, "1234+ 5- 12+ 345- 12345+");
     play(5, &options, "123+ 45- 145+ 23-");
@@ -128,6 +128,7 @@ fn case_p5_two_node_is_ignored_however_the_cluster_grew() {
 #[test]
 fn an_outdated_file_neither_blocks_a_majority_nor_makes_one() {
     let mut cluster = Cluster::new(&listed(1..=3));
+    // Node 3 has the outdated configuration file, which lists nine nodes instead of three.
     cluster.start(3, &listed(1..=9));
     cluster.ring(&[1, 3]);
     assert!(!cluster.quorate(1) && !cluster.quorate(3));
@@ -183,7 +184,7 @@ fn configured_device_votes_count_from_a_cold_start() {
 }
 
 #[test]
-fn a_report_decodes_in_both_byte_orders_and_other_trailers_are_ignored() {
+fn a_report_decodes_in_both_byte_orders_and_is_ignored_if_truncated_or_wrongly_tagged() {
     use evensong_proto::cursor::{Order, Reader, Writer};
     use history::{Epoch, Objections};
     use report::Report;
