@@ -91,7 +91,8 @@ pub struct Recipients {
 /// What a request waits for. The caller submits it again after each input, and every few milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
-    /// The client's turn for the send queue. That can only come with an input, such as `Input::EndOfPass`.
+    /// The client's turn to add to the send queue. The turn can come only when the node handles an input, such as
+    /// `Input::EndOfPass`.
     Turn,
     /// The end of service synchronization.
     Sync,

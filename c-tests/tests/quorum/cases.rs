@@ -14,7 +14,7 @@ fn shown(lab: &Lab, number: usize, line: &str) -> String {
 }
 
 #[test]
-fn case_b47_two_nodes_that_were_three_wait_for_each_other() {
+fn case_b47_the_nodes_of_a_cluster_shrunk_to_two_wait_for_each_other_at_the_start() {
     let Some(lab) = Lab::new(3) else { return };
     lab.configure(config(""));
     lab.form(&[Engine::Evensong; 3]);
@@ -87,8 +87,8 @@ fn case_b30_a_majority_keeps_quorum_when_one_pair_has_no_connectivity() {
     assert!(view(&lab, &[1, 2, 3]).starts_with("quorate 1"));
 }
 
-/// A node that was removed from the nodelist restarts with its old file. The others accept unlisted addresses, but not
-/// its node id.
+/// A node that was removed from the nodelist restarts with its old configuration file. The other nodes accept packets
+/// from unlisted addresses, but they do not accept its node id.
 #[test]
 fn case_b38_a_removed_node_that_is_not_blocked_causes_at_most_three_changes_and_no_quorum_loss() {
     let Some(lab) = Lab::new(4) else { return };

@@ -10,7 +10,7 @@ use nix::sys::signal::Signal;
 
 use super::loaded_ring;
 
-/// A node that was removed from the nodelist restarts with its old file.
+/// A node that was removed from the nodelist restarts with its old configuration file.
 #[test]
 fn case_b38_a_removed_node_does_not_disturb_the_ring() {
     let Some(lab) = Lab::new(4) else { return };
@@ -80,8 +80,8 @@ fn case_b79_truncated_and_invalid_frames_do_not_disturb_a_ring() {
     let socket = lab.node(3).within(|| UdpSocket::bind(format!("{}:5405", address(3)))).expect("a free port");
     for frame in frames() {
         let mut invalid = Vec::new();
-        // The two adjacent member counts start at offset 17 in a join (type 3), and at 33 in a commit token (type 4). A
-        // ring has at most 384 members.
+        // A join (type 3) has two adjacent member counts at offset 17. A commit token (type 4) has its member index and
+        // its member count at offset 33. A ring has at most 384 members.
         if let Some(at) = [(3, 17), (4, 33)].into_iter().find_map(|(kind, at)| (frame[3] == kind).then_some(at)) {
             for counts in [[0x8000_0000_u32; 2], [u32::MAX, 1], [385, 0], [0, 385]] {
                 let mut frame = frame.clone();

@@ -19,7 +19,8 @@ pub struct ForeignIpc {
 
 impl ForeignIpc {
     /// Opens the listeners. The socket names of foreign clients are fixed, so only the daemon with the default run
-    /// directory binds them. Any user can bind an abstract name, so a failure must not keep the daemon from starting.
+    /// directory binds them. A failure to bind only logs a warning. The names are in the abstract namespace, so if the
+    /// failure were fatal, any user could keep the daemon from starting by binding one first.
     pub fn listen(self, run_dir: &Path) -> Vec<Listener> {
         if !self.enabled || run_dir != Path::new(DEFAULT_RUN_DIR) {
             return Vec::new();

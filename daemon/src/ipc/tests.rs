@@ -154,7 +154,7 @@ struct Rig {
 }
 
 impl Rig {
-    /// One client for each entry of `groups`, which it has joined.
+    /// Connects one client for each entry of `groups`, and lets the client join that group.
     fn new(limits: Limits, groups: &[&str]) -> Rig {
         let timeout = evensong_core::time::Span::from_millis(4000);
         let readers = ReaderLimits { soft: 4 << 20, hard: 32 << 20, timeout, ..ReaderLimits::default() };
@@ -183,7 +183,8 @@ impl Rig {
         self.sides[client].borrow_mut().requests.extend(messages);
     }
 
-    /// Runs a loop iteration every millisecond, after which `readers` empty their event queues.
+    /// Runs one loop iteration per millisecond of `span`. After each iteration, the clients in `readers` empty their
+    /// event queues.
     fn run(&mut self, span: Duration, readers: &[usize]) {
         for _ in 0..span.as_millis() {
             self.now.system += Duration::from_millis(1);
@@ -245,7 +246,7 @@ fn a_stalled_reader_blocks_only_its_group_and_is_then_disconnected() {
 }
 
 #[test]
-fn a_late_iteration_leaves_copies_to_the_next_ones() {
+fn an_iteration_that_has_spent_its_copy_budget_leaves_copies_to_the_next_ones() {
     let mut rig = Rig::new(Limits::default(), &["a"; 200]);
     let complete = |rig: &Rig| (0..200).filter(|client| rig.received(*client) == 1).count();
     rig.now.system = Instant::now() - 10 * SECOND;
@@ -254,14 +255,14 @@ fn a_late_iteration_leaves_copies_to_the_next_ones() {
         rig.run(Duration::from_millis(1), &[]);
         complete(&rig)
     });
-    // Each iteration seems to have begun 10 s ago, so its copy budget is spent at the first look at the clock. That
-    // comes after 4 MiB, or 42 copies.
+    // Each iteration seems to have begun 10 s ago, so it finds its copy budget spent when it first reads the clock. It
+    // reads the clock after copying 4 MiB, which is 42 copies.
     assert_eq!(progress, [42, 84, 126, 168, 200]);
     assert_eq!(rig.closed(), []);
 }
 
 #[test]
-fn late_iterations_cost_no_client_its_connection() {
+fn a_spent_copy_budget_costs_no_client_its_connection() {
     let mut rig = Rig::new(Limits { backlog_max: 2 << 20, ..Limits::default() }, &["a"; 200]);
     rig.now.system = Instant::now() - 10 * SECOND;
     rig.send(0, 200, 2000);
@@ -357,14 +358,15 @@ fn large_messages_count_against_a_stalled_reader() {
 #[test]
 fn a_new_large_message_leaves_memory_for_those_in_progress() {
     let mut rig = Rig::new(Limits { backlog_max: 64 << 20, ..Limits::default() }, &["a", "a"]);
-    // Fragments may use three quarters of the limit, or 48 MiB. One and a half such messages fit, but two do not.
+    // Fragments may use three quarters of the limit, or 48 MiB. One and a half messages of `total` bytes fit into that,
+    // but two do not.
     let total = 30_000_000;
     let admit = |rig: &mut Rig, id, part, total| rig.server.admit_fragment(ClientId(id), fragment(part, total));
     assert_eq!(admit(&mut rig, 0, Part::First, total), Ok(()));
     assert_eq!(admit(&mut rig, 1, Part::First, total), Err(Status::TryAgain));
     assert_eq!(admit(&mut rig, 1, Part::First, total / 2), Ok(()));
     assert_eq!(admit(&mut rig, 0, Part::Last, total), Ok(()));
-    assert_eq!(admit(&mut rig, 1, Part::First, total), Ok(()), "a restart must free the old reservation");
+    assert_eq!(admit(&mut rig, 1, Part::First, total), Ok(()), "a sender's new message must free its reservation");
     assert_eq!(admit(&mut rig, 0, Part::First, total), Err(Status::TryAgain));
     rig.run(RESERVED, &[]);
     assert_eq!(admit(&mut rig, 0, Part::First, total), Ok(()), "a stalled reservation must expire");

@@ -38,7 +38,7 @@ impl IpcKeys {
         set(GLOBAL, totals(server.clients.stats()), "").collect()
     }
 
-    /// Edits that announce a new connection.
+    /// Edits that create the keys of a new connection and update the totals.
     pub fn connected(&mut self, id: ClientId, stats: &ClientStats, server: &Server) -> Vec<MapEdit> {
         [self.totals(server), self.refresh(&prefix(id, stats), server)].concat()
     }
@@ -65,7 +65,7 @@ fn totals(stats: Stats) -> Values {
 fn values(stats: &ClientStats, process: &str) -> Values {
     let counters = &stats.counters;
     vec![
-        // This key comes first, so that a tracker learns which process a new connection belongs to.
+        // This key comes first, so that a tracker's first notification about a new connection names its process.
         ("procname", Value::text(process)),
         ("queueing", Value::I32((stats.queued > 0).into())),
         ("queued", Value::U32(stats.queued as u32)),

@@ -17,7 +17,8 @@ const SIGNALS: [Signal; 7] = {
     use Signal::*;
     [SIGSEGV, SIGABRT, SIGBUS, SIGILL, SIGFPE, SIGSYS, SIGTRAP]
 };
-/// Limits the report: the disk may be stalled, or the faulting thread may hold a lock that the report needs.
+/// The longest wait for the report, which may never finish: the disk may be stalled, or the faulting thread may hold a
+/// lock that the report needs.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 static WAKEUP: OnceLock<EventFd> = OnceLock::new();
@@ -40,7 +41,7 @@ pub fn install(report: fn(Signal)) -> io::Result<()> {
         if HANDLER_WAITS.load(SeqCst) {
             return report();
         }
-        // Without a thread there is no report, but the process must still die.
+        // If the reporting thread cannot be started, there is no report, but the process must still die.
         let _reporter = Builder::new().spawn(report);
         raise_after_report(signal);
         // This is reached if the daemon is process 1 of a container, which ignores signals that it sends to itself.

@@ -1,7 +1,8 @@
 //! Distinguishes a stall of the host from a fault of the program under test.
 //!
 //! A virtual machine can lose a CPU for hundreds of milliseconds, and a measured time then says nothing about the
-//! program. A thread on each CPU does nothing but sleep, so only the host can make it wake up late.
+//! program. To detect that, the monitor runs a thread on each CPU. Such a thread does nothing but sleep, so a late
+//! wake-up shows that the host has stalled.
 
 use std::panic::{catch_unwind, resume_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -75,7 +75,8 @@ fn imports(order: &[&str], module: &str, references: &References) -> Vec<String>
     let Some(own) = place(order, module) else {
         return vec![format!("`{module}` has no place in the module order; add it to {}", file!())];
     };
-    // The crate root is above every module, so its own items and re-exports cannot be imported either.
+    // An item or re-export of the crate root has no place in the order. Importing it is forbidden too, because the root
+    // is above every module.
     let allowed = |item: &str| place(order, item).is_some_and(|other| other.0 < own.0 || other == own);
     let forbidden = references.root_items.iter().filter(|item| !allowed(item));
     forbidden.map(|item| format!("`{module}` must not import `{item}`, which is not in a lower layer")).collect()

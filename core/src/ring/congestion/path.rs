@@ -1,21 +1,24 @@
 //! Estimates the *base* rotation time: how long a token rotation takes without load. The congestion controllers treat
 //! any time above it as queueing delay.
 //!
-//! Every rotation gives an upper bound. Only a nearly empty one gives a lower bound, since under load a longer path
-//! looks like a slower link. If the load never pauses, the members therefore *probe*: for a few rotations, each sends
-//! only one frame per visit. They pick the same rotations from the token's hop count, so no message is needed.
+//! The duration of every rotation is an upper bound of the base. Only a nearly empty rotation gives a lower bound,
+//! because a slow rotation under load can mean either a longer path or a slower link. If the load never pauses, the
+//! members therefore *probe*: for a few rotations, each sends only one frame per visit. They all derive these rotations
+//! from the token's hop count, so they need no message to agree on them.
 
 use super::{scale, Rotation, DELAY_TARGET, FALLBACK_RATE};
 use crate::time::Span;
 
 /// A rotation gives a lower bound only if none of its visits has more frames than this.
 const LIGHT: u32 = 2;
-/// Lower bounds that must agree before the base rises. A lost token or a busy CPU delays only some rotations.
+/// The number of recent lower bounds that are kept. The base rises only to the smallest of them, because a lost token
+/// or a busy CPU can delay individual rotations.
 const SAMPLES: usize = 3;
-/// The number of visits that a probe lasts. Its first rotation still includes full visits of other members.
+/// The number of visits that a probe lasts. That is one more than `SAMPLES`, because the first rotation of a probe
+/// still includes full visits of other members, and so gives no lower bound.
 const PROBE_VISITS: u32 = SAMPLES as u32 + 1;
-/// A probe is due once rotations have been delayed for this many base rotation times, clamped to the bounds below.
-/// That keeps the cost of probing near 6 % of a flood's rate on a long path, and far lower on a LAN.
+/// A probe is due once rotations have been delayed for this many base rotation times. That duration is clamped to the
+/// two bounds below. It keeps the cost of probing near 6 % of a flood's rate on a long path, and far lower on a LAN.
 const PROBE_AFTER: u64 = 64;
 const PROBE_AFTER_MIN: Span = Span::from_millis(1000);
 const PROBE_AFTER_MAX: Span = Span::from_millis(4000);

@@ -89,8 +89,8 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
     Ok(())
 }
 
-/// The selected trials of a batch. corosync's rings start first, because their start would disturb rings with a short
-/// timeout.
+/// The selected trials of a batch, in the order in which their rings start. corosync's rings come first, because their
+/// start would disturb any running ring that has the short failure timeout.
 fn plans(session: &Session, sizes: &[usize], cases: &[Case], report: &mut Report) -> Vec<(Ring, Case)> {
     let mut plans = Vec::new();
     for &case in cases {
@@ -129,8 +129,8 @@ fn flood(session: &Session, lab: &Lab) -> Running {
     sender.spawn()
 }
 
-/// Seconds until the fault of each trial. A stalled ring of 16 takes much of a small host's CPU time, so the trials
-/// that measure fractions of a second come first, one at a time.
+/// Seconds until the fault of each trial. A stalled ring of 16 takes much of a small host's CPU time, which would
+/// distort the trials that measure fractions of a second. So those trials get their faults first, one at a time.
 fn delays(plans: &[(Ring, Case)]) -> Vec<f64> {
     let rank = |&(ring, case): &(Ring, Case)| (Reverse(ring.variant), case, Reverse(ring.nodes));
     let earlier = |plan| plans.iter().filter(move |other| rank(other) < rank(plan));
@@ -226,7 +226,8 @@ impl Results {
             for &(_, case) in self.results.keys().filter(|(of, _)| *of == ring) {
                 let mut samples = both.map(|ring| self.results.get(&(ring, case)).cloned().unwrap_or_default());
                 if case == Case::ShortCut && ring.variant == Variant::Short {
-                    // The outage scales with the failure timeout, so corosync's was longer and is not comparable.
+                    // The length of the cut scales with the failure timeout, so corosync's ring had a longer cut, and
+                    // its result is not comparable.
                     samples[1].clear();
                 }
                 let (name, unit) = case.row(ring);

@@ -55,7 +55,7 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
     // Both count how long `node` has been able to join. `undisturbed` restarts at any interruption. `total` restarts
     // only at a fault that involves `node`, or when `member` has no ring or has `node` in its ring.
     let (mut undisturbed, mut total) = (Duration::ZERO, Duration::ZERO);
-    // For how much of the undisturbed time the ring has been without quorum, since it last had quorum.
+    // The part of `undisturbed` that has passed since the ring lost quorum; zero while the ring has quorum.
     let mut is_needed_for = Duration::ZERO;
     for period in periods {
         let ring = run.view_at(member, period.start).filter(|ring| !ring.members.contains(node));
@@ -70,7 +70,8 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
         undisturbed += contact;
         total += contact;
         is_needed_for = if ring.quorate { Duration::ZERO } else { is_needed_for + contact };
-        // With `two_node` both rings are quorate, and either node can be the one that waits.
+        // With `two_node` both rings are quorate, and either node can be the one that waits. A quorate `node` may
+        // therefore also stay outside if it is `member` that has used up its stall budget.
         let may_wait = || {
             let is_quorate = run.view_at(node, period.start).is_some_and(|own| own.quorate);
             has_used_up_budget(run, node, period.start) || is_quorate && has_used_up_budget(run, member, period.start)
@@ -88,9 +89,9 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
     None
 }
 
-/// Whether the node could join `ring`, because it has contact with all members. A quorate node need not join a ring
-/// without quorum; the members of that ring count as absent instead. If the node's own ring and `ring` are both quorate
-/// or both not, all members of the two rings must have contact.
+/// Whether `node` could join `ring`, which requires that it has contact with all members. If the node's own ring and
+/// `ring` are both quorate, or both lack quorum, all members of the two rings must have contact with each other. The
+/// result is false if the node is quorate and `ring` is not: the members of `ring` then count as the absent ones.
 fn can_join(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> bool {
     let companions = match run.view_at(node, time) {
         Some(own) if own.quorate && !ring.quorate => return false,
@@ -100,8 +101,8 @@ fn can_join(run: &Run<'_>, ring: &View, node: usize, time: Duration) -> bool {
     run.conditions.at(time).in_contact(ring.members | Nodes::one(node) | companions)
 }
 
-/// The part of a period in which a ring without quorum may wait for the promises of a restarted daemon's predecessor to
-/// expire.
+/// The part of `period` in which a ring without quorum may be waiting for old promises to expire. Those are the
+/// promises that a restarted daemon has inherited from its predecessor.
 fn promise_wait(run: &Run<'_>, ring: &View, node: usize, period: &Period) -> Duration {
     match ring.quorate {
         true => Duration::ZERO,

@@ -32,10 +32,10 @@
 //! group.check(); // one order, no gap, no corruption, virtual synchrony
 //! ```
 //!
-//! Nodes are counted from 1, and the members of a group from 0. `node.program(…)` runs anything on a node,
-//! `node.client(…)` with the libraries of its daemon, `node.shell(…)` a line of shell; `node.path(…)` is where the test
-//! finds a file of the node. A test starts other daemons, such as pacemaker, with `program(…)` or `client(…)`, and
-//! keeps each as a `Running`.
+//! Nodes are counted from 1, and the members of a group from 0. `node.program(…)` runs any program on a node,
+//! `node.client(…)` runs it with the libraries of the node's daemon, and `node.shell(…)` runs a shell command.
+//! `node.path(…)` returns the path under which the test can open a file of the node. A test starts other daemons, such
+//! as pacemaker, with `program(…)` or `client(…)`, and keeps each as a `Running`.
 //!
 //! A lab creates nothing that is visible on the host. Its networks, mounts and files exist only as long as the nodes'
 //! processes, which are killed with the lab, even if the test panics or is killed. So nothing needs cleaning up, and
@@ -75,7 +75,7 @@ use network::Network;
 pub const REQUIRE: &str = "EVENSONG_REQUIRE_LAB";
 /// The default key file.
 pub const AUTHKEY: &str = "/etc/corosync/authkey";
-/// Longest time for a ring to form.
+/// The longest wait for a ring to form, or for a condition of `wait_until`.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A lab; dropping it ends and removes everything in it.
@@ -218,10 +218,11 @@ impl Lab {
 
     /// Starts `engines[0]` on node 1, `engines[1]` on node 2, and so on. It does not wait for their common ring.
     ///
-    /// They start at once, except with several corosync nodes over `udp`: then each node after the second waits for the
-    /// ring of those before it. A corosync node that has just installed a ring answers a newcomer with a join, and
-    /// corosync 3.1.7 aborts if it reads that join together with its last recovery token. When three start at once,
-    /// that happens in `orf_token_rtr` about once in 120 starts, also in a ring without evensong.
+    /// The daemons start at the same time, except with several corosync nodes over `udp`: then each node after the
+    /// second starts only when the nodes before it have formed a ring. That avoids a crash of corosync 3.1.7. A
+    /// corosync node that has just installed a ring answers a newcomer with a join message, and corosync aborts in
+    /// `orf_token_rtr` if it reads that join together with its last recovery token. When three nodes start at the same
+    /// time, that happens about once in 120 starts, also in a ring without evensong.
     pub fn launch(&self, engines: &[Engine]) {
         let is_udp = self.config.lock().expect("the mutex is not poisoned").is_udp();
         let in_turn = is_udp && engines.iter().filter(|engine| **engine == Engine::Corosync).count() > 1;

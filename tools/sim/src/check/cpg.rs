@@ -174,8 +174,9 @@ impl Checker {
             .any(is)
     }
 
-    /// Checks a change during service synchronization, which adds or removes the processes of nodes that were absent.
-    /// It may also remove a process that has exited, whichever node it ran on.
+    /// Checks a group change during service synchronization. Such a change adds or removes the processes of nodes that
+    /// have been outside this node's ring at some time since the previous synchronization. It may also remove a process
+    /// that has exited, whichever node it ran on.
     fn check_sync_reasons(&mut self, host: usize, client: u32, change: &CpgConfchg) -> Checked {
         let view = &self.views[host];
         let was_away = |member: &CpgMember| !view.together.contains(&member.node);
@@ -276,8 +277,8 @@ impl Checker {
         Ok(())
     }
 
-    /// Checks a ring notification that a cpg client receives. The notification of the host's cpg observer marks the end
-    /// of service synchronization, and the other clients must get the same one.
+    /// Checks a ring notification that a cpg client receives. When the host's cpg observer, a client in no group,
+    /// receives one, service synchronization has ended. The host's other clients must receive the same notification.
     pub fn on_ring(&mut self, host: usize, client: u32, change: &Arc<TotemConfchg>) -> Checked {
         let view = &mut self.views[host];
         if client != view.cpg_observer {

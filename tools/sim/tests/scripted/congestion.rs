@@ -44,8 +44,8 @@ fn a_burst_of_large_knet_frames_on_slow_links_keeps_the_ring() {
     scenario.end();
 }
 
-/// A knet ring in which host 0 emulates corosync and reads. Host 1 floods it with messages of `size` bytes, and host 2
-/// sends lightly to another group.
+/// A knet ring in which host 0 emulates corosync and runs a reader. Host 1 floods that reader's group with messages of
+/// `size` bytes, and host 2 sends 20 small messages per second to another group.
 fn beside_corosync(size: u32, links: Reshape) -> Options {
     let programs = vec![Spec::sender(1, 1, FLOOD, size), Spec::reader(0, 1), Spec::sender(2, 2, 20, 100)];
     over_knet(Options { plain_hosts: 1, ..shaped(3, programs, links) }, KnetOptions::new(1))
@@ -132,7 +132,8 @@ fn default_timeouts_survive_a_sudden_drop_to_ten_megabits() {
 }
 
 /// The sender's status frames are queued behind its data, so the other members renew its lease from its data frames.
-/// Each run lasts 0.5 s longer than the stall limit, which is 2.2 times the token timeout.
+/// That keeps it in the ring despite the short failure timeout, but only until the stall limit, which is 2.2 times the
+/// token timeout. Each run lasts 0.5 s longer than that limit.
 #[test]
 fn a_short_failure_timeout_survives_a_sender_whose_link_slows_down_until_the_stall_limit() {
     for (mbit, knet, token, stays) in
@@ -210,7 +211,7 @@ fn a_small_receive_buffer_is_not_overrun() {
 }
 
 #[test]
-fn a_busy_sender_does_not_starve_its_node() {
+fn a_busy_sender_does_not_starve_a_light_sender_on_its_node() {
     for (max_messages, plain_hosts, evs) in [(Some(20), 0, false), (None, 1, false), (None, 0, true)] {
         let pair = |host| [Spec::sender(host, 1, 1000, 20_000), Spec { evs, ..Spec::sender(host, 2, 20, 100) }];
         let mut options = shaped(2, (0..2).flat_map(pair).collect(), all_links(Side::Uplink, 100, DEEP_KB));
@@ -256,9 +257,9 @@ fn repeated_burst_ms(scenario: &Scenario) -> u64 {
     sender.stats.latencies[2..].iter().sum::<u64>() / (2 * sender.spec.count - 2) / MILLI
 }
 
-/// A burst may take 1.5 times as long as with corosync's window. With a `seqno_unchanged_const` of 5, the
-/// representative holds the token between the bursts. The first burst of a ring is not counted: it takes several times
-/// as long, because the window has yet to grow.
+/// A burst may take at most 1.5 times as long as with corosync's window. In the case with a `seqno_unchanged_const` of
+/// 5, the representative holds the token between the bursts. The first burst of a ring is not counted: it takes several
+/// times as long, because the window has yet to grow.
 #[test]
 fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
     for (unchanged, token) in [(30, 3650), (5, 3650), (30, 1650), (30, 1000)] {
@@ -267,8 +268,8 @@ fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
         let knet = |nodes: usize| over_knet(Options { plain_hosts: nodes, ..udpu.clone() }, KnetOptions::new(1));
         let [corosync, times @ ..] = [knet(Corosync::All.hosts()), knet(1), knet(0), udpu.clone()]
             .map(|options| repeated_burst_ms(&Scenario::loaded(options, 7000)));
-        // The baseline is corosync over knet. With a short token timeout, the udpu run is not compared with it: over
-        // udpu, corosync needs 2 s per burst, so evensong has no reason to send more per visit there.
+        // The baseline is corosync over knet. With a short token timeout, the udpu run need not match that baseline.
+        // corosync itself needs 2 s per burst over udpu, so keeping up with it there does not call for larger visits.
         let compared = &times[..if token < 3000 { 2 } else { 3 }];
         assert!(compared.iter().all(|ms| 2 * ms <= 3 * corosync), "{token}: {times:?} ms, corosync {corosync} ms");
     }
