@@ -12,7 +12,7 @@ static volatile int hits;
 static void count(int number)
 {
 	(void)number;
-	/* The message that ends the blocked cpg_dispatch is sent late, so that the call must outlast 20 signals. */
+	/* Only the 20th signal sends the message that ends cpg_dispatch, so the call must stay blocked until then. */
 	if (++hits == 20)
 		send_text(handle, "after 20 signals");
 }

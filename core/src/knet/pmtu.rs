@@ -9,9 +9,9 @@ use crate::time::{Instant, Span};
 const IP_MAX: u32 = 65_535;
 /// Tried before bisecting, as the most likely result.
 const ETHERNET: u32 = 1500;
-/// Lost probes after which a size is too large.
+/// The number of lost probes after which a size counts as too large.
 const ATTEMPTS: u32 = 4;
-/// Lost probes after which even the minimum MTU counts as too large, which takes the link out of use.
+/// The number of lost probes after which even the minimum MTU counts as too large, which takes the link out of use.
 const ATTEMPTS_AT_MINIMUM: u32 = 20;
 /// Pause between searches on a link without a valid MTU.
 const RETRY: Span = Span::from_millis(1000);
@@ -48,7 +48,7 @@ pub(super) struct Pmtu {
     /// False if even the probes of the minimum MTU were lost, until a probe arrives again.
     valid: bool,
     measured: bool,
-    /// The route's MTU, if the last search ended below it.
+    /// The route's MTU, if the last search found a path MTU that is smaller.
     black_hole: Option<u32>,
     /// When the last full search ended; `None` if a new one is pending.
     searched: Option<Instant>,
@@ -115,7 +115,8 @@ impl Pmtu {
         search.lost += u32::from(search.sent.is_some());
         if search.lost >= if search.size == self.minimum { ATTEMPTS_AT_MINIMUM } else { ATTEMPTS } {
             if search.good > 0 {
-                // A search takes seconds and the path may shrink meanwhile, so the good size is probed again.
+                // The size counts as too large. The cause may be that the path MTU has shrunk during the search, which
+                // takes seconds, so the size that had worked is probed again.
                 *search = Search { good: 0, bad: search.size, size: search.good, lost: 0, ..*search };
             } else {
                 // No size is known to work, so the search falls back to the minimum, unless that has just failed. The
@@ -162,7 +163,7 @@ impl Pmtu {
         } else if good < ETHERNET && ETHERNET < bad {
             ETHERNET
         } else if good == ETHERNET || (self.measured && good == self.mtu) {
-            // `good` is probably the result, so one failing size can end the search.
+            // `good` is probably the path MTU, so try one byte more. If that fails, no bisection is needed.
             good + 1
         } else {
             good.midpoint(bad)

@@ -1,7 +1,7 @@
 //! Consecutive short multicasts of one client, which are decoded and delivered as a unit.
 //!
-//! Each message is a record: an opaque header, the payload and padding. If a client's IPC protocol uses the same layout
-//! for events, a whole burst is delivered with one copy.
+//! Each message is a record: an opaque header, the payload and padding. If a recipient's IPC protocol uses the same
+//! layout for events, that recipient gets a whole burst with one copy.
 
 use evensong_proto::ids::NodeId;
 use evensong_shm::Body;
@@ -19,7 +19,7 @@ pub const fn stride(len: u32) -> u32 {
 pub struct Burst<'a> {
     /// The sender's node.
     pub node: NodeId,
-    /// The sender of cpg messages; `None` for evs.
+    /// The sender's process id for cpg messages; `None` for evs messages.
     pub pid: Option<u32>,
     /// The validated length of each message.
     pub lens: &'a [u32],
@@ -42,7 +42,7 @@ impl Default for Submitted<'_> {
     }
 }
 
-/// Removes the first of `records`, and returns its payload of `len` bytes.
+/// Removes the first record from `records`, and returns its payload of `len` bytes.
 #[inline]
 pub fn next_payload<'a>(records: &mut Body<'a>, len: u32) -> Body<'a> {
     let mut record = records.split_to(stride(len));

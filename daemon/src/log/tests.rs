@@ -90,15 +90,15 @@ fn a_blocked_target_drops_messages_without_blocking_the_caller() {
     let mut has_dropped = false;
     for _ in 0..QUEUE_MAX + 1000 {
         put(&logger, Level::Info, &long);
-        // The logging thread resets the count when it reports it. That can happen during this loop if the thread starts
-        // late.
+        // Check after each record, because the logging thread resets the count when it reports the drops. That can
+        // happen during this loop if the thread starts late.
         has_dropped |= logger.queue.dropped.load(Ordering::Relaxed) > 0;
     }
     assert!(begin.elapsed() < Duration::from_secs(1), "logging took {:?}", begin.elapsed());
     assert!(has_dropped);
     let begin = Instant::now();
     drop(logger);
-    assert!(begin.elapsed() < FLUSH_MAX * 2, "dropping the logger must time out");
+    assert!(begin.elapsed() < FLUSH_MAX * 2, "dropping the logger must give up on the blocked FIFO");
     drop(reader);
 }
 
@@ -166,7 +166,7 @@ fn a_panic_leaves_the_flight_record() {
 }
 
 #[test]
-fn long_messages_are_cut_at_a_character() {
+fn long_messages_are_cut_at_a_character_boundary() {
     let record = record(Level::Info, Subsystem::Main, "ä".repeat(TEXT_MAX), ("", "", 0));
     assert!(record.text.len() <= TEXT_MAX + 6 && record.text.ends_with(" [cut]"));
 }

@@ -10,7 +10,7 @@ use super::outbox::count;
 use super::port::{Destination, Port};
 use super::stats::Stats;
 
-/// Most queued bytes. Further frames are dropped.
+/// The maximum number of bytes in the queue. Frames that do not fit are dropped.
 const WAITING_MAX: usize = 4 << 20;
 
 /// The socket and its queue. Frames are queued as runs: buffers of consecutive frames of one size.

@@ -206,7 +206,7 @@ int main(int argc, char **argv)
 	int fd, i;
 
 	bench_options(&options, argc, argv, "", "am:p:", own_option);
-	/* Add the default size, twice if there is a warm-up. */
+	/* If no size was given, add the default size. With -u it is added twice, once for the warm-up run. */
 	for (i = options.size_count > 0 ? 0 : 1 + (bench_warm_up > 0); i > 0; i--)
 		bench_add_size(&options, 100);
 	data = calloc(1, bench_largest(&options));

@@ -52,8 +52,9 @@ impl Peers {
         self.known.entry(node).or_default()
     }
 
-    /// The record of a node whose daemon has the incarnation `run`. A restarted daemon starts with no stalls charged to
-    /// it. It also needs no padded statuses, since it may have a lower `netmtu`.
+    /// The record of a node whose daemon has the incarnation `run`. If that daemon has restarted, the stalls charged to
+    /// the node are cleared. So is `needs_full_size`, because the new daemon may have a lower `netmtu`, and then sends
+    /// smaller frames.
     pub fn meet(&mut self, node: NodeId, run: Incarnation) -> &mut Peer {
         let peer = self.entry(node);
         if peer.run.replace(run).is_some_and(|before| before != run) {
@@ -89,8 +90,8 @@ impl Peers {
         nodes.iter().for_each(|node| self.entry(*node).needs_full_size = true);
     }
 
-    /// A ring of these members was installed: ends their admission and probation, and makes all other nodes pass
-    /// admission again.
+    /// Called when a ring of these members has been installed. For the members, the admission procedure and any
+    /// probation are over. All other nodes must repeat the admission check.
     pub fn on_install(&mut self, members: &[NodeId]) {
         self.known.values_mut().for_each(|peer| peer.candidacy.start_over(false));
         for node in members {

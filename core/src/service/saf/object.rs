@@ -55,8 +55,8 @@ coded_struct! {
         /// `None` after an unlink.
         pub name: Option<Blob>,
         pub retention: u64,
-        /// When its last handle was closed, on the local clock. After a state transfer this may lie before the clock's
-        /// start, and then wraps around.
+        /// When its last handle was closed, on the local clock. For an object that another node has transferred, that
+        /// time may be earlier than the local clock's zero. The value then wraps around.
         pub closed_at: Option<u64>,
         pub timer: Option<Timer>,
         pub body: Body,

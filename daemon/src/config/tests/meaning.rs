@@ -1,5 +1,5 @@
-//! Tests values that are valid by themselves but wrong in context. `-t` reports them, but the files in `CASES` must
-//! still start, because they did with evensong 0.1.0.
+//! Tests values that are valid by themselves but wrong in context. `-t` reports them, but the daemon must still start
+//! with each file in `CASES`, because evensong 0.1.0 did.
 
 use super::*;
 
@@ -9,8 +9,8 @@ const FILE: &str = "totem {;version: 2;cluster_name: lab;transport: udpu;#totem;
     nodelist {;node {;name: a;nodeid: 1;ring0_addr: 10.0.0.1;#node;};node {;name: b;nodeid: 2;ring0_addr: 10.0.0.2;#node;};\
     node {;name: c;nodeid: 3;ring0_addr: 10.0.0.3;#node;};};quorum {;provider: corosync_votequorum;#quorum;};#top;";
 
-/// One case per line: a text of `FILE`, its replacement, and then the parts of the expected message. An "error" here
-/// fails `-t` but does not prevent the start.
+/// One case per line: a substring of `FILE`, its replacement, and then the parts of the expected message. An "error"
+/// here fails `-t` but does not prevent the start.
 const CASES: &str = r#"
 10.0.0.3 | 10.0.0.2 | error: nodelist.node.ring0_addr | node "c" and node "b" (line 20)
 10.0.0.3 | two.test | error: | two.test (10.0.0.2) is the address of both

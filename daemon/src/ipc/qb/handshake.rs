@@ -29,7 +29,7 @@ impl Dialect for Qb {
         })
     }
 
-    /// Encodes the errno that the libraries translate to `status`, or to the closest code that they know.
+    /// Encodes the errno that corosync's libraries translate to `status`, or to the closest code that they know.
     fn encode_refusal(&self, status: Status) -> Vec<u8> {
         let errno = match status {
             Status::Access => libc::EACCES,
@@ -44,8 +44,8 @@ fn accept(peer: &Peer, service: Service, buffer: u32) -> io::Result<Answer> {
     let directory = Directory::create(peer.credentials.uid(), peer.credentials.gid(), QbConnection::memory())?;
     let response = setup::accept(&RINGS.map(|ring| directory.path(ring)));
     let connection = QbConnection::new(peer, directory, service, buffer)?;
-    // libqb needs the response in a single write. The socket is empty, so this fails only if the peer is gone, which
-    // epoll then reports.
+    // libqb needs the response in a single write. The socket's send buffer is still empty, so the write fails only if
+    // the peer is gone. The error is ignored, because epoll then reports the hangup.
     let _sent = send(&peer.stream, &response);
     Ok(peer.accept(connection, service, None))
 }

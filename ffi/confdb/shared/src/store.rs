@@ -187,7 +187,7 @@ pub fn children(instance: &Instance<Confdb>, path: &str) -> Result<Vec<String>, 
     view::moved_children(path).for_each(|child| push(&format!("{start}{child}")));
     if path == connections::PARENT_PATH {
         children.extend(connections(instance, connections::STATS_PREFIX.to_owned())?.into_iter().map(|(_, path)| path));
-        // Release the numbers of closed connections, or the table would grow without bound.
+        // Release the object numbers of closed connections, or the table in `objects.rs` would grow without bound.
         objects::keep(&instance.connection, path, &children);
     }
     Ok(children)

@@ -44,8 +44,8 @@ pub unsafe fn put_name(out: *mut c_void, name: &str) -> Result<(), Status> {
     Ok(())
 }
 
-/// Copies a value to the buffer `*value`. If that is NULL, it allocates one with `malloc`, one byte larger than the
-/// value.
+/// Copies `found` to the buffer `*value`. If `*value` is NULL, a buffer is first allocated with `malloc`, one byte
+/// larger than the data.
 ///
 /// # Safety
 /// `value` is NULL, or points to NULL or to a large enough buffer.

@@ -99,8 +99,8 @@ fn wait_for(child: Pid) -> i32 {
 /// The supervisor's state for one child.
 struct Supervisor {
     child: Pid,
-    /// A pidfd that is readable once the child has exited, if the kernel supports that. End of file on the socket is
-    /// not a reliable sign, because the child's own children may have inherited it.
+    /// A pidfd that is readable once the child has exited; `None` if the kernel provides none. End of file on the
+    /// socket is not a reliable sign of the exit, because the child's own children may have inherited the socket.
     process: Option<OwnedFd>,
     /// The socket to the child. `None` after the child has closed it, as it does when it calls exec.
     channel: Option<OwnedFd>,
@@ -138,7 +138,7 @@ impl Supervisor {
             let left = interval.saturating_sub(self.last_heartbeat.elapsed());
             let wait = (self.started && !interval.is_zero()).then_some(left);
             // Once the daemon is gone, the quorum connection stays readable. During health checking, that counts as a
-            // loss of quorum. At other times, do not poll the connection, or this loop would spin.
+            // loss of quorum. At other times, a broken connection must not be polled, or this loop would spin.
             let poll_quorum = tracks_quorum && (self.started || state::lock().cluster.is_quorum_connected());
             let quorum_changed = self.wait(wait, poll_quorum);
             if let Some(end) = self.receive_all() {
@@ -219,7 +219,7 @@ impl Supervisor {
             }
             Message::Stop => {
                 let stopped = state::lock().cluster.state(child::STOPPED);
-                // Health checking stops only if the child is told that its call succeeded.
+                // If the new state cannot be published, the child's call fails, so health checking must continue.
                 self.started &= stopped.is_err();
                 self.reply(stopped);
             }
@@ -295,7 +295,8 @@ impl Supervisor {
                 }
                 // Skip the heartbeats that other threads of the child send in between.
                 Received::Message(..) => {}
-                // The child exited halfway. A process that inherited the socket will not send the rest.
+                // The child exited before it had sent all data. Another process that inherited the socket may keep it
+                // open, but will not send the rest.
                 Received::Nothing if gone => return Err(Status::Library),
                 Received::Nothing => {
                     self.wait(None, false);
@@ -361,7 +362,8 @@ mod tests {
         supervisor.process = None;
         channel::send_bare(child.as_raw_fd(), Message::Heartbeat).expect("the socket has space");
         assert!(!supervisor.has_ended());
-        // Closing is not enough: a process that the other test forks at this moment briefly inherits the descriptor.
+        // Closing the descriptor might not cause a hangup: if the test above forks at this moment, its child process
+        // briefly holds a copy. A shutdown affects all copies.
         nix::sys::socket::shutdown(child.as_raw_fd(), nix::sys::socket::Shutdown::Both).expect("it is connected");
         assert!(supervisor.has_ended());
     }

@@ -10,7 +10,7 @@ pub struct CpgMember {
     pub node: NodeId,
     /// Its process id.
     pub pid: u32,
-    /// Why it is in this list (`cpg_reason_t`): 0 undefined, 1 join, 2 leave, 3 nodedown,
+    /// Why it is in a list of joined or left processes (`cpg_reason_t`): 0 undefined, 1 join, 2 leave, 3 nodedown,
     /// 4 nodeup, 5 procdown.
     pub reason: u32,
 }
@@ -35,7 +35,7 @@ pub struct TotemConfchg {
     pub transitional: bool,
     /// The ring.
     pub ring: RingId,
-    /// Its members, sorted.
+    /// The members of the configuration, sorted.
     pub members: Vec<NodeId>,
     /// The nodes that left (transitional only).
     pub left: Vec<NodeId>,

@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn comments_cannot_become_requests() {
+    fn the_text_of_a_doc_comment_cannot_become_a_roff_request() {
         let mut page = Roff(String::new());
         page.text(".so a\n.so \\b poll(2).\n\n- `E`: if `n` is\n  -1", &|name| name == "n");
         assert_eq!(page.finish(), ".PP\n\\&.so a .so \\eb \\fBpoll\\fR(2).\n.TP\n\\fBE\\fR\nif \\fIn\\fR is \\-1\n");

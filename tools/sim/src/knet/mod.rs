@@ -1,7 +1,8 @@
 //! Simulation of the knet transport. Each daemon has the real knet protocol engine between its node and the network.
 //!
-//! A datagram passes the [`Fabric`], where single links fail, and then the [network](crate::network), whose faults and
-//! bandwidth apply to all links of a host. Nothing is really encrypted: a key is modelled by its overhead and an id.
+//! A datagram first passes through the [`Fabric`], where individual links can fail, and then through the
+//! [network](crate::network), whose faults and bandwidth apply to all links of a host. Nothing is really encrypted: a
+//! key is modelled by its overhead and an id.
 
 mod blame;
 mod datagram;
@@ -40,7 +41,8 @@ pub struct Knet {
     pub injector: Injector,
     /// The key files.
     pub rollout: Rollout,
-    /// Checks that link faults do not change the membership, if the run is redundant (`KnetOptions::redundant`).
+    /// Checks that link faults do not change the membership, in runs where every pair of hosts keeps a working link
+    /// and nothing else fails (`KnetOptions::redundant`).
     pub failover: Failover,
     /// Checks that no nonce is reused under a session key.
     pub nonces: Nonces,

@@ -93,7 +93,7 @@ impl Case {
         let mut scenario = Scenario { world: World::new(options, 0) };
         scenario.world.hosts.iter_mut().enumerate().for_each(|(at, host)| host.plain = runs_corosync(at));
         scenario.run(2000 + self.seed * 37 % 200);
-        // libknet's links need seconds to come up.
+        // A ring of only corosync nodes gets extra time, because libknet's links need seconds to come up.
         scenario.wait_for_one_ring(if self.corosync == Corosync::Everywhere { 10_000 } else { 0 });
         scenario
     }
@@ -104,7 +104,7 @@ impl Case {
         // The timers of real nodes do not expire together, so every node's clock has its own rate.
         let mut scenario = self.start_with(Options { drift: 10_000, ..self.options() });
         fault(self, &mut scenario);
-        // The flow-control checker tolerates stalls only during a cut, so add one that drops nothing.
+        // The flow-control checker tolerates stalls only during a cut, so cut host 0 from itself, which drops nothing.
         scenario.world.network.set_cut(0, 0, true);
         // `last` has, for each host, the bytes that it has received and the time at which that number last rose.
         let (mut last, mut together) = (vec![(0, 0); self.hosts], true);
@@ -194,8 +194,9 @@ fn a_cut_during_loss_on_all_links_costs_no_more_than_on_corosync() {
     });
 }
 
-/// With fast membership, the switch ports of the `slow` hosts drop to 1 Mbit/s during a flood, and then their outgoing
-/// packets are cut. They keep receiving old frames from the queue, but must still leave the ring in time.
+/// This scenario, unlike those above, enables fast membership. During a flood, the switch ports of the `slow` hosts
+/// drop to 1 Mbit/s, and then their packets to the other hosts are cut off. The slow hosts keep receiving old frames
+/// from the ports' queues, but must still leave the ring in time.
 fn trickle(case: Case, slow: &[usize]) {
     let sender = (0..case.hosts).find(|host| !slow.contains(host)).expect("a majority is healthy");
     let port =
@@ -229,9 +230,9 @@ fn case_r02_old_frames_do_not_keep_a_node_on_its_ring() {
     }
 }
 
-/// A migration from corosync restarts one node after the other. Here hosts 0 and 1 have restarted after a crash, and so
-/// assume that their previous daemons promised not to remove host 2 yet, which emulates corosync. The ring of all nodes
-/// must have ended those promises, so that hosts 0 and 1 keep quorum when host 2 stops.
+/// A migration from corosync restarts one node after the other. Here host 2 still emulates corosync. Hosts 0 and 1 have
+/// restarted after a crash, and so assume that their previous daemons promised not to remove host 2 yet. Forming a ring
+/// of all nodes must end those promises, so that hosts 0 and 1 keep quorum when host 2 stops.
 #[test]
 fn a_classic_ring_of_all_nodes_ends_the_promises_that_a_restarted_daemon_has_inherited() {
     let options = Options { plain_hosts: 1, ..evensong_sim::failover::options(3, None) };

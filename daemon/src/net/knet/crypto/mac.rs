@@ -1,6 +1,7 @@
 //! HMAC with a hash chosen at run time, over several packets at once.
 //!
-//! Like CBC, a hash is one long dependency chain. Alternating between packets lets the CPU overlap the chains.
+//! As in CBC encryption, each block of a hash depends on the result of the previous block. Alternating between two
+//! packets gives the CPU independent work, which it can overlap.
 
 use hmac::{EagerHash, Hmac, KeyInit, Mac};
 use zeroize::ZeroizeOnDrop;
@@ -8,7 +9,7 @@ use zeroize::ZeroizeOnDrop;
 use super::Hash;
 use crate::sys::secret::Secret;
 
-/// How much of one packet is hashed before the other's turn: one SHA-256 block.
+/// The bytes of one packet that are hashed before switching to the other packet of the pair: one SHA-256 block.
 const STEP: usize = 64;
 
 /// A keyed HMAC state, zeroized on drop.
