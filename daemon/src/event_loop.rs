@@ -75,9 +75,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const IDLE_TURNS: u32 = 512;
 /// Longest sleep while a request waits for a slow reader, for service synchronization or for the token.
 const RETRY: Duration = Duration::from_millis(25);
-/// Longest sleep while clients are sending and another node has the token. The clients stay active, so they send no
-/// wake-ups: the token usually arrives within this time, and their messages cannot leave before it does. A wake-up for
-/// each message would cost both sides more than the message.
+/// Longest sleep while clients are sending and another node has the token. The clients stay active during this sleep,
+/// so they send no wake-ups. None is needed: their messages cannot leave before the token arrives, and it usually
+/// arrives within this time. A wake-up for each message would cost both sides more than the message.
 const TOKEN_SOON: Duration = Duration::from_micros(500);
 /// Longest sleep while frames wait for the ring sequence number to be stored.
 const STORE_POLL: Duration = Duration::from_millis(1);
@@ -240,8 +240,8 @@ impl<S: Environment> EventLoop<S> {
         self.start_sentinel();
         self.tick_transport();
         self.input(Input::Start);
-        // Clients can see the first ring id before any frame is sent, so they are accepted only once its sequence
-        // number is stored.
+        // A ring id must not become visible before its sequence number is stored. Holding back frames is not enough for
+        // the first ring, whose id clients can see before any frame is sent. So wait here, before accepting clients.
         while self.env.ring_seq_is_pending() {
             std::thread::sleep(STORE_POLL);
         }
@@ -545,7 +545,7 @@ impl<S: Environment> EventLoop<S> {
 
     /// Adapts the spin time. A sleep shorter than the longest allowed spin shows that spinning would have found the
     /// request, so the spin grows; after a long sleep it shrinks. Adapting only to whether spins find work would not
-    /// suffice: once spins are short they all fail, even if each request arrives only slightly later.
+    /// suffice: once spins are short they all fail, even if each request arrives just after the spin has ended.
     fn adapt_spin_time(&mut self, slept: Duration) {
         let most = self.ipc.limits().spin_max;
         self.spin = if slept < most { self.spin * 4 } else { self.spin / 2 }.clamp(SPIN_MIN.min(most), most);

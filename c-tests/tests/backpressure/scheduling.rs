@@ -19,7 +19,7 @@ fn case_p7_a_busy_sender_does_not_starve_the_clients_of_its_node() {
         lab.uplink(1).shape(100, DEEP_QUEUE);
         let [mut early] = group(&lab, Api::Cpg, "early", [1]);
         let [mut busy] = group(&lab, Api::Cpg, "bulk", [1]);
-        // More than the link can carry within `TIMEOUT`.
+        // The flood is more than the link can carry within the test's `TIMEOUT`.
         busy.flood(1_000_000_000 / size, size);
         let before = busy.until("the link is saturated", |state| state.received * size > 2_000_000);
         early.pings(20, 100);

@@ -28,8 +28,8 @@ fn wait_for(what: &str, shown: impl Fn() -> String, holds: impl Fn(&str) -> bool
 }
 
 /// Makes notifyd's output comparable. Sorts the lines, because simultaneous events are reported in any order. Removes
-/// connection and process ids, and libqb's debug lines. Drops repeated membership and quorum events, because a ring may
-/// form once more on a busy machine.
+/// connection and process ids, and libqb's debug lines. Drops repeated membership and quorum events, because a busy
+/// machine may cause an extra ring with the same members.
 fn normalize(output: &str) -> String {
     let line = |line: &str| {
         let words: Vec<&str> = line.split(' ').collect();

@@ -77,7 +77,7 @@ impl Control {
     }
 
     /// Stores the new list of links. A large ring reports hundreds of state changes as it starts, so if only the states
-    /// of peers' links have changed, only their keys are updated.
+    /// of peers' links have changed, only the statistics keys of those links are updated.
     pub fn set_links(&mut self, links: Vec<Link>, shared: &mut Shared) {
         let (me, before) = (shared.config.node, std::mem::replace(&mut self.links, links));
         let layout = |link: &Link| (link.node, link.number, link.address, link.enabled, link.connected.is_some());
@@ -97,8 +97,9 @@ impl Control {
     }
 
     /// Sends a service's message. During service synchronization the message goes into the synchronization queue, until
-    /// this node has queued its last barrier. Receivers reassemble anything after that barrier as a client message. A
-    /// later message must therefore go into the client queue, where it cannot overtake a partly sent client message.
+    /// this node has queued its last barrier. Receivers reassemble anything after that barrier as a client message, so
+    /// a later message goes into the client queue. From the synchronization queue, it could overtake the rest of a
+    /// partly sent client message, and receivers would take it for that rest.
     fn send(&mut self, message: Outgoing, shared: &mut Shared) {
         if !shared.ring.is_changing() || shared.is_past_last_barrier {
             Control::queue(message, shared);
@@ -134,7 +135,8 @@ impl Control {
     }
 
     /// Queues bulk traffic, which services produce only when the ring has space for it. Returns whether any was queued.
-    /// A quarter of the send queue stays free for cpg and evs, but one bulk message per token visit may use that too.
+    /// A quarter of the send queue stays free for cpg and evs. Only the first bulk message after each token visit may
+    /// take space from that quarter.
     pub fn send_bulk(&mut self, shared: &mut Shared) -> bool {
         let Shared { ring, outputs, now, .. } = shared;
         // Let pending frames and the token leave first, so that this node encodes while the other nodes receive.

@@ -1,6 +1,6 @@
 //! The messages of service synchronization. They start with the header of the totempg group "sync", which has 8 bytes:
-//! the number of names (1) and the name's length (4), each as a u16, and then the name. The offsets count from the end
-//! of that header:
+//! a u16 with the number of names (always 1), a u16 with the name's length (always 4), and the name. The offsets count
+//! from the end of that header:
 //!
 //! | offset | width | field |
 //! |---|---|---|

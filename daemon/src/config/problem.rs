@@ -34,8 +34,8 @@ pub enum Severity {
     Info,
     /// Probably a mistake, but the file is accepted.
     Warning,
-    /// `-t` rejects the file, but the daemon starts and logs a warning. New checks use this, so that an upgrade
-    /// never stops a node from starting.
+    /// The configuration test, `evensongd -t`, rejects the file, but the daemon starts and logs a warning. New checks
+    /// use this severity, so that an upgrade never stops a node from starting.
     Flaw,
     /// The file is rejected.
     Error,

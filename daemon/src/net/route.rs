@@ -19,7 +19,8 @@ pub struct Route {
 }
 
 impl Route {
-    /// A non-blocking socket at the local address, on any port. Receivers check only the address.
+    /// A non-blocking socket at the local address, on any port. The port does not matter, because receivers check the
+    /// sender's IP address but not its port.
     pub fn open(&self) -> io::Result<Socket> {
         let (socket, mut from) = (Port::unbound(self.from.ip())?, self.from);
         from.set_port(0);

@@ -37,13 +37,14 @@ impl Symptom {
         Symptom::Rejected(format!("packets arrive from {from}, which is not in the nodelist"))
     }
 
-    /// The symptom of a failed send; `None` for a full queue, an oversized MTU probe or a missing socket.
+    /// The symptom of a failed send; `None` for a full queue, an oversized MTU probe or a missing socket, which
+    /// the transports record as `ENETDOWN`.
     pub fn of_send(errno: Errno) -> Option<Symptom> {
         let is_ordinary = [Errno::EAGAIN, Errno::ENOBUFS, Errno::ENOMEM, Errno::EMSGSIZE, Errno::ENETDOWN];
         (!is_ordinary.contains(&errno)).then_some(Symptom::Refused(errno))
     }
 }
 
-/// The latest symptom for each peer, link and [`Symptom::rank`], which bounds the size of the map. Node 0 stands for
-/// unlisted senders and for the multicast group.
+/// The latest symptom for each peer, link and [`Symptom::rank`]. Keeping only the latest bounds the size of the map.
+/// Node 0 stands for unlisted senders and for the multicast group.
 pub type Symptoms = BTreeMap<(NodeId, LinkId, u8), Symptom>;

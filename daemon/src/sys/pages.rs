@@ -66,7 +66,7 @@ impl Deref for Pages {
 
     /// The bytes in use.
     fn deref(&self) -> &[u8] {
-        // SAFETY: `len` bytes of the mapping, which lives as long as `self`.
+        // SAFETY: the first `len` bytes are inside the mapping, which lives as long as `self`.
         unsafe { std::slice::from_raw_parts(self.base.as_ptr(), self.len) }
     }
 }

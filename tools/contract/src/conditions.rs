@@ -116,8 +116,8 @@ impl State {
         }
     }
 
-    /// The nodes that any engine should have in a quorate ring: those in every largest group that has contact and the
-    /// votes for quorum.
+    /// The nodes that any engine should have in a quorate ring: the largest group whose nodes are all in contact and
+    /// have the votes for quorum. If several groups have that size, only the nodes that are common to all of them.
     pub(crate) fn deserving_quorum(&self, cluster: &Cluster) -> Nodes {
         let has_votes = |group: Nodes| {
             let has_arbiter = cluster.arbiter().is_some_and(|arbiter| self.in_contact(group | Nodes::one(arbiter)));
@@ -228,7 +228,7 @@ impl Conditions {
         ended.map_or(self.end, |state| state.since).max(time)
     }
 
-    /// Whether a new fault follows a bad link of which the ring could remove either end.
+    /// Whether a new fault occurs after a lossy link has let the ring choose which end to remove (see `has_choice`).
     pub(crate) fn has_fault_after_choice(&self) -> bool {
         let first = self.states.windows(2).find(|pair| pair[0].since < pair[1].since && pair[0].has_choice());
         first.is_some_and(|pair| {

@@ -18,9 +18,10 @@ use crate::time::{Instant, Span};
 pub(super) const DELAY_TARGET_SHARED: Span = Span(150_000);
 /// The delay target of a relayed rotation, per receiver: the time that corosync's visit takes at 100 Mbit/s.
 const RELAY_DELAY: Span = Span::from_millis(2);
-/// If a member fails, recovery must send the frames of a relayed rotation to every member. This limits that time.
+/// If a member fails, recovery must send the frames of a relayed rotation to every member. The delay target of a
+/// relayed rotation is limited so that this takes no longer than `RELAY_RECOVERY`.
 const RELAY_RECOVERY: Span = Span::from_millis(200);
-/// Most bytes per rotation on a path that has not been measured: corosync's default in jumbo frames.
+/// Most bytes per rotation on a path that has not been measured: corosync's default window, filled with jumbo frames.
 const UNMEASURED_MAX: u64 = WINDOW_SIZE as u64 * 9216;
 
 /// The congestion window of one ring.
@@ -61,8 +62,8 @@ impl AdaptiveWindow {
         if in_burst && path.is_long() && !self.limited {
             self.window + used
         } else {
-            // Grow by half, or double while the result stays within corosync's window. Shares are whole frames, so with
-            // one frame per sender, growing by half would add none.
+            // Grow by half, or double while the result stays within corosync's window. A small window must double
+            // because each sender's share is rounded down to whole frames: a share of one frame would otherwise stay 1.
             (used + used / 2).max((2 * used).min(bounds.initial()))
         }
     }
@@ -129,12 +130,14 @@ impl Controller for AdaptiveWindow {
             false => 0,
         };
         let fits = |delay: u64| {
-            // Delay takes the window below corosync's only when the token timeout is at risk.
+            // Delay shrinks the window below corosync's default only if that default would put the token timeout at
+            // risk, by adding more than a quarter of the timeout to a rotation.
             let floor = if filled { scale(used, timeout.0 / 4, delay) } else { self.window };
             let relay_floor = scale(used, relay_target, delay).min(bounds.initial() * receivers);
             scale(used, target, delay).max(floor.min(bounds.initial())).max(relay_floor)
         };
-        // Time for which the token may have been held neither grows nor shrinks the window.
+        // The token may or may not have been held, so the delay that the load caused lies between `least_delay` and
+        // `delay`. The window grows only as far as `delay` allows, and shrinks only as far as `least_delay` requires.
         let fitting = self.window.clamp(fits(delay), fits(least_delay));
         let grown = self.grown(used, path, bounds);
         if filled {
@@ -146,7 +149,8 @@ impl Controller for AdaptiveWindow {
         } else if least_delay > (8 * target.max(DELAY_TARGET.0)).min(timeout.0 / 4) {
             self.window = fitting;
         } else if filled {
-            // Shrink only if all recent rotations agree: a slow link delays all, a busy CPU or a lost token only some.
+            // Shrink only as far as all recent rotations that filled the window require. A slow link delays every
+            // rotation, whereas a busy CPU or a lost token delays only some.
             self.window = self.window.min(self.fitting.into_iter().fold(0, u64::max));
         }
         self.window = self.window.max(bounds.smallest_window());

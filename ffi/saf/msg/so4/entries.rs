@@ -1,4 +1,4 @@
-// The capacity threshold functions of `libSaMsg.so.4`. `.so.3` spells their names with "Threshold".
+// The capacity threshold functions of `libSaMsg.so.4`. `.so.3` spells their names with the singular "Threshold".
 
 /// Sets the capacity thresholds of a queue.
 ///

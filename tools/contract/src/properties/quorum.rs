@@ -10,8 +10,8 @@ use super::GAP_MARGIN;
 use crate::history::View;
 use crate::run::{length, seconds, Period, Run};
 
-/// If the configuration does not decide the winner, the two sides may react to a split this far apart, even where they
-/// are closer on corosync.
+/// If the configuration does not decide the winner, one side may react to a split this much later than the other. That
+/// is allowed even if the difference is smaller when corosync runs the same scenario.
 pub const SIMULTANEOUS: Duration = Duration::from_millis(500);
 
 /// A time in which `loser` was still quorate although `winner` had a quorate ring without it.

@@ -16,7 +16,7 @@ const BEAT: u64 = 200_000_000;
 const BEATS_PER_SECOND: u64 = 5;
 /// corosync's default `knet_pong_count`. A link comes up once it has received more pongs than this.
 const PONG_COUNT: u64 = 2;
-/// The factor on the timeout of a link that has just timed out or been created. It falls by one each second.
+/// The factor on the timeout of a link that has just timed out or been created. It falls by one each second, to 1.
 const BACKOFF: u64 = 10;
 
 /// The packet types. A packet's first byte is its type, and its second byte is the sending host.

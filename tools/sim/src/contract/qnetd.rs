@@ -11,7 +11,8 @@ const SECOND: u64 = 1_000_000_000;
 const HEARTBEAT: u64 = 8 * SECOND;
 /// The arbiter drops a client from which it has received nothing for this long.
 const DEAD_PEER: u64 = 12 * SECOND;
-/// A client closes its connection if an echo request is still unanswered when the next is due.
+/// A client closes its connection if an echo request is still unanswered when the next is due. That is two intervals
+/// after its last answered request.
 const CLIENT_TIMEOUT: u64 = 2 * HEARTBEAT;
 
 /// The ring that a client reports.
@@ -40,7 +41,8 @@ impl Qnetd {
         Qnetd { clients: vec![Client { is_reachable: true, ..Client::default() }; hosts] }
     }
 
-    /// Updates the clients after a step of the scenario. TCP recovers from any packet loss below 100 %.
+    /// Updates the clients after a step of the scenario. TCP recovers from any packet loss below 100 %, so only total
+    /// loss makes a client unreachable.
     pub(super) fn follow(&mut self, state: &State) {
         let arbiter = self.clients.len() + 1;
         for (node, client) in (1..).zip(&mut self.clients) {

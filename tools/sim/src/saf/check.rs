@@ -13,7 +13,7 @@ pub type Item = (u32, u32);
 #[derive(Clone, Copy, Debug)]
 pub struct Holder {
     pub exclusive: bool,
-    /// The configuration in which a successful call last confirmed that the program holds the lock.
+    /// The ring configuration (membership) in which a successful call last confirmed that the program holds the lock.
     pub config: Option<usize>,
 }
 
@@ -52,7 +52,8 @@ pub struct Observations {
     /// By program.
     holders: BTreeMap<usize, Holder>,
     events: BTreeMap<usize, Received>,
-    /// By host and daemon incarnation, because a node that crashes in isolation forgets which messages it has consumed.
+    /// By host and daemon incarnation. A node that crashes in isolation forgets which messages it has consumed, so its
+    /// next incarnation may receive them again.
     messages: BTreeMap<(usize, u32), Received>,
 }
 

@@ -64,8 +64,8 @@ pub fn register(checkpoint: &Object) -> Result {
     let handle = checkpoint.handle;
     let attributes = match checkpoint.session.call(Op::Status { handle }) {
         Ok(Some(Answer::Checkpoint { attributes, .. })) => attributes,
-        // The checkpoint has no active replica. So it is not a widened one, because those do not need an active
-        // replica.
+        // The checkpoint is collocated and has no active replica. It cannot be a widened one, because the daemon does
+        // not treat a checkpoint with the flag `WIDENED` as collocated.
         Err(Status::NotExist) => return Ok(()),
         failure => return failure.and(Err(Status::Library)),
     };
@@ -98,7 +98,7 @@ pub fn adapt(op: &mut Op, attributes: &Attributes) -> Result {
         Op::Create { expiry, data, .. } => {
             check_size(data)?;
             // Treat an expiration time in the past as "never". The timer of openais wraps around for such a time, and
-            // its testckpt relies on the section still existing.
+            // openais's test program testckpt relies on the section still existing.
             if expiry.after == 0 {
                 *expiry = super::expiry(SaTimeT::MAX);
             }
