@@ -114,7 +114,8 @@ fn start(lab: &Lab, number: usize, build: Build) {
     assert_eq!(running, build.daemon().canonicalize().expect("an installed daemon"));
 }
 
-/// A cpg group and an evs group with one statically linked member on each node. Both number their members alike.
+/// A cpg group and an evs group with one statically linked member on each node. A node's member has the same
+/// index in both groups.
 struct Traffic {
     groups: [Group; 2],
     present: Vec<usize>,
@@ -272,8 +273,8 @@ fn the_state_directory_is_carried_over_both_ways() {
     }
 }
 
-/// Release 0.1.0 ignores the SA Forum services. A later release holds a replica of the checkpoint: it must receive the
-/// replica from this build, and pass it on to this build.
+/// Release 0.1.0 ignores the SA Forum services. Any release after 0.1.0 holds a replica of the checkpoint: it must
+/// receive the replica from this build, and pass it on to this build.
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
 fn a_checkpoint_is_replicated_in_a_mixed_ring() {
@@ -321,7 +322,7 @@ fn counter(client: Build) -> PathBuf {
 
 #[test]
 #[ignore = "needs a release: make test-upgrade"]
-fn replicas_of_the_crate_are_upgraded_and_downgraded_one_by_one() {
+fn replicas_that_use_the_client_crate_are_upgraded_and_downgraded_one_by_one() {
     // The crate was added in 0.3.0.
     let has_crate = release_tree().join("ipc/client/examples/counter.rs").exists();
     let Some(lab) = has_crate.then(|| Lab::new(3)).flatten() else { return };
@@ -348,7 +349,8 @@ fn replicas_of_the_crate_are_upgraded_and_downgraded_one_by_one() {
             sum += 1;
             assert_eq!(ask(counter, "1"), format!("counter: {sum}"));
         }
-        // A stopped replica of the release must not delay the two upgraded ones, and must catch up when it resumes.
+        // The last replica of the release is suspended with SIGSTOP. It must not delay the two upgraded ones, and must
+        // catch up when it resumes.
         if matches!((index, client), (1, Current)) {
             assert!(counters[2].signal(Signal::SIGSTOP));
             lab.node(2).tool("corosync-cmapctl -s runtime.force_gather str yes");

@@ -111,7 +111,7 @@ fn each_read_sees_the_writes_before_it_and_no_others() {
 }
 
 #[test]
-fn a_long_section_list_is_a_snapshot_and_follows_changes() {
+fn a_long_section_list_is_a_snapshot_and_the_next_list_shows_the_changes() {
     let (mut rig, list) = (Rig::new(1), Op::from(ckpt::Op::List { handle: CHECKPOINT }));
     let summary = |answer| {
         let Answer::Sections { sections } = answer else { panic!("{answer:?}") };
@@ -172,7 +172,7 @@ fn the_oldest_large_call_is_never_displaced() {
 }
 
 #[test]
-fn matching_continues_in_later_iterations_and_loses_nothing() {
+fn event_matching_continues_in_later_iterations_and_loses_no_event() {
     let mut rig = Rig::new(1);
     let filters = vec![evt::Filter { kind: evt::EXACT, pattern: Blob(vec![b'x'; 60_000]) }];
     let costly = Op::from(evt::Op::Subscribe { handle: CHANNEL, subscription: 2, filters });

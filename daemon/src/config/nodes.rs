@@ -72,8 +72,8 @@ impl Node {
     }
 }
 
-/// Reads the nodelist. Nodes are numbered from the start of each `nodelist` section, so a second section overlays the
-/// first, as in corosync.
+/// Reads the nodelist. As in corosync, a node is identified by its position within its `nodelist` section, so the nodes
+/// of a second section override the values of the nodes at the same positions in the first.
 pub fn read(root: &Section, problems: &mut Problems) -> Vec<Node> {
     let mut nodes: Vec<Node> = Vec::new();
     for (n, list) in root.all("nodelist").into_iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Checks the `totem` section: version, transport, links and node ids. The timers are in `ring`.
+//! Checks the `totem` section: version, transport, links and node ids. The module `ring` checks the timers.
 //!
 //! The errors that prevent a start are those for which corosync 3.1.7 refuses a file (`corosync.conf(5)`).
 

@@ -11,8 +11,8 @@ use evensong_proto::ids::{ClientId, NodeId};
 use super::summary::{Finding, Kind};
 use crate::ipc::{ClientStats, Server};
 
-/// A client with a backlog, or under backpressure, is stuck if it makes no progress for this long. Under load both
-/// states come and go.
+/// A client with a backlog, or under backpressure, is stuck if it makes no progress for this long. A backlog or
+/// backpressure alone shows no fault, because both come and go under load.
 const STUCK: Duration = Duration::from_millis(400);
 /// Retransmit requests are counted over this period. They indicate a network fault if they reach both limits below.
 const LOSS_PERIOD: Duration = Duration::from_secs(3);

@@ -82,7 +82,7 @@ impl Channel {
         self.control().event_backlog().load(Ordering::Relaxed) != 0
     }
 
-    /// Whether the backlog is so long that the daemon accepts no message until the client has read.
+    /// Whether the backlog is so long that the daemon accepts no message from this client until it has read events.
     #[inline]
     pub fn must_read(&self) -> bool {
         self.control().event_backlog().load(Ordering::Relaxed) > 1
@@ -107,7 +107,8 @@ impl Channel {
 
     /// Wakes the daemon. A full socket buffer is no error: the daemon has bytes to read.
     pub fn wake_daemon(&self, reason: Wakeup) {
-        // A daemon that wakes up on this thread's CPU would preempt the thread, so report the CPU to the daemon.
+        // A daemon that wakes up on this thread's CPU would preempt the thread. Report the CPU, so that the daemon can
+        // move to another one.
         self.control().client_cpu().store(sys::cpu() + 1, Ordering::Relaxed);
         if let Err(error) = sys::send_byte(self.fd(), reason as u8) {
             if !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) {

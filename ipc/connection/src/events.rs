@@ -184,8 +184,8 @@ impl EventQueue {
         self.readiness.arm(channel, &mut self.consumer)
     }
 
-    /// Ends a dispatch call that has drained the queue; false if an event has arrived. Taking that event is cheaper
-    /// than having the daemon make the socket readable again.
+    /// Tries to end a dispatch call that has drained the queue; false if an event has arrived meanwhile. The call then
+    /// dispatches that event too, which is cheaper than having the daemon make the socket readable again.
     #[inline]
     pub fn try_finish(&mut self, channel: &Channel) -> bool {
         channel.activity.note_dispatcher();

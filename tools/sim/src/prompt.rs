@@ -60,7 +60,8 @@ impl World {
             if loses {
                 self.network.lose_one(rng.below(4 * runs as u64), rng.pick(&[1, runs as u64 - 1]));
             }
-            // A token that the previous probe dropped may not have been retransmitted yet.
+            // A token that the previous probe dropped may not have been retransmitted yet, so this probe also gets the
+            // time limit for a lost frame.
             self.probe_once(rng, rest, loses || lost);
             lost = loses;
             self.network.lose_one(0, 0);
@@ -70,7 +71,8 @@ impl World {
         }
     }
 
-    /// Draws the idle time before a probe. It ends either in the rotations before the token is held, or much later.
+    /// Draws the idle time before a probe. It is either within the rotations before the token is held, or any time up
+    /// to one second.
     fn draw_rest(&self, rng: &mut Rng) -> u64 {
         if rng.one_in(3) {
             return rng.below(1000 * MILLI);

@@ -76,7 +76,7 @@ impl Package<'_> {
             .replace("@RELEASE@", self.release)
             .replace("@NAME@", self.name)
             .replace("@PROJECT@", if is_openais { "openais" } else { "corosync" })
-            // Sources of openais also include its headers by their bare names.
+            // Programs written for openais may include its headers without the prefix `openais/`.
             .replace("@SUBDIRECTORY@", if is_openais { " -I${includedir}/openais" } else { "" })
             .replace("@LIBQB_PATH@", if self.has_libqb() { libqb::PATH } else { "" })
             .replace("@LIBQB@", if self.has_libqb() { libqb::FLAGS } else { "" })

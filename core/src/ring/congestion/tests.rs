@@ -241,7 +241,7 @@ fn bounds_hold_and_every_sender_gets_a_share() {
 }
 
 #[test]
-fn a_window_below_the_default_ends_with_the_load() {
+fn a_window_below_the_default_is_reset_when_the_load_ends() {
     let mut link = Link { queue: 0, ..Link::lan(1000) };
     link.flood(20);
     assert_eq!(link.visit(), 2);
@@ -298,13 +298,14 @@ fn a_long_path_carries_a_repeated_burst_in_one_visit() {
 }
 
 #[test]
-fn a_remembered_window_yields_to_a_slower_link_and_ends_with_the_long_path() {
+fn a_remembered_window_shrinks_on_a_slower_link_and_is_reset_when_the_path_becomes_short() {
     let mut link = Link::new(BOUNDS, 1000, LONG);
     link.flood(20);
     link.idle(10);
     (link.mbit, link.hold) = (10, Span(0));
     link.flood(1);
-    // The delay target is four times the base of 60 ms, and each frame takes 2.4 ms. The result is rounded down.
+    // The delay target is four times the base of 60 ms, and each frame takes 2.4 ms. That allows 100 frames, but
+    // the window is rounded down to whole bytes, which leaves it just short of the last frame.
     assert_eq!(link.visit(), 99, "the visit must shrink to fit the delay target");
     link.base = Span(100_000);
     link.rotate(0, Span(0));
@@ -335,7 +336,7 @@ fn a_longer_path_is_noticed_under_load() {
 }
 
 #[test]
-fn probes_are_rare_and_do_not_take_a_slow_link_for_a_long_one() {
+fn probes_are_rare_and_do_not_mistake_a_slow_link_for_a_long_path() {
     for mbit in [1, 10, 100] {
         let mut link = Link::lan(mbit);
         let probes = link.flood_for(30_000);
@@ -344,7 +345,8 @@ fn probes_are_rare_and_do_not_take_a_slow_link_for_a_long_one() {
     }
 }
 
-/// At the longest period, one probe of four visits starts every 256 rotations.
+/// Once the probes have backed off fully, one probe of four visits starts every 256 rotations. That makes 16 probing
+/// visits in 1024 rotations.
 #[test]
 fn probes_back_off_beside_a_sender_that_ignores_them() {
     let mut link = Link::lan(10);
@@ -356,7 +358,8 @@ fn probes_back_off_beside_a_sender_that_ignores_them() {
     assert_eq!(probes.count(), 16);
 }
 
-/// The delay target is twice the base of 60 ms, less 5 ms, so a rotation takes about 175 ms.
+/// The delay target is 115 ms: twice the base of 60 ms, less 5 ms. With the base, a rotation takes about 175 ms, of
+/// which the load gets two thirds.
 #[test]
 fn a_light_sender_leaves_two_thirds_of_a_long_path_to_the_load() {
     let mut link = Link { shared: true, ..Link::new(BOUNDS, 100, LONG) };

@@ -296,7 +296,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_of_a_list_are_objects_of_its_name() {
+    fn entries_of_a_list_are_objects_named_after_the_list() {
         assert_eq!(child_of("totem", "totem.interface.1.mcastport"), Some(Ok("totem.interface.1")));
         assert_eq!((&*name("totem.interface.1"), parent("totem.interface.1")), ("interface", Some("totem")));
         assert_eq!(child_of("totem.interface.1", "totem.interface.1.mcastport"), Some(Err("mcastport")));

@@ -134,8 +134,8 @@ impl Reception {
     pub fn on_chunk(&mut self, total: u64, offset: u64, data: &[u8], now: Instant) {
         self.progressed = now;
         if self.is_complete || offset != self.image.len() as u64 {
-            // This member missed the start of the transfer. The donor ignores requests during a transfer, so request
-            // again after the last chunk.
+            // This member has its image already, or it missed the start of the transfer. In the second case it requests
+            // again after the last chunk, because the donor ignores requests during a transfer.
             if !self.is_complete && offset.saturating_add(data.len() as u64) >= total {
                 self.request_at.get_or_insert(now);
             }

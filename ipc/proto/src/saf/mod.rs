@@ -69,8 +69,8 @@ coded! {
         0x1502 => Attach { session: u64 },
         /// Replies when the operation has completed.
         0x1503 => Call { op: Op },
-        /// Replies at once, unless the daemon expects the operation to fail: then the reply waits for the ring. With a
-        /// tag, [`Event::Done`] follows a successful reply.
+        /// Replies at once, unless the daemon expects the operation to fail: then the reply waits until the ring has
+        /// delivered the operation. With a tag, [`Event::Done`] follows a successful reply.
         0x1504 => Submit { tag: Option<u64>, op: Op },
         /// A part of a large request; see [`exchange`].
         0x1505 => Part { offset: u32, last: bool, bytes: Blob },
@@ -129,7 +129,7 @@ coded! {
         /// [`Request::TakeEvents`].
         0x1582 => EventsPending,
         0x1583 => View { tag: Option<u64>, view: clm::View },
-        /// A lock of this session blocks a request.
+        /// A lock of this session blocks another request for a lock on the same resource.
         0x1584 => LockWaiter { lock: u64, signal: u64, held_exclusive: bool, wants_exclusive: bool },
         /// One per message, for a queue opened with `notify`.
         0x1585 => MessageReceived { handle: u64 },
