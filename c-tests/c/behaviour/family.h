@@ -107,7 +107,7 @@ UNUSED static int open_output(int index)
 	return open(path, O_RDONLY | O_CLOEXEC);
 }
 
-/* Closes a child's command pipe, after sending it `signal_number` unless that is 0. Prints how the child exited. */
+/* Sends a child `signal_number` unless that is 0, closes its command pipe, and prints how the child exited. */
 UNUSED static void stop_child(int index, int signal_number)
 {
 	int status = 0;

@@ -56,8 +56,8 @@ fn rejected(outcome: &Outcome, parts: &[&str]) {
     has(outcome, parts);
 }
 
-/// Asserts that the daemon would start, and that one message contains all `parts`. That message may be an "error" of
-/// the kind that fails only `-t`.
+/// Asserts that the daemon would start, and that one message contains all `parts`. That message may be an error,
+/// because some errors fail only the configuration test (`-t`) and do not prevent the start.
 #[track_caller]
 fn accepted(outcome: &Outcome, parts: &[&str]) {
     assert!(outcome.config.is_some(), "must be accepted: {:?}", messages(outcome));
@@ -173,7 +173,7 @@ fn ids_follow_from_addresses() {
     assert_eq!(zero.node.nodes, [NodeId(1), NodeId(0x7f00_0002)]);
 }
 
-/// As in corosync, a match without the domain counts only if no node has the exact host name.
+/// The host is named `a`. As in corosync, the node `a.storage` matches it only if no node is named exactly `a`.
 #[test]
 fn an_exact_host_name_match_selects_the_local_node() {
     let text = two().replace("name: a", "name: a.storage").replace("name: b", "name: a");

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 #[derive(Debug)]
 pub struct Throttle {
     per_second: u64,
-    /// The end of the summary of suppressed lines, which starts with "N further".
+    /// The words that follow "N further" in the summary of suppressed lines.
     subject: &'static str,
     /// The start of the current one-second period.
     since: Option<Instant>,

@@ -1,8 +1,8 @@
 //! Leader election with a fencing token. Run it on every node: each prints the leader, whenever that changes.
 //!
-//! A leader that is cut off learns of that only after a timeout, so two processes can believe that they lead. The
-//! later one has the greater token. A leader passes its token with each request to a shared resource, and the resource
-//! refuses any token below the greatest that it has seen.
+//! A leader that is cut off learns of that only after a timeout, so two processes can believe that they lead. The one
+//! that was elected later has the greater token. A leader passes its token with each request to a shared resource, and
+//! the resource refuses any token below the greatest that it has seen.
 
 use std::io;
 use std::time::Duration;
@@ -47,7 +47,7 @@ impl StateMachine for Election {
     }
 }
 
-/// Reads the leader through a majority, and stands for election if there is none.
+/// Reads the leader through a majority, and stands for election if there is no leader.
 fn leader(election: &Replica<Election>) -> Result<(ReplicaId, Stamp), Error> {
     loop {
         match election.read(|election| election.0)? {

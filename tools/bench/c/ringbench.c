@@ -29,7 +29,10 @@
 #define PATTERN (8 * BLOCK)
 #define GOLDEN 0x9e3779b97f4a7c15u
 
-/* In each round, the leader sends START, each sender sends DATA and then END, and each member answers with GOT. */
+/*
+ * A round measures one message size. The leader sends START, each sender sends DATA and then END, and each member
+ * answers with GOT.
+ */
 enum kind { DATA, START, END, GOT, QUIT };
 
 struct head {

@@ -117,6 +117,7 @@ fn votes_follow_keys_that_a_client_sets() {
     let nodes = vec![NodeVotes { node: NodeId(1), votes: 1 }];
     let quorum = QuorumOptions { votequorum: true, nodes, ..QuorumOptions::default() };
     let mut bench = Bench::with(NodeConfig { quorum, ..NodeConfig::default() }, &[]);
+    // `ev_barrier` shows the configured expected votes.
     bench.has("runtime.votequorum.ev_barrier", Value::U32(1));
     assert_eq!(bench.set("quorum.expected_votes", Value::U32(3)).0, 1);
     bench.has("runtime.votequorum.ev_barrier", Value::U32(3));
@@ -139,7 +140,7 @@ fn a_tracker_is_notified_of_a_derived_key() {
 }
 
 #[test]
-fn a_corosync_1_statistics_tracker_gets_new_values_only_on_request() {
+fn a_corosync_1_statistics_tracker_gets_new_values_only_if_it_subscribed_to_values() {
     let mut bench = Bench::new(&[]);
     let active =
         |value| Input::Map(vec![MapEdit::SetStat { key: "stats.ipcs.active".into(), value: Value::U64(value) }]);

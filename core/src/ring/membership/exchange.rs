@@ -2,8 +2,8 @@
 //!
 //! Every status frame carries a *stamp*, which is the sender's clock plus a random offset, and echoes the latest stamp
 //! received from its addressee. A status is *fresh* if its stamp is newer than that of every earlier fresh status from
-//! the same run of the daemon, and it echoes a valid stamp. An echoed stamp is valid while it is recent, or while the
-//! promise in the status has not expired. (A promise is a time for which the sender will not be quorate without the
+//! the same run of the daemon, and it echoes a valid stamp. An echoed stamp is valid if it is recent, or if its age is
+//! within the promise in the status. (A promise is a time for which the sender will not be quorate without the
 //! addressee.) Only a fresh status shows that its sender is alive, so replayed and forged frames do not count as
 //! contact.
 
@@ -21,7 +21,7 @@ const LONG_PATH: Span = Span::from_millis(1000);
 /// What a status proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Receipt {
-    /// The sender has received the status that this node sent at this time.
+    /// The status is fresh. It echoes the stamp that this node sent at the given time.
     Fresh(Instant),
     /// The status is not fresh, but its sender needs an answer to establish contact.
     Unproven,
@@ -111,8 +111,8 @@ impl Exchange {
         }
         let echo = Echo { stamp: status.stamp, incarnation: run, arrived: now };
         let age = max_age.max(Span::from_millis(status.promise_ms.into()).min(longest_promise));
-        // Accept another incarnation only if it echoes a later stamp: an earlier run of the daemon cannot have seen a
-        // later stamp than its successor.
+        // Accept a status from another incarnation only if it echoes a later stamp than any fresh status so far. That
+        // excludes an earlier run of the peer's daemon, which cannot have seen a later stamp than its successor.
         let Some(sent) = sent.filter(|sent| now.since(*sent) <= age && (same_run || *sent > contact.answered)) else {
             if !contact.is_current(terms, now) {
                 contact.echo = echo;

@@ -1,8 +1,8 @@
 //! cpg iterations. An iteration takes a snapshot of the groups and their members, which the client then steps through.
 //!
-//! The order is corosync's. Processes are visited by node and pid. The first process of a group goes to the front of
-//! the list, and each further process is inserted directly after its group's first. The step after the last item
-//! returns `CS_ERR_NO_SECTIONS`, and the step after that starts over.
+//! The order is corosync's. To build the snapshot, the processes are taken in order of node id and pid. The first
+//! process of a group goes to the front of the snapshot, and each further process is inserted directly after its
+//! group's first. The step after the last item returns `CS_ERR_NO_SECTIONS`, and the step after that starts over.
 
 use evensong_proto::ids::{GroupName, NodeId};
 use evensong_proto::IterationKind;

@@ -72,7 +72,8 @@ pub enum Effect {
     },
 }
 
-/// The local state. The default value belongs to no node, so it discards all effects.
+/// The local state. Effects are kept only for clients of `node`. The default value belongs to no node, and so keeps
+/// none.
 #[derive(Debug, Default)]
 pub struct Local {
     pub node: NodeId,
@@ -85,8 +86,8 @@ pub struct Local {
     pub trackers: Trackers,
     pub inactive: Inactive,
     pub garbage: Garbage,
-    /// For each queue handle, the number of messages that it has yet to be notified of. They were already in the queue
-    /// when the handle was opened.
+    /// For each queue handle, the number of messages that were already in the queue when the handle was opened, and of
+    /// which its client has not been notified yet.
     pub unannounced: BTreeMap<Handle, usize>,
     pub rule_off: Option<Rule>,
     /// The results of the calls that are being withdrawn, by call number.
@@ -108,8 +109,8 @@ impl Local {
         }
     }
 
-    /// Ends a blocked call with `answer`, unless it completes first. The call is a lock request that conflicts with an
-    /// orphan, or a sender whose buffer is too small for the reply.
+    /// Ends a blocked call with `answer`, unless it completes first. The call is either a lock request that conflicts
+    /// with an orphan lock, or a `saMsgMessageSendReceive` whose buffer is too small for the reply.
     ///
     /// Version 1 of the replication protocol keeps such a call blocked in the replicas. The caller's node therefore
     /// removes it by multicasting an early timeout, and returns `answer` instead of `SA_AIS_ERR_TIMEOUT`.

@@ -47,7 +47,7 @@ pub struct View {
 pub struct Threshold {
     /// Votes needed without a tie-breaker.
     pub needed: u32,
-    /// The votes of which a majority is needed, if `allow_downscale` keeps that above the expected votes; else 0.
+    /// The basis, if `allow_downscale` keeps it above the expected votes; else 0.
     pub held_basis: u32,
     /// The lowest basis that `allow_downscale` permits.
     pub floor: u32,
@@ -147,8 +147,9 @@ impl LocalState {
         if !self.settings.wait_for_all && self.settings.wait_follows && self.waiting {
             self.set_waiting(false, context);
         }
-        // Quorum is recounted after each message. So lower the expected votes before the nodeinfo message disables
-        // `two_node`, or a node that is alone would briefly lose quorum.
+        // Quorum is recounted after each message. If the reload both disables `two_node` and lowers the expected votes,
+        // the new expected votes must therefore be sent before the nodeinfo message, which disables `two_node`. In the
+        // other order, a node that is alone would briefly lose quorum.
         let expects_first = had_two_node && !self.two_node() && self.settings.expected < me.expected;
         let expect = Message::Expect { node: me.node, votes: self.settings.expected };
         if expects_first {
@@ -368,7 +369,8 @@ impl LocalState {
     /// Whether the current ring could be quorate, estimated without the reports of the other members.
     pub fn could_be_quorate(&self) -> bool {
         let (members, tie_breaker) = (&self.view.members, self.settings.tie_breaker.as_ref());
-        // A lowered threshold lapses unless the ring may have a majority of the latest primary.
+        // A threshold that `last_man_standing` has lowered applies only if the ring may hold a majority of the latest
+        // primary's votes. Otherwise it lapses, and the configured expected votes apply.
         let lapsed = self.is_lowered() && !self.history.may_succeed(members, tie_breaker);
         let half = if lapsed { self.settings.expected } else { self.basis() } / 2;
         let votes = self.as_primary().votes();
@@ -388,8 +390,9 @@ impl LocalState {
         let settings = &self.settings;
         let tie_breaker = settings.tie_breaker.as_ref();
         let holder = tie_breaker.and_then(|_| self.as_primary().holder(tie_breaker));
-        // `Settings` disables a tie-breaker for an odd total only if there is a nodelist. Without a nodelist, a tie
-        // with an odd total is therefore allowed here only with `wait_for_all` or a lowered threshold.
+        // With an odd total of votes, the tie-breaker needs `wait_for_all`. `Settings` enforces that, but takes the
+        // total from the nodelist. If there is no nodelist, the check is made here instead: this node then allows a tie
+        // with an odd total only with `wait_for_all` or a lowered threshold.
         let odd_ties = settings.wait_for_all || self.is_lowered() || !self.options.nodes.is_empty();
         let flags = [
             (self.two_node(), claim::TWO_NODE),
@@ -430,7 +433,7 @@ impl LocalState {
         send(context, Message::NodeInfo { node: DEVICE_ID, votes, expected: 0, flags: 0, report: None });
     }
 
-    /// Sends the device's flags if they have changed. All members recount on delivery.
+    /// Multicasts a nodeinfo message if the device's flags have changed. All members recount when it is delivered.
     pub fn publish_device(&mut self, context: &mut Context<'_>) {
         if self.nodes.me().flags & flag::OF_DEVICE != self.device.flags() {
             self.send_nodeinfo(0, context);

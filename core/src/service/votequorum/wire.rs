@@ -87,7 +87,7 @@ pub enum Message {
 }
 
 impl Message {
-    /// Appends group header and message.
+    /// Appends the totempg group header and the encoded message to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         let change = |out: &mut Vec<u8>, kind: u8, node: NodeId, value: u32| {
             begin(out, SERVICE, 1, SHORT);

@@ -104,13 +104,14 @@ pub struct Binding<'a> {
     pub reports: &'a mut Reports,
 }
 
-/// For each link, the peers that count as reachable over it. Their addresses on that link must not change.
+/// For each link, the peers that count as reachable over it. A reload or a name lookup must not change their addresses
+/// on that link.
 #[derive(Debug, Default)]
 pub struct Working([Vec<NodeId>; LINKS_MAX]);
 
 impl Working {
-    /// Includes the connected links. For a ring member without any connected link, it includes all links, because that
-    /// member's pongs may only be late.
+    /// Lists each peer under the links on which it is connected. A ring member without any connected link is listed
+    /// under all links, because its pongs may merely be late.
     pub fn new(engine: &Engine, members: &[NodeId]) -> Working {
         let connected: BTreeSet<NodeId> =
             engine.links().filter(|status| status.connected).map(|status| status.path.node).collect();

@@ -1,7 +1,7 @@
 //! The SA Forum client APIs: one implementation for every soname of `libSa*` and `libais`.
 //!
-//! Each soname's crate includes `entries.rs` of its services, which holds the C functions and their documentation.
-//! The linker drops the services that a library does not export.
+//! Each soname's crate includes the `entries.rs` of each service that it exports. That file holds the C functions and
+//! their documentation. The linker drops the services that a library does not export.
 //!
 //! # Pointers
 //! Every pointer that a client passes, also inside a structure, is NULL or valid for the stated size during the

@@ -10,8 +10,8 @@ use crate::target::Build;
 pub const VICTIM: usize = 2;
 /// The second node of [`Case::TwoSilent`].
 pub const SECOND_VICTIM: usize = 3;
-/// A flapping node is observed this many times as long as other faults, because evensong keeps it out only after it has
-/// caused enough stalls.
+/// The factor by which the flapping case is observed for longer than the others. evensong removes a flapping node only
+/// after that node has caused enough stalls, which takes several outages.
 const FLAPPING_WINDOWS: f64 = 5.0;
 /// The minimum observation time, in seconds, for the goal of the flapping case to apply.
 const FLAPPING_SECONDS: f64 = 300.0;
@@ -166,7 +166,7 @@ impl Case {
         (format!("{}: {}{figure}", ring.name(), self.name()), unit)
     }
 
-    /// The seconds for which service is measured in this case. `window` is the section's usual time for that.
+    /// The seconds for which this case measures service, given the section's usual measuring time `window`.
     pub fn window(self, window: f64) -> f64 {
         window * if self == Case::Flapping { FLAPPING_WINDOWS } else { 1.0 }
     }

@@ -87,7 +87,7 @@ impl Fabric {
         (datagram.size(self.links[datagram.link()].ipv6) > mtu).then_some(mtu)
     }
 
-    /// The delay that its link adds to a datagram, unless it is lost.
+    /// The delay that the link adds to `datagram`; `None` if the datagram is lost.
     pub(crate) fn carry(&mut self, datagram: &Datagram, to: usize, now: u64) -> Option<u64> {
         let (from, link) = (datagram.sender(), datagram.link());
         let (lane, spec) = (self.lanes[from][to][link], self.links[link]);

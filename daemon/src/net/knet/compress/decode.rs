@@ -7,8 +7,8 @@ use ruzstd::decoding::FrameDecoder;
 use super::{Model, FRAME_MAX};
 use crate::log::contain_panic;
 
-/// The largest zstd window that is accepted, because the decoder buffers a whole window before it yields output.
-/// libknet's windows are no larger than the frame, and evensong's are 128 KiB.
+/// The largest zstd window that is accepted. A limit is needed because the decoder buffers a whole window before it
+/// yields output. libknet's windows are no larger than the frame, and evensong's are 128 KiB.
 const ZSTD_WINDOW_MAX: u64 = 1 << 20;
 
 /// Why a compressed frame was dropped.
@@ -47,7 +47,8 @@ fn decode(model: Model, data: &[u8], out: &mut [u8]) -> Option<usize> {
         Model::Zlib => miniz_oxide::inflate::decompress_slice_iter_to_slice(out, [data].into_iter(), true, false).ok(),
         Model::Lz4 | Model::Lz4hc => lz4_flex::block::decompress_into(data, out).ok(),
         Model::Lzo2 => lzokay::decompress::decompress(data, out).ok(),
-        // The dictionary grows with the output, whatever size the header declares (64 MiB at level 9).
+        // The decoder's dictionary grows only with the output. The dictionary size in the header, which is 64 MiB at
+        // level 9, is not allocated in advance.
         Model::Lzma => fill(lzma_rust2::XzReader::new(data, false), out),
         // The format limits the decoder's memory to 3.7 MB.
         Model::Bzip2 => fill(bzip2::bufread::BzDecoder::new(data), out),

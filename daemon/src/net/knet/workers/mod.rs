@@ -1,8 +1,9 @@
 //! Send workers (`totem.threads`): threads that encrypt the next bursts of packets while the event loop sends earlier
 //! ones. A *job* encrypts one burst, and a *round* is the list of jobs that the event loop submits together.
 //!
-//! Only the event loop writes to the sockets. With transmit packet steering, the sending CPU selects the interface's
-//! queue, so a token from one thread would overtake data from another even if the system calls were in order.
+//! Only the event loop writes to the sockets. With transmit packet steering, the kernel chooses the interface's queue
+//! by the CPU that sends. If several threads sent, a token could therefore overtake earlier data that waits in another
+//! queue, even if the system calls were in order.
 //!
 //! The event loop never blocks on a worker. It runs any job that no worker has claimed, and repeats the job of a worker
 //! that has stalled. Workers therefore need no real-time priority, and a busy host cannot hold up the token.
@@ -45,8 +46,8 @@ type Mailbox<J> = Mutex<Weak<Round<J>>>;
 pub struct Workers<J: Job> {
     threads: Vec<(Arc<Mailbox<J>>, JoinHandle<()>)>,
     buffers: Buffers,
-    /// How many rounds to run without workers the next time that they save no time, as when they have no free CPU. The
-    /// number doubles with each such round, and shrinks with each round in which they do save time.
+    /// The value that `skip` gets after the next round in which the workers save no time, for example because no CPU is
+    /// free. It doubles with each such round, and shrinks with each round in which they do save time.
     backoff: u32,
     /// Rounds left to run without workers.
     skip: u32,
