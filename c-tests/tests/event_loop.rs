@@ -105,7 +105,8 @@ fn heavy_use(before: &str, after: &str) {
     let ring = lab.form(&[Evensong; 2]);
     before.split(' ').for_each(run);
     assert_eq!(lab.wait_for_ring(&[1, 2]), ring);
-    // A checkpoint that a workload has created is still retained, so the restarted node gets it by state transfer.
+    // A checkpoint from one of the workloads still exists, because its retention time has not expired. The restarted
+    // node therefore gets it by state transfer.
     lab.node(2).stop();
     lab.node(2).restart();
     lab.wait_for_ring(&[1, 2]);
@@ -146,7 +147,8 @@ fn case_c01_interface_events_while_the_kernel_holds_its_lock(transport: &str) {
 fn case_f12_unrelated_interfaces_start_no_mtu_search() {
     let Some(lab) = Lab::new(2) else { return };
     lab.configure(Config::default().knet().token(TOKEN_MS));
-    // The kernel reports the carrier of a new interface up to a second late, and that does start an MTU search.
+    // Wait for the carrier of each node's own interface first. The kernel reports it up to a second late, and that
+    // report, unlike one about an unrelated interface, does start an MTU search.
     let has_carrier = |node: &Node| node.shell("ip link show eth0").contains("state UP");
     lab.wait_until("the interfaces are up", || lab.nodes().iter().all(has_carrier));
     lab.form(&[Evensong; 2]);

@@ -30,7 +30,7 @@ pub struct Effects {
     pub forget_delays: bool,
     /// knet's counters are to be reset.
     pub clear_knet: bool,
-    /// Requests to reopen the log files. The node matches each result to its request by this ticket number.
+    /// Ticket numbers of requests to reopen the log files. The node matches each result to its request by that number.
     pub reopen: Vec<u64>,
     /// Ticket numbers of requests to write the flight recorder (corosync's blackbox) to disk.
     pub dump: Vec<u64>,

@@ -14,7 +14,7 @@ LIFE_CYCLE(Evt, 'B', 1)
 static SaEvtHandleT service;
 static SaEvtChannelHandleT channel;
 static SaEvtEventHandleT last;
-/* `subscription` is the one that delivered the last event. on_event() cancels `one_shot` at its next event. */
+/* `subscription` delivered the last event. on_event() cancels the subscription `one_shot` on any event for it. */
 static SaEvtSubscriptionIdT subscription, one_shot;
 static int values[8192];
 static _Atomic int received;
@@ -190,7 +190,7 @@ STEP(burst)
 		publish("device_state", SA_EVT_LOWEST_PRIORITY, 0, value);
 }
 
-/* Expects exactly the values 0 to n, in order. The steps "retain" and "burst" publish them. */
+/* Expects exactly the values 0 to n, in order. The step "retain" publishes one value, and "burst" a series from 1. */
 STEP(receive)
 {
 	EVENTUALLY(received > n);

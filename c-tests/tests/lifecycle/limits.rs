@@ -59,7 +59,7 @@ fn a_file_size_limit_refuses_connections_but_does_not_kill_the_daemon() {
 }
 
 #[test]
-fn a_client_without_address_space_gets_no_memory_and_keeps_its_connections() {
+fn a_client_out_of_address_space_gets_cs_err_no_memory_and_keeps_its_connections() {
     let daemon = Daemon::start();
     let limited = daemon.client(&program("life/idle.c")).arg("20").under(&["prlimit", "--as=100000000"]).run();
     let text = &limited.expect_success().stdout;
@@ -169,7 +169,8 @@ fn case_b87_as_an_ordinary_user_with_directories_of_its_own() {
     daemon.kill();
 }
 
-/// Copies a program by running `install`. The function of this name in `access.rs` explains why.
+/// Copies a program by running `install`. If this process wrote the copy, running it could fail with `ETXTBSY`; see
+/// `install` in `access.rs`.
 fn install(program: &std::path::Path, copy: &std::path::Path) {
     c_tests::Program::new("install").args(["-m", "0755"]).arg(program).arg(copy).run().expect_success();
 }

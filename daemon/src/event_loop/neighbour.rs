@@ -11,7 +11,8 @@ use crate::sys::scheduling::{current_cpu, move_to_other_cpu};
 
 /// Consecutive wake-ups from the loop's own CPU after which the loop moves.
 const WAKEUPS_BEFORE_MOVE: u32 = 4;
-/// Minimum time between two moves. With as many busy clients as CPUs, no CPU is better than another.
+/// Minimum time between two moves. With as many busy clients as CPUs, no CPU is better than another, and without this
+/// limit the loop would move constantly.
 const MOVE_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Tracks whether clients wake the loop from the CPU that it runs on.

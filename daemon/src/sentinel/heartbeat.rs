@@ -1,5 +1,5 @@
-//! The time of the event loop's last iteration, in memory shared with the sentinel process, which detects a stalled
-//! daemon by it.
+//! The time of the event loop's last iteration, in memory shared with the sentinel process. The sentinel detects a
+//! stalled daemon by the age of that time.
 
 use std::fs::File;
 use std::io;

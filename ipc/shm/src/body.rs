@@ -76,7 +76,7 @@ impl<'a> Body<'a> {
     pub fn append_to(self, into: &mut Vec<u8>) {
         into.reserve(self.len as usize);
         // SAFETY: space was reserved; the source range was checked when the body was made. The
-        // peer may write meanwhile, which can only change the bytes.
+        // peer may write meanwhile, but that affects only the values of the copied bytes.
         unsafe {
             let end = into.as_mut_ptr().add(into.len());
             copy(self.start.as_ptr(), end, self.len as usize);

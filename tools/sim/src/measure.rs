@@ -98,7 +98,8 @@ fn shape(text: &str) -> Result<Shape, &'static str> {
 }
 
 impl Measurement {
-    /// The first programs, one per node, form the flooded group.
+    /// The options of the run. Its first programs, one per node, form the flooded group, and the rest form the group
+    /// with the light traffic.
     fn options(&self) -> Options {
         let nodes = usize::from(self.nodes);
         let floods = |node: usize| node.checked_sub(self.first).is_some_and(|nth| nth < self.senders);

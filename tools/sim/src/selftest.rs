@@ -20,14 +20,15 @@ pub struct Caught {
     pub failure: String,
 }
 
-/// Runs up to `most` seeds from `first` on without `rule`. Seeds that fail anyway do not count.
+/// Disables `rule`, and tries up to `most` seeds, starting at `first`, until one fails. A seed that also fails with the
+/// rule enabled does not count.
 pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
     // A rule of flow control, knet, fast membership or the SA Forum services must be caught by the check that is meant
     // for it. For a rule that is not listed here, several profiles alternate, because it may matter under only one kind
     // of fault.
     let (profiles, check): (&[Profile], _) = match rule {
-        // Only a ring with corosync needs this rule: evensong nodes restart a message that a membership change
-        // interrupted.
+        // This rule discards the incomplete messages of nodes that have left. Only a ring with corosync nodes needs it,
+        // because an evensong node sends a message again from its start if a membership change interrupted it.
         Mutation::ForgetParts => (&[Profile::Plain], None),
         Mutation::Congestion => (&[Profile::Congestion], Some(Property::StableMembership)),
         Mutation::FairScheduling => (&[Profile::Congestion], Some(Property::Starvation)),
@@ -61,7 +62,8 @@ pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
     })
 }
 
-/// Looks for a random schedule that keeps a property of the membership contract with the rule, and breaks it without.
+/// Looks for a random schedule in which `property` of the membership contract holds with `rule` enabled, and is
+/// violated with `rule` disabled.
 fn breach(rule: Mutation, property: Contract, first: u64, most: u64) -> Option<Caught> {
     (0..most).find_map(|n| {
         let seed = first.wrapping_add(n);

@@ -31,7 +31,8 @@ pub fn files(root: &Path) -> Result<Vec<Item>, String> {
             _ => Item::new(Place::Data, Path::new("evensong").join(name), 0o644, source),
         });
     }
-    // Unlike one made by `Alias=`, this link survives `systemctl disable`, and both names can be enabled.
+    // The alias is installed as a symlink. Unlike a symlink that systemd makes for `Alias=`, it survives
+    // `systemctl disable`, and the unit can be enabled under either name.
     items.push(Item::new(Place::Unit, UNIT_ALIAS, 0o777, Source::Link(UNIT.to_owned())));
     Ok(items)
 }

@@ -1,7 +1,7 @@
 //! The [`Connection`] of a socket-based openais client, which has two sockets.
 //!
-//! A reply goes to the socket of its request. Events go to the second socket, except that cpg libraries up to 0.80.3
-//! swap the two: a cpg client gets its events on the socket that did not carry its first join.
+//! A reply goes to the socket of its request. Events normally go to the second socket, but cpg libraries up to 0.80.3
+//! swap the two sockets. Every cpg client therefore gets its events on the socket that did not carry its first join.
 
 use std::io;
 use std::net::IpAddr;
@@ -204,12 +204,13 @@ impl Connection for Pair {
 
     fn level(&mut self) -> Result<QueueLevel, Fault> {
         let (unread, read) = (self.events().len() as u32, self.events().written());
-        // A blocked call fails once events pile up (see `Current::incoming`), so it never keeps the client from
-        // reading.
+        // `in_call` is always false. A blocked call fails once events pile up (see `Current::incoming`), so it never
+        // keeps the client from reading them for long.
         Ok(QueueLevel { unread, occupied: unread, quota: self.capacity, read, in_call: false })
     }
 
-    /// The kernel reports space only when most of the socket is free; a write notices a slow reader's progress sooner.
+    /// Tries to write at once. epoll reports a socket as writable only when most of its buffer is free, so an attempt
+    /// to write detects a slow reader's progress sooner.
     fn notify_on_space(&mut self) {
         self.write();
     }
@@ -249,12 +250,12 @@ mod tests {
     use crate::ipc::reassembly::Fragment;
 
     #[test]
-    fn fragments_become_one_delivery_for_the_group_of_their_time() -> Result<(), Box<dyn std::error::Error>> {
+    fn fragments_become_one_delivery_for_the_last_group_in_the_event_queue() -> Result<(), Box<dyn std::error::Error>> {
         let ((first, _calls), (second, mut events)) = (UnixStream::pair()?, UnixStream::pair()?);
         let mut pair = Pair::new([first, second], 0, Session::new(Headers::Wide, Service::Cpg, true), 1)?;
         let mut backlog = Backlog::new(Pool::default());
         // With a capacity of 1 byte, the first configuration change fills the event queue. The second one stays in the
-        // backlog, so the fragments belong to the group "old".
+        // backlog. A reassembled message takes the group of the last change that entered the event queue, here "old".
         for name in [b"old", b"new"] {
             let group = GroupName::new(name).expect("a valid name");
             let change = CpgConfchg { group, members: Vec::new(), left: Vec::new(), joined: Vec::new() };

@@ -19,7 +19,7 @@ impl Histories {
         self.case.healthy(self.nodes.len()).into_iter().map(|node| (node, &self.nodes[node - 1]))
     }
 
-    /// When the last healthy node reported a membership of exactly the healthy nodes.
+    /// The time by which every healthy node had reported a membership of exactly the healthy nodes.
     pub fn recovered(&self) -> Option<f64> {
         let healthy = self.case.healthy(self.nodes.len());
         let time = |history: &History| Some(history.views.iter().find(|view| view.members == healthy)?.time);
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn the_slowest_healthy_node_counts_and_the_victim_must_precede_the_fastest() {
+    fn recovery_ends_with_the_last_removal_and_the_victim_must_lose_quorum_before_the_first() {
         // The healthy nodes 1 and 3 remove node 2 at 8.0 s and 8.2 s. `victim` is the time when node 2 loses quorum.
         let silent = |victim| after(Case::Silent, [(8.0, &[1, 3]), (victim, &[2]), (8.2, &[1, 3])]);
         assert_eq!((silent(9.0).recovered(), silent(9.0).removals(), silent(9.0).harmed()), (Some(8.2), 2, vec![]));

@@ -65,7 +65,7 @@ pub struct Config {
     pub transitional: bool,
     /// Channel 0 for evs, then one for each group.
     pub channels: Vec<Channel>,
-    /// The position at which nodes left this configuration, by the index of their next configuration and the channel.
+    /// The position at which nodes left this configuration. The key is (index of their next configuration, channel).
     pub left_at: BTreeMap<(usize, usize), Position>,
     /// The nodes that installed it.
     pub visits: Vec<Visit>,

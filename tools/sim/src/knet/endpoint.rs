@@ -70,7 +70,8 @@ impl Endpoint {
             unconfirmed: 0,
             keys: Keyring::new(key),
             session: Session::new(node),
-            // With `KnetOptions::reverted`, only the reverted host keeps the seed that it has without that option.
+            // `KnetOptions::reverted` models a host that is restored from a snapshot. That host draws the same salts as
+            // in a run without the option, and all other hosts get a different seed.
             salts: Rng::new(nonce ^ u64::from(reverted.is_some_and(|reverted| reverted != host)), 24),
             salt: None,
             fresh_salts: options.rule_off != Some(Mutation::FreshSalts),
@@ -103,7 +104,7 @@ impl Endpoint {
     }
 
     /// Records that all members have reached a phase of a key rotation or, for `Loading`, that one more member has
-    /// loaded the new key. Any step that this makes due is taken at a later tick.
+    /// loaded the new key. If the rotation can now advance, it does so at a later tick.
     pub(crate) fn confirm(&mut self, phase: CryptoPhase, now: Instant) {
         self.keys.confirm(phase, now);
     }

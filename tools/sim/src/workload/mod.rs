@@ -18,7 +18,7 @@ use crate::payload::Content;
 pub struct Workload {
     /// The programs, in the order of their specifications.
     pub programs: Vec<Program>,
-    /// By message number: the program that sent it, and when it first tried to.
+    /// By message number: the program that sent the message, and the time of its first attempt to send it.
     origins: Vec<Option<(usize, u64)>>,
     /// By host: when its programs are served next.
     wake_at: Vec<u64>,
