@@ -260,7 +260,8 @@ cs_error_t cmap_context_set(cmap_handle_t handle, const void *context);
  *
  * - `CS_ERR_INVALID_PARAM`: `type` is unknown, the length does not match it or exceeds 16384
  *   bytes, or a string contains a NUL before its last byte.
- * - `CS_ERR_TOO_BIG`: The length is about 1 MiB or more.
+ * - `CS_ERR_TOO_BIG`: The length is about 1 MiB or more. This is checked before the other errors
+ *   of type and length.
  * - `CS_ERR_ACCESS`: The key is read-only.
  * - `CS_ERR_NAME_TOO_LONG`: The name is not 3 to 255 letters, digits or characters of `._-/:`.
  * - `CS_ERR_NO_MEMORY`: The map is full.
@@ -687,7 +688,7 @@ cs_error_t cmap_iter_finalize(cmap_handle_t handle, cmap_iter_handle_t iter_hand
  * - `CS_ERR_INVALID_PARAM`: `notify_fn` is NULL, or `track_type` has unknown bits.
  * - `CS_ERR_NOT_SUPPORTED`: A prefix of the statistics map is tracked without both
  *   `CMAP_TRACK_ADD` and `CMAP_TRACK_DELETE`.
- * - `CS_ERR_NO_RESOURCES`: The connection already has 4096 trackers, or the node 131,072.
+ * - `CS_ERR_NO_RESOURCES`: The connection already has 4096 trackers, or the node has 131,072.
  */
 cs_error_t cmap_track_add(cmap_handle_t handle,
                           const char *key_name,

@@ -311,9 +311,8 @@ cs_error_t cpg_initialize(cpg_handle_t *handle, struct cpg_callbacks_t *callback
 /**
  * Connects to the closed process group service with extended callbacks.
  *
- * Works like `cpg_initialize`, and also sets the pointer that `cpg_context_get` returns to
- * `context`. `model` must be `CPG_MODEL_V1`. `model_data` is NULL or points to a
- * `cpg_model_v1_data_t`, which is copied.
+ * Works like `cpg_initialize`, and also stores `context` for `cpg_context_get`. `model` must be
+ * `CPG_MODEL_V1`. `model_data` is NULL or points to a `cpg_model_v1_data_t`, which is copied.
  *
  * # Errors
  *
@@ -434,7 +433,8 @@ cs_error_t cpg_leave(cpg_handle_t handle, const struct cpg_name *group);
  *
  * - `CS_ERR_TRY_AGAIN`: The sender is under backpressure and the message was not sent. Dispatch
  *   pending events and retry.
- * - `CS_ERR_INTERRUPT`: The ring membership changed between two fragments. Send the message again.
+ * - `CS_ERR_INTERRUPT`: The group's membership changed between two fragments, or the daemon
+ *   discarded the earlier fragments. Send the message again.
  * - `CS_ERR_TOO_BIG`: The message is 2 GiB or larger, or exceeds the daemon's reassembly limit.
  * - `CS_ERR_NOT_EXIST`: The message needs fragmentation and the handle is not in a group.
  */

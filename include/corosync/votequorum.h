@@ -204,8 +204,8 @@ struct votequorum_callbacks_t {
 };
 
 /**
- * Called when a node's quorum device sets its extra information, and for each node that has any
- * after a membership change. `ei_size` is 0 if it was removed.
+ * Called when a node's quorum device sets its extra information, and after a membership change for each node that has
+ * such information. `ei_size` is 0 if the information was removed.
  */
 typedef void (*votequorum_qdevice_extra_info_fn_t)(votequorum_handle_t handle,
                                                    uint64_t context,
@@ -518,7 +518,7 @@ cs_error_t votequorum_qdevice_master_wins(votequorum_handle_t handle,
 /**
  * Sets the votes of a node or the quorum device.
  *
- * Gives `votes` to `nodeid`, or to the quorum device if that is 0, until the configuration is
+ * Gives `votes` to `nodeid`, or to the quorum device if `nodeid` is 0, until the configuration is
  * reloaded. All members recalculate quorum; `votequorum_getinfo` shows the result.
  *
  * # Errors

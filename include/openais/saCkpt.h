@@ -294,7 +294,7 @@ extern "C" {
  * Stores the new handle. `callbacks` may be NULL. `version` is replaced with the supported version: B.01.01.
  *
  * # Errors
- * - `SA_AIS_ERR_VERSION`: the release letter differs, or the major version is 0 or too high.
+ * - `SA_AIS_ERR_VERSION`: the requested release letter is not B, or the major version is 0 or too high.
  * - `SA_AIS_ERR_ACCESS`: the user may not connect to the daemon.
  */
 SaAisErrorT saCkptInitialize(SaCkptHandleT *ckptHandle,
@@ -348,7 +348,7 @@ SaAisErrorT saCkptCheckpointOpen(SaCkptHandleT ckptHandle,
 /**
  * Opens or creates a checkpoint without waiting.
  *
- * The open callback receives `invocation`, and the handle or error of `saCkptCheckpointOpen`.
+ * The open callback receives `invocation`, and the handle or error that `saCkptCheckpointOpen` would return.
  *
  * # Errors
  * - `SA_AIS_ERR_INIT`: the handle has no open callback.

@@ -384,7 +384,7 @@ cs_error_t votequorum_qdevice_master_wins(votequorum_handle_t handle,
 /**
  * Sets the votes of a node or the quorum device.
  *
- * Gives `votes` to `nodeid`, or to the quorum device if that is 0, until the configuration is
+ * Gives `votes` to `nodeid`, or to the quorum device if `nodeid` is 0, until the configuration is
  * reloaded. All members recalculate quorum; `votequorum_getinfo` shows the result.
  *
  * # Errors

@@ -269,7 +269,7 @@ SaAisErrorT saEvtChannelOpen(SaEvtHandleT evtHandle,
 /**
  * Opens or creates an event channel without waiting.
  *
- * The open callback receives `invocation`, and the handle or error of `saEvtChannelOpen`.
+ * The open callback receives `invocation`, and the handle or error that `saEvtChannelOpen` would return.
  *
  * # Errors
  * - `SA_AIS_ERR_INIT`: the handle has no open callback.
@@ -363,7 +363,7 @@ SaAisErrorT saEvtEventDataGet(SaEvtEventHandleT eventHandle,
  * Publishes an event.
  *
  * Stores the event's id. `eventData` may be NULL. The same `eventHandle` can be used to publish again.
- * Subscribers receive the events that have the same publisher and priority in the order of publication.
+ * Events with the same publisher and priority reach subscribers in the order of publication.
  *
  * # Errors
  * - `SA_AIS_ERR_ACCESS`: the channel is not open for publishing.

@@ -382,7 +382,8 @@ SaAisErrorT saMsgQueueOpenAsync(SaMsgHandleT msgHandle,
 /**
  * Closes a queue.
  *
- * The queue keeps and accepts messages for its retention time or, if it is persistent, until `saMsgQueueUnlink`.
+ * The closed queue keeps its messages and accepts new ones until its retention time ends or, if it is
+ * persistent, until `saMsgQueueUnlink`.
  */
 SaAisErrorT saMsgQueueClose(SaMsgQueueHandleT queueHandle);
 
@@ -463,7 +464,7 @@ SaAisErrorT saMsgQueueGroupDelete(SaMsgHandleT msgHandle, const SaNameT *queueGr
  * `SA_TRACK_CURRENT` reports them in `notificationBuffer`, or by callback if that is NULL. If the buffer's
  * `notification` is NULL, an array is allocated; release it with `saMsgQueueGroupNotificationFree` or free(3).
  *
- * `SA_TRACK_CHANGES` gives a callback at each change, with all members and those removed.
+ * `SA_TRACK_CHANGES` gives a callback at each change, which lists the current members and the removed ones.
  * `SA_TRACK_CHANGES_ONLY` lists only the changes. Either lasts until `saMsgQueueGroupTrackStop`.
  *
  * # Errors
@@ -528,8 +529,8 @@ SaAisErrorT saMsgMessageSendAsync(SaMsgHandleT msgHandle,
 /**
  * Receives the oldest message of the highest priority.
  *
- * Set `data` and `size` of `message` to a buffer. If `data` is NULL, one is allocated; release it with
- * `saMsgMessageDataFree` or free(3). `senderName` and `sendTime` may be NULL.
+ * Set `data` and `size` of `message` to a buffer. If `data` is NULL, a buffer is allocated; release it with
+ * `saMsgMessageDataFree` or free(3). `sendTime` and the field `senderName` of `message` may be NULL.
  *
  * A `senderId` other than 0 means that the sender waits for `saMsgMessageReply`.
  *

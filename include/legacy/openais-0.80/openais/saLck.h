@@ -235,7 +235,7 @@ SaAisErrorT saLckResourceOpen(SaLckHandleT lckHandle,
 /**
  * Opens or creates a lock resource without waiting.
  *
- * The open callback receives `invocation`, and the handle or error of `saLckResourceOpen`.
+ * The open callback receives `invocation`, and the handle or error that `saLckResourceOpen` would return.
  *
  * # Errors
  * - `SA_AIS_ERR_INIT`: the handle has no open callback.
@@ -285,8 +285,8 @@ SaAisErrorT saLckResourceLock(SaLckResourceHandleT lockResourceHandle,
 /**
  * Requests a lock without waiting.
  *
- * The grant callback receives `invocation` and the result of `saLckResourceLock`. `saLckResourceUnlock`
- * cancels the request, and the grant callback is then not called.
+ * The grant callback receives `invocation` and the result that `saLckResourceLock` would return.
+ * `saLckResourceUnlock` cancels the request, and the grant callback is then not called.
  *
  * # Errors
  * - `SA_AIS_ERR_INIT`: the handle has no grant callback.
@@ -314,7 +314,7 @@ SaAisErrorT saLckResourceUnlock(SaLckLockIdT lockId,
 /**
  * Releases a lock without waiting.
  *
- * The unlock callback receives `invocation` and the result of `saLckResourceUnlock`.
+ * The unlock callback receives `invocation` and the result that `saLckResourceUnlock` would return.
  *
  * # Errors
  * - `SA_AIS_ERR_INIT`: the handle has no unlock callback.
