@@ -42,6 +42,10 @@ pub struct Auditor {
     formed: Option<usize>,
     /// How long a sender may make no progress unless it has a valid reason to wait, in nanoseconds.
     progress_timeout: u64,
+    /// How long the retransmission of the frames that a cut has dropped may stop all senders, in nanoseconds.
+    repair_time: u64,
+    /// A wait that begins before this time, shortly after a cut, may last `repair_time` longer.
+    repaired_at: u64,
     watches: Vec<Watch>,
 }
 
@@ -63,7 +67,13 @@ impl Auditor {
         let visit = 1000 * u64::from(options.frame_size) * (nodes - 1);
         let draining = collapses.map(|reshape| reshape.shape.time_for(visit)).max();
         let progress_timeout = 1_000_000_000 + on_link.unwrap_or(0) + on_ring + draining.unwrap_or(0);
-        Auditor { formed: None, progress_timeout, watches: vec![Watch::default(); options.programs.len()] }
+        // A lost frame is requested in one rotation and retransmitted in the next. With corosync's defaults, a rotation
+        // carries up to 50 frames.
+        let rotation = 50 * u64::from(options.frame_size.min(1500)) * (nodes - 1);
+        let initial = options.shapes.iter().filter(|reshape| reshape.at == 0);
+        let repair_time = initial.map(|reshape| reshape.shape.time_for(2 * rotation)).max().unwrap_or(0);
+        let watches = vec![Watch::default(); options.programs.len()];
+        Auditor { formed: None, progress_timeout, repair_time, repaired_at: 0, watches }
     }
 
     /// Checks the membership, all backlogs and all senders.
@@ -75,6 +85,9 @@ impl Auditor {
         }
         if missing.is_none() {
             self.formed = Some(configs);
+        }
+        if !world.network.is_whole() {
+            self.repaired_at = world.now + self.repair_time;
         }
         let disturbed = missing.is_some()
             || !world.network.is_whole()
@@ -94,7 +107,9 @@ impl Auditor {
                 (watch.excused, watch.over_limit_at) = (world.now, world.now);
             }
             check_light(world, program)?;
-            watch.check_progress(world, program, self.progress_timeout)?;
+            let follows_cut = watch.excused.max(program.returned_at) < self.repaired_at;
+            let repair = if follows_cut { self.repair_time } else { 0 };
+            watch.check_progress(world, program, self.progress_timeout + repair)?;
             watch.check_overtaking(world, program)?;
         }
         Ok(())

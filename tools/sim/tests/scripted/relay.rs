@@ -2,7 +2,7 @@
 //! to the next, so the sender's uplink does not carry a copy for every receiver.
 
 use evensong_sim::failover::{self, Direction, NodeFault, Plan, Trial};
-use evensong_sim::options::{Options, Reshape};
+use evensong_sim::options::{Corosync, Options, Reshape};
 use evensong_sim::scenario::Scenario;
 use evensong_sim::shaper::{Shape, Side};
 use evensong_sim::workload::{Spec, FLOOD};
@@ -68,6 +68,31 @@ fn nothing_is_relayed_if_it_gains_nothing_or_a_member_lacks_support() {
     assert_eq!(relayed(Options { plain_hosts: 1, ..flood(4, 100, true) }), 0);
     assert_eq!(relayed(Options { incapable: Some(2), ..flood(4, 100, true) }), 0);
     assert_eq!(relayed(flood(2, 100, true)), 0);
+}
+
+/// Three of eight nodes flood links of 10 Mbit/s with safe messages, so a direct rotation takes 0.4 s. A short cut
+/// drops frames, and nothing is delivered behind them until they have been retransmitted.
+#[test]
+fn after_a_cut_senders_wait_no_longer_than_on_corosync() {
+    let longest_wait = |plain_hosts, cut_at_ms| {
+        let mut options = Options { plain_hosts, ..flood(8, 10, true) };
+        options.programs = Vec::from_iter((0..3).map(|host| Spec { safe: true, ..Spec::sender(host, 1, FLOOD, 1000) }));
+        let mut scenario = Scenario::loaded(options, cut_at_ms);
+        scenario.part(&[&[3]]);
+        scenario.run(700);
+        scenario.heal();
+        let (healed, mut longest) = (scenario.world.now, 0);
+        for _ in 0..400 {
+            scenario.run(10);
+            let oldest = (0..3).map(|sender| scenario.program(sender).returned_at).min().expect("three senders");
+            longest = longest.max((scenario.world.now - oldest.max(healed)) / MILLI);
+        }
+        longest
+    };
+    let [evensong, corosync] = [0, Corosync::All.hosts()]
+        .map(|plain_hosts| (3000..3420).step_by(70).map(|cut_at_ms| longest_wait(plain_hosts, cut_at_ms)).max());
+    println!("longest wait: {evensong:?} ms, on corosync {corosync:?} ms");
+    assert!(evensong <= corosync);
 }
 
 fn set_uplink(scenario: &mut Scenario, host: usize, mbit: u64) {
