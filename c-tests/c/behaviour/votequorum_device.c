@@ -49,7 +49,7 @@ int main(void)
 	settle(handle);
 	show_info(handle, 1);
 
-	section("its vote alone");
+	section("master_wins");
 	SHOW(votequorum_qdevice_master_wins(handle, "two", 1));
 	SHOW(votequorum_qdevice_master_wins(handle, "one", 1));
 	settle(handle);

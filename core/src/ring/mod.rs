@@ -649,9 +649,11 @@ impl<M> Ring<M> {
         })
     }
 
-    /// Asks to postpone the remaining events (`on`), or reports that none remain. Returns whether delivery is paused. A
-    /// ring of one cannot pause its own messages, because they may still be in the sending client's shared memory. The
-    /// exception is a new ring of one that still synchronizes, or delivers the messages queued before it formed.
+    /// The caller passes `on = true` to postpone the remaining events, and `on = false` once it has taken them all.
+    /// Returns whether delivery is paused.
+    ///
+    /// A ring of one cannot pause its own messages, because they may still be in the sending client's shared memory.
+    /// The exception is a new ring of one that still synchronizes, or delivers the messages queued before it formed.
     pub fn pause_delivery(&mut self, on: bool, now: Instant) -> bool {
         let paused = on && (self.members().len() > 1 || self.outbox.draining);
         self.hold.set_delivered(paused.then(|| self.ordering.delivered()), now);

@@ -248,8 +248,8 @@ impl Membership {
                 continue;
             }
             // A merge-detect from the node would prolong the polling, but none arrives if IP multicast has stopped
-            // working. The first sign of the node then comes only when its last status stamp (see `exchange`) is a
-            // failure timeout old, so polling must last longer than that.
+            // working. Only an unproven status of the node prolongs it then (see `statuses`). Its statuses may not
+            // become unproven until the stamp that they echo is a failure timeout old, so polling must last longer.
             let extra = if env.data_path == DataPath::Multicast { INTEREST } else { Span::ZERO };
             self.poll(node, terms.timeout + extra, env.now);
             let budget = &mut self.peers.meet(node, member.incarnation).budget;
