@@ -25,7 +25,7 @@ use crate::wire::token::RTR_MAX;
 pub const LARGE_VISIT: u32 = 3;
 /// A rate is measured over this many consecutive delayed rotations with a large visit.
 const SAMPLE_ROTATIONS: u32 = 4;
-/// Relaying ends after this many such rotations. Measuring the direct rate again then costs at most a few percent.
+/// Relaying ends after this many such rotations. Measuring the direct rate again then costs 1 to 10 % of the rate.
 const RELAY_ROTATIONS: u32 = 64 * SAMPLE_ROTATIONS;
 /// After a pause of the load that is longer than this, relaying ends and the measured rates are discarded.
 const IDLE: Span = Span::from_millis(1000);
@@ -52,6 +52,8 @@ pub struct Relay {
     has_gained: bool,
     /// The delayed rotations with a large visit since relaying began.
     relayed_rotations: u32,
+    /// Whether the latest relaying has ended after a long time, and not as a failed trial.
+    has_lasted: bool,
     /// The value to which this node wants to set the flag at this visit.
     wish: Option<bool>,
     sample: Sample,
@@ -113,7 +115,8 @@ impl Relay {
             self.has_gained && sample.rate >= self.direct_rate
         } else {
             self.direct_rate = sample.rate;
-            !sample.lossy && now.since(self.changed_at) >= self.backoff
+            // Loss prevents a trial, unless relaying has just worked well. Direct sending may itself cause the loss.
+            (self.has_lasted || !sample.lossy) && now.since(self.changed_at) >= self.backoff
         }
     }
 
@@ -129,8 +132,8 @@ impl Relay {
         let on = wish.unwrap_or(flag) && missing <= RTR_MAX && self.relayed_rotations < RELAY_ROTATIONS;
         if on != self.on || on != flag {
             // The members' counts differ slightly, so half of the full count already shows that relaying has lasted.
-            let has_lasted = self.relayed_rotations >= RELAY_ROTATIONS / 2;
-            let has_failed = !on && !has_lasted && now.since(self.loaded_at) < Span(IDLE.0 / 2);
+            self.has_lasted = self.relayed_rotations >= RELAY_ROTATIONS / 2;
+            let has_failed = !on && !self.has_lasted && now.since(self.loaded_at) < Span(IDLE.0 / 2);
             let earlier = if now.since(self.changed_at) < BACKOFF_MAX { self.backoff } else { Span(0) };
             self.backoff = match (on, has_failed) {
                 (true, _) => self.backoff,
@@ -206,6 +209,22 @@ mod tests {
         assert_eq!(flood(&mut relay, 1000, 2000, [20, 40], 0), [1070]);
         assert_eq!(flood(&mut relay, 3000, 200, [20, 19], 0), [3030, 3070, 3110]);
         assert_eq!(flood(&mut relay, 3200, 2000, [20, 40], 0), [4110]);
+    }
+
+    #[test]
+    fn loss_prevents_a_first_trial_but_not_the_one_after_long_relaying() {
+        let lossy_sample = |relay: &mut Relay, from_ms: u64| {
+            let load = RotationLoad { frames: 20, own: 20, largest: 20, ..RotationLoad::default() };
+            let rotation = Rotation { took: Span::from_millis(10), load, ..Rotation::default() };
+            (from_ms..from_ms + 40).step_by(10).any(|ms| {
+                relay.on_rotation(&rotation, Span(0), Instant(ms * 1_000_000));
+                relay.exchange(false, 0, Instant(ms * 1_000_000))
+            })
+        };
+        let mut relay = Relay::default();
+        assert!(!lossy_sample(&mut relay, 0));
+        assert_eq!(flood(&mut relay, 40, 2600, [20, 40], 0), [70, 2630]);
+        assert!(lossy_sample(&mut relay, 2640));
     }
 
     #[test]
