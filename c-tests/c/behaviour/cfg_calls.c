@@ -82,7 +82,7 @@ int main(void)
 	int32_t fd = -1;
 
 	begin();
-	section("a node about itself");
+	section("local node status and addresses");
 	SHOW(corosync_cfg_initialize(&handle, NULL));
 	SHOW(corosync_cfg_initialize(&other, &callbacks));
 	printf("handles differ: %d\n", handle != other && handle != 0);
@@ -100,7 +100,7 @@ int main(void)
 	show_ring(handle);
 	SHOW(corosync_cfg_reopen_log_files(handle));
 
-	section("wrong arguments");
+	section("invalid arguments");
 	SHOW(corosync_cfg_node_status_get(handle, 1, CFG_NODE_STATUS_V1, NULL));
 	SHOW(corosync_cfg_node_status_get(handle, 1, (corosync_cfg_node_status_version_t)2, &status));
 	SHOW(corosync_cfg_node_status_get(handle, 1, (corosync_cfg_node_status_version_t)0, &status));
@@ -112,7 +112,7 @@ int main(void)
 	reason[CS_MAX_NAME_LENGTH - 1] = 0;
 	SHOW(corosync_cfg_kill_node(handle, 77, reason));
 
-	section("dispatch with nothing to do");
+	section("dispatch with no pending event");
 	SHOW(corosync_cfg_dispatch(other, CS_DISPATCH_ALL));
 	SHOW(corosync_cfg_dispatch(other, CS_DISPATCH_ONE_NONBLOCKING));
 
@@ -124,7 +124,7 @@ int main(void)
 	SHOW(corosync_cfg_trackstop(other));
 	SHOW(corosync_cfg_trackstop(handle));
 
-	section("after the end");
+	section("calls after finalize");
 	SHOW(corosync_cfg_finalize(handle));
 	SHOW(corosync_cfg_finalize(handle));
 	SHOW(corosync_cfg_finalize(0));

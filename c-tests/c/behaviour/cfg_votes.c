@@ -135,7 +135,7 @@ int main(void)
 	send_command(0, "quiet");
 	for (int i = 0; i < 4; i++)
 		transcript(i, lines[i]);
-	section("ends");
+	section("exit status of the clients");
 	for (int i = 0; i < 4; i++) {
 		if (i != 1)
 			stop_child(i, 0);

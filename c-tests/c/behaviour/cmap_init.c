@@ -10,7 +10,7 @@ static void plain(void)
 	const void *context = &handle;
 	int fd = -1, same = -2, before = open_descriptors();
 
-	section("plain");
+	section("initialize, fd, context and finalize");
 	SOON(cmap_initialize(&handle));
 	SOON(cmap_initialize(&other));
 	printf("handles: %s, %s\n", handle && other ? "not 0" : "0", handle != other ? "different" : "the same");
@@ -42,7 +42,7 @@ static void maps(void)
 	char title[32];
 	unsigned int i;
 
-	section("maps");
+	section("cmap_initialize_map");
 	SOON(cmap_initialize_map(&handle, CMAP_MAP_DEFAULT));
 	SHOW(cmap_set_uint8(handle, "tests.x", 1));
 	SHOW(cmap_delete(handle, "tests.x"));
@@ -97,7 +97,7 @@ int main(void)
 	plain();
 	maps();
 	bad(0, "handle 0");
-	bad(0x1234567800000001ull, "an invented handle");
+	bad(0x1234567800000001ull, "a handle that was never issued");
 	handle = map_handle(CMAP_MAP_ICMAP);
 	cmap_finalize(handle);
 	bad(handle, "a handle that was finalized");

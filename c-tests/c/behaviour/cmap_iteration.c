@@ -50,9 +50,9 @@ int main(void)
 
 	begin();
 	map = map_handle(CMAP_MAP_ICMAP);
-	section("nothing there");
+	section("no matching keys");
 	iterate("tests.");
-	section("order and beginnings");
+	section("key order and prefixes");
 	for (i = 0; i < count; i++)
 		cmap_set_uint8(map, keys[i], 1);
 	cmap_set_string(map, "tests.a", "text");
@@ -64,7 +64,7 @@ int main(void)
 	iterate("test");
 	iterate("tests x");
 
-	section("all of them");
+	section("NULL and empty prefix");
 	SHOW(cmap_iter_init(map, NULL, &iteration));
 	SHOW(cmap_iter_init(map, "", &another));
 	for (i = 0; cmap_iter_next(map, iteration, key, NULL, NULL) == CS_OK; i++)
@@ -75,7 +75,7 @@ int main(void)
 	SHOW(cmap_iter_finalize(map, iteration));
 	SHOW(cmap_iter_finalize(map, another));
 
-	section("keys that come and go meanwhile");
+	section("keys added and deleted during iteration");
 	SHOW(cmap_iter_init(map, "tests.", &iteration));
 	step(iteration);
 	step(iteration);
@@ -89,7 +89,7 @@ int main(void)
 	SHOW(cmap_iter_finalize(map, iteration));
 	SHOW(cmap_delete(map, "tests.0"));
 
-	section("of another handle");
+	section("iterator of another handle");
 	other = map_handle(CMAP_MAP_ICMAP);
 	SHOW(cmap_iter_init(map, "tests.", &iteration));
 	SHOW(cmap_iter_next(other, iteration, key, NULL, NULL));
@@ -97,7 +97,7 @@ int main(void)
 	SHOW(cmap_iter_next(map, iteration, key, NULL, NULL));
 	SHOW(cmap_finalize(other));
 
-	section("wrong arguments");
+	section("invalid arguments");
 	memset(long_name, 'x', sizeof(long_name));
 	long_name[255] = 0;
 	SHOW(cmap_iter_init(map, long_name, &another));

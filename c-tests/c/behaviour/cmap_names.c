@@ -10,7 +10,7 @@ static void lengths(void)
 	uint8_t value;
 	unsigned int i;
 
-	section("lengths");
+	section("key name lengths");
 	for (i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
 		memset(name, 'n', sizeof(name));
 		name[sizes[i]] = 0;
@@ -27,7 +27,7 @@ static void characters(void)
 	char name[] = "tests.?x";
 	int c, count = 0;
 
-	section("characters");
+	section("valid characters in key names");
 	for (c = 1; c < 256; c++) {
 		name[6] = (char)c;
 		if (cmap_set_uint8(map, name, 1) == CS_OK) {
@@ -55,14 +55,14 @@ static void read_only_keys(void)
 	};
 	unsigned int i;
 
-	section("keys that are not for writing");
+	section("read-only keys");
 	for (i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
 		printf("%s\n", keys[i]);
 		SAY("  set", cmap_set_uint8(map, keys[i], 1));
 		SAY("  up", cmap_inc(map, keys[i]));
 		SAY("  delete", cmap_delete(map, keys[i]));
 	}
-	section("and their neighbours");
+	section("writable keys with similar names");
 	SHOW(cmap_set_uint8(map, "internal_configuration", 1));
 	SHOW(cmap_delete(map, "internal_configuration"));
 	SHOW(cmap_set_uint8(map, "totem.keyfile2", 1));
@@ -78,7 +78,7 @@ static void null_arguments(void)
 	char *text = NULL;
 	size_t len = 0;
 
-	section("null");
+	section("NULL arguments");
 	SHOW(cmap_set(map, NULL, "x", 1, CMAP_VALUETYPE_STRING));
 	SHOW(cmap_set(map, "tests.x", NULL, 1, CMAP_VALUETYPE_STRING));
 	SHOW(cmap_set(map, "tests.x", NULL, 0, CMAP_VALUETYPE_BINARY));

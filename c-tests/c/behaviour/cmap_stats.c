@@ -70,7 +70,7 @@ static uint64_t number(const char *key)
 
 static void writing(void)
 {
-	section("writing");
+	section("writes to the stats map");
 	SHOW(cmap_set_uint64(map, "stats.srp.orf_token_tx", 1));
 	SHOW(cmap_set_uint64(map, "stats.none", 1));
 	SHOW(cmap_set_uint64(map, "tests.a", 1));
@@ -90,7 +90,7 @@ static void clearing(void)
 	uint64_t before, after;
 	int i;
 
-	section("clearing");
+	section("clearing statistics");
 	snprintf(requests, sizeof(requests), "%s", own("requests"));
 	for (i = 0; i < 100; i++)
 		number("stats.srp.mcast_tx");

@@ -42,7 +42,7 @@ static void kinds(void)
 	for (i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
 		cmap_track_handle_t one;
 
-		snprintf(name, sizeof(name), "events %d", kinds[i]);
+		snprintf(name, sizeof(name), "event mask %d", kinds[i]);
 		section(name);
 		one = track("tests.a", kinds[i], "exact");
 		key_life_cycle("tests.a");
@@ -56,7 +56,7 @@ static void several(void)
 	cmap_track_handle_t all[6];
 	int i;
 
-	section("several for one key");
+	section("several trackers on one key");
 	all[0] = track("tests.", 15, "prefix");
 	all[1] = track("tests.a", 7, "exact");
 	all[2] = track("tests.a", 15, "exact as prefix");
@@ -67,7 +67,7 @@ static void several(void)
 	for (i = 0; i < 6; i++)
 		SAY("delete", cmap_track_delete(map, all[i]));
 
-	section("all keys");
+	section("NULL and empty key name");
 	all[0] = track(NULL, 7, "null");
 	all[1] = track(NULL, 15, "null as prefix");
 	all[2] = track("", 15, "empty as prefix");
@@ -91,7 +91,7 @@ static void ends(void)
 	cmap_track_handle_t one;
 
 	/* The tracker is deleted while its events are still pending. */
-	section("deleted with events due");
+	section("tracker deleted with events pending");
 	one = track("tests.a", 7, "deleted");
 	cmap_set_uint8(other, "tests.a", 1);
 	SHOW(cmap_track_delete(map, one));
@@ -107,20 +107,20 @@ static void ends(void)
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ONE_NONBLOCKING));
 
 	/* The tracker is deleted by its own callback. */
-	section("deleted by its function");
+	section("tracker deleted by its own callback");
 	SHOW(cmap_track_add(map, "tests.a", 7, on_once, (void *)(uintptr_t)"once", &own));
 	cmap_set_uint8(other, "tests.a", 3);
 	cmap_set_uint8(other, "tests.a", 4);
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ALL));
 
-	section("of another handle");
+	section("deleting the tracker of another handle");
 	one = track("tests.a", 7, "mine");
 	SHOW(cmap_track_delete(other, one));
 	cmap_delete(other, "tests.a");
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ALL));
 	SHOW(cmap_track_delete(map, one));
 
-	section("one at a time");
+	section("dispatching one event at a time");
 	one = track("tests.a", 7, "one");
 	cmap_set_uint8(other, "tests.a", 1);
 	cmap_set_uint8(other, "tests.a", 2);
@@ -133,7 +133,7 @@ static void ends(void)
 	printf("fd: %s\n", map_readable(map, QUIET_MS) ? "readable" : "quiet");
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ONE_NONBLOCKING));
 
-	section("own changes");
+	section("changes made through the tracking handle");
 	SHOW(cmap_set_uint8(map, "tests.a", 4));
 	SHOW(cmap_delete(map, "tests.a"));
 	SHOW(cmap_dispatch(map, CS_DISPATCH_ALL));
@@ -144,7 +144,7 @@ static void wrong(void)
 	cmap_track_handle_t one = 0;
 	char long_name[300];
 
-	section("wrong arguments");
+	section("invalid arguments");
 	memset(long_name, 'x', sizeof(long_name));
 	long_name[255] = 0;
 	SHOW(cmap_track_add(map, long_name, 7, on_notice, NULL, &one));

@@ -20,7 +20,7 @@ static void numbers(void)
 	double d = 0;
 	char *text = NULL;
 
-	section("each type by its own function");
+	section("typed setters and getters");
 	SHOW(cmap_set_int8(map, "tests.i8", INT8_MIN));
 	SHOW(cmap_set_uint8(map, "tests.u8", UINT8_MAX));
 	SHOW(cmap_set_int16(map, "tests.i16", INT16_MIN));
@@ -47,7 +47,7 @@ static void numbers(void)
 	       (unsigned long long)u64, (double)f, d, text);
 	free(text);
 
-	section("another type than the value has");
+	section("type mismatch and missing key");
 	u64 = 77;
 	text = NULL;
 	SHOW(cmap_get_uint8(map, "tests.i8", &u8));
@@ -68,7 +68,7 @@ static void lengths(void)
 	cmap_value_types_t type = 0;
 	size_t len;
 
-	section("reading with a buffer, a length, a type, and without");
+	section("cmap_get with NULL outputs and short buffers");
 	len = 77;
 	SHOW(cmap_get(map, "tests.text", NULL, &len, &type));
 	printf("%zu %s\n", len, type_name((int)type));
@@ -87,7 +87,7 @@ static void lengths(void)
 	SHOW(cmap_get(map, "tests.nothing", NULL, &len, &type));
 	printf("%zu\n", len);
 
-	section("values of other lengths than their types have");
+	section("cmap_set with an invalid length or type");
 	SHOW(cmap_set(map, "tests.odd", buffer, 3, CMAP_VALUETYPE_UINT32));
 	SHOW(cmap_set(map, "tests.odd", buffer, 5, CMAP_VALUETYPE_UINT32));
 	SHOW(cmap_set(map, "tests.odd", buffer, 0, CMAP_VALUETYPE_UINT8));
@@ -102,7 +102,7 @@ static void texts(void)
 {
 	char *text = NULL;
 
-	section("texts");
+	section("string values");
 	SHOW(cmap_set(map, "tests.text", "longer than that", 6, CMAP_VALUETYPE_STRING));
 	show_key(map, "tests.text");
 	SHOW(cmap_set(map, "tests.text", "with its end", 13, CMAP_VALUETYPE_STRING));
@@ -121,7 +121,7 @@ static void texts(void)
 	printf("%s\n", text && memcmp(text, "\xc3\xa4 \xff\x01", 6) == 0 ? "any bytes" : "changed");
 	free(text);
 
-	section("bytes");
+	section("binary values");
 	SHOW(cmap_set(map, "tests.bytes", "\0\1\2\3", 4, CMAP_VALUETYPE_BINARY));
 	show_key(map, "tests.bytes");
 	SHOW(cmap_set(map, "tests.bytes", "", 0, CMAP_VALUETYPE_BINARY));
@@ -136,7 +136,7 @@ static void counting(void)
 					   "tests.text", "tests.bytes", "tests.nothing"};
 	unsigned int i;
 
-	section("up and down");
+	section("cmap_inc and cmap_dec");
 	cmap_set_int8(map, "tests.i8", INT8_MAX);
 	for (i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
 		SAY("up", cmap_inc(map, keys[i]));
@@ -153,7 +153,7 @@ static void limits(void)
 	static const size_t sizes[] = {16383, 16384, 16385, 65536, 1024 * 1024, 2 * 1024 * 1024};
 	unsigned int i;
 
-	section("long values");
+	section("value size limit");
 	fill(big, sizeof(big), 1);
 	for (i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
 		printf("%zu ", sizes[i]);
@@ -184,7 +184,7 @@ int main(void)
 	texts();
 	counting();
 	limits();
-	section("gone");
+	section("cmap_delete");
 	for (i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
 		snprintf(key, sizeof(key), "tests.%s", keys[i]);
 		SAY(key, cmap_delete(map, key));

@@ -66,7 +66,7 @@ int main(void)
 	void *instance = NULL;
 
 	begin();
-	section("handles");
+	section("handle creation and lookup");
 	for (int i = 0; i < 3; i++)
 		handles[i] = create_object(i);
 	old = handles[1];
@@ -85,20 +85,20 @@ int main(void)
 	STEP(hdb_handle_put(&objects, old));
 	STEP(hdb_handle_destroy(&objects, old));
 
-	section("a place is used again");
+	section("reuse of a handle index");
 	handle = create_object(7);
 	show_object("the old handle", old);
 	show_object("the new one", handle);
 	STEP(hdb_handle_destroy(&objects, handle));
 
-	section("many");
+	section("iteration over many handles");
 	for (int i = 3; i < 12; i++)
 		handles[i] = create_object(i);
 	for (int i = 4; i < 12; i += 2)
 		STEP(hdb_handle_destroy(&objects, handles[i]));
 	list();
 
-	section("made at run time, without destructor");
+	section("database from hdb_create, without destructor");
 	hdb_create(&other);
 	STEP(hdb_handle_create(&other, 100, &handle));
 	STEP(hdb_handle_get(&other, handle, &instance));

@@ -13,7 +13,7 @@ static void flags(void)
 {
 	cpg_handle_t handle = joined(&both, "d-flags");
 
-	section("flags");
+	section("dispatch flags");
 	show_readable(handle, 1);
 	SHOW(cpg_dispatch(handle, CS_DISPATCH_ONE));
 	show_readable(handle, 0);
@@ -52,7 +52,7 @@ static void one_waits(void)
 	cpg_handle_t handle = joined(&both, "d-waits");
 	pthread_t thread;
 
-	section("one waits");
+	section("CS_DISPATCH_ONE blocks until an event arrives");
 	dispatch_until(handle, &changes, changes + 1);
 	pthread_create(&thread, NULL, send_later, &handle);
 	SHOW(cpg_dispatch(handle, CS_DISPATCH_ONE));

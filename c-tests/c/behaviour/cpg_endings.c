@@ -39,7 +39,7 @@ static void at_exit(void)
 static void of_thread(void *value)
 {
 	(void)value;
-	last_calls("the end of a thread");
+	last_calls("destructor of thread-specific data");
 }
 
 static void *thread(void *argument)

@@ -77,7 +77,7 @@ int main(void)
 	pid_table->pids[0] = getpid();
 	handle = joined(&both, "fork");
 	dispatch_until(handle, &changes, 1);
-	in_child("a child that ends at once", nothing);
+	in_child("a child that exits immediately", nothing);
 	parent_works();
 	in_child("a child with a connection of its own", own_connection);
 	parent_works();

@@ -83,7 +83,7 @@ int main(void)
 	pthread_create(&threads[0], NULL, waiter, NULL);
 	pthread_create(&threads[1], NULL, caller, &calling);
 
-	section("killed");
+	section("daemon killed during calls");
 	kill_daemon(fd_of(inside));
 	for (int i = 0; i < 2; i++) {
 		pthread_join(threads[i], &result);
@@ -100,11 +100,11 @@ int main(void)
 	SHOW(cpg_iteration_finalize(iteration));
 	all_calls("outside of a group", outside);
 
-	section("with events unread");
+	section("dispatch with events pending");
 	for (int i = 0; i < 3; i++)
 		SHOW(cpg_dispatch(unread, CS_DISPATCH_ONE_NONBLOCKING));
 
-	section("the end");
+	section("finalize and initialize without a daemon");
 	SHOW(cpg_finalize(inside));
 	SHOW(cpg_finalize(inside));
 	SHOW(cpg_iteration_next(iteration, &step));

@@ -16,7 +16,7 @@ static void plain(void)
 	cpg_flow_control_state_t state = 77;
 	int fd = -1, same = -2, before = open_descriptors();
 
-	section("plain");
+	section("initialize, queries, context and finalize");
 	SOON(cpg_initialize(&handle, &both));
 	SOON(cpg_initialize(&other, NULL));
 	printf("handles: %s, %s\n", handle && other ? "not 0" : "0", handle != other ? "different" : "the same");
@@ -60,7 +60,7 @@ static void models(void)
 	unsigned int i;
 	char text[64];
 
-	section("models");
+	section("cpg_model_initialize");
 	memset(&data, 0, sizeof(data));
 	data.model = CPG_MODEL_V1;
 	data.cpg_deliver_fn = on_deliver;
@@ -157,7 +157,7 @@ int main(void)
 	models();
 	many();
 	bad("handle 0", 0);
-	bad("handle of ones", UINT64_MAX);
+	bad("handle UINT64_MAX", UINT64_MAX);
 	bad("handle 1", 1);
 	cpg_initialize(&handle, &both);
 	cpg_finalize(handle);

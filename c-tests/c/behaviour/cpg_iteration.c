@@ -43,7 +43,7 @@ int main(void)
 	char title[40];
 
 	begin();
-	section("nothing there");
+	section("no groups");
 	cpg_initialize(&handles[0], &both);
 	iterate("names", CPG_ITERATION_NAME_ONLY, NULL);
 	iterate("everything", CPG_ITERATION_ALL, NULL);
@@ -87,7 +87,7 @@ int main(void)
 	SHOW(cpg_iteration_next(another, &step));
 	SHOW(cpg_iteration_finalize(another));
 
-	section("what is seen is as of the beginning");
+	section("an iteration is a snapshot");
 	wait_for_disconnect();
 	SHOW(cpg_iteration_initialize(handles[2], CPG_ITERATION_NAME_ONLY, NULL, &iteration));
 	SHOW(cpg_finalize(handles[1]));

@@ -23,7 +23,7 @@ static void states(void)
 	struct cpg_name a = named("jl-a"), b = named("jl-b");
 	cpg_handle_t handle;
 
-	section("states");
+	section("join and leave in each handle state");
 	cpg_initialize(&handle, &both);
 	members_of(handle, &a);
 	SOON(cpg_leave(handle, &a));
@@ -114,7 +114,7 @@ static void names(void)
 	unsigned int i;
 	char title[64];
 
-	section("names");
+	section("group names");
 	for (i = 0; i < sizeof(lengths) / sizeof(lengths[0]); i++) {
 		memset(name.value, 'a', sizeof(name.value));
 		name.length = lengths[i];
@@ -137,7 +137,7 @@ static void bytes_beyond_the_length(void)
 	cpg_handle_t one, two;
 	int start = changes;
 
-	section("only the bytes of the length count");
+	section("bytes beyond the name length are ignored");
 	memset(&noisy, 'z', sizeof(noisy));
 	noisy.length = plain.length;
 	memcpy(noisy.value, plain.value, plain.length);

@@ -50,7 +50,7 @@ static void sizes(cpg_handle_t handle)
 	char title[64];
 	int delta;
 
-	section("sizes");
+	section("message sizes");
 	part.iov_base = data;
 	for (i = 0; i < sizeof(plain) / sizeof(plain[0]); i++) {
 		part.iov_len = plain[i];
@@ -82,7 +82,7 @@ static void parts(cpg_handle_t handle)
 	unsigned int i, j;
 	char title[64];
 
-	section("parts");
+	section("iovec entries");
 	round_trip(handle, "no part, null", NULL, 0, 0, CPG_TYPE_AGREED);
 	round_trip(handle, "no part", list, 0, 0, CPG_TYPE_AGREED);
 	list[0].iov_base = NULL;
@@ -162,7 +162,7 @@ static void buffer_is_free(cpg_handle_t handle)
 	int i, before = messages, wrong = 0;
 	struct iovec part = {buffer, sizeof(buffer)};
 
-	section("the buffer is the caller's again at once");
+	section("buffer reuse right after cpg_mcast_joined");
 	for (i = 0; i < 50; i++) {
 		memset(buffer, 'a' + i % 26, sizeof(buffer));
 		while (cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1) == CS_ERR_TRY_AGAIN)

@@ -95,7 +95,7 @@ int main(void)
 	send_command(0, "finalize");
 	for (int i = 0; i < 6; i++)
 		transcript(i, lines[i]);
-	section("ends");
+	section("exit status of the clients");
 	for (int i = 0; i < 6; i++)
 		stop_child(i, 0);
 	return 0;

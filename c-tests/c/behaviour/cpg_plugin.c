@@ -44,10 +44,10 @@ int main(void)
 
 	begin();
 	for (int i = 0; i < 3; i++) {
-		section("by a thread that ends");
+		section("dlopen and dlclose in a thread that exits");
 		pthread_create(&thread, NULL, use, NULL);
 		pthread_join(thread, NULL);
-		section("by the first thread");
+		section("dlopen and dlclose in the main thread");
 		use(NULL);
 	}
 	printf("messages: %d\n", messages);

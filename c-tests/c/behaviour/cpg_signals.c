@@ -63,7 +63,7 @@ static void handler_ends_the_program(void)
 	int status = 0;
 	pid_t child;
 
-	section("a handler ends the program");
+	section("finalize and exit in a signal handler");
 	dispatch_until(watcher, &changes, changes + 1);
 	fflush(stdout);
 	child = fork();

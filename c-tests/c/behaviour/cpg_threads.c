@@ -49,8 +49,8 @@ static void cancelled(const char *title, int flag)
 int main(void)
 {
 	begin();
-	round_of("one sends, one dispatches", 1);
-	section("cancelled while waiting");
+	round_of("one thread sends, one dispatches", 1);
+	section("thread cancelled in cpg_dispatch");
 	cancelled("one", CS_DISPATCH_ONE);
 	cancelled("blocking", CS_DISPATCH_BLOCKING);
 	return 0;

@@ -46,7 +46,7 @@ int main(void)
 	SHOW(cpg_zcb_free(handle, buffer));
 	show_readable(handle, 0);
 
-	section("sizes");
+	section("buffer sizes");
 	SOON(cpg_join(handle, &group));
 	dispatch_until(handle, &changes, 1);
 	for (i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
@@ -62,7 +62,7 @@ int main(void)
 	for (i = 0; i < sizeof(guarantees) / sizeof(guarantees[0]); i++)
 		send_buffer(handle, buffer, 1000, (cpg_guarantee_t)guarantees[i]);
 
-	section("more than may be sent");
+	section("messages over the size limit");
 	second = allocate(handle, 2000000);
 	memset(second, 0, 2000000);
 	SOON(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, second, 1048577));
@@ -70,7 +70,7 @@ int main(void)
 	show_readable(handle, 0);
 	SHOW(cpg_zcb_free(handle, second));
 
-	section("several at a time");
+	section("several buffers at a time");
 	for (i = 0; i < 8; i++) {
 		several[i] = allocate(handle, 5000);
 		memset(several[i], 'a' + (int)i, 5000);
@@ -81,7 +81,7 @@ int main(void)
 	for (i = 0; i < 8; i += 2)
 		SHOW(cpg_zcb_free(handle, several[i]));
 
-	section("mixed with the other call");
+	section("interleaved with cpg_mcast_joined");
 	SHOW(send_text(handle, "one"));
 	memcpy(several[1], "two", 3);
 	SOON(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, several[1], 3));
@@ -94,7 +94,7 @@ int main(void)
 	SOON(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, several[1], 3));
 	show_readable(handle, 0);
 
-	section("finalize with buffers left");
+	section("finalize with buffers still allocated");
 	SHOW(cpg_finalize(handle));
 	SHOW(cpg_zcb_free(handle, several[1]));
 	SOON(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, several[1], 3));

@@ -72,7 +72,7 @@ int main(void)
 	int quorate = 77, fd = -1;
 
 	begin();
-	section("the old model");
+	section("QUORUM_MODEL_V0");
 	SHOW(quorum_initialize(&handle, &callbacks, &type));
 	printf("type %u\n", type);
 	SHOW(quorum_getquorate(handle, &quorate));
@@ -82,7 +82,7 @@ int main(void)
 	for (unsigned int flags = 0; flags < 8; flags++)
 		track(handle, flags);
 
-	section("the new model");
+	section("QUORUM_MODEL_V1");
 	type = 77;
 	SHOW(quorum_model_initialize(&other, QUORUM_MODEL_V1, (quorum_model_data_t *)&model, &type, &model));
 	printf("type %u\n", type);
@@ -96,7 +96,7 @@ int main(void)
 	track(other, CS_TRACK_CHANGES_ONLY);
 	SHOW(quorum_finalize(other));
 
-	section("no functions, or the old model by the new call");
+	section("V0 through quorum_model_initialize, and NULL callbacks");
 	SHOW(quorum_model_initialize(&other, QUORUM_MODEL_V0, (quorum_model_data_t *)&old_model, NULL, NULL));
 	SHOW(quorum_trackstart(other, CS_TRACK_CURRENT));
 	SHOW(quorum_dispatch(other, CS_DISPATCH_ONE));
@@ -106,7 +106,7 @@ int main(void)
 	SHOW(quorum_dispatch(silent, CS_DISPATCH_ONE_NONBLOCKING));
 	SHOW(quorum_finalize(silent));
 
-	section("wrong arguments");
+	section("invalid arguments");
 	SHOW(quorum_model_initialize(&silent, (quorum_model_t)2, NULL, NULL, NULL));
 	SHOW(quorum_dispatch(handle, CS_DISPATCH_ALL));
 	SHOW(quorum_finalize(handle));

@@ -105,8 +105,8 @@ static int data(void)
 int main(void)
 {
 	begin();
-	scenario("before the process is split, and after the end", before);
-	scenario("in the child", child);
-	scenario("data outlive an instance", data);
+	scenario("calls without sam_register, and after sam_finalize", before);
+	scenario("calls after sam_register", child);
+	scenario("stored data survives a restart", data);
 	return 0;
 }

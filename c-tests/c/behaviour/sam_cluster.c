@@ -92,14 +92,14 @@ static int with_both(void)
 int main(void)
 {
 	begin();
-	scenario("in the configuration map", in_the_map);
+	scenario("cmap policy", in_the_map);
 	show_keys("after a quiet end");
 	delete_keys();
-	scenario("failed for good", marked);
+	scenario("sam_mark_failed", marked);
 	show_keys("after that");
 	delete_keys();
-	scenario("quorum", with_quorum);
-	scenario("quorum and the map", with_both);
+	scenario("quorum policy", with_quorum);
+	scenario("quorum and cmap policies", with_both);
 	show_keys("after a failure");
 	delete_keys();
 	return 0;

@@ -93,7 +93,8 @@ int main(void)
 		const char *title;
 		int (*body)(void);
 	} scenarios[] = {
-		{"in the map", in_the_map}, {"marked as failed", marked}, {"with quorum", with_quorum}, {"begun without", late}};
+		{"cmap policy", in_the_map}, {"marked as failed", marked}, {"quorum policy", with_quorum},
+		{"initialize without a daemon", late}};
 	enum { COUNT = sizeof(scenarios) / sizeof(scenarios[0]) };
 	int turns[COUNT][2], status, fd = -1;
 	pid_t pids[COUNT];

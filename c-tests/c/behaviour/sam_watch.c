@@ -100,12 +100,12 @@ static int uses_health_callback(void)
 int main(void)
 {
 	begin();
-	scenario("quits", quits);
-	scenario("ends while no signs are due", ends_unwatched);
-	scenario("is killed and comes back", restarts);
-	scenario("gives no sign and comes back", silent);
-	scenario("gives no sign, warned by another signal", silent_and_quits);
-	scenario("gives signs", sends_health_checks);
-	scenario("is looked after", uses_health_callback);
+	scenario("exit with the quit policy", quits);
+	scenario("exit before sam_start", ends_unwatched);
+	scenario("restart after SIGKILL", restarts);
+	scenario("restart after a missed health check", silent);
+	scenario("missed health check with a custom warning signal", silent_and_quits);
+	scenario("regular health checks", sends_health_checks);
+	scenario("health check callback", uses_health_callback);
 	return 0;
 }

@@ -201,7 +201,7 @@ int main(void)
 		pthread_create(&threads[i], NULL, wait[i], &waiting[i]);
 	usleep(100000);
 
-	section("killed");
+	section("daemon killed during a blocking dispatch");
 	cmap_fd_get(map, &fd);
 	kill_daemon(fd);
 	for (int i = 0; i < 4; i++) {

@@ -12,7 +12,7 @@ int main(void)
 	int fd = -1;
 
 	begin();
-	section("a node about itself");
+	section("initialize and getinfo");
 	SHOW(votequorum_initialize(&handle, NULL));
 	SHOW(votequorum_initialize(&other, &all));
 	SHOW(votequorum_fd_get(handle, &fd));
@@ -31,7 +31,7 @@ int main(void)
 	}
 	SHOW(votequorum_dispatch(other, CS_DISPATCH_ONE_NONBLOCKING));
 
-	section("votes");
+	section("setexpected and setvotes");
 	SHOW(votequorum_trackstart(other, 5, CS_TRACK_CHANGES_ONLY));
 	for (unsigned int votes = 0; votes < 5; votes++) {
 		printf("expect %u: %s\n", votes, code(votequorum_setexpected(handle, votes)));
@@ -45,13 +45,13 @@ int main(void)
 	SHOW(votequorum_setvotes(handle, 2, 1));
 
 	/* `handle` was initialized without callbacks. */
-	section("no functions");
+	section("NULL callbacks");
 	SHOW(votequorum_trackstart(handle, 6, CS_TRACK_CURRENT));
 	SHOW(votequorum_dispatch(handle, CS_DISPATCH_ONE));
 	SHOW(votequorum_dispatch(handle, CS_DISPATCH_ONE));
 	SHOW(votequorum_dispatch(handle, CS_DISPATCH_ONE_NONBLOCKING));
 
-	section("wrong arguments");
+	section("context and invalid handles");
 	SHOW(votequorum_context_set(handle, &fd));
 	SHOW(votequorum_context_get(handle, &context));
 	printf("context is kept: %d\n", context == &fd);

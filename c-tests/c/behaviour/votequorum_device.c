@@ -16,13 +16,13 @@ int main(void)
 	SHOW(votequorum_trackstart(handle, 1, CS_TRACK_CHANGES));
 	settle(handle);
 
-	section("before it is registered");
+	section("before the qdevice is registered");
 	SHOW(votequorum_qdevice_poll(handle, "one", 1, last_ring));
 	SHOW(votequorum_qdevice_master_wins(handle, "one", 1));
 	SHOW(votequorum_qdevice_update(handle, "one", "two"));
 	SHOW(votequorum_qdevice_unregister(handle, "one"));
 
-	section("names");
+	section("qdevice names");
 	SHOW(votequorum_qdevice_register(handle, ""));
 	memset(name, 'n', sizeof(name));
 	name[VOTEQUORUM_QDEVICE_MAX_NAME_LEN] = 0;
@@ -33,7 +33,7 @@ int main(void)
 	settle(handle);
 	show_info(handle, 0);
 
-	section("registered");
+	section("register and poll");
 	SHOW(votequorum_qdevice_register(handle, "one"));
 	SHOW(votequorum_qdevice_register(other, "one"));
 	SHOW(votequorum_qdevice_register(other, "two"));
@@ -56,7 +56,7 @@ int main(void)
 	show_info(handle, 0);
 	SHOW(votequorum_qdevice_master_wins(handle, "one", 0));
 
-	section("the end");
+	section("unregister and finalize");
 	SHOW(votequorum_qdevice_unregister(other, "two"));
 	SHOW(votequorum_qdevice_unregister(other, "one"));
 	settle(handle);

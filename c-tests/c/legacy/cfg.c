@@ -59,7 +59,7 @@ static void links(uint64_t handle)
 	char **names = NULL, **status = NULL;
 	unsigned int count = 0;
 
-	printf("== links\n");
+	printf("== ring status\n");
 	SAY("links", edge_ring_status_get(handle, &names, &status, &count));
 	for (unsigned int i = 0; i < count; i++) {
 		printf("  %s: %s\n", names[i], status[i]);
@@ -104,7 +104,7 @@ static void nodes(uint64_t handle)
 	unsigned int node = 0;
 	int count;
 
-	printf("== nodes\n");
+	printf("== node id, addresses and kill_node\n");
 	SAY("this node", edge_local_get(handle, &node));
 	printf("it is %u\n", node);
 	SAY("without a place", edge_local_get(handle, NULL));
@@ -144,7 +144,7 @@ static void votes(void)
 	uint64_t answers = new_handle();
 	pthread_t thread;
 
-	printf("== votes\n");
+	printf("== shutdown veto\n");
 	SAY("track", edge_state_track(answers, 0));
 	SAY("again", edge_state_track(answers, 0xff));
 	answer_to_give = 0;
@@ -162,7 +162,7 @@ static void votes(void)
 
 static void services(uint64_t handle)
 {
-	printf("== services\n");
+	printf("== service load and unload, crypto_set\n");
 	SAY("load", edge_service_load(handle, "corosync_cpg", 0));
 	SAY("load nothing", edge_service_load(handle, NULL, 0));
 	SAY("unload", edge_service_unload(handle, "corosync_cpg", 0));
@@ -177,7 +177,7 @@ static void states(uint64_t handle)
 {
 	int state = -1;
 
-	printf("== states\n");
+	printf("== state tracking and administrative state\n");
 	SAY("track", edge_state_track(handle, 1));
 	SAY("stop", edge_state_track_stop(handle));
 	SAY("get", edge_admin_state_get(handle, 3, &state));
@@ -269,12 +269,12 @@ int main(int argc, char **argv)
 	services(handle);
 #endif
 #if GENERATION == 240
-	printf("== read again\n");
+	printf("== configuration reload\n");
 	SAY("the file", edge_reload_config(handle));
 #endif
 	SAY("finalize", edge_finalize(handle));
 	bad_handles("handle 0", 0);
-	bad_handles("a handle that nobody gave", 0x1234567800000000u);
+	bad_handles("a handle that was never issued", 0x1234567800000000u);
 	ended = new_handle();
 	edge_finalize(ended);
 	bad_handles("a handle that was finalized", ended);

@@ -70,7 +70,7 @@ static void file(uint64_t handle)
 {
 	uint64_t totem = object_of(handle, ROOT, "totem"), logging = object_of(handle, ROOT, "logging");
 
-	printf("== the file\n");
+	printf("== corosync.conf settings\n");
 	show(handle, totem, "version");
 	show(handle, totem, "cluster_name");
 	show(handle, totem, "no_such_key");
@@ -194,7 +194,7 @@ static void typed(uint64_t handle)
 	size_t len = 0, name_len = 0;
 	int type = -1, error;
 
-	printf("== types\n");
+	printf("== typed keys\n");
 	edge_object_create(handle, ROOT, NAME("kinds"), &mine);
 	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
 		SAY(kinds[i].name, edge_key_create_typed(handle, mine, kinds[i].name, "text\0xyz", kinds[i].len, kinds[i].type));
@@ -269,7 +269,7 @@ static void tree(uint64_t handle)
 	char name[MAX_LEN];
 	size_t len = 0;
 
-	printf("== a tree\n");
+	printf("== object tree traversal\n");
 	edge_object_create(handle, ROOT, NAME("tree"), &mine);
 	edge_object_create(handle, mine, NAME("left"), &first);
 	edge_object_create(handle, mine, NAME("right"), &second);
@@ -308,7 +308,7 @@ static void runtime(uint64_t handle)
 	size_t len = 0;
 	int type = -1;
 
-	printf("== the ring\n");
+	printf("== runtime objects\n");
 	for (size_t i = 0; i < sizeof(path) / sizeof(path[0]); i++)
 		object = object_of(handle, object, path[i]);
 	SAY("figures", edge_key_get_typed(handle, object, "operational_entered", value, &len, &type));
@@ -335,7 +335,7 @@ static void changes(uint64_t handle)
 	unsigned int number = 7;
 	char text[64] = "";
 
-	printf("== changes\n");
+	printf("== change tracking\n");
 	edge_object_create(handle, ROOT, NAME("watched"), &mine);
 	edge_object_create(handle, mine, NAME("inner"), &inner);
 	SAY("track all", edge_track_changes(tracks, mine, 1));
@@ -481,7 +481,7 @@ int main(void)
 #endif
 	SAY("finalize", edge_finalize(handle));
 	bad_handles("handle 0", 0);
-	bad_handles("a handle that nobody gave", 0x1234567800000000u);
+	bad_handles("a handle that was never issued", 0x1234567800000000u);
 	ended = new_handle();
 	edge_finalize(ended);
 	bad_handles("a handle that was finalized", ended);

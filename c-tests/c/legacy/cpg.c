@@ -293,7 +293,7 @@ static void models(void)
 	uint64_t handle = 0;
 	void *context;
 
-	printf("== model\n");
+	printf("== cpg_model_initialize\n");
 	/* The arguments are CPG_MODEL_V1 (1) and CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF (1). */
 	SAY("with a flag", edge_model_initialize(&handle, 1, 1, &name));
 	SAY("context", edge_context_get(handle, &context));
@@ -315,7 +315,7 @@ static void buffers(void)
 	uint64_t handle = joined_to("z");
 	void *buffer = NULL;
 
-	printf("== buffers\n");
+	printf("== zero-copy buffers\n");
 	SAY("get", edge_zcb_alloc(handle, 100, &buffer));
 	memcpy(buffer, "zero copy", 9);
 	SAY("send", edge_zcb_mcast_joined(handle, AGREED, buffer, 9));
@@ -411,7 +411,7 @@ int main(void)
 	buffers();
 #endif
 	bad_handles("handle 0", 0);
-	bad_handles("a handle that nobody gave", 0x1234567800000000u);
+	bad_handles("a handle that was never issued", 0x1234567800000000u);
 	ended = new_handle();
 	edge_finalize(ended);
 	bad_handles("a handle that was finalized", ended);

@@ -167,7 +167,7 @@ static void sending(void)
 	SAY("a million bytes", edge_mcast_joined(handle, AGREED, &most, 1));
 	dispatch_until(handle, &messages, 10);
 	SAY("too many bytes", edge_mcast_joined(handle, AGREED, &much, 1));
-	printf("== to groups by name\n");
+	printf("== evs_mcast_groups\n");
 	messages = 0;
 	SAY("to the other's", edge_mcast_groups(handle, AGREED, &groups[5], 1, parts, 3));
 	dispatch_until(other, &messages, 1);
@@ -308,7 +308,7 @@ int main(void)
 	contexts();
 #endif
 	bad_handles("handle 0", 0);
-	bad_handles("a handle that nobody gave", 0x1234567800000000u);
+	bad_handles("a handle that was never issued", 0x1234567800000000u);
 	ended = new_handle();
 	edge_finalize(ended);
 	bad_handles("a handle that was finalized", ended);

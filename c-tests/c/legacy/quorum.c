@@ -124,7 +124,7 @@ static void calls(uint64_t handle)
 	const void *context = &handle;
 	int quorate = -1;
 
-	printf("== calls\n");
+	printf("== getquorate, tracking and context\n");
 	SAY("quorate", edge_getquorate(handle, &quorate));
 	printf("it is %d\n", quorate);
 	SAY("without a place", edge_getquorate(handle, NULL));
@@ -196,12 +196,12 @@ int main(void)
 	SAY("finalize", quorum_finalize(silent));
 	SAY("finalize", quorum_finalize(none));
 	SAY("finalize", quorum_finalize(handle));
-	printf("== ended by a callback\n");
+	printf("== finalize inside of a callback\n");
 	ended_by_callback(ONE);
 	ended_by_callback(ALL);
 	ended_by_callback(BLOCKING);
 	bad_handles("handle 0", 0);
-	bad_handles("a handle that nobody gave", 0x1234567800000000u);
+	bad_handles("a handle that was never issued", 0x1234567800000000u);
 	bad_handles("a handle that was finalized", handle);
 	setenv("EVENSONG_RUN_DIR", "/nonexistent", 1);
 	SAY("without a daemon", edge_initialize(&handle, 1));

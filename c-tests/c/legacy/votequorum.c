@@ -158,7 +158,7 @@ static void show_device(uint64_t handle)
 
 static void device(uint64_t handle)
 {
-	printf("== device\n");
+	printf("== quorum device\n");
 	show_device(handle);
 	SAY("poll", edge_poll(handle, 1));
 	SAY("unregister", votequorum_qdisk_unregister(handle));
@@ -187,7 +187,7 @@ static void device(uint64_t handle)
 	/* A ring id that is not the current one. */
 	struct ring old = {last_ring.node, last_ring.seq + 4};
 
-	printf("== device\n");
+	printf("== quorum device\n");
 	SAY("poll", edge_poll(handle, "one", 1, &last_ring));
 	SAY("unregister", votequorum_qdevice_unregister(handle, "one"));
 	SAY("register without a name", votequorum_qdevice_register(handle, NULL));
@@ -286,7 +286,7 @@ int main(int argc, char **argv)
 	SAY("finalize", votequorum_finalize(none));
 	SAY("finalize", votequorum_finalize(handle));
 	bad_handles("handle 0", 0);
-	bad_handles("a handle that nobody gave", 0x1234567800000000u);
+	bad_handles("a handle that was never issued", 0x1234567800000000u);
 	bad_handles("a handle that was finalized", handle);
 	setenv("EVENSONG_RUN_DIR", "/nonexistent", 1);
 	SAY("without a daemon", edge_initialize(&handle, ALL_FUNCTIONS));

@@ -39,7 +39,7 @@ int main(void)
 	cpg_handle_t handle;
 
 	begin();
-	section("in deliver");
+	section("rejoin in the deliver callback");
 	rounds = 2;
 	handle = joined(&deliver, "b93-again");
 	SHOW(send_text(handle, "first"));
@@ -47,7 +47,7 @@ int main(void)
 	dispatch_until(handle, &changes, 5);
 	show_readable(handle, 0);
 	SHOW(cpg_finalize(handle));
-	section("in a change");
+	section("rejoin in the confchg callback");
 	rounds = 2;
 	messages = changes = 0;
 	handle = joined(&change, "b93-change");

@@ -93,8 +93,8 @@ int main(void)
 
 	begin();
 	group = named("handler");
-	rounds("while it sends and dispatches", sends);
-	rounds("while it asks", queries);
+	rounds("signal during mcast and dispatch", sends);
+	rounds("signal during cpg_local_get", queries);
 	cpg_initialize(&handle, NULL);
 	wait_for_disconnect();
 	SHOW(cpg_membership_get(handle, &group, list, &count));

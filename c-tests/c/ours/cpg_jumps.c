@@ -27,7 +27,7 @@ int main(void)
 		volatile cpg_handle_t handle = joined(&callbacks, "jumps");
 		int found = CPG_MEMBERS_MAX;
 
-		section("a handle");
+		section("longjmp out of the deliver callback");
 		messages = 0;
 		for (volatile int i = 0; i < 3; i++)
 			send_text(handle, "jump");

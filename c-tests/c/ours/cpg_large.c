@@ -45,7 +45,7 @@ static void readable_when_whole(void)
 	cpg_handle_t handle = joined(&both, "large");
 	pthread_t thread;
 
-	section("readable when a whole message is due");
+	section("fd readable only when a complete message is pending");
 	dispatch_until(handle, &changes, 1);
 	for (int i = 0; i < 4; i++) {
 		pthread_create(&thread, NULL, send_large, &handle);
@@ -63,7 +63,7 @@ static void without_deliver_callback(void)
 	cpg_handle_t handle = joined(&change, "large-no");
 	int rounds = 0;
 
-	section("without a deliver function");
+	section("without a deliver callback");
 	dispatch_until(handle, &changes, changes + 1);
 	SHOW(send_bytes(handle, data, LARGE));
 	while (readable(handle, 300) && rounds++ < 1000) {
@@ -81,7 +81,7 @@ static void too_long(void)
 	struct iovec parts[512];
 	cpg_handle_t handle = joined(&both, "large-most");
 
-	section("longer than messages can be");
+	section("message over the size limit");
 	for (int i = 0; i < 512; i++)
 		parts[i] = (struct iovec){data, 8u << 20};
 	SHOW(cpg_mcast_joined(handle, CPG_TYPE_AGREED, parts, 512));

@@ -43,7 +43,7 @@ int main(void)
 	dispatch_until(one, &changes, changes + 1);
 	SHOW(send_text(one, "not in a group"));
 	show_readable(two, 0);
-	section("leaving by another name");
+	section("cpg_leave with the name of another group");
 	SHOW(cpg_leave(two, &a));
 	members_of(two, "again-b");
 	SHOW(send_text(two, "still there?"));

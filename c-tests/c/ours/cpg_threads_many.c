@@ -79,8 +79,8 @@ int main(void)
 	void *result;
 
 	begin();
-	round_of("four send, one dispatches", 1);
-	round_of("four send, three dispatch", 3);
+	round_of("four threads send, one dispatches", 1);
+	round_of("four threads send, three dispatch", 3);
 	section("eight threads with handles of their own");
 	for (int i = 0; i < 8; i++)
 		pthread_create(&threads[i], NULL, own_handle, (void *)(intptr_t)i);
@@ -89,7 +89,7 @@ int main(void)
 		errors += (long)result;
 	}
 	printf("errors: %ld\n", errors);
-	section("finalized while three send");
+	section("finalize while three threads send");
 	printf("told something else than CS_ERR_BAD_HANDLE: %ld\n", finalize_while_sending());
 	return 0;
 }

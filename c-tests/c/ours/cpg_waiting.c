@@ -63,9 +63,9 @@ static void round_of(const char *title, int flag, int cancel)
 int main(void)
 {
 	begin();
-	round_of("finalize, one", CS_DISPATCH_ONE, 0);
-	round_of("finalize, blocking", CS_DISPATCH_BLOCKING, 0);
-	round_of("cancel, one", CS_DISPATCH_ONE, 1);
-	round_of("cancel, blocking", CS_DISPATCH_BLOCKING, 1);
+	round_of("finalize during CS_DISPATCH_ONE", CS_DISPATCH_ONE, 0);
+	round_of("finalize during CS_DISPATCH_BLOCKING", CS_DISPATCH_BLOCKING, 0);
+	round_of("thread cancelled in CS_DISPATCH_ONE", CS_DISPATCH_ONE, 1);
+	round_of("thread cancelled in CS_DISPATCH_BLOCKING", CS_DISPATCH_BLOCKING, 1);
 	return 0;
 }

@@ -35,7 +35,7 @@ int main(void)
 	SHOW(cpg_zcb_free(handle, buffer));
 	SHOW(cpg_zcb_free(handle, buffer));
 	SHOW(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, buffer, 10));
-	section("all the memory there is");
+	section("64 buffers of 1 MB, then one more");
 	for (int i = 0; i < 64; i++) {
 		if (cpg_zcb_alloc(handle, 1000000, &buffer) != CS_OK)
 			printf("no buffer %d\n", i);

@@ -11,7 +11,7 @@ static void flags(void)
 {
 	evs_handle_t handle = evs_joined(&evs_both, "d");
 
-	section("flags");
+	section("dispatch flags");
 	SHOW(evs_dispatch(handle, CS_DISPATCH_ONE));
 	evs_send(handle, "1", 1);
 	evs_send(handle, "2", 1);
@@ -58,7 +58,7 @@ static void inside(void)
 	cs_error_t error;
 	evs_handle_t handle;
 
-	section("inside of callbacks");
+	section("calls inside of callbacks");
 	for (unsigned int i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
 		printf("flag %d\n", all[i]);
 		handle = evs_joined(&callbacks, "acts");

@@ -57,7 +57,7 @@ static void recipients(void)
 	evs_handle_t a = evs_joined(&evs_both, "a"), b = evs_joined(&evs_both, "b"), both_of = evs_joined(&evs_both, "a"), none;
 	struct evs_group list[2] = {group_of("a"), group_of("b")}, longer = group_of("a");
 
-	section("who gets what");
+	section("delivery by group membership");
 	SHOW(evs_join(both_of, &list[1], 1));
 	evs_initialize(&none, &evs_both);
 	longer.key[31] = 1;
@@ -88,7 +88,7 @@ static void many_groups(void)
 	evs_handle_t handle = evs_joined(&evs_both, "many-0");
 	char title[64];
 
-	section("to many groups");
+	section("multicast to many groups");
 	evs_pump(handle, &configurations, configurations + 1);
 	for (unsigned int i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
 		snprintf(title, sizeof(title), "to %zu groups", counts[i]);

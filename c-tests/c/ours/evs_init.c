@@ -74,7 +74,7 @@ int main(void)
 	SHOW(evs_context_set(handle, &count));
 	SHOW(evs_context_get(handle, &context));
 	printf("context: %s\n", context == &count ? "as set" : "another");
-	section("the first configuration comes without a join");
+	section("initial confchg without a join");
 	evs_show_readable(handle, 1);
 	SHOW(evs_dispatch(handle, CS_DISPATCH_ONE));
 	evs_show_readable(handle, 0);
@@ -100,7 +100,7 @@ int main(void)
 	SHOW(evs_finalize(other));
 	printf("descriptors: %s\n", open_descriptors() == before ? "as before" : "some are left");
 	all_calls("handle 0", 0);
-	all_calls("handle of ones", UINT64_MAX);
+	all_calls("handle UINT64_MAX", UINT64_MAX);
 	all_calls("finalized handle", handle);
 	return 0;
 }

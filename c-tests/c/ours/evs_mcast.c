@@ -15,7 +15,7 @@ static void sizes(evs_handle_t handle)
 	static const size_t large[] = {MIB + 1, 2 * MIB};
 	char title[64];
 
-	section("sizes");
+	section("message sizes");
 	for (unsigned int i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
 		cs_error_t error = evs_send(handle, data, all[i]);
 
@@ -38,7 +38,7 @@ static void parts(evs_handle_t handle)
 	struct iovec list[500];
 	char title[64];
 
-	section("parts");
+	section("iovec entries");
 	for (unsigned int i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
 		cs_error_t error;
 
@@ -111,7 +111,7 @@ static void more_than_fits(void)
 	pthread_t thread;
 	void *failed;
 
-	section("more than fits");
+	section("flow control");
 	pthread_create(&thread, NULL, send_all, &handle);
 	usleep(50000);
 	for (long until = now_ms() + TIMEOUT_MS; next < COUNT && now_ms() < until;) {

@@ -41,6 +41,6 @@ static int stopped(void)
 int main(void)
 {
 	begin();
-	scenario("stopped, without a daemon", stopped);
+	scenario("daemon killed after sam_stop", stopped);
 	return 0;
 }

@@ -24,6 +24,6 @@ static int stores(void)
 int main(void)
 {
 	begin();
-	scenario("lengths that cannot be", stores);
+	scenario("sam_data_store with invalid sizes", stores);
 	return 0;
 }
