@@ -1,6 +1,6 @@
 /*
  * Tests libquorum on a single node: models V0 and V1, the notifications for each tracking flag, and invalid arguments.
- * In the output, the "old model" is V0, "functions" are callbacks, and "n" is a non-zero ring sequence number.
+ * In the output, "n" is a non-zero ring sequence number.
  */
 #include "observe.h"
 

@@ -1,7 +1,4 @@
-/*
- * Tests how libsam recovers processes that exit, are killed or stop sending health checks. In the scenario titles, a
- * "sign" is a health check.
- */
+/* Tests how libsam recovers processes that exit, are killed or stop sending health checks. */
 #include "scenes.h"
 
 static void on_signal(int number)
@@ -55,6 +52,7 @@ static int silent_and_quits(void)
 	return 1;
 }
 
+/* Regular health checks prevent a recovery. After sam_stop, none are needed. */
 static int sends_health_checks(void)
 {
 	init_and_register(400, SAM_RECOVERY_POLICY_QUIT);
@@ -66,14 +64,14 @@ static int sends_health_checks(void)
 	}
 	SHOW(sam_stop());
 	usleep(900000);
-	printf("nobody minds\n");
+	printf("no recovery after sam_stop, despite 900 ms without a health check\n");
 	return 0;
 }
 
 static int health_checks;
 
 /* The health check callback. It reports a failure from its fourth call on. */
-static int look(void)
+static int check_health(void)
 {
 	return ++health_checks > 3;
 }
@@ -85,14 +83,14 @@ static int uses_health_callback(void)
 	if (init_and_register(200, SAM_RECOVERY_POLICY_RESTART) == 2)
 		return 2;
 	SHOW(sam_hc_callback_register(NULL));
-	SHOW(sam_hc_callback_register(look));
-	SHOW(sam_hc_callback_register(look));
+	SHOW(sam_hc_callback_register(check_health));
+	SHOW(sam_hc_callback_register(check_health));
 	SHOW(sam_start());
 	for (;;) {
 		usleep(1000);
 		if (health_checks == 4) {
 			health_checks = 5;
-			printf("not well any more\n");
+			printf("the callback has reported a failure\n");
 		}
 	}
 }

@@ -71,7 +71,7 @@ pub fn run(Options { mut paths, since, config, json }: Options) -> Result<u8, Fa
         ));
     }
     if records.is_empty() {
-        let hint = if is_default { "; if the daemon uses another file, name it with -c" } else { "" };
+        let hint = if is_default { "; if the daemon uses another configuration file, name it with -c" } else { "" };
         return Err(Failure::new(format!("No history in {}{hint}", paths[0].display())));
     }
     records.retain(|record| since.is_none_or(|since| time(record) >= since));

@@ -147,7 +147,7 @@ impl<K: PartialEq> Keyring<K> {
         assert!(matches!(self.slot, 1 | 2), "corosync has two key slots");
         // The active key is tried first, so no packet could confirm a next key that equals it.
         let waiting = self.next.as_ref().filter(|next| next.activation == Activation::TimedOut);
-        assert!(waiting.is_none_or(|next| next.key != self.active), "the active key waits for confirmation");
+        assert!(waiting.is_none_or(|next| next.key != self.active), "a waiting key must differ from the active key");
     }
 }
 

@@ -161,8 +161,8 @@ impl FailureDetector {
 
     /// Whether the lagging member has used up this many sixteenths of both limits, `fail_recv_const` and
     /// `fail_recv_time`. With fast membership, a stall of 7/8 of `Terms::stall_limit` also counts as `fail_recv_const`
-    /// rotations. Without that rule, slow rotations would let the stall reach the limit first. A new ring would then
-    /// form and restart the count of rotations.
+    /// rotations. Without that rule, slow rotations would let the stall reach `stall_limit` before the count of
+    /// rotations reaches `fail_recv_const`. A new ring would then form and restart that count.
     fn has_lagged(&self, sixteenths: u64, env: &Env) -> bool {
         let (lasted, part) = (env.now.since(self.lagging_since), |limit: u64| limit.saturating_mul(sixteenths) / 16);
         // Pacing must not prolong `fail_recv_const`, so the rotations that it prevented count too.

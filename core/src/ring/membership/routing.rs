@@ -84,11 +84,12 @@ impl Membership {
     }
 
     fn sender(&self, join: &Join, mark: Option<Mark>) -> Sender {
-        let is_run = |member: &Member| {
+        // Whether the sender is the same incarnation of the member's daemon, and has not moved to a later ring.
+        let is_current = |member: &Member| {
             mark.is_none_or(|it| it.incarnation == member.incarnation && it.ring_seq <= self.ring.seq)
         };
         match self.monitor.leases.get(join.from) {
-            Some(member) if !is_run(member) => Sender::Former,
+            Some(member) if !is_current(member) => Sender::Former,
             Some(member) if member.rejected.is_none() && join.ring_seq >= self.confirmed().seq => Sender::Member,
             Some(_) => Sender::Outdated,
             None if self.admission.is_merging(join.from) => Sender::Guest,

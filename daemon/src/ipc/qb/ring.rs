@@ -154,7 +154,7 @@ impl Consumer {
     }
 
     /// Whether the first word (the request id) of any unread chunk matches. A chunk that did not match is not tested
-    /// again in later calls.
+    /// again in later calls. The daemon uses this to find a synchronous call behind a blocked request.
     pub fn any(&mut self, matches: impl Fn(u32) -> bool) -> Result<bool, Fault> {
         self.refresh();
         while self.scanned.0 < self.known {
@@ -281,8 +281,9 @@ mod tests {
                 let message = vec![byte; len as usize];
                 while !producer.push(&message[..5], &[Body::of_slice(&message[5..])])? {
                     producer.publish();
-                    let has_call = sent.iter().any(|message: &Vec<u8>| message[0] % 4 == 3);
-                    prop_assert_eq!(consumer.any(|id| id % 4 == 3)?, has_call);
+                    // An arbitrary predicate. All bytes of a message are equal, so its id has this remainder too.
+                    let has_match = sent.iter().any(|message: &Vec<u8>| message[0] % 4 == 3);
+                    prop_assert_eq!(consumer.any(|id| id % 4 == 3)?, has_match);
                     let (chunk, mut bytes) = (consumer.peek()?.expect("a full ring has a chunk"), Vec::new());
                     consumer.data().body(chunk.at, chunk.len).append_to(&mut bytes);
                     prop_assert!(Some(bytes) == sent.pop_front());

@@ -43,8 +43,8 @@ impl fmt::Display for Loss {
             }
             Loss::Restarts { from, absent } => write!(
                 f,
-                "most replicas have restarted, and continue from position {}, which may lack the latest updates, with \
-                 {absent} node(s) absent",
+                "the replicas on at least half of the nodes have restarted, and the group continues from position {}, \
+                 which may lack the latest updates, with {absent} node(s) absent",
                 from.stamp().position
             ),
             Loss::Discards { own, .. } => write!(
