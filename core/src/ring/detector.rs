@@ -211,7 +211,7 @@ impl FailureDetector {
 
     /// Asserts the invariants. `circulates` is true if a commit token or regular token is expected.
     pub fn check(&self, circulates: bool) {
-        assert_eq!(self.token.is_running(), circulates, "every token is watched");
+        assert_eq!(self.token.is_running(), circulates, "the token timer must run exactly while a token is expected");
         assert!(self.confirmed.is_none() || self.is_stalled());
         assert!(self.lagging.is_some() || (self.aru_count == 0 && !self.is_stalled()));
     }

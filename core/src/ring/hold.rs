@@ -319,7 +319,7 @@ impl TokenHold {
 
     /// Asserts the invariants. `circulates` is true if a token is expected.
     pub fn check(&self, circulates: bool) {
-        assert_eq!(self.deferred.is_some(), self.defer_timer.is_running(), "a deferred token gets its visit");
+        assert_eq!(self.deferred.is_some(), self.defer_timer.is_running(), "token and timer must be set together");
         assert!(self.deferred.is_some() || !self.throttled);
         assert!(self.held.is_some() || !self.hold_timer.is_running());
         assert!(circulates || (self.held.is_none() && self.deferred.is_none()));

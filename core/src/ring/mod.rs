@@ -441,8 +441,8 @@ impl<M> Ring<M> {
         let suspicion = self.detector.on_visit(lagging, env);
         // A member that keeps missing a frame eventually leaves the ring. If this node sent that frame and no other
         // member has it, all of them would leave. So this node leaves just before, if the others are a majority.
-        let is_unheard = self.detector.is_near_failure() && self.membership.is_spare(env.me);
-        match suspicion.or((is_unheard && self.ordering.is_only_holder(env.me)).then_some(Suspicion::FailedToSend)) {
+        let may_leave = self.detector.is_near_failure() && self.membership.is_spare(env.me);
+        match suspicion.or((may_leave && self.ordering.is_only_holder(env.me)).then_some(Suspicion::FailedToSend)) {
             Some(Suspicion::Stalled(member)) => {
                 let evidence = self.ordering.evidence(token.aru.next(), member, env.me);
                 log_any(outputs, LogLevel::Warning, evidence.diagnosis(self.outbox.full_frame(), env.data_path));
@@ -808,7 +808,7 @@ impl<M> Ring<M> {
         self.policy.check(&self.env);
         self.hold.check(regular_token);
         assert!(!view.operational || self.sender.has_sent() == regular_token);
-        assert!(self.outbox.syncing || self.outbox.sync.is_empty(), "a message has followed the last barrier");
+        assert!(self.outbox.syncing || self.outbox.sync.is_empty(), "sync messages must not follow the last barrier");
     }
 }
 

@@ -407,7 +407,7 @@ impl<M> Ordering<M> {
         self.originated = self.originated.wrapping_add(frames);
         let taken =
             self.window.insert(Entry { first: self.window.high().next(), frames, origin: env.me, safe, content });
-        debug_assert!(taken, "own frames come in order");
+        debug_assert!(taken, "this node's frames must be appended in order");
         self.window.set_stable(self.window.my_aru());
     }
 

@@ -93,13 +93,13 @@ impl Relay {
             rate: self.sample.rate.max(u64::from(load.frames) * 1_000_000_000 / took.0.max(1)),
             lossy: self.sample.lossy || !lossless,
         };
-        let is_hopeless = self.on && sample.rotations > 1 && 2 * sample.rate < self.direct_rate;
-        if sample.rotations < SAMPLE_ROTATIONS && !is_hopeless {
+        let is_far_slower = self.on && sample.rotations > 1 && 2 * sample.rate < self.direct_rate;
+        if sample.rotations < SAMPLE_ROTATIONS && !is_far_slower {
             self.sample = sample;
             return;
         }
         self.sample = Sample::default();
-        let wish = self.judge(sample, now);
+        let wish = self.evaluate(sample, now);
         // Only heavy senders act on a sample. In a large ring, some member's sample would always be an outlier.
         if load.own >= LARGE_VISIT {
             self.wish = Some(wish);
@@ -107,7 +107,7 @@ impl Relay {
     }
 
     /// Records a complete sample, and returns whether the ring should relay.
-    fn judge(&mut self, sample: Sample, now: Instant) -> bool {
+    fn evaluate(&mut self, sample: Sample, now: Instant) -> bool {
         if self.on {
             // A gain of more than 25 % suffices: three nodes can gain a factor of two at most, and busy CPUs take a
             // part of that.

@@ -55,8 +55,8 @@ struct LightSenders {
 
 impl LightSenders {
     fn on_message(&mut self, now: Instant) {
-        let twice = self.last_message.replace(now).map(|last| Span(now.since(last).0.saturating_mul(2)));
-        let lasts = twice.filter(|twice| *twice <= SHARED_MAX).unwrap_or_default().max(SHARED_MIN);
+        let double_gap = self.last_message.replace(now).map(|last| Span(now.since(last).0.saturating_mul(2)));
+        let lasts = double_gap.filter(|double_gap| *double_gap <= SHARED_MAX).unwrap_or_default().max(SHARED_MIN);
         self.shared_until = self.shared_until.max(now.after(lasts));
     }
 }
@@ -405,7 +405,7 @@ impl SendPolicy {
     pub fn check(&self, env: &Env) {
         let Bounds { window, visit, .. } = self.bounds;
         assert!(1 <= visit && visit <= window && window <= WINDOW / 4);
-        assert!(self.share(env) >= 1, "every member may send");
+        assert!(self.share(env) >= 1, "a member's share must be at least one frame");
         assert!(self.extended_share() <= visit && self.load.own <= self.load.frames);
     }
 }

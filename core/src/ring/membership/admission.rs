@@ -96,11 +96,11 @@ impl Peers {
         let any = |nodes: Vec<NodeId>| Some(nodes).filter(|nodes| !nodes.is_empty());
         let suspect = any(self.nodes(|node, it| it.is_unreachable(now) && self[node].needs_full_size));
         let unreachable = any(self.nodes(|_, it| it.is_unreachable(now)));
-        let apart = any(self.nodes(|node, it| it.contact(now) > Some(self.wait(node) + OUTSIDE_TIMEOUT)));
+        let not_admitted = any(self.nodes(|node, it| it.contact(now) > Some(self.wait(node) + OUTSIDE_TIMEOUT)));
         suspect
             .map(Fault::MergeBackoff)
             .or(unreachable.map(Fault::PartialConnectivity))
-            .or(apart.map(Fault::NotAdmitted))
+            .or(not_admitted.map(Fault::NotAdmitted))
     }
 
     /// Whether a candidate can share a ring with these other `guests`. Each guest must be on the candidate's ring, or

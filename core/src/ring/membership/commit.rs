@@ -48,7 +48,7 @@ impl Membership {
 
     /// Adopts a ring id. Its sequence number is stored before it is sent, so that no two rings share an id.
     fn adopt(&mut self, ring: RingId, members: &[NodeId], permit: Permit, call: &mut Call<'_>) {
-        assert_eq!(members, permit.members(), "the permit is for another ring");
+        assert_eq!(members, permit.members(), "the permit must be for this ring");
         self.monitor.leases.promises.adopt(&permit);
         self.negotiation.owed = permit.owed();
         (self.ring, self.ring_seq_max) = (ring, self.ring_seq_max.max(ring.seq));

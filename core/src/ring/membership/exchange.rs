@@ -105,15 +105,16 @@ impl Exchange {
     ) -> Receipt {
         let (max_age, longest_promise) = (echo_age(terms), terms.map_or(Span(0), Terms::longest_promise));
         let sent = (self.offset..=self.last_stamp).contains(&status.echo).then(|| Instant(status.echo - self.offset));
-        let same_run = contact.heard.is_some() && contact.incarnation == run;
-        if status.stamp == contact.echo.stamp || same_run && status.stamp <= contact.newest {
+        let same_incarnation = contact.heard.is_some() && contact.incarnation == run;
+        if status.stamp == contact.echo.stamp || same_incarnation && status.stamp <= contact.newest {
             return Receipt::Duplicate;
         }
         let echo = Echo { stamp: status.stamp, incarnation: run, arrived: now };
         let age = max_age.max(Span::from_millis(status.promise_ms.into()).min(longest_promise));
         // Accept a status from another incarnation only if it echoes a later stamp than any fresh status so far. That
         // excludes an earlier run of the peer's daemon, which cannot have seen a later stamp than its successor.
-        let Some(sent) = sent.filter(|sent| now.since(*sent) <= age && (same_run || *sent > contact.answered)) else {
+        let Some(sent) = sent.filter(|sent| now.since(*sent) <= age && (same_incarnation || *sent > contact.answered))
+        else {
             if !contact.is_current(terms, now) {
                 contact.echo = echo;
             }

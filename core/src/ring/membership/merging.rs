@@ -103,7 +103,7 @@ impl Membership {
         if !self.negotiation.is_leased {
             return None;
         }
-        let is_apart = !status.members.is_empty() && !status.members.iter().any(|node| self.members.contains(node));
+        let is_disjoint = !status.members.is_empty() && !status.members.iter().any(|node| self.members.contains(node));
         self.compare_config(from, &status, call);
         if status.flags & (flag::PROTECTED | flag::QUORATE) != 0 && answers {
             self.vouch_for(from, now);
@@ -115,7 +115,7 @@ impl Membership {
                 Span::from_millis(status.promise_ms.into()).min(CANDIDATE_PROMISE),
             );
         }
-        self.on_hearsay(status.members.iter().copied().filter(|_| is_apart), now);
+        self.on_hearsay(status.members.iter().copied().filter(|_| is_disjoint), now);
         let raised = self.peers.meet(from, run).candidacy.on_status(status, answers, now);
         // A status shows whether its sender takes part in the merge only if it answers a request that was sent after
         // the inviting join had been repeated. Before that, the sender may not have received the join.
@@ -250,7 +250,7 @@ impl Membership {
         let (env, members) = (call.env, self.members.clone());
         let (remaining, is_rescue) = (self.remaining(env.me), self.is_losing_majority(env.me));
         let is_guest = |node: &&NodeId| !remaining.contains(node);
-        let is_welcome = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);
+        let is_admissible = |node: &NodeId| !self.watches(*node) && self.peers.is_in_contact(*node, env.now);
         match &self.admission.merge {
             // If the proposer's join lists a different ring than the merged one, the merge is aborted. Such a join from
             // any other node aborts the merge only at the proposer, and not in a rescue: there the other members
@@ -262,7 +262,7 @@ impl Membership {
             None if (self.is_operational() || is_rescue && remaining.first() == Some(&join.from))
                 && join.proc.len() > remaining.len()
                 && remaining.iter().all(|node| join.proc.contains(node))
-                && join.proc.iter().filter(is_guest).all(is_welcome) =>
+                && join.proc.iter().filter(is_guest).all(is_admissible) =>
             {
                 self.begin_merge(union(&join.proc, &[]), None, env);
             }
@@ -323,9 +323,9 @@ impl Membership {
             let is_late =
                 self.state == State::Gather && now >= deadline.unwrap_or(*began + env.config.token + OUTSIDE_TIMEOUT);
             // Whether this node is still in contact with every node of the merge that is outside its own ring.
-            let is_whole =
+            let all_in_contact =
                 members.iter().all(|node| self.members.contains(node) || self.peers.is_in_contact(*node, now));
-            return (is_late || !is_whole).then(|| {
+            return (is_late || !all_in_contact).then(|| {
                 self.abort_merge(env);
                 Demand::Gather
             });

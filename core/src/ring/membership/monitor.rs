@@ -333,8 +333,8 @@ impl Monitor {
     /// lapse. If the new ring is not ready by the hard deadline, quorum is suspended. Without a quorum provider, the
     /// node forms a ring of one instead, because nothing else would tell its clients.
     fn step_down(&mut self, terms: Terms, scene: &mut Scene<'_>) -> Option<Demand> {
-        let (now, obeys) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
-        let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| obeys && *expiry <= now)?;
+        let (now, is_enabled) = (scene.env.now, scene.env.rules.on(Mutation::StepDown));
+        let expiry = self.leases.expiry(scene.env.me, scene.rule).filter(|expiry| is_enabled && *expiry <= now)?;
         let lapsing = |(_, member): &(NodeId, &Member)| {
             let has_missed = member.responses.has_missed_within(terms.late(), now);
             // Reinstated and hung members are kept, because they will renew their promises. A reinstated member does so
@@ -403,7 +403,7 @@ impl Monitor {
     /// Collects the evidence against one party of a conflict.
     fn record(&self, node: NodeId, terms: Terms, scene: &Scene<'_>) -> Record {
         let (now, Some(member)) = (scene.env.now, self.leases.get(node)) else { return Record::default() };
-        let eldest = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);
+        let earliest_since = self.leases.active().map(|(_, other)| other.since).min().unwrap_or(now);
         Record {
             is_guest: scene.is_guest(node),
             // A member is silent only if it has missed a request, because during short stalls a large ring polls only
@@ -415,7 +415,7 @@ impl Monitor {
             loss: member.responses.loss(),
             is_no_accuser: member.flags & flag::ACCUSES == 0,
             stalled: scene.peers[node].budget.charges(now).1,
-            juniority: member.since.since(eldest).0 / SAME_AGE.0,
+            juniority: member.since.since(earliest_since).0 / SAME_AGE.0,
         }
     }
 

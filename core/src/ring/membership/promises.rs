@@ -114,7 +114,7 @@ impl Promises {
         self.made.retain(|_, promise| promise.until > now);
         self.by_token = Instant(0);
         for (node, incarnation) in peers {
-            assert!(self.may_promise(node), "the token of a ring that was not adopted");
+            assert!(self.may_promise(node), "a ring must be adopted before its token makes promises");
             let until = self.made.get(&node).map_or(now, |promise| promise.until);
             let until = self.as_candidate.remove(&node).map_or(until, |candidate| candidate.max(until));
             self.made.insert(node, Promise { until, incarnation, ring_seq, follows_token: true });
@@ -230,7 +230,7 @@ impl Promises {
         rule: &QuorumRule,
         now: Instant,
     ) -> Result<Permit, Instant> {
-        assert!(members.is_sorted(), "the members of a ring are sorted");
+        assert!(members.is_sorted(), "the members of a ring must be sorted");
         let (made, candidate) = (self.made_until(members, rivals, rule), self.as_candidate_until(members, rule));
         let could_be_quorate = rule.could_be_quorate(members);
         // A merging node without quorum does not wait for its ordinary promises, but it does wait for the short ones

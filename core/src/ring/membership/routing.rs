@@ -138,26 +138,26 @@ impl Membership {
     fn on_classic_join(&mut self, join: Join, call: &mut Call<'_>) -> Option<Transition> {
         let (me, is_current) = (call.env.me, join.ring_seq >= self.ring.seq);
         // This is false only in the simulator, whose model of corosync reacts to more joins.
-        let is_calm = call.env.rules.on(Mutation::CalmGather);
-        let is_heeded = match &self.state {
+        let limits_restarts = call.env.rules.on(Mutation::CalmGather);
+        let is_accepted = match &self.state {
             // Ignore a join that marks this node failed and whose sender is not among the proposed members. Merging the
             // lists of such a join would make this gather fail too, and two sets of nodes could keep excluding each
             // other in turn.
-            State::Gather if join.failed.contains(&me) && is_calm => self.round.proposed().contains(&join.from),
+            State::Gather if join.failed.contains(&me) && limits_restarts => self.round.proposed().contains(&join.from),
             State::Gather => true,
             State::Commit(members) | State::Recovery { members, .. } => is_current && members.contains(&join.from),
             _ if join.failed.contains(&me) => false,
             _ if self.members.contains(&join.from) => is_current,
             _ => !join.withdraws() && !self.is_settling(call),
         };
-        if !is_heeded {
+        if !is_accepted {
             return None;
         }
         let lists = Lists::new(&join.proc, &join.failed);
         let was_running = self.state == State::Gather && !self.round.is_closed();
         let news = self.round.open(&self.members, me).merge(join.from, &lists, me, &self.members);
         let restarts = !was_running || news == News::Growth;
-        if restarts || news == News::Disagreement && !is_calm {
+        if restarts || news == News::Disagreement && !limits_restarts {
             self.shift_to_gather(call);
         }
         self.round.count(join.from, lists);

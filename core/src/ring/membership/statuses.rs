@@ -228,7 +228,7 @@ impl Membership {
         let full_size = !is_member && self.peers[to].needs_full_size;
         let host = if is_member { None } else { self.peers.host(self.rank(), now) };
         let is_ready = self.is_operational() && host.is_none() && self.peers.has_passed(to, now);
-        let tells_contacts = is_member || self.peers[to].candidacy.rank(now) > Some(self.rank());
+        let lists_contacts = is_member || self.peers[to].candidacy.rank(now) > Some(self.rank());
         let flags = [
             (flag::SETTLED, self.state == State::Settled),
             (flag::READY, is_ready || self.admission.is_merging(to)),
@@ -248,7 +248,7 @@ impl Membership {
             rejected: listed(|member| member.rejected.is_some()),
             released: listed(|member| member.released),
             members: if self.members.contains(&to) { Vec::new() } else { self.members.clone() },
-            hears: if tells_contacts { self.peers.nodes(|_, it| it.contact(now).is_some()) } else { Vec::new() },
+            hears: if lists_contacts { self.peers.nodes(|_, it| it.contact(now).is_some()) } else { Vec::new() },
             stamp: self.exchange.stamp(&mut self.peers.entry(to).contact, now),
         };
         let (incarnation, body) = (self.exchange.incarnation, Body::Status(status));

@@ -254,9 +254,10 @@ impl Leases {
             Some(_) => now.since(member.responses.asked()) >= REST_MAX,
             None => now.since(member.responses.answered()) >= rest,
         };
-        let runs = |member: &Member| !matches!(member.rejected, Some(Cause::Ended | Cause::Left));
+        let may_be_running = |member: &Member| !matches!(member.rejected, Some(Cause::Ended | Cause::Left));
         self.round = if is_round { Some(now) } else { self.round };
-        let mut asked: Vec<_> = self.all_mut().filter(|(_, member)| runs(member) && (all || is_due(member))).collect();
+        let mut asked: Vec<_> =
+            self.all_mut().filter(|(_, member)| may_be_running(member) && (all || is_due(member))).collect();
         if !is_round {
             asked.retain(|(_, member)| member.responses.has_missed_within(slack, now));
             asked.sort_by_key(|(_, member)| (!member.responses.is_missing(), member.responses.asked()));
