@@ -145,11 +145,11 @@ fn serve(
     let backlog_max =
         crate::sys::memory::usable().map_or(config.limits.backlog_max, |bytes| bytes / BACKLOG_MEMORY_DIVISOR);
     let ipc = Server::new(Limits { backlog_max, ..config.limits });
-    let alone = config::standalone_links(&config);
+    let initial_links = config::standalone_links(&config);
     let open = |net| net::open(config.node.node, net, std::time::Instant::now());
     let net = config.net.map(open).transpose().map_err(system("initialize the transport"))?;
     let mut node = Node::new(config.node);
-    node.handle(Input::Links(alone), Instant(0));
+    node.handle(Input::Links(initial_links), Instant(0));
     let mut edits = config::edits(node.map(), &config.keys);
     edits.extend(unusual_file(&config.source));
     node.handle(Input::Map(edits), Instant(0));

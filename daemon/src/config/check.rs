@@ -89,7 +89,7 @@ pub fn check_value(path: &str, entry: &Entry, kind: Kind, problems: &mut Problem
     let value = entry.value.as_str();
     let complaint = match kind {
         Kind::Text => {
-            odd_text(path, entry, problems);
+            check_free_text(path, entry, problems);
             None
         }
         Kind::Int(min, max) => (!parse_int(value).is_some_and(|number| (min..=max).contains(&number)))
@@ -182,7 +182,7 @@ fn value_hint(value: &str, kind: Kind) -> String {
 }
 
 /// Warns about free text that is empty, or that includes a comment, quotes or invisible characters.
-fn odd_text(path: &str, entry: &Entry, problems: &mut Problems) {
+fn check_free_text(path: &str, entry: &Entry, problems: &mut Problems) {
     let value = entry.value.as_str();
     if value.is_empty() {
         problems.warning(&entry.at, path, "value is empty and treated as unset");

@@ -155,8 +155,9 @@ fn bind_candidates(root: &Section, host: &Host, problems: &mut Problems) -> Opti
 /// stay unresolved.
 fn resolve(root: &Section, entries: &[&Entry], host: &Host, wanted: impl Fn(&IpAddr) -> bool) -> Vec<Option<IpAddr>> {
     let literal = |entry: &Entry| entry.value.parse::<IpAddr>().ok();
-    let is_done = entries.iter().filter_map(|entry| literal(entry)).any(|address| wanted(&address));
-    let names = entries.iter().filter(|entry| !is_done && literal(entry).is_none() && is_address(&entry.value));
+    let has_wanted_literal = entries.iter().filter_map(|entry| literal(entry)).any(|address| wanted(&address));
+    let names =
+        entries.iter().filter(|entry| !has_wanted_literal && literal(entry).is_none() && is_address(&entry.value));
     let names: Vec<String> = names.map(|entry| entry.value.clone()).collect();
     let found = host.resolve_needed(&names, |found| found.values().flatten().any(&wanted));
     let version = network::ip_version(root);

@@ -176,8 +176,8 @@ fn links(nodes: &[Node], problems: &mut Problems) {
     let used: Vec<usize> =
         (0..LINKS_MAX).filter(|link| nodes.iter().any(|node| node.addresses[*link].is_some())).collect();
     for node in nodes {
-        let has_one = node.addresses.iter().any(Option::is_some);
-        for link in used.iter().filter(|link| has_one && node.addresses[**link].is_none()) {
+        let has_any_address = node.addresses.iter().any(Option::is_some);
+        for link in used.iter().filter(|link| has_any_address && node.addresses[**link].is_none()) {
             let text = format!("{} has no address on link {link}, which other nodes use", node.label());
             problems.error(&node.at, "nodelist.node", text).hint(format!("add ring{link}_addr"));
         }

@@ -407,7 +407,7 @@ impl Reader<'_> {
     }
 
     fn top(&mut self) -> &mut Section {
-        self.open.last_mut().expect("the file itself is always open")
+        self.open.last_mut().expect("the root section must be open")
     }
 
     fn finish(mut self, last_line: u32) -> Tree {
@@ -432,7 +432,7 @@ impl Reader<'_> {
             }
             self.top().sections.push(section);
         }
-        Tree { root: self.open.pop().expect("the file itself is always open"), balanced: self.balanced }
+        Tree { root: self.open.pop().expect("the root section must be open"), balanced: self.balanced }
     }
 }
 

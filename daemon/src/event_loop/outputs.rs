@@ -145,7 +145,7 @@ impl RequestRouter<'_> {
     pub fn review(&mut self, node: &mut Node, server: &mut Server, now: (Instant, CoreInstant)) {
         node.handle(Input::CheckHealth, now.1);
         self.outputs.route(node, server, Submitted::default());
-        let report = self.outputs.report.take().expect("the node answers every health check");
+        let report = self.outputs.report.take().expect("the node must answer every health check");
         let net = self.network.as_mut().map(|network| &mut *network.net as _);
         self.outputs.health.review(node, *report, net, server, now.0);
     }
@@ -189,13 +189,13 @@ fn with_data(node: &Node, payload: Payload, caller: Body<'_>, deliver: impl FnOn
         return deliver(&[caller]);
     }
     let mut parts = node.payload_pieces(payload).map(Body::of_slice);
-    let mut few = [Body::of_slice(&[]); 8];
-    for count in 0..few.len() {
-        let Some(part) = parts.next() else { return deliver(&few[..count]) };
-        few[count] = part;
+    let mut on_stack = [Body::of_slice(&[]); 8];
+    for count in 0..on_stack.len() {
+        let Some(part) = parts.next() else { return deliver(&on_stack[..count]) };
+        on_stack[count] = part;
     }
-    let mut all = Vec::with_capacity(2 * few.len() + payload.len() as usize / 1024);
-    all.extend(few);
+    let mut all = Vec::with_capacity(2 * on_stack.len() + payload.len() as usize / 1024);
+    all.extend(on_stack);
     all.extend(parts);
     deliver(&all);
 }

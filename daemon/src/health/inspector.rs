@@ -144,7 +144,7 @@ fn stamp(path: &Path) -> Stamp {
 #[derive(Default)]
 struct Check {
     /// The baseline that the check used, and when it ran.
-    made: Option<(Arc<Baseline>, Instant)>,
+    last_run: Option<(Arc<Baseline>, Instant)>,
     stamps: Vec<Stamp>,
     findings: Vec<Finding>,
 }
@@ -154,9 +154,10 @@ impl Check {
     fn renew(&mut self, baseline: &Arc<Baseline>, files: &[PathBuf], check: fn(&Baseline) -> Vec<Finding>) {
         let stamps: Vec<Stamp> = files.iter().map(|path| stamp(path)).collect();
         let age_max = if self.findings.is_empty() { RECHECK } else { RECHECK_FAULT };
-        let holds = self.made.as_ref().is_some_and(|(of, at)| Arc::ptr_eq(of, baseline) && at.elapsed() < age_max);
-        if !holds || stamps != self.stamps {
-            *self = Check { findings: check(baseline), made: Some((Arc::clone(baseline), Instant::now())), stamps };
+        let is_up_to_date =
+            self.last_run.as_ref().is_some_and(|(of, at)| Arc::ptr_eq(of, baseline) && at.elapsed() < age_max);
+        if !is_up_to_date || stamps != self.stamps {
+            *self = Check { findings: check(baseline), last_run: Some((Arc::clone(baseline), Instant::now())), stamps };
         }
     }
 }

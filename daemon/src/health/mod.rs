@@ -146,7 +146,7 @@ impl Health {
     }
 
     /// Schedules a review soon.
-    fn hurry(&mut self, now: Instant) {
+    fn review_soon(&mut self, now: Instant) {
         (self.due, self.urgent) = (self.due.min(now + SOON + self.slack()), self.setup.has_peers);
     }
 
@@ -205,7 +205,7 @@ impl Health {
             }
         };
         record.into_iter().for_each(|record| self.history.add(record));
-        self.hurry(now);
+        self.review_soon(now);
     }
 
     fn on_quorum(&mut self, quorate: bool, now: Instant) -> Option<Record> {
@@ -234,7 +234,7 @@ impl Health {
     /// Records the transport's current link states.
     pub fn on_links(&mut self, links: &[Link], now: Instant) {
         self.peers.on_links(links, &self.setup.layout, now).into_iter().for_each(|record| self.history.add(record));
-        self.hurry(now);
+        self.review_soon(now);
     }
 
     /// Records what a membership frame shows about the state of its sender `node`.
@@ -282,7 +282,7 @@ impl Health {
         });
         // A client may be waiting for the result, so the next query must run a review.
         (self.reviewed, self.due) = (None, self.due.min(now + SOON));
-        self.hurry(now);
+        self.review_soon(now);
     }
 
     /// Called before a client reads the health data. Returns whether the last review is too old, so that the caller

@@ -150,7 +150,7 @@ impl Requests {
         router: &mut impl Router,
         now: CoreInstant,
     ) -> Served {
-        let burst = Burst::like(&incoming.request, &self.lens).expect("only multicasts to joined groups form bursts");
+        let burst = Burst::like(&incoming.request, &self.lens).expect("a burst must multicast to a joined group");
         let mut records = incoming.buffer.body(incoming.at, incoming.size);
         let mut source = BurstSource { id, server, origin: node.id(), records, recipients: Recipients::default() };
         let Admission { executed, decision } = node.submit(id, Submission::Burst(burst, &mut source), now);

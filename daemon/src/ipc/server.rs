@@ -176,8 +176,8 @@ impl Server {
 
     #[cold]
     fn deliver_shared(&mut self, to: ClientId, payload: Payload, event: &Event<'_>) {
-        let affordable = self.pool.used() + u64::from(payload.len()) <= self.pool_target();
-        let body = affordable.then(|| self.share(payload, event.message())).flatten();
+        let fits_in_pool = self.pool.used() + u64::from(payload.len()) <= self.pool_target();
+        let body = fits_in_pool.then(|| self.share(payload, event.message())).flatten();
         self.clients.get(to).into_iter().for_each(|client| client.backlog.share(body.clone()));
         self.deliver(to, event);
         self.clients.get(to).into_iter().for_each(|client| client.backlog.share(None));

@@ -254,7 +254,7 @@ impl Port {
         if segments.frames == 1 {
             return sendmsg(fd, parts, &[], MsgFlags::MSG_NOSIGNAL, Some(&to.storage)).map(|_| 1);
         }
-        let segment = u16::try_from(segments.size).expect("segment_max is a u16");
+        let segment = u16::try_from(segments.size).expect("segment_max must fit a u16");
         let gso = [ControlMessage::UdpGsoSegments(&segment)];
         match sendmsg(fd, parts, &gso, MsgFlags::MSG_NOSIGNAL, Some(&to.storage)) {
             Ok(_) => {

@@ -31,22 +31,22 @@ pub struct LocalTime {
 /// The local time at `seconds` since 1970. Returns 1970-01-01 00:00:00 if `localtime_r` fails.
 pub fn local_time(seconds: i64) -> LocalTime {
     let seconds = seconds as libc::time_t;
-    let mut broken = MaybeUninit::<libc::tm>::zeroed();
+    let mut calendar = MaybeUninit::<libc::tm>::zeroed();
     // SAFETY: both pointers are to live objects of the right type; the function writes only
     // through the second and is the re-entrant variant.
-    let answer = unsafe { libc::localtime_r(&seconds, broken.as_mut_ptr()) };
+    let answer = unsafe { libc::localtime_r(&seconds, calendar.as_mut_ptr()) };
     if answer.is_null() {
         return LocalTime { year: 1970, month: 0, day: 1, hour: 0, minute: 0, second: 0 };
     }
     // SAFETY: all-zero bytes are a valid `tm`, and the call above has filled it.
-    let broken = unsafe { broken.assume_init() };
+    let calendar = unsafe { calendar.assume_init() };
     LocalTime {
-        year: broken.tm_year.saturating_add(1900),
-        month: broken.tm_mon.clamp(0, 11) as usize,
-        day: broken.tm_mday.clamp(1, 31) as u32,
-        hour: broken.tm_hour.clamp(0, 23) as u32,
-        minute: broken.tm_min.clamp(0, 59) as u32,
-        second: broken.tm_sec.clamp(0, 60) as u32,
+        year: calendar.tm_year.saturating_add(1900),
+        month: calendar.tm_mon.clamp(0, 11) as usize,
+        day: calendar.tm_mday.clamp(1, 31) as u32,
+        hour: calendar.tm_hour.clamp(0, 23) as u32,
+        minute: calendar.tm_min.clamp(0, 59) as u32,
+        second: calendar.tm_sec.clamp(0, 60) as u32,
     }
 }
 

@@ -16,7 +16,7 @@ pub fn epoll_wait(epoll: &Epoll, events: &mut [EpollEvent], timeout: Option<Dura
     if timeout == Some(Duration::ZERO) || timeout.is_none() || MISSING.load(Ordering::Relaxed) {
         return epoll.wait(events, rounded(timeout));
     }
-    match fine(epoll, events, timeout.unwrap_or_default()) {
+    match wait_precise(epoll, events, timeout.unwrap_or_default()) {
         Err(Errno::ENOSYS | Errno::EPERM) => {
             MISSING.store(true, Ordering::Relaxed);
             epoll.wait(events, rounded(timeout))
@@ -32,7 +32,7 @@ fn rounded(timeout: Option<Duration>) -> EpollTimeout {
     EpollTimeout::try_from(ms as u64).unwrap_or(EpollTimeout::ZERO)
 }
 
-fn fine(epoll: &Epoll, events: &mut [EpollEvent], timeout: Duration) -> nix::Result<usize> {
+fn wait_precise(epoll: &Epoll, events: &mut [EpollEvent], timeout: Duration) -> nix::Result<usize> {
     // The kernel's `__kernel_timespec` has two 64-bit fields on every architecture, unlike `libc::timespec`.
     let time: [i64; 2] = [timeout.as_secs().try_into().unwrap_or(i64::MAX), timeout.subsec_nanos().into()];
     let len = libc::c_int::try_from(events.len()).unwrap_or(libc::c_int::MAX);

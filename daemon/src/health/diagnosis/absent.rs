@@ -234,8 +234,8 @@ fn offline(cluster: &Cluster<'_>, kind: Kind, nodes: &[u32]) -> Problem {
     let (are, ports) = (layout.subject(nodes, "is", "are"), layout.ports(None));
     let address = layout.host(nodes.first().copied().unwrap_or_default(), None);
     let what = format!("{are} offline{}", if kind == Kind::Silent { ": contact was lost" } else { " (never seen)" });
-    let stranger = cluster.findings().find(|(_, finding)| finding.kind == Kind::Stranger);
-    let hint = stranger.map(|(_, finding)| format!(". It may use another address: {}", finding.detail));
+    let foreign_node = cluster.findings().find(|(_, finding)| finding.kind == Kind::Stranger);
+    let hint = foreign_node.map(|(_, finding)| format!(". It may use another address: {}", finding.detail));
     let advice = format!("Check the host and its daemon, `ping {address}`, and that firewalls admit {ports}");
     let advice = advice + if kind == Kind::Silent { ". A paused virtual machine is silent too" } else { "" };
     Problem::new(kind, nodes, what, advice + &hint.unwrap_or_default())

@@ -25,8 +25,8 @@ const BURST_MESSAGES: usize = 256;
 /// The maximum size of a burst, in bytes. A burst of this size stays in the L1 cache while it is copied to each
 /// recipient.
 const BURST_BYTES: u32 = 16 * 1024;
-const _: () = assert!(BURST_BYTES >= record_size(LOAN_LEAST), "a burst is never empty");
-const _: () = assert!(burst::HEADER == record_size(0) && burst::stride(1) == record_size(1), "the layouts agree");
+const _: () = assert!(BURST_BYTES >= record_size(LOAN_LEAST), "a burst must fit at least one record");
+const _: () = assert!(burst::HEADER == record_size(0) && burst::stride(1) == record_size(1), "the layouts must agree");
 /// The capacity to which `scratch` shrinks after each batch of requests.
 const ARGUMENTS_KEPT: usize = 4096;
 

@@ -42,7 +42,7 @@ impl Outbox {
             self.blocks.back_mut().into_iter().for_each(Vec::shrink_to_fit);
             self.blocks.push_back(Vec::with_capacity(size));
         }
-        let block = self.blocks.back_mut().expect("a block was just ensured");
+        let block = self.blocks.back_mut().expect("the outbox must have a block");
         block.extend_from_slice(head);
         body.iter().for_each(|part| part.append_to(block));
         self.len += size;

@@ -121,7 +121,7 @@ impl Job for Burst {
             }
             (count, plain_bytes)
         });
-        debug_assert_eq!(sealed.datagrams.len(), self.bytes, "the key adds the overhead that it states");
+        debug_assert_eq!(sealed.datagrams.len(), self.bytes, "the key must add its stated overhead");
         sealed
     }
 }

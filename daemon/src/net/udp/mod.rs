@@ -173,8 +173,8 @@ impl Udp {
         let (mut first, mut last) = (Vec::new(), Vec::new());
         for peer in self.peers.list() {
             let Some(to) = peer.to else {
-                let for_it = runs.iter().filter(|(to, _)| to.0 == 0 || *to == peer.node).map(|(_, run)| run);
-                self.stats.lost(Errno::EHOSTUNREACH, count(for_it));
+                let for_peer = runs.iter().filter(|(to, _)| to.0 == 0 || *to == peer.node).map(|(_, run)| run);
+                self.stats.lost(Errno::EHOSTUNREACH, count(for_peer));
                 continue;
             };
             if single(peer.node) { &mut last } else { &mut first }.push((peer.node, to));
@@ -230,15 +230,15 @@ impl Udp {
         }
         let (unknown, known): (Vec<_>, Vec<_>) = outbox.drain().partition(is_unknown);
         known.into_iter().for_each(|(to, run)| outbox.push(to, run));
-        let places: Vec<Destination> = match &self.ports {
+        let targets: Vec<Destination> = match &self.ports {
             Some(Ports::Udp { to: group, .. }) => vec![*group],
             _ => self.peers.list().iter().filter(|peer| peer.node == NodeId(0)).filter_map(|peer| peer.to).collect(),
         };
         let list: Vec<&Run> = unknown.iter().map(|(_, run)| run).collect();
-        if places.is_empty() {
+        if targets.is_empty() {
             self.stats.lost(Errno::EHOSTUNREACH, count(list.iter().copied()));
         }
-        places.iter().for_each(|to| self.send_list(NodeId(0), to, &list));
+        targets.iter().for_each(|to| self.send_list(NodeId(0), to, &list));
     }
 
     /// Where unicast frames for `node` go. It may be a listed node, or a guest: an unlisted node that `identities` has

@@ -69,7 +69,7 @@ impl RingBuffer {
     /// Starts an event with `head`, whose first word is the size of the whole event. Returns false if the whole event
     /// does not fit.
     pub fn start(&mut self, head: &[u8]) -> Result<bool, Fault> {
-        let (size, rest) = head.split_first_chunk().expect("an event has a header");
+        let (size, rest) = head.split_first_chunk().expect("an event must have a header");
         let size = u32::from_ne_bytes(*size).next_multiple_of(ALIGN);
         if self.unread()? + size > self.capacity() {
             return Ok(false);

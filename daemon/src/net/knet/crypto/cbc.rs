@@ -26,7 +26,7 @@ impl<C: BlockCipherEncrypt<BlockSize = U16> + BlockCipherDecrypt + Send + Sync> 
 
     fn decrypt(&self, message: &[u8], plain: &mut [u8]) {
         let (input, output) = (Block::slice_as_chunks(message).0, Block::slice_as_chunks_mut(plain).0);
-        self.0.decrypt_blocks_b2b(&input[1..], output).expect("the output is one block shorter");
+        self.0.decrypt_blocks_b2b(&input[1..], output).expect("the output must be one block shorter");
         for (block, previous) in output.iter_mut().zip(input) {
             *block = xor(block, previous);
         }

@@ -13,7 +13,7 @@ pub struct Ctr<C>(pub Secret<C>);
 
 impl<C: BlockCipherEncrypt<BlockSize = U16>> Ctr<C> {
     fn apply(&self, iv: &[u8], bytes: &mut [u8]) {
-        let core = CtrCore::<&C, Ctr128BE>::inner_iv_slice_init(&*self.0, iv).expect("the IV is one block");
+        let core = CtrCore::<&C, Ctr128BE>::inner_iv_slice_init(&*self.0, iv).expect("the IV must be one block");
         StreamCipherCoreWrapper::from_core(core).apply_keystream(bytes);
     }
 }

@@ -146,7 +146,7 @@ impl Envelope {
     fn new(config: &CryptoConfig) -> Arc<Envelope> {
         Arc::new(Envelope {
             cipher: mode::new(config.cipher(), config.key()),
-            mac: mac::new(config.hash(), config.key()).expect("a CryptoConfig has a hash"),
+            mac: mac::new(config.hash(), config.key()).expect("a CryptoConfig must have a hash"),
             overhead: config.overhead(),
             config: config.clone(),
         })

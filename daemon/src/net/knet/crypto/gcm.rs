@@ -39,7 +39,7 @@ impl GcmKey {
 
     fn encrypt(&self, nonce: [u8; NONCE], associated: &[u8], packet: &mut [u8]) -> [u8; TAG] {
         let tag = self.0.seal_in_place_separate_tag(Nonce::assume_unique_for_key(nonce), Aad::from(associated), packet);
-        tag.expect("a packet is within the limit of GCM").as_ref().try_into().expect("a tag has 16 bytes")
+        tag.expect("a packet must fit GCM's limit").as_ref().try_into().expect("a tag must have 16 bytes")
     }
 }
 

@@ -28,7 +28,7 @@ pub trait Mode: Send + Sync {
 /// Builds the key schedule from the first 16, 24 or 32 bytes of `key`. Returns `None` for [`Cipher::None`].
 pub fn new(cipher: Cipher, key: &[u8]) -> Option<Box<dyn Mode>> {
     fn keyed<C: KeyInit + ZeroizeOnDrop>(key: &[u8]) -> Secret<C> {
-        Secret::new(C::new_from_slice(&key[..C::key_size()]).expect("the slice has the cipher's key size"))
+        Secret::new(C::new_from_slice(&key[..C::key_size()]).expect("the slice must have the cipher's key size"))
     }
     Some(match cipher {
         Cipher::None => return None,
