@@ -47,15 +47,16 @@ impl State {
                 return Err(Failure::new(format!("Could not get the local node id, the error is: {}", error.code())))
             }
         };
-        let no_list = |error: Status| Failure::new(format!("Could not get nodelist from cmap. error {}", error.code()));
-        let listed = maps.all("nodelist.node.").map_err(no_list)?;
+        let nodelist_error =
+            |error: Status| Failure::new(format!("Could not get nodelist from cmap. error {}", error.code()));
+        let listed = maps.all("nodelist.node.").map_err(nodelist_error)?;
         let is_id = |key: &str| key.strip_prefix("nodelist.node.").is_some_and(|rest| rest.ends_with(".nodeid"));
         let ids = listed.iter().filter(|(key, _)| is_id(key)).filter_map(|(_, value)| value.as_u64());
         let mut ids: Vec<u32> = ids.filter_map(|id| u32::try_from(id).ok()).collect();
         if ids.is_empty() {
             // Without a nodelist, the nodes are the past and present members.
             let id = |key: &str| key.strip_prefix("runtime.members.")?.strip_suffix(".status")?.parse::<u32>().ok();
-            let members = maps.all("runtime.members.").map_err(no_list)?;
+            let members = maps.all("runtime.members.").map_err(nodelist_error)?;
             ids.extend(members.iter().filter_map(|(key, _)| id(key)).filter(|id| *id != own));
             ids.push(own);
         }

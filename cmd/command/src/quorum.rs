@@ -78,8 +78,8 @@ impl Cluster {
         let maps = Maps::config().map_err(failed("Cannot initialize CMAP service"))?;
         let quorum = Session::open(Service::Quorum).map_err(failed("Cannot initialize QUORUM service"))?;
         let cfg = Session::open(Service::Cfg).map_err(failed("Cannot initialise CFG service"))?;
-        let there = quorum.ask(quorum::Request::Model { model: 0 });
-        let has_provider = matches!(there, Ok(Some(ControlAnswer::Quorum(quorum::Answer::Provider { there: true }))));
+        let probed = quorum.ask(quorum::Request::Model { model: 0 });
+        let has_provider = matches!(probed, Ok(Some(ControlAnswer::Quorum(quorum::Answer::Provider { there: true }))));
         let provider = maps.text("quorum.provider").ok().flatten().unwrap_or_default();
         let (mut votes, mut own) = (None, 0);
         if has_provider {
@@ -123,8 +123,8 @@ impl Cluster {
 
     /// The votequorum information for a node; `None` if votequorum is not in use.
     pub fn info(&self, node: u32) -> Option<Result<votequorum::Info, Status>> {
-        let asked = self.votes.as_ref()?.ask(votequorum::Request::Info { node: NodeId(node) });
-        Some(asked.and_then(|answer| match answer {
+        let info_reply = self.votes.as_ref()?.ask(votequorum::Request::Info { node: NodeId(node) });
+        Some(info_reply.and_then(|answer| match answer {
             Some(ControlAnswer::Votequorum(votequorum::Answer::Info { info })) => Ok(info),
             _ => Err(Status::Library),
         }))

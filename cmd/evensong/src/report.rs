@@ -22,8 +22,8 @@ pub enum Colours {
 impl Colours {
     /// Uses colours if standard output is a terminal, unless `NO_COLOR` is set to a non-empty value.
     pub fn of_output() -> Colours {
-        let unwanted = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-        if std::io::stdout().is_terminal() && !unwanted {
+        let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+        if std::io::stdout().is_terminal() && !no_color {
             Colours::Yes
         } else {
             Colours::No

@@ -138,7 +138,7 @@ fn without_nul(name: &str) -> &str {
 pub fn folded(text: &str, width: usize) -> std::vec::IntoIter<String> {
     let mut lines = vec![String::new()];
     for word in text.split(' ') {
-        let last = lines.last_mut().expect("there is always one");
+        let last = lines.last_mut().expect("there must be at least one line");
         if last.is_empty() {
             last.push_str(word);
         } else if last.chars().count() + 1 + word.chars().count() <= width {
@@ -228,11 +228,11 @@ pub fn summary(snapshot: &Snapshot) -> Vec<(&'static str, String)> {
         let sentinel = if ring.sentinel == Some(true) { "sentinel running" } else { "NO sentinel" };
         lines.push(("Failover", format!("failure timeout {ms} ms, {sentinel}")));
     }
-    let charged = snapshot.nodes.iter().filter(|node| node.stalls > 0);
-    let charges: Vec<String> =
-        charged.map(|node| format!("{} by {} ({} ms)", node.stalls, node.title(), node.stalled_ms)).collect();
-    if !charges.is_empty() {
-        lines.push(("Stalls", charges.join(", ")));
+    let stalled_nodes = snapshot.nodes.iter().filter(|node| node.stalls > 0);
+    let stall_counts: Vec<String> =
+        stalled_nodes.map(|node| format!("{} by {} ({} ms)", node.stalls, node.title(), node.stalled_ms)).collect();
+    if !stall_counts.is_empty() {
+        lines.push(("Stalls", stall_counts.join(", ")));
     }
     if ring.transport == "knet" {
         let crypto = match (&ring.cipher, &ring.hash) {

@@ -36,7 +36,7 @@ pub struct Watch {
     /// The id (`mark`) of the tracker on each link's `connected` key.
     links: BTreeMap<String, u64>,
     /// The highest tracker id so far. Ids 1 to 3 belong to the prefix trackers that `begin` adds.
-    last_mark: u64,
+    last_tracker: u64,
     local: Option<Local>,
 }
 
@@ -59,8 +59,8 @@ impl Watch {
         quorum
             .ask(quorum::Request::TrackStart { flags: CHANGES })
             .map_err(|error| Failure::new(format!("Could not start tracking: {}", code_name(error))))?;
-        let (links, last_mark, local, quorate) = (BTreeMap::new(), 3, None, false);
-        let mut watch = Watch { config, statistics, quorum, signals, names, quorate, links, last_mark, local };
+        let (links, last_tracker, local, quorate) = (BTreeMap::new(), 3, None, false);
+        let mut watch = Watch { config, statistics, quorum, signals, names, quorate, links, last_tracker, local };
         let no_links =
             |error: Status| Failure::new(format!("Failed to initialize knet stats iterator. Error {}", error.code()));
         for (key, _) in watch.statistics.all("stats.knet.").map_err(no_links)? {
@@ -161,9 +161,9 @@ impl Watch {
     /// counters that change constantly.
     fn follow_link(&mut self, key: &str) -> Result<(), Failure> {
         if event::link(key).is_some() && !self.links.contains_key(key) {
-            self.last_mark += 1;
-            track(&self.statistics, key, MODIFY, self.last_mark)?;
-            self.links.insert(key.to_owned(), self.last_mark);
+            self.last_tracker += 1;
+            track(&self.statistics, key, MODIFY, self.last_tracker)?;
+            self.links.insert(key.to_owned(), self.last_tracker);
         }
         Ok(())
     }

@@ -84,8 +84,8 @@ enum Order {
 
 /// Parses a number in an inclusive range. The callers limit votes to `i32::MAX`, because corosync stores them in an
 /// `int`.
-fn number(text: &str, least: u32, most: u32, complaint: &str) -> Result<u32, String> {
-    text.parse().ok().filter(|number| (least..=most).contains(number)).ok_or_else(|| complaint.to_owned())
+fn number(text: &str, least: u32, most: u32, error_text: &str) -> Result<u32, String> {
+    text.parse().ok().filter(|number| (least..=most).contains(number)).ok_or_else(|| error_text.to_owned())
 }
 
 fn votes(text: &str) -> Result<u32, String> {

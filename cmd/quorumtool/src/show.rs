@@ -145,12 +145,12 @@ fn name(cluster: &Cluster, node: u32, style: Style) -> String {
         complain(&format!("Unable to get node address for nodeid {node}: {}", code_name(error)));
         Vec::new()
     });
-    let called = |address: &std::net::IpAddr| match style.addresses {
+    let address_text = |address: &std::net::IpAddr| match style.addresses {
         true => address.to_string(),
         false => dns_lookup::lookup_addr(address).unwrap_or_else(|_| address.to_string()),
     };
-    let most = if style.all { addresses.len() } else { 1 };
-    let rest = addresses.iter().take(most).skip(usize::from(configured.is_some())).map(called);
+    let max_addresses = if style.all { addresses.len() } else { 1 };
+    let rest = addresses.iter().take(max_addresses).skip(usize::from(configured.is_some())).map(address_text);
     configured.map(str::to_owned).into_iter().chain(rest).collect::<Vec<_>>().join(", ")
 }
 

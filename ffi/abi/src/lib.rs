@@ -41,7 +41,10 @@ pub fn link(soname: &str, list: &str) {
 pub fn link_listed() {
     let package = std::env::var("CARGO_PKG_NAME").unwrap_or_default();
     let manifest = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
-    let root = manifest.ancestors().find(|directory| directory.join(TABLE).exists()).expect("a source tree");
+    let root = manifest
+        .ancestors()
+        .find(|directory| directory.join(TABLE).exists())
+        .expect("the crate must be in the source tree");
     println!("cargo::rerun-if-changed={}", root.join(TABLE).display());
     let table = std::fs::read_to_string(root.join(TABLE)).unwrap_or_else(|error| panic!("{TABLE}: {error}"));
     let row = table.lines().map(|row| row.split('\t').collect::<Vec<_>>()).find(|row| row[0] == package);

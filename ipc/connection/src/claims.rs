@@ -60,7 +60,7 @@ impl Claims {
         if self.queue.len() != 1 {
             return None;
         }
-        debug_assert_eq!(id.0, self.first, "an id exists only while its claim does");
+        debug_assert_eq!(id.0, self.first, "the id must belong to an outstanding claim");
         let claim = self.queue.front_mut().filter(|claim| claim.block.is_none())?;
         let (end, result) = next()?;
         self.freed = std::mem::replace(&mut claim.end, end);

@@ -219,7 +219,7 @@ impl<'a> Writer<'a> {
 
     /// Appends the length of a list as 32 bits. Panics on overflow, which no list that fits into a message can cause.
     pub fn count(&mut self, len: usize) {
-        self.u32(u32::try_from(len).expect("lists of messages are bounded"));
+        self.u32(u32::try_from(len).expect("a list length must fit in 32 bits"));
     }
 }
 

@@ -83,7 +83,7 @@ pub fn encode(reply: &Reply, request: u32, out: &mut Vec<u8>) {
             }
         }
     }
-    let len = u32::try_from(out.len() - start - REPLY_HEADER).expect("replies are bounded");
+    let len = u32::try_from(out.len() - start - REPLY_HEADER).expect("a reply length must fit in 32 bits");
     out[start + 8..start + 12].copy_from_slice(&len.to_ne_bytes());
 }
 
@@ -147,8 +147,8 @@ pub fn decode_evs_membership(body: &[u8]) -> Result<(NodeId, Vec<NodeId>), Decod
 pub fn decode_evs_addresses(body: &[u8]) -> Result<Vec<(NodeId, IpAddr)>, DecodeError> {
     let mut reader = Reader::new(body, Order::NATIVE);
     let count = fields::read_count(&mut reader, NODES_MAX, "number of addresses")?;
-    let one = |reader: &mut Reader<'_>| Ok((NodeId::read(reader, "node id")?, IpAddr::read(reader, "address")?));
-    let addresses = (0..count).map(|_| one(&mut reader)).collect::<Result<_, _>>()?;
+    let read_entry = |reader: &mut Reader<'_>| Ok((NodeId::read(reader, "node id")?, IpAddr::read(reader, "address")?));
+    let addresses = (0..count).map(|_| read_entry(&mut reader)).collect::<Result<_, _>>()?;
     reader.finish("addresses")?;
     Ok(addresses)
 }

@@ -18,7 +18,7 @@ impl<'a> Body<'a> {
     /// Bytes of an ordinary slice; panics at 4 GiB or more.
     #[inline]
     pub fn of_slice(bytes: &'a [u8]) -> Body<'a> {
-        let len = u32::try_from(bytes.len()).expect("a body is shorter than 4 GiB");
+        let len = u32::try_from(bytes.len()).expect("a body must be shorter than 4 GiB");
         Body { start: NonNull::from(bytes).cast(), len, memory: PhantomData }
     }
 
@@ -57,7 +57,7 @@ impl<'a> Body<'a> {
     /// Splits off the first `len` bytes; panics if the body is shorter.
     #[inline]
     pub fn split_to(&mut self, len: u32) -> Body<'a> {
-        assert!(len <= self.len, "split beyond the end");
+        assert!(len <= self.len, "the split point must be within the body");
         let first = Body { len, ..*self };
         // SAFETY: `start + len` is inside the range, or at its end.
         self.start = unsafe { self.start.add(len as usize) };
@@ -67,7 +67,7 @@ impl<'a> Body<'a> {
 
     /// Copies the bytes into a slice of the same length.
     pub fn copy_to(self, into: &mut [u8]) {
-        assert!(into.len() == self.len as usize, "lengths differ");
+        assert!(into.len() == self.len as usize, "the destination must have the length of the body");
         // SAFETY: both ranges have this length.
         unsafe { copy(self.start.as_ptr(), into.as_mut_ptr(), into.len()) }
     }

@@ -16,7 +16,7 @@ pub struct Control<'a>(pub &'a Memory);
 impl<'a> Control<'a> {
     /// One word of the bitmap of allocated zero-copy units.
     pub(crate) fn zero_copy_bitmap(self, word: u32) -> &'a AtomicU32 {
-        assert!(word < LOAN_SMALL_WORDS + LOAN_LARGE_WORDS, "outside the bitmap");
+        assert!(word < LOAN_SMALL_WORDS + LOAN_LARGE_WORDS, "the word must be within the bitmap");
         self.0.word(offset::LOANS_USED + word as usize * size_of::<u32>())
     }
 }

@@ -84,7 +84,7 @@ fn is_valid(layout: &Welcome) -> bool {
 impl Memory {
     /// Creates and maps new memory with this layout; the descriptor is for the client.
     pub fn create(layout: Welcome) -> io::Result<(Memory, OwnedFd)> {
-        let name = CString::new("evensong").expect("no NUL in it");
+        let name = CString::new("evensong").expect("the name must not contain NUL");
         let fd = memfd_create(&name, MemFdCreateFlag::MFD_CLOEXEC | MemFdCreateFlag::MFD_ALLOW_SEALING)?;
         let file = File::from(fd);
         file.set_len(layout.size.into())?;
@@ -182,7 +182,7 @@ impl Memory {
     /// A word of the control page; `at` is one of [`evensong_proto::offset`].
     #[inline]
     pub(crate) fn word(&self, at: usize) -> &AtomicU32 {
-        assert!(at < CONTROL_SIZE as usize && at.is_multiple_of(4), "not a control word");
+        assert!(at < CONTROL_SIZE as usize && at.is_multiple_of(4), "the offset must address a control word");
         // SAFETY: `map` checked that the mapping has a control page. The word is aligned, and no `Area` covers it.
         unsafe { self.base.add(at).cast::<AtomicU32>().as_ref() }
     }
@@ -191,8 +191,8 @@ impl Memory {
     #[inline]
     pub fn pointer(&self, area: Area, at: u32, len: u32) -> NonNull<u8> {
         let end = u64::from(at) + u64::from(len);
-        assert!(end <= u64::from(area.size), "outside the area");
-        assert!(u64::from(area.offset) + end <= self.size as u64, "outside the mapping");
+        assert!(end <= u64::from(area.size), "the range must be within the area");
+        assert!(u64::from(area.offset) + end <= self.size as u64, "the range must be within the mapping");
         let start = area.offset as usize + at as usize;
         // SAFETY: inside the mapping, checked above.
         unsafe { self.base.add(start) }
@@ -201,7 +201,7 @@ impl Memory {
     /// Copies bytes out of an area; panics when they are not all inside.
     #[inline]
     pub fn read(&self, area: Area, at: u32, into: &mut [u8]) {
-        let from = self.pointer(area, at, u32::try_from(into.len()).expect("outside the area"));
+        let from = self.pointer(area, at, u32::try_from(into.len()).expect("the range must be within the area"));
         // SAFETY: `pointer` checked the range. A concurrent write by the peer can only change the copied bytes.
         unsafe { std::ptr::copy(from.as_ptr(), into.as_mut_ptr(), into.len()) };
         // Callers validate the copy, so the compiler must not replace a later read of the copy with a second read of
@@ -211,7 +211,7 @@ impl Memory {
 
     /// Copies bytes into an area; panics when they are not all inside.
     pub fn write(&self, area: Area, at: u32, from: &[u8]) {
-        let into = self.pointer(area, at, u32::try_from(from.len()).expect("outside the area"));
+        let into = self.pointer(area, at, u32::try_from(from.len()).expect("the range must be within the area"));
         // SAFETY: `pointer` checked the range.
         unsafe { copy(from.as_ptr(), into.as_ptr(), from.len()) }
     }
@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    #[should_panic = "not a control word"]
+    #[should_panic = "the offset must address a control word"]
     fn the_offset_of_a_word_does_not_wrap() {
         let (memory, _fd) = Memory::create(Welcome::accept(4096)).expect("shared memory");
         memory.word(usize::MAX - 3);

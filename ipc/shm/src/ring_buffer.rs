@@ -30,7 +30,7 @@ pub struct Record {
     pub end: u32,
 }
 
-fn is_position(at: u32, area: Area) -> bool {
+fn is_valid_position(at: u32, area: Area) -> bool {
     at <= area.size() && at.is_multiple_of(RECORD_HEADER)
 }
 
@@ -80,7 +80,7 @@ impl BodyWriter<'_> {
     /// `len` bytes at `from` are readable.
     #[inline(always)]
     unsafe fn append(&mut self, from: *const u8, len: usize) {
-        assert!(len <= self.left, "parts longer than the record");
+        assert!(len <= self.left, "the parts must fit in the record");
         // SAFETY: this function's contract, and `left` bytes at `next` are reserved.
         unsafe {
             copy(from, self.next.as_ptr(), len);
@@ -123,7 +123,7 @@ impl Producer {
         if tail == self.tail {
             return Ok(());
         }
-        if !is_position(tail, self.area) {
+        if !is_valid_position(tail, self.area) {
             return Err(Corrupt);
         }
         self.tail = tail;
@@ -154,7 +154,7 @@ impl Producer {
 
     fn refresh(&mut self, head: &AtomicU32) -> Result<(), Corrupt> {
         let now = head.load(Ordering::Acquire);
-        if !is_position(now, self.area) {
+        if !is_valid_position(now, self.area) {
             return Err(Corrupt);
         }
         self.head = now;
@@ -240,7 +240,7 @@ impl Producer {
         };
         let mut body = BodyWriter { next, left: header.len as usize, record: PhantomData };
         fill(&mut body);
-        assert!(body.left == 0, "parts shorter than the record");
+        assert!(body.left == 0, "the parts must fill the record");
         self.tail += need;
         Ok(true)
     }
@@ -260,7 +260,7 @@ impl Producer {
         unsafe { copy(records.as_ptr(), target.as_ptr(), records.len() as usize) };
         let mut at = 0;
         for header in headers {
-            assert!(record_size(header.len) <= records.len() - at, "headers longer than the records");
+            assert!(record_size(header.len) <= records.len() - at, "header lengths must fit in the records");
             // SAFETY: the record lies inside the reserved range, and a byte array needs no alignment.
             unsafe { target.add(at as usize).cast().write(header.to_bytes()) };
             at += record_size(header.len);
@@ -274,7 +274,7 @@ impl Producer {
                 }
             }
         }
-        assert!(at == records.len(), "headers shorter than the records");
+        assert!(at == records.len(), "header lengths must cover all the records");
         self.tail += at;
         Ok(true)
     }
@@ -326,7 +326,7 @@ impl Consumer {
     /// Adopts the position that another process has published. After a fork, parent and child share this end.
     #[inline]
     pub fn follow(&mut self, head: u32) -> Result<(), Corrupt> {
-        if !is_position(head, self.area) {
+        if !is_valid_position(head, self.area) {
             return Err(Corrupt);
         }
         // The next `peek` reloads the producer's position.
@@ -354,16 +354,16 @@ impl Consumer {
         if self.is_empty(tail) {
             return Ok(None);
         }
-        if !is_position(self.tail, self.area) {
+        if !is_valid_position(self.tail, self.area) {
             return Err(Corrupt);
         }
-        let mut header = self.header_here(memory)?;
+        let mut header = self.header_at_head(memory)?;
         if header.kind == KIND_JUMP {
             if self.tail >= self.head || self.tail == 0 {
                 return Err(Corrupt);
             }
             self.head = 0;
-            header = self.header_here(memory)?;
+            header = self.header_at_head(memory)?;
         }
         let limit = if self.tail > self.head { self.tail } else { self.area.size() };
         let end = u64::from(self.head) + u64::from(RECORD_HEADER) + u64::from(header.len);
@@ -380,7 +380,7 @@ impl Consumer {
         let limit = if self.tail >= self.head { self.tail.min(self.area.size()) } else { self.area.size() };
         let space = limit.checked_sub(self.head + RECORD_HEADER)? / RECORD_HEADER * RECORD_HEADER;
         let header = RecordHeader::from_bytes(&memory.read_header(self.area, self.head));
-        if header.kind == KIND_JUMP || header.len > space || !is_position(self.tail, self.area) {
+        if header.kind == KIND_JUMP || header.len > space || !is_valid_position(self.tail, self.area) {
             return None;
         }
         let size = record_size(header.len);
@@ -394,7 +394,7 @@ impl Consumer {
     }
 
     #[inline]
-    fn header_here(&self, memory: &Memory) -> Result<RecordHeader, Corrupt> {
+    fn header_at_head(&self, memory: &Memory) -> Result<RecordHeader, Corrupt> {
         if self.head + RECORD_HEADER > self.area.size() {
             return Err(Corrupt);
         }

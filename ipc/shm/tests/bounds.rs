@@ -37,7 +37,7 @@ fn a_length_that_would_wrap_does_not_fit() {
 }
 
 #[test]
-#[should_panic = "headers longer than the records"]
+#[should_panic = "header lengths must fit in the records"]
 fn a_length_that_would_wrap_is_rejected_in_a_burst() {
     let memory = memory();
     let (headers, records) = ([header(u32::MAX - 16)].into_iter(), Body::of_slice(&[0; 32]));
@@ -45,7 +45,7 @@ fn a_length_that_would_wrap_is_rejected_in_a_burst() {
 }
 
 #[test]
-#[should_panic = "parts longer than the record"]
+#[should_panic = "the parts must fit in the record"]
 fn parts_cannot_exceed_their_record() {
     let _ = push(&memory(), 16, Body::of_slice(&[0; 17]));
 }
@@ -62,13 +62,13 @@ fn a_record_may_be_copied_from_its_own_place() {
 }
 
 #[test]
-#[should_panic = "outside the area"]
+#[should_panic = "the range must be within the area"]
 fn a_body_cannot_cover_the_control_page() {
     Body::of_memory(&memory(), CONTROL_SIZE - 1, 1);
 }
 
 #[test]
-#[should_panic = "outside the mapping"]
+#[should_panic = "the range must be within the mapping"]
 fn an_area_of_a_larger_mapping_is_rejected() {
     let (larger, _fd) = Memory::create(Welcome::accept(4 * SIZE)).expect("shared memory");
     memory().write(larger.replies(), 0, b"x");
@@ -112,14 +112,14 @@ mod slices_above_4_gib {
     }
 
     #[test]
-    #[should_panic = "outside the area"]
+    #[should_panic = "the range must be within the area"]
     fn are_not_read() {
         let memory = memory();
         memory.read(memory.events(), 0, slice());
     }
 
     #[test]
-    #[should_panic = "outside the area"]
+    #[should_panic = "the range must be within the area"]
     fn are_not_written() {
         let memory = memory();
         memory.write(memory.events(), 0, slice());

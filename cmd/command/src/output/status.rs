@@ -293,8 +293,11 @@ impl Node {
 
     /// The node's name, or else its first address or its id.
     pub fn title(&self) -> String {
-        let called = [self.name.as_str()].into_iter().chain(self.addresses.iter().map(String::as_str));
-        called.into_iter().find(|name| !name.is_empty()).map_or_else(|| format!("node {}", self.node), str::to_owned)
+        let identifiers = [self.name.as_str()].into_iter().chain(self.addresses.iter().map(String::as_str));
+        identifiers
+            .into_iter()
+            .find(|name| !name.is_empty())
+            .map_or_else(|| format!("node {}", self.node), str::to_owned)
     }
 
     /// Whether its first address is an IPv6 address. A host name does not count as one.
@@ -351,8 +354,10 @@ impl Snapshot {
             client.events_per_second = rate(client.events, events);
         }
         self.clients.sort_by(|one, other| {
-            let busy = |client: &Client| client.requests_per_second + client.events_per_second;
-            busy(other).total_cmp(&busy(one)).then_with(|| (&one.program, one.pid).cmp(&(&other.program, other.pid)))
+            let activity = |client: &Client| client.requests_per_second + client.events_per_second;
+            activity(other)
+                .total_cmp(&activity(one))
+                .then_with(|| (&one.program, one.pid).cmp(&(&other.program, other.pid)))
         });
     }
 }

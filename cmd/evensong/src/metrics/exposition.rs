@@ -52,7 +52,7 @@ fn encode(up: bool, fill: impl FnOnce(&Samples)) -> String {
     let out = Samples::default();
     out.flag("up", "Whether the daemon responded.", up);
     fill(&out);
-    TextEncoder::new().encode_to_string(&out.registry.gather()).expect("gathered families have a name and samples")
+    TextEncoder::new().encode_to_string(&out.registry.gather()).expect("metric families must have a name and samples")
 }
 
 fn cluster(out: &Samples, status: &Snapshot, stats: &Keys) {
@@ -196,14 +196,14 @@ impl Samples {
 
     fn gauge(&self, name: &str, help: &str, value: impl Into<Option<f64>>) {
         let Some(value) = value.into() else { return };
-        let gauge = Gauge::with_opts(self.options(name, help)).expect("names are valid constants");
+        let gauge = Gauge::with_opts(self.options(name, help)).expect("metric names must be valid");
         gauge.set(value);
         self.add(gauge);
     }
 
     fn counter(&self, name: &str, help: &str, value: impl Into<Option<u64>>) {
         let Some(value) = value.into() else { return };
-        let counter = Counter::with_opts(self.options(name, help)).expect("names are valid constants");
+        let counter = Counter::with_opts(self.options(name, help)).expect("metric names must be valid");
         counter.inc_by(value as f64);
         self.add(counter);
     }

@@ -274,11 +274,11 @@ impl<'a> Cluster<'a> {
     }
 
     /// Repeats an attempt on a node's daemon until it succeeds. Fails if the sandbox is interrupted, the daemon exits,
-    /// or `TIMEOUT` has passed since `start`. `complaint` is the error text for the last case.
+    /// or `TIMEOUT` has passed since `start`. `timeout_text` is the error text for the last case.
     fn poll(
         &mut self,
         node: u32,
-        complaint: &str,
+        timeout_text: &str,
         start: Instant,
         mut attempt: impl FnMut(&Daemon) -> Option<()>,
     ) -> Result<(), String> {
@@ -289,7 +289,7 @@ impl<'a> Cluster<'a> {
             } else if self.process(node).is_err() {
                 return Err(self.failure(node, "has exited"));
             } else if start.elapsed() > TIMEOUT {
-                return Err(self.failure(node, &format!("{complaint} after {} s", TIMEOUT.as_secs())));
+                return Err(self.failure(node, &format!("{timeout_text} after {} s", TIMEOUT.as_secs())));
             }
             std::thread::sleep(POLL);
         }

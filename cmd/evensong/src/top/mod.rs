@@ -40,17 +40,17 @@ pub fn run(interval: Duration) -> Result<(), Failure> {
     // Connect before switching screens, so that a missing daemon gives the same error as in the other subcommands.
     let mut source = Source::open()?;
     let first = source.status()?;
-    let broken = |error: std::io::Error| Failure::new(format!("Terminal error: {error}"));
+    let terminal_error = |error: std::io::Error| Failure::new(format!("Terminal error: {error}"));
     let ended = Arc::new(AtomicBool::new(false));
     for signal in EXIT_SIGNALS {
-        signal_hook::flag::register(signal, ended.clone()).map_err(broken)?;
+        signal_hook::flag::register(signal, ended.clone()).map_err(terminal_error)?;
     }
     let (intervals, new_intervals) = mpsc::channel();
     let (sender, updates) = mpsc::channel();
     std::thread::spawn(move || query_loop(source, interval, &new_intervals, &sender));
     // `try_init` also installs a panic hook that restores the terminal.
-    let shown = ratatui::try_init().map_err(broken).and_then(|mut terminal| {
-        show(&mut terminal, Screen::new(first, interval), &updates, &intervals, &ended).map_err(broken)
+    let shown = ratatui::try_init().map_err(terminal_error).and_then(|mut terminal| {
+        show(&mut terminal, Screen::new(first, interval), &updates, &intervals, &ended).map_err(terminal_error)
     });
     ratatui::restore();
     shown

@@ -247,12 +247,12 @@ impl Screen {
 
     /// The reason why the snapshot on the screen may be out of date, if there is one.
     fn stale_reason(&self) -> Option<String> {
-        let silent = self.updated.elapsed();
+        let since_update = self.updated.elapsed();
         match &self.error {
             // Show the second line of the error if there is one, because it gives the cause.
             Some(why) => why.lines().take(2).last().map(str::to_owned),
-            None if silent > self.interval + RESPONSE_TIMEOUT => {
-                Some(format!("The daemon has not responded for {} s: it is stopped or hung", silent.as_secs()))
+            None if since_update > self.interval + RESPONSE_TIMEOUT => {
+                Some(format!("The daemon has not responded for {} s: it is stopped or hung", since_update.as_secs()))
             }
             None => None,
         }

@@ -33,12 +33,12 @@ pub unsafe fn ring_status(
         if style == StatusFormat::Rings {
             links = rings(&links);
         }
-        let made_names = text::list(links.iter().map(|link| link.name.as_str())).ok_or(Status::NoMemory)?;
-        let made_status = text::list(links.iter().map(|link| link.status.as_str())).ok_or(Status::NoMemory)?;
+        let name_list = text::list(links.iter().map(|link| link.name.as_str())).ok_or(Status::NoMemory)?;
+        let status_list = text::list(links.iter().map(|link| link.status.as_str())).ok_or(Status::NoMemory)?;
         // SAFETY: checked for NULL above, and otherwise writable.
         unsafe {
-            names.write(made_names.hand_over());
-            status.write(made_status.hand_over());
+            names.write(name_list.hand_over());
+            status.write(status_list.hand_over());
             count.write(links.len() as c_uint);
         }
         Ok(())

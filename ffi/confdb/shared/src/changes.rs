@@ -223,9 +223,9 @@ pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), Status> {
             },
             _ => Request::TrackAdd { key: prefix.clone(), events: ADD | MODIFY | DELETE | PREFIX, mark },
         })?;
-        let is_of_connections = map == STATS && prefix.starts_with(connections::STATS_PREFIX);
-        let open = if is_of_connections { store::connections(&instance, prefix.clone())? } else { Vec::new() };
-        let existing = if is_of_connections { Vec::new() } else { store::keys_of(&instance, map, prefix)? };
+        let tracks_connections = map == STATS && prefix.starts_with(connections::STATS_PREFIX);
+        let open = if tracks_connections { store::connections(&instance, prefix.clone())? } else { Vec::new() };
+        let existing = if tracks_connections { Vec::new() } else { store::keys_of(&instance, map, prefix)? };
         let mut trackers = instance.connection.lock(&instance.state.trackers).ok_or(Status::TryAgain)?;
         if let Some(Tracker::Object(tracked)) = trackers.get_mut(&mark) {
             tracked.keys.extend(existing);

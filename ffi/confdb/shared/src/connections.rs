@@ -147,8 +147,8 @@ impl Connection {
 /// Converts a statistics counter to the key name and type that it had in corosync 1. Returns `None` if corosync 1
 /// had no such key.
 pub fn legacy_counter(counter: &str, value: &Value) -> Option<(&'static str, Value)> {
-    let is_it = |source: &Source| matches!(source, Source::Counter(name) if *name == counter);
-    let (key, _) = KEYS.iter().find(|(_, source)| is_it(source))?;
+    let matches_counter = |source: &Source| matches!(source, Source::Counter(name) if *name == counter);
+    let (key, _) = KEYS.iter().find(|(_, source)| matches_counter(source))?;
     Some((key, legacy_value(key, value)))
 }
 

@@ -285,9 +285,9 @@ fn end_walk(handle: confdb_handle_t, object: hdb_handle_t, which: Which) -> Resu
 /// Gets the handle's context pointer.
 #[no_mangle]
 pub unsafe extern "C" fn confdb_context_get(handle: confdb_handle_t, context: *mut *const c_void) -> cs_error_t {
-    let kept = || Ok(Instance::<Confdb>::get(handle)?.context.load(Ordering::Relaxed).cast_const());
+    let stored_context = || Ok(Instance::<Confdb>::get(handle)?.context.load(Ordering::Relaxed).cast_const());
     // SAFETY: the output pointer is checked for NULL, and is otherwise writable.
-    status(|| unsafe { output(context, kept) })
+    status(|| unsafe { output(context, stored_context) })
 }
 
 /// Sets the handle's context pointer. The library never dereferences it.

@@ -145,8 +145,8 @@ impl Supervisor {
                 return end;
             }
             let lost = quorum_changed && !quorate() && self.started;
-            let late = self.started && !interval.is_zero() && self.last_heartbeat.elapsed() >= interval;
-            if lost || late {
+            let is_overdue = self.started && !interval.is_zero() && self.last_heartbeat.elapsed() >= interval;
+            if lost || is_overdue {
                 self.last_heartbeat = Instant::now();
                 if self.escalate() {
                     return End::Failed;
