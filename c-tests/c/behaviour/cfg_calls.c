@@ -10,7 +10,7 @@
 static void on_shutdown(corosync_cfg_handle_t handle, corosync_cfg_shutdown_flags_t flags)
 {
 	(void)handle;
-	printf("  shutdown asked, flags %d\n", (int)flags);
+	printf("  shutdown requested, flags %d\n", (int)flags);
 }
 
 static void show_status(corosync_cfg_handle_t handle, unsigned int node)
@@ -87,7 +87,7 @@ int main(void)
 	SHOW(corosync_cfg_initialize(&other, &callbacks));
 	printf("handles differ: %d\n", handle != other && handle != 0);
 	SHOW(corosync_cfg_fd_get(handle, &fd));
-	printf("fd is good: %d\n", fd > 2);
+	printf("fd is valid: %d\n", fd > 2);
 	SHOW(corosync_cfg_local_get(handle, &node));
 	printf("node %u\n", node);
 	show_status(handle, 1);

@@ -12,7 +12,7 @@ static int answer_to_give = -1, asked;
 static void on_shutdown(corosync_cfg_handle_t of, corosync_cfg_shutdown_flags_t flags)
 {
 	asked++;
-	printf("  shutdown asked, flags %d\n", (int)flags);
+	printf("  shutdown requested, flags %d\n", (int)flags);
 	if (answer_to_give >= 0)
 		SAY("  reply", corosync_cfg_replyto_shutdown(of, (corosync_cfg_shutdown_reply_flags_t)answer_to_give));
 }
@@ -76,7 +76,7 @@ static void start_command(int index, const char *command)
 	int len = snprintf(line, sizeof(line), "%s\n", command);
 
 	if (write(children[index].commands, line, (size_t)len) != len)
-		printf("p%d does not listen\n", index);
+		printf("cannot send a command to p%d\n", index);
 }
 
 static void await_command(int index)

@@ -64,7 +64,7 @@ static uint64_t number(const char *key)
 	uint64_t value = 0;
 
 	if (cmap_get_uint64(map, key, &value) != CS_OK)
-		printf("no number: %s\n", normalized(key));
+		printf("not a number: %s\n", normalized(key));
 	return value;
 }
 
@@ -138,7 +138,7 @@ static void tracking(void)
 	cmap_finalize(other);
 	while (deleted < 13 && map_readable(map, TIMEOUT_MS))
 		cmap_dispatch(map, CS_DISPATCH_ONE);
-	printf("%d came, %d went, %d others\n", added, deleted, modified);
+	printf("%d added, %d deleted, %d others\n", added, deleted, modified);
 	SHOW(cmap_track_delete(map, one));
 
 	/* The daemon polls tracked statistics periodically, so this notification is delayed. */

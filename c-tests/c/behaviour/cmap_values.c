@@ -77,7 +77,7 @@ static void lengths(void)
 	for (len = 6; len <= 8; len++) {
 		size_t room = len;
 		memset(buffer, 'x', sizeof(buffer));
-		SAY("room for 6, 7, 8", cmap_get(map, "tests.text", buffer, &room, NULL));
+		SAY("buffer of 6, 7, 8 bytes", cmap_get(map, "tests.text", buffer, &room, NULL));
 		printf("%zu %.8s\n", room, buffer);
 	}
 	len = 0;

@@ -11,7 +11,7 @@ struct object {
 
 static void gone(void *instance)
 {
-	printf("  object %d is gone\n", ((struct object *)instance)->number);
+	printf("  object %d destroyed\n", ((struct object *)instance)->number);
 }
 
 DECLARE_HDB_DATABASE(objects, gone)
@@ -28,7 +28,7 @@ static hdb_handle_t create_object(int number)
 	STEP(hdb_handle_get(&objects, handle, &instance));
 	((struct object *)instance)->number = number;
 	STEP(hdb_handle_put(&objects, handle));
-	printf("  object %d, place %u\n", number, hdb_base_convert(handle));
+	printf("  object %d, index %u\n", number, hdb_base_convert(handle));
 	return handle;
 }
 
@@ -72,8 +72,8 @@ int main(void)
 	old = handles[1];
 	show_object("the second", old);
 	show_object("without its check value", hdb_nocheck_convert(hdb_base_convert(old)));
-	show_object("with a wrong one", old ^ (hdb_handle_t)1 << 40);
-	show_object("a place that is not there", hdb_nocheck_convert(1000));
+	show_object("with a wrong check value", old ^ (hdb_handle_t)1 << 40);
+	show_object("an index out of range", hdb_nocheck_convert(1000));
 	list();
 
 	section("destroyed while in use");

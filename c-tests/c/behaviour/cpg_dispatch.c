@@ -110,7 +110,7 @@ static void finalize_inside(void)
 	section("finalize inside of a callback");
 	for (i = 0; i < sizeof(all) / sizeof(all[0]); i++)
 		ends_inside(all[i]);
-	printf("in a change\n");
+	printf("in the confchg callback\n");
 	handle = joined(&callbacks, "d-change");
 	SHOW(cpg_dispatch(handle, CS_DISPATCH_ONE));
 	SHOW(cpg_finalize(handle));
@@ -145,7 +145,7 @@ static void without_callbacks(void)
 
 	section("without callbacks");
 	without("null", NULL);
-	without("both functions null", &none);
+	without("both callbacks null", &none);
 	without("only deliver", &deliver);
 	without("only change", &change);
 }

@@ -68,7 +68,7 @@ int main(void)
 		printf("%s\n", ways[i]);
 		snprintf(line, sizeof(line), "%s\n", ways[i]);
 		if (write(children[i].commands, line, strlen(line)) < 0)
-			printf("p%d does not listen\n", i);
+			printf("cannot send a command to p%d\n", i);
 		dispatch_until(handle, &changes, ++seen);
 		if (!strcmp(ways[i], "kill"))
 			kill(children[i].pid, SIGKILL);

@@ -73,7 +73,7 @@ static void models(void)
 	printf("context: %s\n", context == NULL ? "null" : "not null");
 	SHOW(cpg_finalize(handle));
 	data.model = 99;
-	printf("a model in the data that is not the argument\n");
+	printf("model_data.model differs from the model argument\n");
 	SOON(cpg_model_initialize(&handle, CPG_MODEL_V1, (cpg_model_data_t *)&data, NULL));
 	SHOW(cpg_finalize(handle));
 	for (i = 0; i < sizeof(unknown) / sizeof(unknown[0]); i++) {

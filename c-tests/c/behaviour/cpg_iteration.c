@@ -62,7 +62,7 @@ int main(void)
 	iterate("everything, with a group", CPG_ITERATION_ALL, &first);
 	iterate("one group", CPG_ITERATION_ONE_GROUP, &first);
 	iterate("the other", CPG_ITERATION_ONE_GROUP, &second);
-	iterate("a group that is not there", CPG_ITERATION_ONE_GROUP, &none);
+	iterate("a nonexistent group", CPG_ITERATION_ONE_GROUP, &none);
 	iterate("one group, null", CPG_ITERATION_ONE_GROUP, NULL);
 	too_long.length = 129;
 	iterate("one group, name too long", CPG_ITERATION_ONE_GROUP, &too_long);

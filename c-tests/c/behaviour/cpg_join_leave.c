@@ -123,12 +123,12 @@ static void names(void)
 	}
 	name = named("jl-zero");
 	name.length++;
-	with_name("the zero at the end counted", &name);
+	with_name("length includes the terminating NUL", &name);
 	name = named("a b\n\x01\xff\xc3\xa4");
-	with_name("bytes that are no letters", &name);
+	with_name("control and non-ASCII bytes", &name);
 	memset(&name, 0, sizeof(name));
 	name.length = 3;
-	with_name("three zeros", &name);
+	with_name("three NUL bytes", &name);
 }
 
 static void bytes_beyond_the_length(void)
@@ -172,7 +172,7 @@ static void membership_arguments(void)
 		int entries = count;
 
 		SAY("a length", cpg_membership_get(handle, &name, list, &entries));
-		printf("said %d, answered %d\n", count, entries);
+		printf("count passed %d, returned %d\n", count, entries);
 	}
 	cpg_finalize(handle);
 }

@@ -80,7 +80,7 @@ int main(void)
 	kill(children[3].pid, SIGKILL);
 	send_command(0, "changes 9");
 	if (write(children[2].commands, "exit\n", 5) != 5)
-		printf("p2 does not listen\n");
+		printf("cannot send a command to p2\n");
 	send_command(0, "changes 10");
 	/* A message that is sent between two membership changes is delivered between them to the remaining members. */
 	send_command(1, "send before the leave");

@@ -20,7 +20,7 @@ static void *waiter(void *argument)
 	int flag = (int)(intptr_t)argument;
 
 	cpg_dispatch(shared, (cs_dispatch_flags_t)flag);
-	printf("CAME BACK\n");
+	printf("UNEXPECTED RETURN\n");
 	return NULL;
 }
 

@@ -42,7 +42,7 @@ static void with(const char *title, unsigned int flags, int callback, int expect
 	if (expected)
 		dispatch_until(handle, &rings, before + 1);
 	if (!callback && flags) {
-		printf("the event that nobody wants\n");
+		printf("ring event without a callback\n");
 		show_readable(handle, 1);
 		SHOW(cpg_dispatch(handle, CS_DISPATCH_ONE));
 	}

@@ -78,7 +78,7 @@ int main(void)
 	SHOW(quorum_getquorate(handle, &quorate));
 	printf("quorate %d\n", quorate);
 	SHOW(quorum_fd_get(handle, &fd));
-	printf("fd is good: %d\n", fd > 2);
+	printf("fd is valid: %d\n", fd > 2);
 	for (unsigned int flags = 0; flags < 8; flags++)
 		track(handle, flags);
 

@@ -51,7 +51,7 @@ static void delete_keys(void)
 static int in_the_map(void)
 {
 	if (init_and_register(5000, SAM_RECOVERY_POLICY_RESTART | SAM_RECOVERY_POLICY_CMAP) == 2) {
-		show_keys("the second one");
+		show_keys("second instance");
 		return 2;
 	}
 	show_keys("registered");
@@ -93,7 +93,7 @@ int main(void)
 {
 	begin();
 	scenario("cmap policy", in_the_map);
-	show_keys("after a quiet end");
+	show_keys("after a clean exit");
 	delete_keys();
 	scenario("sam_mark_failed", marked);
 	show_keys("after that");

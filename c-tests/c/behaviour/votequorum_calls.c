@@ -16,7 +16,7 @@ int main(void)
 	SHOW(votequorum_initialize(&handle, NULL));
 	SHOW(votequorum_initialize(&other, &all));
 	SHOW(votequorum_fd_get(handle, &fd));
-	printf("fd is good: %d\n", fd > 2);
+	printf("fd is valid: %d\n", fd > 2);
 	show_info(handle, 0);
 	show_info(handle, 1);
 	show_info(handle, 2);
