@@ -2,9 +2,6 @@
  * Exercises every function and callback of one generation (historical release) of the cfg API, with valid and invalid
  * arguments; see cfg_edge.h. The tests compare its output with the recording for that generation. With the argument
  * "shutdown" or "kill", it stops the daemon in that way instead.
- *
- * In the output, a "place" is an output pointer, "functions" are callbacks, and a "stranger" is a node that does not
- * exist.
  */
 #include "cfg_edge.h"
 #include <arpa/inet.h>
@@ -41,12 +38,12 @@ static void initialize(void)
 
 	printf("== initialize\n");
 	SAY("with callbacks", edge_initialize(&first, ALL_FUNCTIONS));
-	SAY("with null functions", edge_initialize(&second, NO_FUNCTIONS));
+	SAY("with null callbacks", edge_initialize(&second, NO_FUNCTIONS));
 	SAY("without callbacks", edge_initialize(&third, NO_STRUCT));
-	SAY("without a place for the handle", edge_initialize(NULL, ALL_FUNCTIONS));
+	SAY("null handle pointer", edge_initialize(NULL, ALL_FUNCTIONS));
 	SAY("descriptor", edge_fd_get(first, &fd));
 	printf("it is %s\n", fd > 2 ? "one" : "none");
-	SAY("descriptor without a place", edge_fd_get(first, NULL));
+	SAY("fd_get with a null pointer", edge_fd_get(first, NULL));
 	SAY("all, nothing there", edge_dispatch(first, ALL));
 	SAY("finalize", edge_finalize(first));
 	SAY("again", edge_finalize(first));
@@ -68,10 +65,10 @@ static void links(uint64_t handle)
 	}
 	free(names);
 	free(status);
-	SAY("without places", edge_ring_status_get(handle, NULL, &status, &count));
-	SAY("without places", edge_ring_status_get(handle, &names, NULL, &count));
-	SAY("without places", edge_ring_status_get(handle, &names, &status, NULL));
-	SAY("use them again", edge_ring_reenable(handle));
+	SAY("null output pointer", edge_ring_status_get(handle, NULL, &status, &count));
+	SAY("null output pointer", edge_ring_status_get(handle, &names, NULL, &count));
+	SAY("null output pointer", edge_ring_status_get(handle, &names, &status, NULL));
+	SAY("re-enable the rings", edge_ring_reenable(handle));
 }
 
 #if GENERATION != 80
@@ -107,14 +104,14 @@ static void nodes(uint64_t handle)
 	printf("== node id, addresses and kill_node\n");
 	SAY("this node", edge_local_get(handle, &node));
 	printf("it is %u\n", node);
-	SAY("without a place", edge_local_get(handle, NULL));
+	SAY("null output pointer", edge_local_get(handle, NULL));
 	addresses(handle, "this node", 0, 4);
 	addresses(handle, "this node by its id", node, 1);
 	addresses(handle, "this node", 0, 0);
-	addresses(handle, "a stranger", 4711, 4);
-	SAY("without a place", edge_get_node_addrs(handle, 0, 4, &count, NULL));
+	addresses(handle, "an unknown node", 4711, 4);
+	SAY("null output pointer", edge_get_node_addrs(handle, 0, 4, &count, NULL));
 	SAY("without a count", edge_get_node_addrs(handle, 0, 0, NULL, NULL));
-	SAY("kill a stranger", edge_kill_node(handle, 4711, "a test"));
+	SAY("kill an unknown node", edge_kill_node(handle, 4711, "a test"));
 	SAY("kill without a reason", edge_kill_node(handle, 4711, NULL));
 	memset(reason, 'r', 256);
 	SAY("kill with a long reason", edge_kill_node(handle, 4711, reason));
@@ -155,7 +152,7 @@ static void votes(void)
 	SAY("stop", edge_state_track_stop(answers));
 	SAY("again", edge_state_track_stop(answers));
 	printf("there is %s to dispatch\n", readable(answers, 60) ? "something" : "nothing");
-	SAY("answer when nobody asks", edge_replyto_shutdown(answers, 1));
+	SAY("reply without a shutdown request", edge_replyto_shutdown(answers, 1));
 	edge_finalize(question.handle);
 	edge_finalize(answers);
 }
@@ -167,7 +164,7 @@ static void services(uint64_t handle)
 	SAY("load nothing", edge_service_load(handle, NULL, 0));
 	SAY("unload", edge_service_unload(handle, "corosync_cpg", 0));
 	SAY("unload nothing", edge_service_unload(handle, NULL, 0));
-	SAY("encrypt otherwise", edge_crypto_set(handle, 1));
+	SAY("crypto_set", edge_crypto_set(handle, 1));
 }
 #endif
 
@@ -196,9 +193,9 @@ static void bad_handles(const char *title, uint64_t handle)
 	SAY("descriptor", edge_fd_get(handle, &fd));
 	SAY("one", edge_dispatch(handle, ONE));
 	SAY("all", edge_dispatch(handle, ALL));
-	SAY("until the end", edge_dispatch(handle, BLOCKING));
+	SAY("blocking dispatch", edge_dispatch(handle, BLOCKING));
 	SAY("links", edge_ring_status_get(handle, &names, &status, &count));
-	SAY("use them again", edge_ring_reenable(handle));
+	SAY("re-enable the rings", edge_ring_reenable(handle));
 #if GENERATION != 240
 	SAY("track", edge_state_track(handle, 0));
 	SAY("stop", edge_state_track_stop(handle));
@@ -216,7 +213,7 @@ static void bad_handles(const char *title, uint64_t handle)
 #if GENERATION == 140
 	SAY("load", edge_service_load(handle, "", 0));
 	SAY("unload", edge_service_unload(handle, "", 0));
-	SAY("encrypt otherwise", edge_crypto_set(handle, 0));
+	SAY("crypto_set", edge_crypto_set(handle, 0));
 #endif
 #if GENERATION == 240
 	SAY("read again", edge_reload_config(handle));
@@ -238,7 +235,7 @@ static int end(const char *how)
 		ask(&question);
 		SAY("shutdown", question.answer);
 	}
-	SAY("until the end", edge_dispatch(handle, BLOCKING));
+	SAY("blocking dispatch", edge_dispatch(handle, BLOCKING));
 	SAY("this node", edge_local_get(handle, &node));
 	SAY("finalize", edge_finalize(handle));
 	return 0;

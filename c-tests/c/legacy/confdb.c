@@ -2,8 +2,7 @@
  * Exercises every function and callback of one generation (historical release) of the confdb API, with valid and
  * invalid arguments; see confdb_edge.h. The tests compare its output with the recording for that generation.
  *
- * In the output, a "place" is an output pointer, a "stranger" is an object or key that does not exist, and "figures"
- * are statistics. In the code, result 1 is CS_OK and 26 is CS_ERR_TOO_BIG.
+ * In the output, "figures" are statistics. In the code, result 1 is CS_OK and 26 is CS_ERR_TOO_BIG.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
@@ -76,11 +75,11 @@ static void file(uint64_t handle)
 	show(handle, totem, "no_such_key");
 	show(handle, logging, "to_syslog");
 	show(handle, object_of(handle, totem, "interface"), "bindnetaddr");
-	SAY("replaced what may not be", edge_key_create(handle, totem, NAME("version"), "3", 2));
-	SAY("a number that is none", edge_key_create(handle, totem, NAME("token"), "soon", 5));
+	SAY("replace a read-only key", edge_key_create(handle, totem, NAME("version"), "3", 2));
+	SAY("a non-numeric token timeout", edge_key_create(handle, totem, NAME("token"), "soon", 5));
 	SAY("a number", edge_key_create(handle, totem, NAME("token"), "2000", 5));
 	show(handle, totem, "token");
-	SAY("log more", edge_key_create(handle, logging, NAME("debug"), "on", 3));
+	SAY("enable debug logging", edge_key_create(handle, logging, NAME("debug"), "on", 3));
 	show(handle, logging, "debug");
 }
 
@@ -95,23 +94,23 @@ static void objects(uint64_t handle)
 	SAY("create", edge_object_create(handle, ROOT, NAME("mine"), &mine));
 	SAY("another one", edge_object_create(handle, ROOT, NAME("mine"), &twin));
 	printf("they are %s\n", mine == twin ? "one" : "two");
-	SAY("one in it", edge_object_create(handle, mine, NAME("inner"), &inner));
+	SAY("create a child", edge_object_create(handle, mine, NAME("inner"), &inner));
 	SAY("a name with a dot", edge_object_create(handle, ROOT, NAME("a.b"), &found));
 	SAY("no name", edge_object_create(handle, ROOT, "", 0, &found));
 	SAY("a null name", edge_object_create(handle, ROOT, NULL, 4, &found));
 	SAY("a negative length", edge_object_create(handle, ROOT, "mine", -1, &found));
 	SAY("a long name", edge_object_create(handle, ROOT, "mine", 1 << 20, &found));
-	SAY("in nothing", edge_object_create(handle, MISSING, NAME("mine"), &found));
-	SAY("without a place", edge_object_create(handle, ROOT, NAME("mine"), NULL));
+	SAY("in a missing object", edge_object_create(handle, MISSING, NAME("mine"), &found));
+	SAY("null output pointer", edge_object_create(handle, ROOT, NAME("mine"), NULL));
 	SAY("look", edge_object_find_start(handle, ROOT));
 	SAY("first", edge_object_find(handle, ROOT, NAME("mine"), &found));
 	printf("it is %s\n", found == (LATEST_FIRST ? twin : mine) ? "the first" : "ANOTHER");
 	SAY("second", edge_object_find(handle, ROOT, NAME("mine"), &found));
 	printf("it is %s\n", found == (LATEST_FIRST ? mine : twin) ? "the second" : "ANOTHER");
 	SAY("third", edge_object_find(handle, ROOT, NAME("mine"), &found));
-	SAY("look for a stranger", edge_object_find_start(handle, mine));
+	SAY("start a search for a missing object", edge_object_find_start(handle, mine));
 	SAY("it is not there", edge_object_find(handle, mine, NAME("stranger"), &found));
-	SAY("without a place", edge_object_find(handle, mine, NAME("inner"), NULL));
+	SAY("null output pointer", edge_object_find(handle, mine, NAME("inner"), NULL));
 	SAY("without a name", edge_object_find(handle, mine, NULL, 5, &found));
 	SAY("key", edge_key_create(handle, mine, NAME("key"), "one", 3));
 	SAY("once more", edge_key_create(handle, mine, NAME("key"), "twice", 5));
@@ -121,13 +120,13 @@ static void objects(uint64_t handle)
 	SAY("without a name", edge_key_create(handle, mine, NULL, 3, "x", 1));
 	SAY("without a value", edge_key_create(handle, mine, NAME("none"), NULL, 3));
 	SAY("with a negative length", edge_key_create(handle, mine, NAME("none"), "x", -1));
-	SAY("in nothing", edge_key_create(handle, MISSING, NAME("key"), "x", 1));
+	SAY("in a missing object", edge_key_create(handle, MISSING, NAME("key"), "x", 1));
 	show(handle, MISSING, "key");
-	SAY("get without places", edge_key_get(handle, mine, NAME("key"), NULL, NULL));
+	SAY("get with null output pointers", edge_key_get(handle, mine, NAME("key"), NULL, NULL));
 	SAY("destroy", edge_object_destroy(handle, mine));
 	show(handle, mine, "key");
 	SAY("again", edge_object_destroy(handle, mine));
-	SAY("what was in it", edge_object_destroy(handle, inner));
+	SAY("destroy its child", edge_object_destroy(handle, inner));
 	SAY("the other one", edge_object_destroy(handle, twin));
 	SAY("everything", edge_object_destroy(handle, ROOT));
 }
@@ -213,30 +212,30 @@ static void typed(uint64_t handle)
 	printf("it is %u\n", number);
 	SAY("back", edge_key_decrement(handle, mine, NAME("plain"), &number));
 	printf("it is %u\n", number);
-	SAY("a stranger", edge_key_increment(handle, mine, NAME("stranger"), &number));
-	SAY("a stranger", edge_key_decrement(handle, mine, NAME("stranger"), &number));
-	SAY("without a place", edge_key_increment(handle, mine, NAME("plain"), NULL));
+	SAY("a missing key", edge_key_increment(handle, mine, NAME("stranger"), &number));
+	SAY("a missing key", edge_key_decrement(handle, mine, NAME("stranger"), &number));
+	SAY("null output pointer", edge_key_increment(handle, mine, NAME("plain"), NULL));
 
 	SAY("replace", edge_key_replace(handle, mine, NAME("text"), NULL, 0, NAME("other")));
-	SAY("a stranger", edge_key_replace(handle, mine, NAME("stranger"), "a", 1, "b", 1));
-	SAY("by nothing", edge_key_replace(handle, mine, NAME("text"), "a", 1, NULL, 1));
+	SAY("a missing key", edge_key_replace(handle, mine, NAME("stranger"), "a", 1, "b", 1));
+	SAY("replace with a null value", edge_key_replace(handle, mine, NAME("text"), "a", 1, NULL, 1));
 	memset(big, 'b', sizeof(big));
 	SAY("a long value", edge_key_create(handle, mine, NAME("big"), big, sizeof(big)));
-	SAY("is too long here", edge_key_get(handle, mine, NAME("big"), value, (long *)&len));
-	SAY("and here", edge_key_get_typed(handle, mine, "big", value, &len, &type));
-	SAY("not here", edge_key_get_typed2(handle, mine, "big", &memory, &len, &type));
+	SAY("key_get of the long value", edge_key_get(handle, mine, NAME("big"), value, (long *)&len));
+	SAY("key_get_typed of the long value", edge_key_get_typed(handle, mine, "big", value, &len, &type));
+	SAY("key_get_typed2 of the long value", edge_key_get_typed2(handle, mine, "big", &memory, &len, &type));
 	printf("type %d", type);
 	print_value(memory, len);
 	memset(memory, 0, len + 1);
 	SAY("into the same memory", edge_key_get_typed2(handle, mine, "text", &memory, &len, &type));
 	print_value(memory, len);
 	free(memory);
-	SAY("without a place", edge_key_get_typed2(handle, mine, "text", NULL, &len, &type));
-	SAY("without a place", edge_key_get_typed(handle, mine, "text", NULL, &len, &type));
-	SAY("a stranger", edge_key_get_typed(handle, mine, "stranger", value, &len, &type));
-	SAY("a stranger", edge_key_get_typed2(handle, mine, "stranger", &memory, &len, &type));
+	SAY("null output pointer", edge_key_get_typed2(handle, mine, "text", NULL, &len, &type));
+	SAY("null output pointer", edge_key_get_typed(handle, mine, "text", NULL, &len, &type));
+	SAY("a missing key", edge_key_get_typed(handle, mine, "stranger", value, &len, &type));
+	SAY("a missing key", edge_key_get_typed2(handle, mine, "stranger", &memory, &len, &type));
 
-	SAY("keys without a beginning", edge_key_iter(handle, mine, name, &name_len, value, &len));
+	SAY("key_iter without a start", edge_key_iter(handle, mine, name, &name_len, value, &len));
 	SAY("keys", edge_key_iter_start(handle, mine));
 	while ((error = edge_key_iter(handle, mine, name, &name_len, value, &len)) == 1 || error == 26) {
 		if (error == 26) {
@@ -255,8 +254,8 @@ static void typed(uint64_t handle)
 	printf("  %s, type %d", name, type);
 	print_value(memory, len);
 	free(memory);
-	SAY("without a place", edge_key_iter_typed(handle, mine, NULL, value, &len, &type));
-	SAY("without a place", edge_key_iter_typed2(handle, mine, name, NULL, &len, &type));
+	SAY("null output pointer", edge_key_iter_typed(handle, mine, NULL, value, &len, &type));
+	SAY("null output pointer", edge_key_iter_typed2(handle, mine, name, NULL, &len, &type));
 	SAY("delete", edge_key_delete(handle, mine, NAME("text"), "whatever", 8));
 	SAY("again", edge_key_delete(handle, mine, NAME("text"), NULL, 0));
 	SAY("it is gone", edge_key_get_typed(handle, mine, "text", value, &len, &type));
@@ -273,29 +272,29 @@ static void tree(uint64_t handle)
 	edge_object_create(handle, ROOT, NAME("tree"), &mine);
 	edge_object_create(handle, mine, NAME("left"), &first);
 	edge_object_create(handle, mine, NAME("right"), &second);
-	SAY("go on without a beginning", edge_object_iter(handle, mine, &found, name, &len));
-	SAY("end without a beginning", edge_object_iter_destroy(handle, mine));
-	SAY("find without a beginning", edge_object_find(handle, mine, NAME("left"), &found));
-	SAY("end without a beginning", edge_object_find_destroy(handle, mine));
+	SAY("object_iter without a start", edge_object_iter(handle, mine, &found, name, &len));
+	SAY("destroy an iterator without a start", edge_object_iter_destroy(handle, mine));
+	SAY("object_find without a start", edge_object_find(handle, mine, NAME("left"), &found));
+	SAY("destroy an iterator without a start", edge_object_find_destroy(handle, mine));
 	SAY("begin", edge_object_iter_start(handle, mine));
 	while (edge_object_iter(handle, mine, &found, name, &len) == 1) {
 		int error = edge_object_parent_get(handle, found, &parent);
 
 		printf("  %.*s is in %s: %s\n", (int)len, name, name_of(handle, parent), error_name(error));
 	}
-	SAY("end at the end", edge_object_iter_destroy(handle, mine));
+	SAY("destroy a finished iterator", edge_object_iter_destroy(handle, mine));
 	edge_object_iter_start(handle, mine);
-	SAY("end at once", edge_object_iter_destroy(handle, mine));
+	SAY("destroy an unused iterator", edge_object_iter_destroy(handle, mine));
 	edge_object_find_start(handle, mine);
 	SAY("find", edge_object_find(handle, mine, NAME("right"), &found));
 	SAY("end", edge_object_find_destroy(handle, mine));
 	SAY("the root's parent", edge_object_parent_get(handle, ROOT, &parent));
 	printf("it is %lu; the root is called %s\n", (unsigned long)parent, name_of(handle, ROOT));
-	SAY("a stranger's", edge_object_parent_get(handle, MISSING, &parent));
-	SAY("a stranger's name", edge_object_name_get(handle, MISSING, name, &len));
-	SAY("without a place", edge_object_parent_get(handle, mine, NULL));
-	SAY("without a place", edge_object_name_get(handle, mine, NULL, &len));
-	SAY("without a place", edge_object_iter(handle, mine, NULL, name, &len));
+	SAY("parent of a missing object", edge_object_parent_get(handle, MISSING, &parent));
+	SAY("name of a missing object", edge_object_name_get(handle, MISSING, name, &len));
+	SAY("null output pointer", edge_object_parent_get(handle, mine, NULL));
+	SAY("null output pointer", edge_object_name_get(handle, mine, NULL, &len));
+	SAY("null output pointer", edge_object_iter(handle, mine, NULL, name, &len));
 	edge_object_destroy(handle, mine);
 }
 
@@ -318,7 +317,7 @@ static void runtime(uint64_t handle)
 	show(handle, object, "ip");
 	object = object_of(handle, object_of(handle, ROOT, "runtime"), "connections");
 	SAY("connections", edge_key_get_typed(handle, object, "active", value, &len, &type));
-	SAY("it is only told", edge_key_create(handle, object, NAME("active"), "x", 1));
+	SAY("write a read-only counter", edge_key_create(handle, object, NAME("active"), "x", 1));
 }
 
 static int readable(uint64_t handle, int ms)
@@ -358,14 +357,14 @@ static void changes(uint64_t handle)
 	edge_object_create(handle, inner, NAME("far"), &deep);
 	edge_key_create(handle, inner, NAME("far"), "x", 1);
 	edge_key_create(handle, mine, NAME("near"), "x", 1);
-	SAY("what is near", edge_dispatch(tracks, ALL));
+	SAY("changes at that level", edge_dispatch(tracks, ALL));
 	edge_object_destroy(handle, mine);
 	SAY("destroyed", edge_dispatch(tracks, ALL));
-	SAY("track a stranger", edge_track_changes(tracks, MISSING, 1));
+	SAY("track a missing object", edge_track_changes(tracks, MISSING, 1));
 	edge_stop_track_changes(tracks);
 
 	SAY("track the root", edge_track_changes(tracks, ROOT, 1));
-	SAY("read the file again", edge_reload(handle, 0, text, sizeof(text)));
+	SAY("reload the configuration", edge_reload(handle, 0, text, sizeof(text)));
 	while (readable(tracks, 200))
 		edge_dispatch(tracks, ONE);
 	SAY("write it", edge_write(handle, text, sizeof(text)));
@@ -383,8 +382,8 @@ static void context(uint64_t handle)
 	SAY("set", edge_context_set(handle, &handle));
 	SAY("get", edge_context_get(handle, &got));
 	printf("it is %s\n", got == &handle ? "the same" : "ANOTHER");
-	SAY("without a place", edge_context_get(handle, NULL));
-	SAY("descriptor without a place", edge_fd_get(handle, NULL));
+	SAY("null output pointer", edge_context_get(handle, NULL));
+	SAY("fd_get with a null pointer", edge_fd_get(handle, NULL));
 }
 #else
 /* Generation 80 never calls these four functions. They exist because confdb_edge.h declares them. */
@@ -436,7 +435,7 @@ static void bad_handles(const char *title, uint64_t handle)
 	SAY("descriptor", edge_fd_get(handle, &fd));
 	SAY("one", edge_dispatch(handle, ONE));
 	SAY("all", edge_dispatch(handle, ALL));
-	SAY("until the end", edge_dispatch(handle, BLOCKING));
+	SAY("blocking dispatch", edge_dispatch(handle, BLOCKING));
 	SAY("context", edge_context_get(handle, &context));
 	SAY("context", edge_context_set(handle, NULL));
 	SAY("write", edge_write(handle, value, sizeof(value)));
@@ -445,7 +444,7 @@ static void bad_handles(const char *title, uint64_t handle)
 	SAY("stop", edge_stop_track_changes(handle));
 	SAY("parent", edge_object_parent_get(handle, ROOT, &object));
 	SAY("name", edge_object_name_get(handle, ROOT, value, &size));
-	SAY("end looking", edge_object_find_destroy(handle, ROOT));
+	SAY("find_destroy", edge_object_find_destroy(handle, ROOT));
 	SAY("begin", edge_object_iter_start(handle, ROOT));
 	SAY("go on", edge_object_iter(handle, ROOT, &object, value, &size));
 	SAY("end", edge_object_iter_destroy(handle, ROOT));
@@ -486,11 +485,11 @@ int main(void)
 	edge_finalize(ended);
 	bad_handles("a handle that was finalized", ended);
 	printf("== initialize\n");
-	SAY("with null functions", edge_initialize(&other, NO_FUNCTIONS));
+	SAY("with null callbacks", edge_initialize(&other, NO_FUNCTIONS));
 	edge_finalize(other);
 	SAY("without callbacks", edge_initialize(&other, NO_STRUCT));
 	edge_finalize(other);
-	SAY("without a place for the handle", edge_initialize(NULL, NO_STRUCT));
+	SAY("null handle pointer", edge_initialize(NULL, NO_STRUCT));
 	setenv("EVENSONG_RUN_DIR", "/nonexistent", 1);
 	SAY("without a daemon", edge_initialize(&other, NO_STRUCT));
 	return 0;

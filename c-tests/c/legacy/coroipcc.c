@@ -74,7 +74,7 @@ int main(void)
 	SAY("the groups' service", coroipcc_service_connect("corosync.ipc", INT(8), 8192, 8192, 8192, &handle));
 	SAY("another socket", coroipcc_service_connect("mine.ipc", INT(8), 8192, 8192, 8192, &handle));
 	SAY("no socket", coroipcc_service_connect(NULL, INT(8), 8192, 8192, 8192, &handle));
-	SAY("no place for the handle", coroipcc_service_connect("corosync.ipc", INT(8), 8192, 8192, 8192, NULL));
+	SAY("null handle pointer", coroipcc_service_connect("corosync.ipc", INT(8), 8192, 8192, 8192, NULL));
 	SAY("disconnect", coroipcc_service_disconnect(handle));
 	SAY("descriptor", coroipcc_fd_get(handle, &fd));
 	SAY("dispatch", coroipcc_dispatch_get(handle, &memory, INT(-1)));
@@ -86,7 +86,7 @@ int main(void)
 	/* In these three labels, "memory" is a zero-copy buffer. */
 	SAY("memory", coroipcc_zcb_alloc(handle, &memory, 4096, 16));
 	SAY("no memory", coroipcc_zcb_free(handle, memory));
-	SAY("ask out of memory", coroipcc_zcb_msg_send_reply_receive(handle, memory, answer, sizeof(answer)));
+	SAY("zero-copy request", coroipcc_zcb_msg_send_reply_receive(handle, memory, answer, sizeof(answer)));
 	printf("%s was written\n", handle || fd != -1 || state || memory ? "SOMETHING" : "nothing");
 	setenv("EVENSONG_RUN_DIR", "/nonexistent", 1);
 	SAY("without a daemon", coroipcc_service_connect("corosync.ipc", INT(8), 8192, 8192, 8192, &handle));

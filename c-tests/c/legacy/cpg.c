@@ -1,8 +1,6 @@
 /*
  * Exercises every function and callback of one generation (historical release) of the cpg API, with valid and invalid
  * arguments; see cpg_edge.h. The tests compare its output with the recording for that generation.
- *
- * In the output, a "place" is an output pointer, and "functions" are callbacks.
  */
 #include "cpg_edge.h"
 #include <poll.h>
@@ -117,15 +115,15 @@ static void initialize(void)
 
 	printf("== initialize\n");
 	SAY("with callbacks", edge_initialize(&first, BOTH));
-	SAY("with null functions", edge_initialize(&second, NO_FUNCTIONS));
+	SAY("with null callbacks", edge_initialize(&second, NO_FUNCTIONS));
 	SAY("without callbacks", edge_initialize(&third, NO_STRUCT));
-	SAY("without a place for the handle", edge_initialize(NULL, BOTH));
+	SAY("null handle pointer", edge_initialize(NULL, BOTH));
 	SAY("descriptor", edge_fd_get(first, &fd));
 	printf("it is %s\n", fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? "a socket" : "something else");
-	SAY("descriptor without a place", edge_fd_get(first, NULL));
+	SAY("fd_get with a null pointer", edge_fd_get(first, NULL));
 	SAY("all, nothing there", edge_dispatch(first, ALL));
-	SAY("join without functions", edge_join(second, &name));
-	SAY("one, null function", edge_dispatch(second, ONE));
+	SAY("join with null callbacks", edge_join(second, &name));
+	SAY("one, null callback", edge_dispatch(second, ONE));
 	SAY("finalize", edge_finalize(first));
 	SAY("again", edge_finalize(first));
 	SAY("the others", edge_finalize(second));
@@ -245,7 +243,7 @@ static void dispatching(void)
 			edge_finalize(handle);
 		} else {
 			ended_by_callback = handle;
-			snprintf(title, sizeof(title), i == 2 ? "until the end" : "flag %d", ends[i]);
+			snprintf(title, sizeof(title), i == 2 ? "blocking dispatch" : "flag %d", ends[i]);
 			SAY(title, edge_dispatch(handle, ends[i]));
 		}
 	}
@@ -265,13 +263,13 @@ static void queries(void)
 	SAY("set", edge_context_set(handle, &handle));
 	SAY("context", edge_context_get(handle, &context));
 	printf("it is %s\n", context == &handle ? "the one set" : "another");
-	SAY("without a place", edge_context_get(handle, NULL));
+	SAY("null output pointer", edge_context_get(handle, NULL));
 	SAY("node", edge_local_get(handle, &node));
 	printf("it is %u\n", node);
-	SAY("without a place", edge_local_get(handle, NULL));
+	SAY("null output pointer", edge_local_get(handle, NULL));
 	SAY("flow control", edge_flow_control_state_get(handle, &state));
 	printf("it is %d\n", state);
-	SAY("without a place", edge_flow_control_state_get(handle, NULL));
+	SAY("null output pointer", edge_flow_control_state_get(handle, NULL));
 	SAY("finalize", edge_finalize(handle));
 }
 #endif
@@ -305,7 +303,7 @@ static void models(void)
 	SAY("finalize", edge_finalize(handle));
 	SAY("an unknown flag", edge_model_initialize(&handle, 1, 2, NULL));
 	SAY("an unknown model", edge_model_initialize(&handle, 2, 0, NULL));
-	SAY("without a place for the handle", edge_model_initialize(NULL, 1, 0, NULL));
+	SAY("null handle pointer", edge_model_initialize(NULL, 1, 0, NULL));
 }
 #endif
 
@@ -321,10 +319,10 @@ static void buffers(void)
 	SAY("send", edge_zcb_mcast_joined(handle, AGREED, buffer, 9));
 	dispatch_until(handle, &messages, 1);
 	SAY("send more than it holds", edge_zcb_mcast_joined(handle, AGREED, buffer, 101));
-	SAY("send what is none", edge_zcb_mcast_joined(handle, AGREED, &handle, 8));
-	SAY("give back", edge_zcb_free(handle, buffer));
+	SAY("send an invalid buffer", edge_zcb_mcast_joined(handle, AGREED, &handle, 8));
+	SAY("free the buffer", edge_zcb_free(handle, buffer));
 	SAY("again", edge_zcb_free(handle, buffer));
-	SAY("without a place", edge_zcb_alloc(handle, 100, NULL));
+	SAY("null output pointer", edge_zcb_alloc(handle, 100, NULL));
 	SAY("finalize", edge_finalize(handle));
 }
 #endif
@@ -347,9 +345,9 @@ static void iterations(void)
 		SAY("again", edge_iteration_finalize(iteration));
 	}
 	SAY("an unknown type", edge_iteration_initialize(handle, 4, NULL, &iteration));
-	SAY("a group where none belongs", edge_iteration_initialize(handle, 1, &name, &iteration));
-	SAY("without a place", edge_iteration_initialize(handle, 1, NULL, NULL));
-	SAY("next of nothing", edge_iteration_next(0, &found, &node, &pid));
+	SAY("a group with a type that takes none", edge_iteration_initialize(handle, 1, &name, &iteration));
+	SAY("null output pointer", edge_iteration_initialize(handle, 1, NULL, NULL));
+	SAY("next on handle 0", edge_iteration_next(0, &found, &node, &pid));
 	SAY("finalize", edge_finalize(handle));
 }
 #endif
@@ -366,7 +364,7 @@ static void bad_handles(const char *title, uint64_t handle)
 	SAY("descriptor", edge_fd_get(handle, &fd));
 	SAY("one", edge_dispatch(handle, ONE));
 	SAY("all", edge_dispatch(handle, ALL));
-	SAY("until the end", edge_dispatch(handle, BLOCKING));
+	SAY("blocking dispatch", edge_dispatch(handle, BLOCKING));
 	SAY("join", edge_join(handle, &name));
 	SAY("leave", edge_leave(handle, &name));
 	SAY("send", edge_mcast_joined(handle, AGREED, &part, 1));

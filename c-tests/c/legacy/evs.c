@@ -1,8 +1,6 @@
 /*
  * Exercises every function and callback of one generation (historical release) of the evs API, with valid and invalid
  * arguments; see evs_edge.h. The tests compare its output with the recording for that generation.
- *
- * In the output, a "place" is an output pointer, and "functions" are callbacks.
  */
 #include "evs_edge.h"
 #include <poll.h>
@@ -90,15 +88,15 @@ static void initialize(void)
 
 	printf("== initialize\n");
 	SAY("with callbacks", edge_initialize(&first, BOTH));
-	SAY("with null functions", edge_initialize(&second, NO_FUNCTIONS));
+	SAY("with null callbacks", edge_initialize(&second, NO_FUNCTIONS));
 	SAY("without callbacks", edge_initialize(&third, NO_STRUCT));
-	SAY("without a place for the handle", edge_initialize(NULL, BOTH));
+	SAY("null handle pointer", edge_initialize(NULL, BOTH));
 	SAY("descriptor", edge_fd_get(first, &fd));
 	printf("it is %s\n", fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? "a socket" : "something else");
-	SAY("descriptor without a place", edge_fd_get(first, NULL));
+	SAY("fd_get with a null pointer", edge_fd_get(first, NULL));
 	printf("there is %s to dispatch\n", readable(first, 20000) ? "something" : "nothing");
 	SAY("one", edge_dispatch(first, ONE));
-	SAY("one, null function", edge_dispatch(second, ONE));
+	SAY("one, null callback", edge_dispatch(second, ONE));
 	SAY("one, no callbacks", edge_dispatch(third, ONE));
 	SAY("all, nothing left", edge_dispatch(first, ALL));
 	printf("there is %s to dispatch\n", readable(first, 60) ? "something" : "nothing");
@@ -210,7 +208,7 @@ static void membership(void)
 	capacity = NODES;
 	SAY("own alone", edge_membership_get(handle, own, NULL, &capacity));
 	SAY("members alone", edge_membership_get(handle, NULL, &members, &capacity));
-	SAY("without a place for the count", edge_membership_get(handle, own, &members, NULL));
+	SAY("null count pointer", edge_membership_get(handle, own, &members, NULL));
 	SAY("finalize", edge_finalize(handle));
 }
 
@@ -242,7 +240,7 @@ static void dispatching(void)
 			edge_finalize(handle);
 		} else {
 			ended_by_callback = handle;
-			snprintf(title, sizeof(title), i == 2 ? "until the end" : "flag %d", ends[i]);
+			snprintf(title, sizeof(title), i == 2 ? "blocking dispatch" : "flag %d", ends[i]);
 			SAY(title, edge_dispatch(handle, ends[i]));
 		}
 	}
@@ -261,7 +259,7 @@ static void bad_handles(const char *title, uint64_t handle)
 	SAY("descriptor", edge_fd_get(handle, &fd));
 	SAY("one", edge_dispatch(handle, ONE));
 	SAY("all", edge_dispatch(handle, ALL));
-	SAY("until the end", edge_dispatch(handle, BLOCKING));
+	SAY("blocking dispatch", edge_dispatch(handle, BLOCKING));
 	SAY("join", edge_join(handle, groups, 1));
 	SAY("leave", edge_leave(handle, groups, 1));
 	SAY("send", edge_mcast_joined(handle, AGREED, &part, 1));
@@ -287,7 +285,7 @@ static void contexts(void)
 	SAY("set", edge_context_set(handle, &handle));
 	SAY("get", edge_context_get(handle, &context));
 	printf("it is %s\n", context == &handle ? "the one set" : "another");
-	SAY("without a place", edge_context_get(handle, NULL));
+	SAY("null output pointer", edge_context_get(handle, NULL));
 	SAY("finalize", edge_finalize(handle));
 }
 #endif

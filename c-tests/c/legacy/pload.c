@@ -1,6 +1,6 @@
 /*
  * Calls every function of libpload, the load generator of corosync 1, with valid and invalid arguments. With the
- * argument COUNT, it only starts a run of that many messages. In the output, a "place" is an output pointer.
+ * argument COUNT, it only starts a run of that many messages.
  *
  * The program is built twice, and both builds must print the same. One uses evensong's header. The other, with -DFACTS,
  * uses only the ABI measured on the historical library: a handle is 8 bytes, a descriptor and the callback structure
@@ -93,16 +93,16 @@ int main(int argc, char **argv)
 	}
 	SAY("descriptor", edge_fd_get(handle, &fd));
 	printf("it is %s\n", fd >= 0 ? "one" : "NONE");
-	SAY("descriptor without a place", edge_fd_get(handle, NULL));
+	SAY("fd_get with a null pointer", edge_fd_get(handle, NULL));
 	SAY("start", edge_start(handle, 1, 100, 300));
 	SAY("no messages", edge_start(handle, 1, 0, 300));
-	SAY("larger than can be", edge_start(handle, 1, 1, 1000001));
+	SAY("message size over the limit", edge_start(handle, 1, 1, 1000001));
 	SAY("finalize", pload_finalize(handle));
 	ended = handle;
 	SAY("again", pload_finalize(ended));
 	SAY("descriptor", edge_fd_get(ended, &fd));
 	SAY("start", edge_start(0, 1, 1, 1));
-	SAY("without a place for the handle", edge_initialize(NULL));
+	SAY("null handle pointer", edge_initialize(NULL));
 	setenv("EVENSONG_RUN_DIR", "/nonexistent", 1);
 	SAY("without a daemon", edge_initialize(&handle));
 	return 0;

@@ -127,8 +127,8 @@ static void calls(uint64_t handle)
 	printf("== getquorate, tracking and context\n");
 	SAY("quorate", edge_getquorate(handle, &quorate));
 	printf("it is %d\n", quorate);
-	SAY("without a place", edge_getquorate(handle, NULL));
-	SAY("track the present", edge_trackstart(handle, CURRENT));
+	SAY("null output pointer", edge_getquorate(handle, NULL));
+	SAY("track the current state", edge_trackstart(handle, CURRENT));
 	SAY("one", edge_dispatch(handle, ONE));
 	SAY("stop", quorum_trackstop(handle));
 	SAY("track changes", edge_trackstart(handle, CHANGES));
@@ -145,8 +145,8 @@ static void calls(uint64_t handle)
 	SAY("set", quorum_context_set(handle, &handle));
 	SAY("context", edge_context_get(handle, &context));
 	printf("it is %s\n", context == &handle ? "the one set" : "another");
-	SAY("without a place", edge_context_get(handle, NULL));
-	SAY("descriptor without a place", edge_fd_get(handle, NULL));
+	SAY("null output pointer", edge_context_get(handle, NULL));
+	SAY("fd_get with a null pointer", edge_fd_get(handle, NULL));
 }
 
 static void ended_by_callback(int flag)
@@ -172,7 +172,7 @@ static void bad_handles(const char *title, uint64_t handle)
 	SAY("descriptor", edge_fd_get(handle, &number));
 	SAY("one", edge_dispatch(handle, ONE));
 	SAY("all", edge_dispatch(handle, ALL));
-	SAY("until the end", edge_dispatch(handle, BLOCKING));
+	SAY("blocking dispatch", edge_dispatch(handle, BLOCKING));
 	SAY("quorate", edge_getquorate(handle, &number));
 	SAY("track", edge_trackstart(handle, CHANGES));
 	SAY("stop", quorum_trackstop(handle));
@@ -187,11 +187,11 @@ int main(void)
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	/* The second argument selects a real callback (1), a NULL callback (0) or a NULL callback structure (-1). */
 	SAY("initialize", edge_initialize(&handle, 1));
-	SAY("with a null function", edge_initialize(&silent, 0));
+	SAY("with a null callback", edge_initialize(&silent, 0));
 	SAY("without callbacks", edge_initialize(&none, -1));
-	SAY("without a place for the handle", edge_initialize(NULL, 1));
+	SAY("null handle pointer", edge_initialize(NULL, 1));
 	calls(handle);
-	SAY("track without a function", edge_trackstart(silent, CURRENT));
+	SAY("track with a null callback", edge_trackstart(silent, CURRENT));
 	SAY("one", edge_dispatch(silent, ONE));
 	SAY("finalize", quorum_finalize(silent));
 	SAY("finalize", quorum_finalize(none));

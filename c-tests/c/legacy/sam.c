@@ -1,6 +1,5 @@
 /*
- * Calls every function of the libsam of corosync 1, in valid and invalid states. In the output, a "sign" is a health
- * check.
+ * Calls every function of the libsam of corosync 1, in valid and invalid states.
  *
  * The program is built twice, and both builds must print the same. One uses evensong's header. The other, with -DFACTS,
  * uses only the ABI measured on the historical library: the policies are 1 (quit) and 2 (restart), and numeric
@@ -76,7 +75,7 @@ int main(void)
 	SAY("register too early", edge_register(&instance));
 	SAY("start too early", sam_start());
 	SAY("stop too early", sam_stop());
-	SAY("sign too early", sam_hc_send());
+	SAY("health check too early", sam_hc_send());
 	SAY("callback too early", sam_hc_callback_register(healthy));
 	SAY("signal too early", sam_warn_signal_set(INT(SIGUSR1)));
 	SAY("finalize too early", sam_finalize());
@@ -90,7 +89,7 @@ int main(void)
 	signal(SIGUSR1, warned);
 	if (instance == 1) {
 		SAY("start", sam_start());
-		SAY("sign", sam_hc_send());
+		SAY("health check", sam_hc_send());
 		/* Send no more health checks, so that libsam terminates this instance. */
 		for (;;)
 			pause();

@@ -2,9 +2,6 @@
  * Exercises every function and callback of one generation (historical release) of the votequorum API, with valid and
  * invalid arguments; see votequorum_edge.h. The tests compare its output with the recording for that generation. With
  * the argument "look", it only prints the state of a three-node cluster.
- *
- * In the output, a "place" is an output pointer, "functions" are callbacks, and a "stranger" is a node that does not
- * exist.
  */
 #include "votequorum_edge.h"
 #include <poll.h>
@@ -130,18 +127,18 @@ static void votes(uint64_t handle)
 	show_info(handle, 0);
 	show_info(handle, 1);
 	show_info(handle, 4711);
-	SAY("without a place", edge_getinfo(handle, 0, NULL));
+	SAY("null output pointer", edge_getinfo(handle, 0, NULL));
 	SAY("track", edge_trackstart(handle, 0x123456789abcul, CHANGES));
 	await_events(handle, 1);
 	SAY("expect 100", edge_setexpected(handle, 100));
-	SAY("votes of a stranger", edge_setvotes(handle, 4711, 1));
+	SAY("votes of an unknown node", edge_setvotes(handle, 4711, 1));
 	SAY("three votes", edge_setvotes(handle, 1, 3));
 	await_votes(handle, 3, 0);
 	await_events(handle, 1);
 	SAY("expect 1", edge_setexpected(handle, 1));
 	SAY("stop", votequorum_trackstop(handle));
 	SAY("again", votequorum_trackstop(handle));
-	SAY("track the present", edge_trackstart(handle, 2, CURRENT));
+	SAY("track the current state", edge_trackstart(handle, 2, CURRENT));
 	await_events(handle, 1);
 	SAY("stop", votequorum_trackstop(handle));
 }
@@ -172,7 +169,7 @@ static void device(uint64_t handle)
 	await_events(handle, 1);
 	show_device(handle);
 	show_info(handle, 0);
-	SAY("without a place", edge_device(handle, NULL, NULL, NULL));
+	SAY("null output pointer", edge_device(handle, NULL, NULL, NULL));
 	SAY("poll without a vote", edge_poll(handle, 0));
 	await_votes(handle, 3, 0);
 	SAY("unregister", votequorum_qdisk_unregister(handle));
@@ -218,7 +215,7 @@ static void bad_handles(const char *title, uint64_t handle)
 	SAY("finalize", votequorum_finalize(handle));
 	SAY("descriptor", edge_fd_get(handle, &fd));
 	SAY("one", edge_dispatch(handle, ONE));
-	SAY("until the end", edge_dispatch(handle, BLOCKING));
+	SAY("blocking dispatch", edge_dispatch(handle, BLOCKING));
 	SAY("info", edge_getinfo(handle, 0, &info));
 	SAY("expect", edge_setexpected(handle, 1));
 	SAY("votes", edge_setvotes(handle, 0, 1));
@@ -266,9 +263,9 @@ int main(int argc, char **argv)
 	if (argc > 1 && !strcmp(argv[1], "look"))
 		return show_cluster();
 	SAY("initialize", edge_initialize(&handle, ALL_FUNCTIONS));
-	SAY("with null functions", edge_initialize(&silent, NO_FUNCTIONS));
+	SAY("with null callbacks", edge_initialize(&silent, NO_FUNCTIONS));
 	SAY("without callbacks", edge_initialize(&none, NO_STRUCT));
-	SAY("without a place for the handle", edge_initialize(NULL, ALL_FUNCTIONS));
+	SAY("null handle pointer", edge_initialize(NULL, ALL_FUNCTIONS));
 	SAY("context", edge_context_get(handle, &context));
 	printf("it is %s\n", context ? "not null" : "null");
 	SAY("set", votequorum_context_set(handle, &handle));
@@ -280,7 +277,7 @@ int main(int argc, char **argv)
 #endif
 	SAY("flag 0", edge_dispatch(handle, 0));
 	SAY("flag -1", edge_dispatch(handle, -1));
-	SAY("track without functions", edge_trackstart(silent, 0, CURRENT));
+	SAY("track with null callbacks", edge_trackstart(silent, 0, CURRENT));
 	SAY("one", edge_dispatch(silent, ONE));
 	SAY("finalize", votequorum_finalize(silent));
 	SAY("finalize", votequorum_finalize(none));
