@@ -200,10 +200,10 @@ impl TotemConfig {
     pub fn derive(options: &TotemOptions, nodes: usize) -> TotemConfig {
         let or = |value: Option<u32>, default: u32| value.filter(|value| *value != 0).unwrap_or(default);
         // `token_coefficient` is added once for each node beyond the second.
-        let beyond = u32::try_from(nodes.saturating_sub(2)).unwrap_or(u32::MAX);
+        let extra_nodes = u32::try_from(nodes.saturating_sub(2)).unwrap_or(u32::MAX);
         let coefficient = options.token_coefficient.unwrap_or(650);
         let unscaled = or(options.token, 3000);
-        let token = unscaled.saturating_add(coefficient.saturating_mul(beyond));
+        let token = unscaled.saturating_add(coefficient.saturating_mul(extra_nodes));
         let losses = or(options.token_retransmits_before_loss_const, 4);
         let retransmit = or(options.token_retransmit, (f64::from(token) / (f64::from(losses) + 0.2)) as u32);
         let hold = or(options.hold, (f64::from(retransmit) * 0.8 - 10.0) as u32);

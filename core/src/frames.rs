@@ -68,7 +68,7 @@ impl Frames {
             }
         };
         let count = (self.parts.len() - first) as u32;
-        let (key, len) = (self.base + self.slots.len() as u64, u32::try_from(len).expect("messages are bounded"));
+        let (key, len) = (self.base + self.slots.len() as u64, u32::try_from(len).expect("the length must fit a u32"));
         self.slots.push(Slot { first: first as u32, count, skip: 0, len, joined: OnceCell::new() });
         Payload::Frame { key, len }
     }
@@ -107,11 +107,11 @@ impl Frames {
             slot.map_or((0, 0, 0, 0), |slot| (slot.first, slot.count, slot.skip, slot.len));
         let parts = &self.parts[first as usize..(first + count) as usize];
         parts.iter().filter_map(move |part| {
-            let over = skip.min(part.len);
-            skip -= over;
-            let taken = left.min(part.len - over);
+            let skipped = skip.min(part.len);
+            skip -= skipped;
+            let taken = left.min(part.len - skipped);
             left -= taken;
-            let start = (part.start + over) as usize;
+            let start = (part.start + skipped) as usize;
             (taken > 0).then(|| &self.memory[part.memory as usize][start..start + taken as usize])
         })
     }

@@ -81,15 +81,15 @@ impl Map {
         }
         let new_len = value.bytes().len();
         match self.entries.get_mut(key) {
-            Some(there) if *there == value => {}
-            Some(there) => {
-                let old_len = there.bytes().len();
+            Some(stored) if *stored == value => {}
+            Some(stored) => {
+                let old_len = stored.bytes().len();
                 // An existing key accepts a small value even in a full map, so that services can keep their state keys
                 // current.
                 if new_len > old_len.max(ENTRY_COST) && self.bytes - old_len + new_len > BYTES_MAX {
                     return Err(Refused::Full);
                 }
-                let old = std::mem::replace(there, value.clone());
+                let old = std::mem::replace(stored, value.clone());
                 self.bytes = self.bytes + new_len - old.bytes().len();
                 self.changes.push(Change { key: key.to_owned(), old: Some(old), new: Some(value) });
             }
@@ -109,9 +109,9 @@ impl Map {
 
     /// Sets an existing key without recording a change. This is for statistics that are computed when they are read.
     pub fn refresh(&mut self, key: &str, value: Value) {
-        if let Some(there) = self.entries.get_mut(key) {
-            self.bytes = self.bytes + value.bytes().len() - there.bytes().len();
-            *there = value;
+        if let Some(stored) = self.entries.get_mut(key) {
+            self.bytes = self.bytes + value.bytes().len() - stored.bytes().len();
+            *stored = value;
         }
     }
 

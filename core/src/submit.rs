@@ -157,8 +157,8 @@ impl Source for SliceSource<'_> {
     }
 
     fn next_payload(&mut self, len: u32) -> impl FnMut(&mut [u8]) {
-        let mut payload = self.bytes.split_off(..len as usize).expect("the slice holds every payload");
-        move |into| into.copy_from_slice(payload.split_off(..into.len()).expect("reads end with the payload"))
+        let mut payload = self.bytes.split_off(..len as usize).expect("the slice must hold every payload");
+        move |into| into.copy_from_slice(payload.split_off(..into.len()).expect("reads must stay within the payload"))
     }
 
     fn obeys_flow_control(&self) -> bool {

@@ -36,7 +36,7 @@ struct Round {
     /// The service that is synchronizing; `None` while the service lists are collected.
     current: Option<u32>,
     /// The members whose service list, or whose barrier for the current service, has arrived.
-    heard: BTreeSet<NodeId>,
+    received_from: BTreeSet<NodeId>,
 }
 
 /// The sync engine.
@@ -61,7 +61,7 @@ impl Sync {
     /// The members whose service list or barrier is outstanding.
     pub fn missing(&self) -> Vec<NodeId> {
         let Some(round) = &self.round else { return Vec::new() };
-        round.members.iter().copied().filter(|node| !round.heard.contains(node)).collect()
+        round.members.iter().copied().filter(|node| !round.received_from.contains(node)).collect()
     }
 
     /// Abandons the synchronization in progress, if any, because the ring is changing.
@@ -80,7 +80,7 @@ impl Sync {
         }
         let build = SyncMessage::Build { ring, services: services.iter().copied().collect() };
         let members = members.to_vec();
-        self.round = Some(Round { ring, members, services, current: None, heard: BTreeSet::new() });
+        self.round = Some(Round { ring, members, services, current: None, received_from: BTreeSet::new() });
         vec![Step::Send(build)]
     }
 
@@ -93,17 +93,17 @@ impl Sync {
         }
         match (message, round.current) {
             (SyncMessage::Build { services, .. }, None) => {
-                round.heard.insert(from);
+                round.received_from.insert(from);
                 round.services.extend(services.iter().copied().filter(|id| *id < SERVICES_MAX as u32));
-                if round.heard.len() < round.members.len() {
+                if round.received_from.len() < round.members.len() {
                     return Vec::new();
                 }
                 let first = round.services.first().copied();
                 self.go_to(first)
             }
             (SyncMessage::Barrier { .. }, Some(current)) => {
-                round.heard.insert(from);
-                if round.heard.len() < round.members.len() {
+                round.received_from.insert(from);
+                if round.received_from.len() < round.members.len() {
                     return Vec::new();
                 }
                 let next = round.services.range(current + 1..).next().copied();
@@ -118,7 +118,7 @@ impl Sync {
     /// Starts to synchronize `service`, or ends the synchronization if it is `None`.
     fn go_to(&mut self, service: Option<u32>) -> Vec<Step> {
         let Some(round) = &mut self.round else { return Vec::new() };
-        round.heard.clear();
+        round.received_from.clear();
         round.current = service;
         match service {
             Some(service) => vec![Step::Process(service), Step::Send(SyncMessage::Barrier { ring: round.ring })],

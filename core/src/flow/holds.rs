@@ -133,7 +133,12 @@ impl Holds {
     /// Asserts that the indexes agree with the holds of each node.
     pub fn check(&self) {
         for (node, holds) in &self.by_node {
-            assert!((1..=HOLDS_MAX).contains(&holds.len()), "node {} has {} holds", node.0, holds.len());
+            assert!(
+                (1..=HOLDS_MAX).contains(&holds.len()),
+                "node {} must have 1 to HOLDS_MAX holds, not {}",
+                node.0,
+                holds.len()
+            );
             for (hold, serial) in holds {
                 let first = self.by_group[&hold.group];
                 assert!(*serial <= self.serial && (first.pressure, first.serial) <= (hold.pressure, *serial));

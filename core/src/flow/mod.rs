@@ -354,7 +354,7 @@ impl Flow {
         if holds_token {
             self.demand(id, node);
         }
-        debug_assert!(pressure.is_some() || !self.local.contains_key(&id), "a reader that has caught up has holds");
+        debug_assert!(pressure.is_some() || !self.local.contains_key(&id), "a caught-up reader must have no holds");
     }
 
     /// What the daemon must do after a reader's latest backlog report. `throttled`: the ring is delaying the token.
@@ -401,11 +401,11 @@ impl Flow {
             return Decision::Wait(wait);
         }
         let ring = &*node.ring;
-        let room_soon = !ring.has_room() && !sender.misses_token(ring.last_visit(), node.now);
+        let expects_free_space = !ring.has_room() && !sender.misses_token(ring.last_visit(), node.now);
         match request.payload().filter(|_| !matches!(request, Request::CpgPartialMcast { .. })) {
             None => Decision::Refuse(wait),
             Some(_) if !in_call || !node.ring.is_started() => Decision::Wait(wait),
-            Some(_) if wait == Wait::Blocked && room_soon => Decision::Wait(wait),
+            Some(_) if wait == Wait::Blocked && expects_free_space => Decision::Wait(wait),
             Some(_) if sender.overdraw(node.cost(id, request), self.limits.slack) => Decision::Accept,
             Some(_) => Decision::Wait(wait),
         }
@@ -494,14 +494,24 @@ impl Flow {
     pub fn check(&self) {
         self.holds.check();
         assert!((1..=CONTENTION_MAX).contains(&self.contention));
-        assert!(self.token_for.is_none_or(|id| self.clients.get(id).is_some()), "the token waits for a closed client");
+        assert!(
+            self.token_for.is_none_or(|id| self.clients.get(id).is_some()),
+            "the token must wait only for a connected client"
+        );
         for (id, holds) in &self.local {
-            let pressure = self.clients.get(*id).expect("holds end with their reader").reader.pressure();
-            assert!(!holds.is_empty() && holds.iter().all(|hold| Some(hold.pressure) == pressure), "stale holds");
+            let pressure = self.clients.get(*id).expect("a reader with holds must be connected").reader.pressure();
+            assert!(
+                !holds.is_empty() && holds.iter().all(|hold| Some(hold.pressure) == pressure),
+                "a reader's holds must match its pressure"
+            );
         }
         // This node's entry in the table, which is what it announces, must equal the holds of the local readers.
         let local: Vec<Hold> = self.local.values().flatten().copied().take(HOLDS_MAX).collect();
-        assert_eq!(BTreeSet::from_iter(local), BTreeSet::from_iter(self.holds.of(self.me)), "the announced holds");
+        assert_eq!(
+            BTreeSet::from_iter(local),
+            BTreeSet::from_iter(self.holds.of(self.me)),
+            "the announced holds must equal those of the local readers"
+        );
     }
 }
 

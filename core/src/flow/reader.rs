@@ -88,8 +88,9 @@ impl Reader {
     /// exempted bytes and the backlog together reach the hard limit. That bound is needed because the sender may be
     /// another thread of the process, which has no backlog of its own that would stop it.
     pub fn claim_exemption(&mut self, bytes: u64, limits: &ReaderLimits, now: Instant) -> bool {
-        let unable = now.since(self.progressed) >= UNABLE_AFTER.min(Span(limits.timeout.0 / 16));
-        let exempt = unable && self.pressure == Some(Pressure::Block) && self.foreign() + self.exempted < limits.hard;
+        let cannot_read = now.since(self.progressed) >= UNABLE_AFTER.min(Span(limits.timeout.0 / 16));
+        let exempt =
+            cannot_read && self.pressure == Some(Pressure::Block) && self.foreign() + self.exempted < limits.hard;
         self.exempted += if exempt { bytes } else { 0 };
         exempt
     }

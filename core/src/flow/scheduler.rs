@@ -45,7 +45,7 @@ impl Scheduler {
             self.unserved = true;
             return false;
         }
-        debug_assert!(bytes > 0, "a free request would never end its round");
+        debug_assert!(bytes > 0, "a request must have a cost, or its round would never end");
         account.0 = position + bytes;
         true
     }
@@ -55,7 +55,7 @@ impl Scheduler {
     pub fn end_pass(&mut self, space: bool, quantum: u64) -> bool {
         let (next, unserved) = (self.next.take(), std::mem::take(&mut self.unserved));
         if let Some(next) = next.filter(|_| space && !unserved) {
-            assert!(next >= self.end, "rounds do not overlap");
+            assert!(next >= self.end, "rounds must not overlap");
             (self.start, self.end) = (next, next + quantum.max(LIGHT));
         }
         space && (unserved || next.is_some())

@@ -30,9 +30,9 @@ impl Tries {
     }
 
     fn take(&mut self) -> bool {
-        let is_left = self.used < TRIES;
-        self.used += u32::from(is_left);
-        is_left
+        let has_tries_left = self.used < TRIES;
+        self.used += u32::from(has_tries_left);
+        has_tries_left
     }
 }
 

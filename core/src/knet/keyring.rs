@@ -144,7 +144,7 @@ impl<K: PartialEq> Keyring<K> {
     }
 
     fn check(&self) {
-        assert!(matches!(self.slot, 1 | 2), "corosync has two key slots");
+        assert!(matches!(self.slot, 1 | 2), "the key slot must be 1 or 2, as in corosync");
         // The active key is tried first, so no packet could confirm a next key that equals it.
         let waiting = self.next.as_ref().filter(|next| next.activation == Activation::TimedOut);
         assert!(waiting.is_none_or(|next| next.key != self.active), "a waiting key must differ from the active key");

@@ -78,7 +78,7 @@ impl<S: SessionKey> Sealer<S> {
     #[inline]
     pub fn seal(&self, index: usize, header: &[u8], payload: &[u8], out: &mut BytesMut) {
         let counter = self.counters.start + index as u64;
-        assert!(counter < self.counters.end, "a counter outside the reservation would repeat a nonce");
+        assert!(counter < self.counters.end, "the counter must be within the reservation, or a nonce would repeat");
         let mut nonce = [0; NONCE];
         nonce[..MAGIC.len()].copy_from_slice(&MAGIC);
         nonce[MAGIC.len()..].copy_from_slice(&(u64::from(self.node.0) << COUNTER_BITS | counter).to_be_bytes());

@@ -134,7 +134,7 @@ mod tests {
     };
 
     /// The features of a ring of node 1 and a node with this announcement.
-    fn beside(peer: Capability) -> RingFeatures {
+    fn features_with_peer(peer: Capability) -> RingFeatures {
         let mut negotiation = Negotiation::default();
         negotiation.start(RING, &[NodeId(1), NodeId(2)]);
         for (node, capability) in [(NodeId(1), CURRENT), (NodeId(2), peer)] {
@@ -166,9 +166,12 @@ mod tests {
     #[test]
     fn a_ring_uses_what_all_members_support() {
         let corosync = RingFeatures { peer_ignores_backpressure: true, ..RingFeatures::default() };
-        assert_eq!(beside(Capability { ring: RingId::default(), ..CURRENT }), corosync);
-        assert_eq!(beside(Capability { flags: 0, ..CURRENT }), RingFeatures { all_evensong: true, ..corosync });
-        let all = beside(Capability { window: 70, ..CURRENT });
+        assert_eq!(features_with_peer(Capability { ring: RingId::default(), ..CURRENT }), corosync);
+        assert_eq!(
+            features_with_peer(Capability { flags: 0, ..CURRENT }),
+            RingFeatures { all_evensong: true, ..corosync }
+        );
+        let all = features_with_peer(Capability { window: 70, ..CURRENT });
         assert!(all.all_evensong && all.compact_cpg && all.peer_obeys_backpressure && !all.peer_ignores_backpressure);
         assert_eq!(all.adaptive_window, Some(70));
     }

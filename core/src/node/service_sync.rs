@@ -28,7 +28,7 @@ use crate::wire::sync::SyncMessage;
 
 /// The services that synchronize, besides those of the registry.
 const SERVICES: [u32; 2] = [cpg::wire::SERVICE, capability::SERVICE];
-const _: () = assert!(cpg::wire::SERVICE < capability::SERVICE, "services synchronize in the order of their ids");
+const _: () = assert!(cpg::wire::SERVICE < capability::SERVICE, "cpg must have the lower id, to synchronize first");
 /// How long synchronization may make no progress, beyond the time that a quorum device may take.
 const TIMEOUT: Span = Span::from_millis(30_000);
 /// The least time that is allowed for a quorum device: other nodes may have one that this node's configuration lacks.

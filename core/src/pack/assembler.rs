@@ -199,7 +199,7 @@ impl Chain {
             }
             self.memory.push(memory.clone());
         }
-        let number = |value: usize| u32::try_from(value).expect("memories and messages are bounded");
+        let number = |value: usize| u32::try_from(value).expect("a part's index, start and length must fit a u32");
         let (start, len) = (number(range.start), number(range.len()));
         self.parts.push(Part { memory: number(self.memory.len() - 1), start, len });
         self.len += range.len();

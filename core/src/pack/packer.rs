@@ -26,7 +26,7 @@ pub fn frames_for(len: u64, limit: usize) -> u32 {
     if len <= room {
         return 1;
     }
-    u32::try_from(len.div_ceil(room)).expect("messages are bounded")
+    u32::try_from(len.div_ceil(room)).expect("the frame count must fit a u32")
 }
 
 /// The fragment number after `step`. These numbers count from 1, and skip 0 when they wrap.
@@ -43,7 +43,7 @@ pub fn chain_payload(head: usize, fragmented: u8, continuation: u8, piece: &[u8]
     writer.u8(fragmented);
     writer.u8(continuation);
     writer.u16(1);
-    writer.u16(u16::try_from(piece.len()).expect("a piece fits into a payload"));
+    writer.u16(u16::try_from(piece.len()).expect("a piece must fit into a payload"));
     writer.bytes(piece);
     BytesMut::from(&out[..])
 }
@@ -139,7 +139,7 @@ impl Packer {
         let write = |memory: &mut BytesMut, mut wanted: usize| {
             while wanted > 0 {
                 if part.is_empty() {
-                    part = left.next().expect("the parts add up to the length");
+                    part = left.next().expect("the parts must add up to the length");
                     continue;
                 }
                 let (now, later) = part.split_at(wanted.min(part.len()));
@@ -177,7 +177,7 @@ impl Packer {
 
     /// Adds a message of `left` bytes. `write` appends the requested number of its next bytes.
     fn add(&mut self, mut left: usize, mut write: impl FnMut(&mut BytesMut, usize), mut emit: impl FnMut(Batch)) {
-        debug_assert!(left > 0, "a message has a header at least");
+        debug_assert!(left > 0, "a message must have at least a header");
         if !self.fills && left > self.room() && !self.lengths.is_empty() {
             self.close(0, &mut emit);
         }
@@ -191,7 +191,7 @@ impl Packer {
                 self.begin(&mut emit);
             }
             let wanted = left.min(room);
-            self.lengths.push(u16::try_from(wanted).expect("a piece fits into a payload"));
+            self.lengths.push(u16::try_from(wanted).expect("a piece must fit into a payload"));
             left -= wanted;
             self.staged += wanted;
             write(self.blocks.with_room(wanted), wanted);
@@ -242,7 +242,7 @@ impl Packer {
         payload[..4].fill(0);
         payload[4] = fragmented;
         payload[5] = self.continuation;
-        let number = u16::try_from(count).expect("pieces of a payload are bounded by its size");
+        let number = u16::try_from(count).expect("the piece count of a payload must fit a u16");
         let numbers = std::iter::once(&number).chain(&self.lengths);
         for (field, number) in payload[6..].chunks_exact_mut(PIECE_COST).zip(numbers) {
             field.copy_from_slice(&number.to_ne_bytes());

@@ -45,7 +45,7 @@ impl ControlService for Counter {
     }
 
     fn deliver(&mut self, _: NodeId, message: &Incoming<'_>, _: &mut Context<'_>) -> Result<(), DecodeError> {
-        assert_eq!(message.service, SERVICE, "a service receives only its own messages");
+        assert_eq!(message.service, SERVICE, "a service must receive only its own messages");
         let mut reader = Reader::new(message.bytes, message.order);
         reader.skip(SERVICE_HEADER, "service header")?;
         let value = reader.u64("value")?;

@@ -150,12 +150,14 @@ impl Registry {
 
     /// The instance of a registered service.
     pub fn instance<T: ControlService>(&self) -> &T {
-        self.iter().find_map(|service| (service as &dyn Any).downcast_ref()).expect("the service is registered")
+        self.iter().find_map(|service| (service as &dyn Any).downcast_ref()).expect("the service must be registered")
     }
 
     /// See [`Registry::instance`].
     pub fn instance_mut<T: ControlService>(&mut self) -> &mut T {
-        self.iter_mut().find_map(|service| (service as &mut dyn Any).downcast_mut()).expect("the service is registered")
+        self.iter_mut()
+            .find_map(|service| (service as &mut dyn Any).downcast_mut())
+            .expect("the service must be registered")
     }
 
     /// The cmap service, which serves the node's maps to clients.

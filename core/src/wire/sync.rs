@@ -70,7 +70,7 @@ impl SyncMessage {
         write_ring(&mut writer, *ring);
         writer.u32(0);
         if let SyncMessage::Build { services, .. } = self {
-            assert!(services.len() <= SERVICES_MAX, "corosync cannot handle more services");
+            assert!(services.len() <= SERVICES_MAX, "the service list must not exceed corosync's limit");
             writer.count(services.len());
             writer.u32(0);
             for service in services {

@@ -50,9 +50,9 @@ pub fn apply_totem(context: &mut Context<'_>) {
     let map = &context.maps.config;
     let options = TotemOptions::read(|key| number(map, key));
     let nodes = context.config.nodes.len();
-    let wrong = faults(&options, nodes);
-    if !wrong.is_empty() {
-        for fault in wrong {
+    let option_faults = faults(&options, nodes);
+    if !option_faults.is_empty() {
+        for fault in option_faults {
             context.log(LogLevel::Error, "TOTEM", format!("{}: {fault}; keeping the current settings", fault.path()));
         }
         return;

@@ -116,7 +116,7 @@ impl Groups {
             index
         } else {
             self.table.push(group);
-            GroupIndex(u32::try_from(self.table.len() - 1).expect("each group has a client or a process"))
+            GroupIndex(u32::try_from(self.table.len() - 1).expect("the group index must fit a u32"))
         };
         self.by_name.insert(*name, index);
         index

@@ -171,7 +171,7 @@ pub fn encode_joinlist(processes: &[(u32, GroupName)], out: &mut Vec<u8>) {
 
 /// Appends a downlist.
 pub fn encode_downlist(downlist: &Downlist, out: &mut Vec<u8>) {
-    assert!(downlist.left.len() <= NODES_MAX, "a ring has at most NODES_MAX members");
+    assert!(downlist.left.len() <= NODES_MAX, "a downlist must have at most NODES_MAX nodes");
     begin(out, SERVICE, DOWNLIST, DOWNLIST_SIZE);
     let mut writer = Writer::new(out, Order::NATIVE);
     slot(&mut writer, downlist.old_members);

@@ -70,8 +70,8 @@ impl Pload {
 impl LoadTest {
     /// The number of messages that this node may send now.
     fn sendable(&self) -> u32 {
-        let at_once = (IN_FLIGHT_BYTES_MAX / self.size.max(1)).clamp(1, IN_FLIGHT_MAX);
-        at_once.saturating_sub(self.in_flight).min(self.left)
+        let in_flight_limit = (IN_FLIGHT_BYTES_MAX / self.size.max(1)).clamp(1, IN_FLIGHT_MAX);
+        in_flight_limit.saturating_sub(self.in_flight).min(self.left)
     }
 
     fn result(&self, now: Instant) -> String {

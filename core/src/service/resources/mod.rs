@@ -44,9 +44,10 @@ impl Resources {
     /// which at startup is the default.
     fn read_timeout(&mut self, context: &mut Context<'_>) {
         let set = context.maps.config.get(TIMEOUT).and_then(Value::as_u64);
-        let good = set.and_then(|set| u32::try_from(set).ok()).filter(|set| (TIMEOUT_MIN..=TIMEOUT_MAX).contains(set));
-        if let Some(good) = good {
-            self.timeout = good;
+        let valid_timeout =
+            set.and_then(|set| u32::try_from(set).ok()).filter(|set| (TIMEOUT_MIN..=TIMEOUT_MAX).contains(set));
+        if let Some(valid_timeout) = valid_timeout {
+            self.timeout = valid_timeout;
             return;
         }
         if let Some(set) = set {

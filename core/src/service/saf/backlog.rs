@@ -70,7 +70,7 @@ impl Backlog {
             let capacity = if queue.is_empty() { delivery.size() } else { SEGMENT };
             queue.push_back(Segment { records: Vec::with_capacity(capacity), taken: 0 });
         }
-        delivery.encode(&mut queue.back_mut().expect("a segment with free space exists").records);
+        delivery.encode(&mut queue.back_mut().expect("the queue must have a segment").records);
         self.bytes += delivery.size();
     }
 

@@ -182,7 +182,7 @@ impl Checkpoint<'_> {
             }
         }
         for Write { id, offset, data } in elements {
-            let position = self.sections.find(id).expect("it was checked");
+            let position = self.sections.find(id).expect("a checked section must exist");
             self.sections.write(position, time, |old| old.write(*offset as usize, data));
         }
         Progress::Done

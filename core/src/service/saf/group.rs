@@ -92,12 +92,12 @@ pub fn route(
     require(group.entries.len() > 0, Status::QueueNotAvailable)?;
     let mut candidates = Vec::new();
     for (index, queue) in (0..).zip(members(group).filter_map(|name| store.named(Kind::Queue, name).ok())) {
-        let Some(room) = room_after(queue, message) else { continue };
+        let Some(free_space) = room_after(queue, message) else { continue };
         // Prefer a queue that is open on the sender's node (0), then one open elsewhere (1), then a closed one (2).
         let distance = queue.handles.keys().next().map_or(2, |reader| u8::from(reader.node != from));
         let rank = match policy {
             msg::LOCAL_ROUND_ROBIN => (distance, 0),
-            msg::LOCAL_BEST_QUEUE => (distance, u64::MAX - room),
+            msg::LOCAL_BEST_QUEUE => (distance, u64::MAX - free_space),
             _ => (0, 0),
         };
         // The lowest tuple wins. Among equal ranks, that is the first member from `turn` on, wrapping around.

@@ -94,8 +94,8 @@ pub fn merge(sides: Vec<Side>, ring: u64, local: &mut Local) -> (Replica, Merge)
                 // The handles of nodes outside this side were just detached, so any lock that such a node still has
                 // here is an orphan. If the node has rejoined, its own side knows whether it still holds the lock, so
                 // this copy is dropped.
-                let is_back = |lock: &Lock| known.iter().any(|side| side.has_requested(lock));
-                locks.retain(|lock| nodes.contains(&lock.id.node) || !is_back(lock));
+                let owner_has_rejoined = |lock: &Lock| known.iter().any(|side| side.has_requested(lock));
+                locks.retain(|lock| nodes.contains(&lock.id.node) || !owner_has_rejoined(lock));
                 let held = merged.store.counterpart(&object).map_or(&[][..], Object::locks);
                 revoke(&mut object, held, &known[..rank], local);
             }

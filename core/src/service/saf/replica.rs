@@ -172,16 +172,18 @@ impl Replica {
         use std::hash::{DefaultHasher, Hasher};
 
         use super::{entries::Label, local::Timer, object::Header};
-        let timeless = |timer: Option<Timer>| timer.map(|timer| Timer { at: 0, ..timer });
+        let without_deadline = |timer: Option<Timer>| timer.map(|timer| Timer { at: 0, ..timer });
         let mut hasher = DefaultHasher::new();
         let Replica { version, seen, unlinked, senders, store } = self;
         hasher.write(format!("{version:?}{seen:?}{unlinked:?}{senders:?}{:?}", store.quorate).as_bytes());
         for object in store.iter() {
-            let header = Header { closed_at: None, timer: timeless(object.header.timer), ..object.header.clone() };
+            let header =
+                Header { closed_at: None, timer: without_deadline(object.header.timer), ..object.header.clone() };
             hasher.write(format!("{header:?}{:?}{:?}", object.handles, store.usage(object.kind())).as_bytes());
             for (position, entry) in object.entries.from(0) {
                 hasher.write_u64(position);
-                hasher.write(&saf::encode(&Label { timer: timeless(entry.label.timer), ..entry.label.clone() }));
+                hasher
+                    .write(&saf::encode(&Label { timer: without_deadline(entry.label.timer), ..entry.label.clone() }));
                 entry.data.pieces(0..entry.data.len()).for_each(|piece| hasher.write(piece.bytes()));
             }
         }

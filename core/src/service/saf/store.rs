@@ -156,7 +156,7 @@ impl Store {
     /// Completes a change: wakes blocked calls. If the object is no longer in use, starts its retention timer, or
     /// deletes the object if it has no name or no retention time.
     fn settle(&mut self, id: Id, local: &mut Local) {
-        let object = self.objects.get_mut(&id).expect("it was just changed");
+        let object = self.objects.get_mut(&id).expect("the changed object must exist");
         match &mut object.header.body {
             Body::Resource { locks } => lck::grant(locks, &self.quorate, local),
             Body::Queue { queue } => queue.serve(&mut object.entries, local),

@@ -128,8 +128,9 @@ impl Ballot {
             return;
         }
         // If the members differ in the device's votes, the value of those that are already quorate prevails.
-        let of_quorate = self.entries.iter().filter(|entry| entry.quorate).map(|entry| entry.report.device_votes).max();
-        let votes = of_quorate.unwrap_or_else(|| self.device_votes());
+        let quorate_device_votes =
+            self.entries.iter().filter(|entry| entry.quorate).map(|entry| entry.report.device_votes).max();
+        let votes = quorate_device_votes.unwrap_or_else(|| self.device_votes());
         self.entries.iter_mut().for_each(|entry| entry.report.device_votes = votes);
         self.decide();
         for command in std::mem::take(&mut self.deferred) {
@@ -242,7 +243,7 @@ impl Ballot {
 
     /// Copies the decision into the local node's state. Returns true if the verdict has changed.
     fn adopt(&self, state: &mut LocalState, context: &mut Context<'_>) -> bool {
-        let decision = self.decision.expect("a ballot is used only after its first decision");
+        let decision = self.decision.expect("the ballot must have a decision");
         for entry in &self.entries {
             if let Some(voter) = state.nodes.get_mut(entry.node) {
                 voter.expected = entry.expected;
@@ -323,8 +324,8 @@ impl<'a> Count<'a> {
         // because one of those members would know of it. In that case (`certain`), the objections of members that
         // remember an older primary are ignored.
         let lacks_holder = |report: &Report| report.claims(claim::TIE_BREAKER) && report.objections.tie >= latest;
-        let informed = ballot.votes_of(|entry| entry.report.epoch == latest);
-        let certain = current().all(|report| informed > report.primary_votes / 2 && !lacks_holder(report));
+        let latest_primary_votes = ballot.votes_of(|entry| entry.report.epoch == latest);
+        let certain = current().all(|report| latest_primary_votes > report.primary_votes / 2 && !lacks_holder(report));
         let relevant = || ballot.reports().filter(|report| !certain || report.epoch == latest);
         let cast = if ballot.any_device(flag::DEVICE_VOTES) { ballot.device_votes() } else { 0 };
         Count {
@@ -366,7 +367,7 @@ impl<'a> Count<'a> {
         // themselves. So try each member's basis that is below the highest, and count only the votes of the members
         // whose own basis is no higher. A basis is skipped if it is below the tracked expected votes of any member, or
         // below the basis of a member of the latest primary.
-        let by_themselves = || {
+        let decide_on_lower_basis = || {
             let known = ballot.highest(is_current).map_or(0, |(basis, _)| basis);
             let least = ballot.reports().map(|report| report.tracked).fold(known, u32::max);
             let lower = ballot.entries.iter().filter(|entry| (least..highest.0).contains(&entry.report.basis));
@@ -376,7 +377,11 @@ impl<'a> Count<'a> {
             });
             decisions.filter(|decision| decision.quorate).max_by_key(|decision| decision.basis)
         };
-        inherited.chain([strictest]).find(|decision| decision.quorate).or_else(by_themselves).unwrap_or(strictest)
+        inherited
+            .chain([strictest])
+            .find(|decision| decision.quorate)
+            .or_else(decide_on_lower_basis)
+            .unwrap_or(strictest)
     }
 
     /// The verdict if `support` votes are counted against this basis and these expected votes.

@@ -95,7 +95,7 @@ impl Counter {
         // A listed node may be running elsewhere if it was in the last quorate ring. corosync looks at the previous
         // ring instead, quorate or not. In a ring with corosync, this node must deny quorum whenever corosync does, so
         // it checks both rings.
-        let may_run = |node| self.last_quorate.contains(node) || with_corosync && self.previous.contains(node);
+        let may_be_running = |node| self.last_quorate.contains(node) || with_corosync && self.previous.contains(node);
         match tie_breaker {
             TieBreaker::Lowest => state.id_range.is_some_and(|(lowest, _)| votes(lowest)),
             TieBreaker::Highest => state.id_range.is_some_and(|(_, highest)| votes(highest)),
@@ -106,7 +106,7 @@ impl Counter {
                 Some(first) if state.id_range.is_none() && !with_corosync => first == 0 && expected.is_multiple_of(2),
                 // The ring wins through its first listed member, unless a node that comes earlier in the list may be
                 // running elsewhere.
-                Some(first) => !list[..first].iter().any(may_run),
+                Some(first) => !list[..first].iter().any(may_be_running),
                 None => false,
             },
         }

@@ -116,11 +116,11 @@ impl Nodes {
     }
 
     pub fn me(&self) -> &Voter {
-        self.get(self.me).expect("the local node is never removed")
+        self.get(self.me).expect("the local node must be in the list")
     }
 
     pub fn me_mut(&mut self) -> &mut Voter {
-        self.get_mut(self.me).expect("the local node is never removed")
+        self.get_mut(self.me).expect("the local node must be in the list")
     }
 
     /// Records a nodeinfo message, and returns true if the votes must be recounted. If `expected` is `None`, the node's

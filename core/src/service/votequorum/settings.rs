@@ -276,10 +276,10 @@ impl Settings {
         }
         let mut remarks = Vec::new();
         self.derive_features(inputs, &mut remarks);
-        let of_device = self.derive_device(inputs, &mut remarks);
+        let added_device_votes = self.derive_device(inputs, &mut remarks);
         let own = inputs.options.nodes.iter().find(|listed| listed.node == inputs.node);
         self.votes = own.map(|listed| listed.votes).or(inputs.options.votes).unwrap_or(1);
-        let listed = inputs.listed.saturating_add(of_device);
+        let listed = inputs.listed.saturating_add(added_device_votes);
         self.expected = inputs.expected.unwrap_or(listed);
         if self.tracking {
             // With tracking, corosync ignores `expected_votes`. That option therefore must not lower the expected votes
