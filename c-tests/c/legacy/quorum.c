@@ -1,6 +1,5 @@
 /*
- * Exercises every function and callback of the libquorum of corosync 1, with valid and invalid arguments. In the
- * output, a "place" is an output pointer, and a "function" is a callback.
+ * Exercises every function and callback of the libquorum of corosync 1, with valid and invalid arguments.
  *
  * The program is built twice, and both builds must print the same. One uses evensong's header. The other, with -DFACTS,
  * uses only the ABI that is recorded below.
