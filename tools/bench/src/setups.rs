@@ -278,8 +278,8 @@ impl Setup {
             Row::new(SPEC.key, &format!("{}, {} B: CPU time of {daemon}", self.name, SIZES[BULK]), "ms/MB", "corosync")
         });
         // The gigabit setup has a goal for its worst run, which needs more runs than a median does.
-        let needs_more = self.network == Network::Gigabit && !extent.quick;
-        for _ in 0..extent.runs * if needs_more { 2 } else { 1 } {
+        let needs_more_runs = self.network == Network::Gigabit && !extent.quick;
+        for _ in 0..extent.runs * if needs_more_runs { 2 } else { 1 } {
             for (target, pacings) in targets.iter().zip(&pacings) {
                 session.sample(&mut rows, target.build, report, || rates(target, *pacings))?;
                 if self.network == Network::Gro {
@@ -299,12 +299,12 @@ impl Setup {
             let release_here = row.baseline.ratio_to(&row.reference).filter(|_| session.baseline_is_first_release());
             session.add(row.clone().plotted(self.name, "evensong", size), self.goal(index, release_here), report);
         }
-        let further = match self.network {
+        let additional_rows = match self.network {
             Network::Gro => cpu.map(|row| (row, Goal::RatioAtMost { must: 0.25, aim: 0.1 })).into(),
             Network::Gigabit => self.link_shares(&rows).into(),
             _ => Vec::new(),
         };
-        further.into_iter().for_each(|(row, goal)| session.add(row, goal, report));
+        additional_rows.into_iter().for_each(|(row, goal)| session.add(row, goal, report));
         for (extra, _, goal) in extras {
             for (extra, row) in extra.into_iter().zip(&rows) {
                 session.add(Row { ours: row.ours.clone(), ..extra }, goal, report);

@@ -164,8 +164,9 @@ fn once(run: &Run<'_>, node: usize, times: &[Duration], is_excused: impl Fn(Dura
     // With `two_node`, a long loss of quorum on either node counts. Only a quorate ring counts as removing a node, so
     // no removal is recorded while one node waits without quorum for the other.
     let concerned = if run.cluster.quorum.two_node { run.cluster.all() } else { Nodes::one(node) };
-    let is_out = concerned.iter().flat_map(|node| run.losses_of_quorum(node)).any(|loss| length(&loss) > BACK_WITHIN);
-    let happened = is_out || !times.is_empty();
+    let long_loss =
+        concerned.iter().flat_map(|node| run.losses_of_quorum(node)).any(|loss| length(&loss) > BACK_WITHIN);
+    let happened = long_loss || !times.is_empty();
     Measure { value: happened.into(), allowance: (happened && times.iter().copied().all(is_excused)).into() }
 }
 

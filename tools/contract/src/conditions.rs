@@ -184,7 +184,7 @@ impl Conditions {
         let mut state = State::new(&scenario.cluster);
         let mut states = vec![state.clone()];
         for step in scenario.steps() {
-            state.apply(*step).expect("a scenario has only possible steps");
+            state.apply(*step).expect("a scenario must have only possible steps");
             states.push(state.clone());
         }
         Conditions { states, end: scenario.end() }

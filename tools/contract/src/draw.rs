@@ -80,7 +80,7 @@ impl Script {
 
     fn lasting(&mut self, at: u64, lasts: u64, action: Action) {
         self.at(at, action);
-        self.at(at + lasts, action.repair().expect("a temporary fault has a repair action"));
+        self.at(at + lasts, action.repair().expect("a temporary fault must have a repair action"));
     }
 
     fn node(&mut self) -> usize {

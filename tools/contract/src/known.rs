@@ -17,7 +17,7 @@ fn path() -> PathBuf {
 
 /// The text of the list.
 pub fn read() -> String {
-    std::fs::read_to_string(path()).expect("known-faults.txt is readable")
+    std::fs::read_to_string(path()).expect("known-faults.txt must be readable")
 }
 
 /// Replaces the text of the list.

@@ -31,8 +31,8 @@ impl fmt::Display for ParseError {
 
 /// The scenario files of the repository, sorted.
 pub fn scenario_files() -> Vec<PathBuf> {
-    let entries = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios").read_dir().expect("the directory exists");
-    let mut files = Vec::from_iter(entries.map(|entry| entry.expect("the scenario directory is readable").path()));
+    let entries = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios").read_dir().expect("the directory must exist");
+    let mut files = Vec::from_iter(entries.map(|entry| entry.expect("the scenario directory must be readable").path()));
     files.sort();
     files
 }
@@ -201,10 +201,10 @@ impl Parser {
         let mut state = State::new(&self.cluster);
         self.steps.sort_by_key(|(_, step)| step.at);
         for (index, &(line, step)) in self.steps.iter().enumerate() {
-            let removes_it =
+            let removes_node =
                 |(_, earlier): &(usize, Step)| Some(earlier.action) == step.action.node().map(Action::Remove);
             let problem = match state.apply(step) {
-                _ if self.steps[..index].iter().any(removes_it) => "the node has been removed for good".to_owned(),
+                _ if self.steps[..index].iter().any(removes_node) => "the node has been removed for good".to_owned(),
                 Err(why) => format!("the node {why}"),
                 Ok(()) if step.at > end => "the scenario has ended".to_owned(),
                 Ok(()) => continue,

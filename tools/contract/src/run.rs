@@ -42,7 +42,7 @@ pub struct Run<'a> {
 
 impl<'a> Run<'a> {
     pub fn new(scenario: &'a Scenario, history: &'a History) -> Run<'a> {
-        assert_eq!(history.records.len(), scenario.cluster.nodes, "each node has a record");
+        assert_eq!(history.records.len(), scenario.cluster.nodes, "each node must have a record");
         Run { scenario, cluster: scenario.cluster, conditions: Conditions::of(scenario), history }
     }
 
@@ -118,8 +118,8 @@ impl<'a> Run<'a> {
         let mut stalls = Vec::new();
         for node in self.cluster.all().iter() {
             for stall in self.stalls(node).into_iter().filter(|stall| counts(node, stall)) {
-                let still = self.conditions.spans(stall.clone(), |state| !state.runs(node));
-                stalls.push(stall.start + still.iter().map(length).sum::<Duration>()..stall.end);
+                let not_running = self.conditions.spans(stall.clone(), |state| !state.runs(node));
+                stalls.push(stall.start + not_running.iter().map(length).sum::<Duration>()..stall.end);
             }
         }
         stalls.into_iter().max_by_key(length).unwrap_or_default()
@@ -156,8 +156,8 @@ impl<'a> Run<'a> {
                 // The view that results from a departure can be reported just before or after that departure, so the
                 // search starts slightly earlier.
                 let next = record.views.iter().find(|view| view.at + self.resolution() >= *at);
-                let heard = record.deliveries.iter().rfind(|(time, from)| *from == node && time < at);
-                let has_same_daemon = self.conditions.life_end(node, heard.map_or(Duration::ZERO, |it| it.0)) > *at;
+                let last_seen = record.deliveries.iter().rfind(|(time, from)| *from == node && time < at);
+                let has_same_daemon = self.conditions.life_end(node, last_seen.map_or(Duration::ZERO, |it| it.0)) > *at;
                 if has_same_daemon && next.is_some_and(|view| view.quorate) {
                     removals.push(*at);
                 }

@@ -135,12 +135,12 @@ pub fn try_run(mut command: Command, what: &Path) -> Result<(), String> {
 /// `c-tests/c/behaviour`, and the staged libraries and corosync headers.
 fn is_fresh(output: &Path, source: &Path) -> bool {
     let Some(made) = modified(output) else { return false };
-    let beside = source.parent().map(Path::to_owned).unwrap_or_default();
+    let source_parent = source.parent().map(Path::to_owned).unwrap_or_default();
     let newer = |dir: &Path| {
         let entries = fs::read_dir(dir).into_iter().flatten().flatten();
         entries.filter_map(|entry| modified(&entry.path())).any(|time| time >= made)
     };
-    !newer(&beside)
+    !newer(&source_parent)
         && !newer(&source_dir("behaviour"))
         && !newer(&stage::lib())
         && !newer(&stage::include().join("corosync"))

@@ -67,7 +67,7 @@ impl CorosyncDaemon {
         let lock = lock();
         let dir = tempfile::Builder::new().prefix("corosync-").tempdir().expect("a temporary directory");
         let text = config.replace("@DIR@", &dir.path().display().to_string());
-        fs::write(dir.path().join(CONFIG), text).expect("the directory is writable");
+        fs::write(dir.path().join(CONFIG), text).expect("the directory must be writable");
         CorosyncDaemon { running: None, pids: Vec::new(), before: shared_files(), dir, _lock: lock }
     }
 
@@ -96,7 +96,7 @@ impl CorosyncDaemon {
 
     /// Its process id. Panics if it has not been started.
     pub fn pid(&self) -> u32 {
-        self.running.as_ref().expect("corosync was started").pid()
+        self.running.as_ref().expect("corosync must have been started").pid()
     }
 
     /// Whether it runs.
@@ -133,12 +133,12 @@ impl Drop for CorosyncDaemon {
     fn drop(&mut self) {
         self.end(Signal::SIGTERM, Duration::from_secs(5));
         // A clean shutdown removes these files, but some tests kill corosync or its clients.
-        let is_its = |name: &String| {
+        let is_leftover = |name: &String| {
             let of =
                 |pid: &u32| name.starts_with(&format!("qb-{pid}-")) || name.starts_with(&format!("qb-corosync-{pid}-"));
             name.starts_with("corosync_zerocopy-") || self.pids.iter().any(of)
         };
-        for name in shared_files().difference(&self.before).filter(|name| is_its(name)) {
+        for name in shared_files().difference(&self.before).filter(|name| is_leftover(name)) {
             let path = Path::new(SHARED).join(name);
             // The entry may be a file or a directory, or already be gone.
             let _removed = fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path));

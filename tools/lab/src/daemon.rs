@@ -108,7 +108,7 @@ impl Setup {
         let dir = tempfile::Builder::new().prefix("evensong-").tempdir().expect("a temporary directory");
         if let Some(text) = &self.config {
             let text = text.replace("@DIR@", &dir.path().display().to_string());
-            fs::write(dir.path().join("evensong.conf"), text).expect("the directory is writable");
+            fs::write(dir.path().join("evensong.conf"), text).expect("the directory must be writable");
         }
         Daemon { setup: self, dir, running: None, past_log: String::new() }
     }
@@ -134,8 +134,8 @@ impl Daemon {
         let path = self.dir.path().join("notify");
         // A previous start may have left the socket behind.
         let _removed = fs::remove_file(&path);
-        let socket = UnixDatagram::bind(&path).expect("the directory is writable");
-        socket.set_read_timeout(Some(Duration::from_millis(20))).expect("a timeout can be set");
+        let socket = UnixDatagram::bind(&path).expect("the directory must be writable");
+        socket.set_read_timeout(Some(Duration::from_millis(20))).expect("setting a timeout must succeed");
         let mut running = self.program_line().env("NOTIFY_SOCKET", &path).spawn();
         let deadline = Instant::now() + TIMEOUT;
         let mut message = [0; 256];
@@ -187,7 +187,7 @@ impl Daemon {
 
     /// Its process id. Panics before its first start, and after `kill`.
     pub fn pid(&self) -> u32 {
-        self.running.as_ref().expect("the daemon runs").pid()
+        self.running.as_ref().expect("the daemon must be running").pid()
     }
 
     /// Whether it runs.
@@ -214,7 +214,7 @@ impl Daemon {
 
     /// Sends a signal.
     pub fn signal(&mut self, signal: Signal) {
-        assert!(self.running.as_mut().is_some_and(|running| running.signal(signal)), "the daemon does not run");
+        assert!(self.running.as_mut().is_some_and(|running| running.signal(signal)), "the daemon must be running");
     }
 
     /// Kills it without warning; its directory stays for a restart.
@@ -226,7 +226,7 @@ impl Daemon {
 
     /// Waits until the daemon exits, without signalling it. Panics after the timeout.
     pub fn wait(&mut self) -> ExitStatus {
-        let running = self.running.as_mut().expect("the daemon was started");
+        let running = self.running.as_mut().expect("the daemon must have been started");
         let status = running.wait_within(TIMEOUT);
         status.unwrap_or_else(|| panic!("the daemon does not end:\n{}", running.stderr_text()))
     }

@@ -51,7 +51,7 @@ pub fn guard(command: &mut Command) {
         // go first, because any of its entries may lead to corosync.
         let own = if chosen.is_some() { entries.iter().take_while(|entry| !is_system(entry)).count() } else { 0 };
         entries.insert(own, directory().join(subdirectory));
-        command.env(variable, env::join_paths(entries).expect("the source tree's path has no colon"));
+        command.env(variable, env::join_paths(entries).expect("the source tree's path must have no colon"));
     }
 }
 

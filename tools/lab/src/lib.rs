@@ -50,7 +50,7 @@ pub fn skipped(why: &str) {
     if let Some(log) = std::env::var_os("EVENSONG_SKIP_LOG") {
         let line = format!("{reason}: {}\n", test_name());
         let file = std::fs::File::options().create(true).append(true).open(log);
-        file.and_then(|mut file| file.write_all(line.as_bytes())).expect("EVENSONG_SKIP_LOG names a writable file");
+        file.and_then(|mut file| file.write_all(line.as_bytes())).expect("EVENSONG_SKIP_LOG must name a writable file");
     }
     assert!(
         std::env::var_os("EVENSONG_REQUIRE_ALL").is_none_or(|value| value != "1"),

@@ -158,7 +158,7 @@ impl Program {
         let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let (sender, lines) = mpsc::channel();
         let out = std::thread::spawn(move || {
-            let mut reader = BufReader::new(stdout.expect("it is piped"));
+            let mut reader = BufReader::new(stdout.expect("stdout must be piped"));
             let mut line = Vec::new();
             while reader.read_until(b'\n', &mut line).is_ok_and(|count| count > 0) {
                 if sender.send(String::from_utf8_lossy(&line).into_owned()).is_err() {
@@ -170,9 +170,9 @@ impl Program {
         let stderr_text = Arc::new(Mutex::new(String::new()));
         let into = stderr_text.clone();
         let err = std::thread::spawn(move || {
-            let (mut reader, mut part) = (stderr.expect("it is piped"), [0; 4096]);
+            let (mut reader, mut part) = (stderr.expect("stderr must be piped"), [0; 4096]);
             while let Ok(count @ 1..) = reader.read(&mut part) {
-                into.lock().expect("the mutex is not poisoned").push_str(&String::from_utf8_lossy(&part[..count]));
+                into.lock().expect("the mutex must not be poisoned").push_str(&String::from_utf8_lossy(&part[..count]));
             }
         });
         let deadline = Instant::now() + self.timeout;
@@ -195,7 +195,7 @@ impl Running {
     /// Writes a line to its standard input.
     pub fn say(&mut self, line: &str) {
         let name = &self.name;
-        let stdin = self.stdin.as_mut().expect("it was not closed");
+        let stdin = self.stdin.as_mut().expect("stdin must be open");
         writeln!(stdin, "{line}").unwrap_or_else(|e| panic!("{name}: {e}"));
     }
 
@@ -234,7 +234,7 @@ impl Running {
 
     /// What it has printed on standard error so far.
     pub fn stderr_text(&self) -> String {
-        self.stderr.lock().expect("the mutex is not poisoned").clone()
+        self.stderr.lock().expect("the mutex must not be poisoned").clone()
     }
 
     /// How it ended, if it has.

@@ -165,7 +165,7 @@ impl<'a> Playback<'a> {
 
     fn take(&mut self, step: Step) {
         let (lab, before) = (self.lab, self.losses());
-        self.state.apply(step).expect("a scenario has only possible steps");
+        self.state.apply(step).expect("a scenario must have only possible steps");
         let losses = self.losses();
         if losses != before {
             lab.set_path_losses(&losses);

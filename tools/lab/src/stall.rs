@@ -26,7 +26,7 @@ impl HostMonitor {
     /// Starts a thread on each CPU that this process may use.
     pub fn start() -> HostMonitor {
         let longest_us = Arc::new(AtomicU64::new(0));
-        let allowed = sched_getaffinity(THIS_THREAD).expect("a thread can read its affinity");
+        let allowed = sched_getaffinity(THIS_THREAD).expect("the thread's affinity must be readable");
         for cpu in (0..CpuSet::count()).filter(|cpu| allowed.is_set(*cpu) == Ok(true)) {
             let (longest_us, started) = (Arc::downgrade(&longest_us), Instant::now());
             std::thread::spawn(move || watch(cpu, started, &longest_us));
@@ -42,7 +42,7 @@ impl HostMonitor {
 
 fn watch(cpu: usize, mut woke: Instant, longest_us: &Weak<AtomicU64>) {
     let mut only = CpuSet::new();
-    only.set(cpu).and_then(|()| sched_setaffinity(THIS_THREAD, &only)).expect("the CPU is allowed");
+    only.set(cpu).and_then(|()| sched_setaffinity(THIS_THREAD, &only)).expect("the CPU must be allowed");
     while let Some(longest_us) = longest_us.upgrade() {
         std::thread::sleep(SLEEP);
         let before = std::mem::replace(&mut woke, Instant::now());

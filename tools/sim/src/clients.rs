@@ -68,7 +68,7 @@ pub struct Client {
 /// The name of a cpg group. Group 2 has a name of the maximum length, 128 bytes.
 pub fn group_name(channel: usize) -> GroupName {
     let name = if channel == 2 { vec![b'x'; 128] } else { format!("group {channel}").into_bytes() };
-    GroupName::new(&name).expect("the group name fits")
+    GroupName::new(&name).expect("the group name must fit")
 }
 
 /// The evs groups of a set of bits.

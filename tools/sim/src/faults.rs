@@ -204,8 +204,8 @@ impl World {
     }
 
     fn crash_daemon_or_host(&mut self, at: usize, lasts: u64) {
-        let ran = if self.hits_whole_host() { self.power_off(at) } else { self.crash(at) };
-        if ran {
+        let was_running = if self.hits_whole_host() { self.power_off(at) } else { self.crash(at) };
+        if was_running {
             self.start_later(at, lasts);
         }
     }

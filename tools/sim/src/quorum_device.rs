@@ -71,7 +71,7 @@ impl Device {
 
     /// Passes such an output to the client on a host.
     pub fn on_output(world: &mut World, at: usize, output: &Output) {
-        let device = Device::of(world, at).expect("the quorum device is connected");
+        let device = Device::of(world, at).expect("the quorum device must be connected");
         match output {
             Output::ControlEvent { event, .. } => device.on_event(event),
             Output::Reply { reply, .. } => device.on_reply(Status::from_code(reply.error)),
@@ -122,7 +122,7 @@ impl Device {
         };
         // The client does not poll while it waits for the arbiter.
         let Some(votes) = vote else { return };
-        Device::of(world, at).expect("the daemon is running").awaits_reply = true;
+        Device::of(world, at).expect("the daemon must be running").awaits_reply = true;
         let name = NAME.to_vec();
         let request = match stage {
             // Flag 2 is `CS_TRACK_CHANGES`. Its first notification reports the current ring.

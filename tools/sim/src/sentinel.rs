@@ -26,9 +26,9 @@ impl Sentinel {
     /// paused.
     pub(crate) fn block(world: &mut World, at: usize, until: u64) {
         let (now, host) = (world.now, &mut world.hosts[at]);
-        let ran = host.paused_until.is_none_or(|until| until <= now);
+        let was_running = host.paused_until.is_none_or(|until| until <= now);
         (host.busy_until, host.paused_until) = (until, Some(until));
-        if ran {
+        if was_running {
             host.paused_at = now;
             world.checker.on_pause(at);
             Sentinel::plan(world, at, STALL_TICKS);

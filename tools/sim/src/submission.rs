@@ -83,7 +83,7 @@ impl Source for Payloads<'_> {
 
     fn next_payload(&mut self, len: u32) -> impl FnMut(&mut [u8]) {
         let mut payload = self.create(len);
-        move |into| into.copy_from_slice(payload.split_off(..into.len()).expect("reads end with the payload"))
+        move |into| into.copy_from_slice(payload.split_off(..into.len()).expect("reads must stay in the payload"))
     }
 
     fn obeys_flow_control(&self) -> bool {

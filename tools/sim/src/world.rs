@@ -347,7 +347,7 @@ impl World {
         let now = self.local(at);
         while let (Some(knet), Some(endpoint)) = (&self.knet, self.hosts[at].endpoint()) {
             let Some((node, Datagram(frame))) = endpoint.poll(&knet.fabric, now) else { break };
-            let to = self.host_of(node).expect("peers are hosts");
+            let to = self.host_of(node).expect("a peer must be a host");
             self.trace.step(frame.len() as u64, to as u64);
             self.emit(at, to, frame);
         }
@@ -698,7 +698,7 @@ impl World {
     }
 
     fn on_reply(&mut self, at: usize, client: ClientId, reply: evensong_proto::Reply) {
-        let client = self.hosts[at].daemon.as_ref().expect("the daemon is running").clients[client.0 as usize - 1];
+        let client = self.hosts[at].daemon.as_ref().expect("the daemon must be running").clients[client.0 as usize - 1];
         self.answer = Some((client, Status::from_code(reply.error).expect("a cs_error_t value")));
         if let evensong_proto::ReplyBody::CpgMembership(members) = reply.body {
             self.clients[client as usize].membership = members.iter().map(|member| (member.node, member.pid)).collect();
@@ -768,7 +768,7 @@ impl World {
                 flow::check_disconnect(program, &self.options.readers, self.now, &reason)
             }
             Output::Sentinel(orders) => {
-                host.daemon.as_mut().expect("the daemon is running").sentinel.orders = *orders;
+                host.daemon.as_mut().expect("the daemon must be running").sentinel.orders = *orders;
                 Ok(())
             }
             Output::Reload => return Rollout::on_reload(self, at),

@@ -84,7 +84,7 @@ fn file(name: &str, text: &str) -> Vec<String> {
         return problems;
     }
     let source = [".rs", ".c"].iter().any(|suffix| name.ends_with(suffix));
-    if source && !has_head(name, text) {
+    if source && !has_opening_comment(name, text) {
         problems.push(format!("{name}:1: no note at the head that says what the file is for"));
     }
     if !text.ends_with('\n') {
@@ -108,7 +108,7 @@ fn file(name: &str, text: &str) -> Vec<String> {
     problems
 }
 
-fn has_head(name: &str, text: &str) -> bool {
+fn has_opening_comment(name: &str, text: &str) -> bool {
     if name.ends_with(".rs") {
         // Inner attributes or a shebang line may precede the opening comment.
         let first = text.lines().find(|line| !line.starts_with("#!") && !line.trim().is_empty());

@@ -56,11 +56,11 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
     // only at a fault that involves `node`, or when `member` has no ring or has `node` in its ring.
     let (mut undisturbed, mut total) = (Duration::ZERO, Duration::ZERO);
     // The part of `undisturbed` that has passed since the ring lost quorum; zero while the ring has quorum.
-    let mut is_needed_for = Duration::ZERO;
+    let mut inquorate_time = Duration::ZERO;
     for period in periods {
         let ring = run.view_at(member, period.start).filter(|ring| !ring.members.contains(node));
         let Some(ring) = ring.filter(|ring| can_join(run, ring, node, period.start)) else {
-            (undisturbed, is_needed_for) = (Duration::ZERO, Duration::ZERO);
+            (undisturbed, inquorate_time) = (Duration::ZERO, Duration::ZERO);
             if ring.is_none() || run.conditions.faults(period.start..period.start).involve(node) {
                 total = Duration::ZERO;
             }
@@ -69,14 +69,14 @@ fn check_pair(run: &Run<'_>, periods: &[Period], member: usize, node: usize) -> 
         let contact = length(period) - promise_wait(run, ring, node, period);
         undisturbed += contact;
         total += contact;
-        is_needed_for = if ring.quorate { Duration::ZERO } else { is_needed_for + contact };
+        inquorate_time = if ring.quorate { Duration::ZERO } else { inquorate_time + contact };
         // With `two_node` both rings are quorate, and either node can be the one that waits. A quorate `node` may
         // therefore also stay outside if it is `member` that has used up its stall budget.
         let may_wait = || {
             let is_quorate = run.view_at(node, period.start).is_some_and(|own| own.quorate);
             has_used_up_budget(run, node, period.start) || is_quorate && has_used_up_budget(run, member, period.start)
         };
-        let is_late = is_needed_for > BACK_WITHIN || total > LONGEST_WAIT || undisturbed > BACK_WITHIN && !may_wait();
+        let is_late = inquorate_time > BACK_WITHIN || total > LONGEST_WAIT || undisturbed > BACK_WITHIN && !may_wait();
         if is_late {
             return Some(format!(
                 "node {node} is still outside the ring {} at {}, after {} of two-way connectivity",

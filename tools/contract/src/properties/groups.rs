@@ -38,8 +38,8 @@ fn are_on_one_side(run: &Run<'_>, one: usize, other: usize, time: Duration) -> b
         (run.cluster.all() - both).iter().all(is_same)
     };
     let blames_a_third = |explanations: Vec<Nodes>| explanations.iter().all(|blamed| (*blamed & both).is_empty());
-    let apart = run.conditions.spans(recently.clone(), |state| !have_same_reach(state));
+    let unequal_reach = run.conditions.spans(recently.clone(), |state| !have_same_reach(state));
     states.iter().all(|state| state.in_contact(both))
-        && (apart.iter().map(length).sum::<Duration>() <= ONE_SPLIT
+        && (unequal_reach.iter().map(length).sum::<Duration>() <= ONE_SPLIT
             || run.conditions.faults(recently).single().is_some_and(blames_a_third))
 }

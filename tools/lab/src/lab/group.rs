@@ -136,11 +136,11 @@ impl Group {
     pub fn wait_for_messages(&mut self, members: &[usize], count: u64) {
         let (mut counts, mut before) = (Vec::new(), 0);
         loop {
-            let came = self.wait(members, |group| {
+            let all_arrived = self.wait(members, |group| {
                 counts = members.iter().map(|n| group.members[*n].stream.count()).collect();
                 counts.iter().all(|got| *got >= count)
             });
-            if came {
+            if all_arrived {
                 return;
             }
             let sum = counts.iter().sum::<u64>();
@@ -155,7 +155,7 @@ impl Group {
     pub fn settle(&mut self, members: &[usize]) {
         members.iter().for_each(|member| self.say(*member, "rate 0"));
         let (mut rings, mut text, mut missing) = (Vec::new(), String::new(), Vec::new());
-        let heard = self.wait(members, |group| {
+        let markers_seen = self.wait(members, |group| {
             let now: Vec<usize> = members.iter().map(|n| group.members[*n].stream.changes()).collect();
             if text.is_empty() || now != rings {
                 rings = now;
@@ -171,31 +171,31 @@ impl Group {
                     Event::Mark(sender, said) if *said == text => Some(*sender),
                     _ => None,
                 };
-                let heard: BTreeSet<Address> = stream.events.iter().rev().filter_map(mark).collect();
-                missing.extend(all.difference(&heard).map(|sender| (stream.own, *sender)));
+                let marker_senders: BTreeSet<Address> = stream.events.iter().rev().filter_map(mark).collect();
+                missing.extend(all.difference(&marker_senders).map(|sender| (stream.own, *sender)));
             }
             missing.is_empty()
         });
-        if !heard {
-            let saw = |n: &usize| {
+        if !markers_seen {
+            let last_events = |n: &usize| {
                 format!("{:?} last received:\n{}", self.members[*n].stream.own, self.members[*n].stream.tail())
             };
-            let saw: String = members.iter().map(saw).collect();
-            panic!("members that did not receive another's marker: {missing:?}\n{saw}{}", self.log_tails());
+            let last_events: String = members.iter().map(last_events).collect();
+            panic!("members that did not receive another's marker: {missing:?}\n{last_events}{}", self.log_tails());
         }
     }
 
     /// Compares the events of all members, including those that have exited. Panics on a violation.
     pub fn check(&mut self) {
-        self.check_those(|_| true);
+        self.check_streams(|_| true);
     }
 
     /// As `check`, but ignores the members on corosync nodes.
     pub fn check_evensong_members(&mut self) {
-        self.check_those(|stream| !stream.on_corosync);
+        self.check_streams(|stream| !stream.on_corosync);
     }
 
-    fn check_those(&mut self, counts: impl Fn(&Stream) -> bool) {
+    fn check_streams(&mut self, counts: impl Fn(&Stream) -> bool) {
         self.members.iter_mut().for_each(|member| member.read(Duration::ZERO));
         let streams: Vec<&Stream> =
             self.members.iter().map(|member| &member.stream).filter(|one| counts(one)).collect();

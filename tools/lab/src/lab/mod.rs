@@ -119,7 +119,7 @@ impl Lab {
 
     /// As `new`, for programs other than tests: returns the reason for a failure.
     pub fn build(nodes: usize, mtu: u32) -> Result<Lab, String> {
-        assert!((1..=256).contains(&nodes), "a lab has 1 to 256 nodes");
+        assert!((1..=256).contains(&nodes), "a lab must have 1 to 256 nodes");
         if !nix::unistd::geteuid().is_root() {
             return Err("network namespaces need root".to_owned());
         }
@@ -141,7 +141,7 @@ impl Lab {
         let config = rerun::adapt(config);
         config.link_numbers().iter().for_each(|link| self.network.add_link(&self.nodes, *link));
         (1..=self.nodes.len()).for_each(|number| self.configure_node(number, &config));
-        *self.config.lock().expect("the mutex is not poisoned") = config;
+        *self.config.lock().expect("the mutex must not be poisoned") = config;
     }
 
     /// Gives one node a configuration and key of its own.
@@ -150,14 +150,19 @@ impl Lab {
         node.write("/etc/corosync/corosync.conf", config.text(self.nodes.len()));
         if config.has_crypto() {
             node.write(AUTHKEY, config.authkey());
-            std::fs::set_permissions(node.path(AUTHKEY), Permissions::from_mode(0o400)).expect("the key was written");
+            std::fs::set_permissions(node.path(AUTHKEY), Permissions::from_mode(0o400))
+                .expect("the key must have been written");
         }
     }
 
     /// Writes the configuration and requests a reload on the first running node.
     pub fn reload(&self, config: Config) {
         self.configure(config);
-        self.nodes.iter().find(|node| node.is_running()).expect("a running daemon").tool("corosync-cfgtool -R");
+        self.nodes
+            .iter()
+            .find(|node| node.is_running())
+            .expect("the daemon must be running")
+            .tool("corosync-cfgtool -R");
     }
 
     /// The engine, condition and last log lines of every daemon.
@@ -185,7 +190,7 @@ impl Lab {
     /// Waits until all knet links between the running daemons are up.
     #[track_caller]
     pub fn wait_for_links(&self) {
-        let links = self.config.lock().expect("the mutex is not poisoned").link_numbers().len();
+        let links = self.config.lock().expect("the mutex must not be poisoned").link_numbers().len();
         let running: Vec<&Node> = self.nodes.iter().filter(|node| node.is_running()).collect();
         for node in &running {
             self.wait_until(&format!("all links of node {} are up", node.number()), || {
@@ -224,11 +229,11 @@ impl Lab {
     /// `orf_token_rtr` if it reads that join together with its last recovery token. When three nodes start at the same
     /// time, that happens about once in 120 starts, also in a ring without evensong.
     pub fn launch(&self, engines: &[Engine]) {
-        let is_udp = self.config.lock().expect("the mutex is not poisoned").is_udp();
-        let in_turn = is_udp && engines.iter().filter(|engine| **engine == Engine::Corosync).count() > 1;
+        let is_udp = self.config.lock().expect("the mutex must not be poisoned").is_udp();
+        let one_by_one = is_udp && engines.iter().filter(|engine| **engine == Engine::Corosync).count() > 1;
         self.nodes.iter().take(engines.len()).for_each(Node::kill);
         for (started, (node, engine)) in self.nodes.iter().zip(engines).enumerate() {
-            if in_turn && started > 1 {
+            if one_by_one && started > 1 {
                 self.wait_for_ring(&Vec::from_iter(1..=started));
             }
             node.launch(*engine);
@@ -252,7 +257,7 @@ impl Lab {
 
     /// The same with a timeout. The error describes the last ring that each node reported.
     pub fn ring_within(&self, numbers: &[usize], timeout: Duration) -> Result<RingId, String> {
-        let config = self.config.lock().expect("the mutex is not poisoned").clone();
+        let config = self.config.lock().expect("the mutex must not be poisoned").clone();
         let mut ids: Vec<u32> = numbers.iter().map(|number| config.id_of(*number)).collect();
         ids.sort_unstable();
         let program = compile(&source("lab/ring.c"), Against::Staged);

@@ -51,7 +51,7 @@ impl Network {
 
     /// Creates a link unless it exists. Cuts between nodes apply to it too.
     pub(super) fn add_link(&self, nodes: &[Node], link: u8) {
-        if self.links.lock().expect("the mutex is not poisoned").insert(link) {
+        if self.links.lock().expect("the mutex must not be poisoned").insert(link) {
             self.connect(nodes, link).unwrap_or_else(|why| panic!("{why}"));
             self.cut(|_| ());
         }
@@ -94,12 +94,12 @@ impl Network {
 
     /// Changes the cuts, all in one step.
     fn cut(&self, change: impl FnOnce(&mut BTreeSet<Cut>)) {
-        let mut cuts = self.cuts.lock().expect("the mutex is not poisoned");
+        let mut cuts = self.cuts.lock().expect("the mutex must not be poisoned");
         change(&mut cuts);
         let mut text = "flush set bridge lab cuts\n".to_owned();
         if !cuts.is_empty() {
             let mut list = Vec::new();
-            for link in self.links.lock().expect("the mutex is not poisoned").iter() {
+            for link in self.links.lock().expect("the mutex must not be poisoned").iter() {
                 let cut = cuts.iter().filter(|(.., only)| only.is_none_or(|only| only == *link));
                 list.extend(cut.map(|(from, to, _)| format!("{} . {}", port(*from, *link), port(*to, *link))));
             }
@@ -194,8 +194,9 @@ impl Lab {
     /// so `cut` and `split` no longer affect it; use `set_path_losses` instead.
     pub fn delay(&self, number: usize, delay: Duration) -> Delay {
         let [near, far] = ["near", "far"].map(|end| format!("{end}{number}"));
-        let taps = [near.clone(), far.clone()]
-            .map(|name| self.network.place.run(move || delay::open_tap(&name)).expect("/dev/net/tun is available"));
+        let taps = [near.clone(), far.clone()].map(|name| {
+            self.network.place.run(move || delay::open_tap(&name)).expect("/dev/net/tun must be available")
+        });
         let text = format!(
             "link add name distant{number} up type bridge mcast_snooping 0\nlink set {} master distant{number}\n\
              link set {far} master distant{number} up\nlink set {near} master bridge0 up\n",

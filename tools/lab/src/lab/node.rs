@@ -189,7 +189,8 @@ impl Node {
     /// Runs a `corosync-*` command line with the tool that belongs to the node's daemon. Panics if it fails.
     pub fn tool(&self, line: &str) -> String {
         let mut words = line.split(' ');
-        let path = self.engine().expect("a daemon was started").path().with_file_name(words.next().unwrap_or(line));
+        let path =
+            self.engine().expect("a daemon must have been started").path().with_file_name(words.next().unwrap_or(line));
         let done = self.client(path).args(words).run();
         assert!(done.code() == Some(0), "node {}: {line}:\n{}{}{}", self.number, done.stdout, done.stderr, self.log());
         done.stdout
@@ -235,7 +236,7 @@ impl Node {
 
     /// Whether the latest daemon has logged that clients can connect. This stays true after that daemon has ended.
     pub fn is_ready(&self) -> bool {
-        self.log().contains(self.engine().expect("a daemon was started").ready())
+        self.log().contains(self.engine().expect("a daemon must have been started").ready())
     }
 
     /// Waits until clients can connect. Panics, with the log, when the daemon ends instead.
@@ -254,7 +255,7 @@ impl Node {
     /// Starts the same engine again after `kill` or `stop`, and waits until it is ready. It uses the engine's usual
     /// executable, even if the previous daemon was another build.
     pub fn restart(&self) {
-        self.start(self.engine().expect("a daemon was started"));
+        self.start(self.engine().expect("a daemon must have been started"));
     }
 
     /// Kills the daemon and its process group, without a clean shutdown. Does nothing if no daemon runs.
@@ -305,9 +306,9 @@ impl Node {
     /// Sends a signal to every process of the node except its process 1, as if it hit the whole host.
     pub fn signal_all(&self, signal: Signal) {
         let namespace = |pid: u32| std::fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
-        let own = namespace(self.first_pid()).expect("the node exists");
-        assert_ne!(Some(&own), namespace(std::process::id()).as_ref(), "a node has its own process namespace");
-        let entries = std::fs::read_dir("/proc").expect("/proc is readable").flatten();
+        let own = namespace(self.first_pid()).expect("the node must exist");
+        assert_ne!(Some(&own), namespace(std::process::id()).as_ref(), "a node must have its own PID namespace");
+        let entries = std::fs::read_dir("/proc").expect("/proc must be readable").flatten();
         let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
         for pid in pids.filter(|pid: &u32| *pid != self.first_pid() && namespace(*pid).as_ref() == Some(&own)) {
             // A process that has just ended needs no signal.

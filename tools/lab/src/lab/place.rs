@@ -47,7 +47,7 @@ impl Place {
             // The caller of `run` waits for this result.
             let _sent = sender.send(job());
         });
-        self.jobs.lock().expect("the mutex is not poisoned").send(job).expect("the thread is running");
+        self.jobs.lock().expect("the mutex must not be poisoned").send(job).expect("the thread must be running");
         result.recv().unwrap_or_else(|_| panic!("{}: the job panicked", self.name))
     }
 }

@@ -109,7 +109,7 @@ impl Checker {
         let mut position = channel.joins.get(&key).copied();
         if members.len() == 1 {
             channel.segments.push(vec![key]);
-            let segment = u32::try_from(channel.segments.len() - 1).expect("the number of segments fits in a u32");
+            let segment = u32::try_from(channel.segments.len() - 1).expect("the number of segments must fit in a u32");
             position = Some(Position { segment, entries: 0 });
             channel.joins.insert(key, Position { segment, entries: 0 });
         } else if position.is_none() {
@@ -248,12 +248,12 @@ impl Checker {
 
     /// Records the position of a join, so that the buffered events of the joining client can be compared.
     pub(super) fn on_join_placed(&mut self, config: usize, channel: usize, position: Position, key: u64) {
-        let there = &mut self.configs[config].channels[channel];
-        there.joins.insert(key, position);
+        let channel_state = &mut self.configs[config].channels[channel];
+        channel_state.joins.insert(key, position);
         let mut at = 0;
-        while at < there.waiting.len() {
-            if there.waiting[at].0 == key {
-                let (_, client) = there.waiting.swap_remove(at);
+        while at < channel_state.waiting.len() {
+            if channel_state.waiting[at].0 == key {
+                let (_, client) = channel_state.waiting.swap_remove(at);
                 self.newly_placed.push((key, client, config, channel, position));
             } else {
                 at += 1;
@@ -299,7 +299,7 @@ impl Checker {
         let Some(config) = view.config else { return Ok(()) };
         for client in view.members.clone() {
             let channel = self.senders[client as usize].channel;
-            let members = &self.streams[client as usize].as_deref().expect("each member has a stream").members;
+            let members = &self.streams[client as usize].as_deref().expect("each member must have a stream").members;
             let opening = self.configs[config].opening.entry(channel).or_insert_with(|| members.clone()).clone();
             if opening != *members {
                 let sender = &self.senders[client as usize];

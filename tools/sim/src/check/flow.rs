@@ -211,12 +211,12 @@ fn check_backlog(world: &World, reader: &Program) -> Checked {
     let ReaderLimits { soft, hard, slack, .. } = world.options.readers;
     // Only a run with a steady membership counts, because after a merge senders learn of a hold only with the new
     // ring's first messages.
-    let obeys_holds =
+    let holds_are_effective =
         world.options.steady && group_of(world, reader).all(|other| other.spec.rate == 0 || capable(other));
     // A sender that is itself a reader over the soft limit may send despite a hold, until it reaches the hard limit.
     let exempt = |other: &Program| other.spec.rate > 0 && other.stats.peak_backlog > soft;
     let light: u64 = group_of(world, reader).map(|sender| allowed_bytes(world, sender)).sum();
-    let limit = match obeys_holds {
+    let limit = match holds_are_effective {
         true if group_of(world, reader).any(exempt) => hard + slack + light.min(slack),
         true => (soft + slack + light).min(hard + 2 * slack),
         false => hard + 2 * slack,

@@ -101,7 +101,8 @@ pub fn check(world: &World) -> Checked {
 }
 
 fn check_link(world: &World, knet: &Knet, at: usize, status: LinkStatus) -> Checked {
-    let (peer, link) = (world.host_of(status.path.node).expect("peers are hosts"), usize::from(status.path.link.0));
+    let (peer, link) =
+        (world.host_of(status.path.node).expect("a peer must be a host"), usize::from(status.path.link.0));
     let [out, back] = [(at, peer), (peer, at)].map(|(from, to)| knet.fabric.mtu(from, to, link, world.now));
     let spec = &knet.file.links[link];
     // A link that carries packets both ways, but whose MTU is below the minimum, may be reported as up or as down.

@@ -346,7 +346,7 @@ impl Checker {
     /// Records a new client and returns its index.
     pub fn connect(&mut self, host: usize, pid: u32, channel: usize, groups: u8) -> u32 {
         let view = &mut self.views[host];
-        let number = u32::try_from(self.senders.len()).expect("the number of clients fits in a u32");
+        let number = u32::try_from(self.senders.len()).expect("the number of clients must fit in a u32");
         self.senders.push(Sender {
             host,
             life: view.life,

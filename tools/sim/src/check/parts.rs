@@ -18,11 +18,11 @@ impl Checker {
     /// is compared; `config::Channel` explains segments.
     pub(super) fn check_parts(&self, config: usize) -> Checked {
         let regular = &self.configs[config];
-        let went = regular.visits.iter().filter_map(|visit| match visit.next {
+        let next_configs = regular.visits.iter().filter_map(|visit| match visit.next {
             Next::Config(next) => Some(next),
             _ => None,
         });
-        let parts: BTreeSet<usize> = went.collect();
+        let parts: BTreeSet<usize> = next_configs.collect();
         for channel in 0..self.channels {
             let of = |config: usize| &self.configs[config].channels[channel].segments[0];
             let mut sequences: Vec<&Vec<u64>> = parts.iter().map(|part| of(*part)).collect();

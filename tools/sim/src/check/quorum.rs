@@ -122,7 +122,7 @@ impl Checker {
         if !options.votequorum {
             return Ok(());
         }
-        let (settings, _) = Settings::at_start(self.views[0].node, &options).expect("only valid options are drawn");
+        let (settings, _) = Settings::at_start(self.views[0].node, &options).expect("drawn options must be valid");
         let fixed = !settings.two_node && !settings.last_man_standing && settings.tie_breaker.is_none();
         let split =
             if fixed { self.verdicts.disjoint.clone() } else { self.verdicts.splits.unexplained(&options, &settings) };

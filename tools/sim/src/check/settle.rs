@@ -163,8 +163,8 @@ impl Checker {
                 }
                 Next::Config(next) => {
                     let next = &self.configs[next];
-                    let went_on = next.visits.iter().find(|visit| visit.host == *host);
-                    if went_on.is_some_and(|visit| matches!(visit.next, Next::Config(_))) {
+                    let next_visit = next.visits.iter().find(|visit| visit.host == *host);
+                    if next_visit.is_some_and(|visit| matches!(visit.next, Next::Config(_))) {
                         let later = &next.channels[0].segments[0];
                         if let Some(key) = after.iter().find(|key| !later.contains(key)) {
                             return missed(*host, *key);

@@ -67,7 +67,7 @@ impl Libknet {
     }
 
     fn of(world: &mut World, host: usize) -> &mut Libknet {
-        world.hosts[host].libknet().expect("the daemon runs")
+        world.hosts[host].libknet().expect("the daemon must be running")
     }
 
     /// Sends the pings that are due, and takes silent links down.
@@ -127,7 +127,7 @@ impl Libknet {
         match packet[0] {
             PING => emit(world, (host, peer), PONG, &body),
             PONG => {
-                let sent = u64::from_le_bytes(body[..].try_into().expect("a pong returns the time of its ping"));
+                let sent = u64::from_le_bytes(body[..].try_into().expect("a pong must return the time of its ping"));
                 Libknet::of(world, host).on_pong(peer, sent, now);
             }
             _ if Libknet::of(world, host).links[peer].is_up => {

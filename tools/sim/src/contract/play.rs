@@ -60,7 +60,7 @@ impl Player {
         world.trace.lines().for_each(|line| println!("{line}"));
         let wrong = world.wrong.map(|wrong| format!("{:?}: {}", wrong.property, wrong.text));
         let broken = wrong.or(played.unwrap_or_else(|_| Err(last_panic())).err());
-        let (records, sends) = world.witness.expect("the world has a witness").finish();
+        let (records, sends) = world.witness.expect("the world must have a witness").finish();
         (History { records, resolution: Duration::ZERO, broken }, sends)
     }
 
@@ -104,7 +104,7 @@ fn nanos(time: Duration) -> u64 {
 }
 
 fn witness(world: &mut World) -> &mut Witness {
-    world.witness.as_mut().expect("the world of a scenario has a witness")
+    world.witness.as_mut().expect("the world must have a witness")
 }
 
 /// Waits for the ring of all nodes, and then for a random time, so that faults hit its timers at a random phase.
@@ -190,7 +190,7 @@ impl<'a> Playback<'a> {
 
     fn take(&mut self, step: Step, later: &[Step]) {
         let (world, cluster) = (&mut *self.world, self.scenario.cluster);
-        self.state.apply(step).expect("a scenario has only possible steps");
+        self.state.apply(step).expect("a scenario must have only possible steps");
         world.note(&step.action.to_string());
         world.qnetd.iter_mut().for_each(|qnetd| qnetd.follow(&self.state));
         let resumes = later.iter().find(|later| Some(later.action) == step.action.repair());

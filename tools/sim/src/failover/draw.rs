@@ -44,7 +44,7 @@ pub(crate) fn draw(seed: u64, nodes: Option<usize>) -> Options {
         (options.load.longest, options.load.long, options.load.safe) = (5000, 200_000, 200_000);
     }
     options.drift = rng.pick(&[0, DRIFT]);
-    let timeouts = Timeouts::of(&TotemConfig::derive(&options.totem, nodes)).expect("fast membership is on");
+    let timeouts = Timeouts::of(&TotemConfig::derive(&options.totem, nodes)).expect("fast membership must be on");
     options.outage = rng.pick(&[1, 3]) * timeouts.failure;
     options.plan = Some(draw_plan(rng, nodes, &timeouts));
     match rng.one_in(8) {
@@ -61,7 +61,7 @@ pub(crate) fn draw_large(seed: u64, nodes: Option<usize>) -> Options {
     let nodes = nodes.unwrap_or(if rng.one_in(100) { 256 } else { rng.between(least, most) as usize });
     let mut options = Options { seed, ..options(nodes, rng.one_in(2).then_some(5000)) };
     (options.link.jitter, options.drift) = (rng.pick(&[0, 20]) * MICRO, rng.pick(&[0, DRIFT]));
-    let timeouts = Timeouts::of(&TotemConfig::derive(&options.totem, nodes)).expect("fast membership is on");
+    let timeouts = Timeouts::of(&TotemConfig::derive(&options.totem, nodes)).expect("fast membership must be on");
     options.outage = timeouts.failure;
     let plan = draw_plan(rng, nodes, &timeouts);
     options.plan = Some(Plan { lasts: plan.lasts.min(2 * timeouts.stall_limit), message_every: 1000 * MILLI, ..plan });

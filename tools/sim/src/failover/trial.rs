@@ -44,7 +44,7 @@ impl<'a> Trial<'a> {
 
     /// Lets the ring of a new world form, and arms the checkers.
     pub fn prepare(world: &'a mut World, plan: Plan) -> Result<Trial<'a>, Outcome> {
-        let timeouts = Timeouts::of(&world.totem).expect("the profile has fast membership");
+        let timeouts = Timeouts::of(&world.totem).expect("the profile must have fast membership");
         let next_replay = if plan.replay_every > 0 { 0 } else { NEVER };
         let healthy: Vec<usize> = (0..world.hosts.len()).filter(|host| plan.is_healthy(*host)).collect();
         let sender = healthy.first().copied().unwrap_or(plan.bad);

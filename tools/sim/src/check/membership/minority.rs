@@ -68,7 +68,7 @@ impl MinorityFirst {
         if !quorum.votequorum {
             return Some(checker);
         }
-        let (settings, _) = Settings::at_start(ids[0], &quorum).expect("only valid options are drawn");
+        let (settings, _) = Settings::at_start(ids[0], &quorum).expect("drawn options must be valid");
         checker.votes = quorum.nodes.iter().map(|node| (node.node, node.votes)).collect();
         let listed: u32 = quorum.nodes.iter().map(|node| node.votes).sum();
         checker.expected = settings.expected.max(listed + settings.device.votes.unwrap_or(0));
