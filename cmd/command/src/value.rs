@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn formatting_a_parsed_value_gives_the_original_text() {
+    fn formatting_a_parsed_value_gives_the_same_text() {
         for (kind, word) in [("i8", "-128"), ("u64", "18446744073709551615"), ("dbl", "0.100000"), ("str", "a b")] {
             let value = parse(kind, word).unwrap_or_else(|failure| panic!("{}", failure.text));
             assert_eq!((type_name(&value), shown(&value)), (kind, word.into()));

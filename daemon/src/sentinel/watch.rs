@@ -163,7 +163,7 @@ fn record_crash() -> Option<History> {
     let node = std::env::var(NODE).ok()?.parse().ok()?;
     // `History` creates its directory if that is missing. But if the state directory is being removed together with the
     // daemon, it must not reappear. So the sentinel changes into that directory, which fails if it is gone, and opens
-    // the history in `.`, which cannot be created anew.
+    // the history in `.`, which cannot be created again.
     std::env::set_current_dir(std::env::var_os(STATE_DIR)?).ok()?;
     let mut history = History::open(Path::new("."), node);
     // `charged` lists the nodes to which the history attributes the event.

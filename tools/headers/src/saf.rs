@@ -53,7 +53,7 @@ const LOST_EVENT: &str = "
  */
 #define SA_EVT_LOST_EVENT \"SA_EVT_LOST_EVENT_PATTERN\"";
 
-/// In the header of June 2005, each version field of `SaVersionT` has two names: the original and the later one.
+/// In the header of June 2005, each version field of `SaVersionT` has two names: the earlier and the later one.
 const AIS_2005: &[Edit] = &[
     ("unsigned char majorVersion;", "__extension__ union { unsigned char major, majorVersion; };"),
     ("unsigned char minorVersion;", "__extension__ union { unsigned char minor, minorVersion; };"),

@@ -207,7 +207,7 @@ impl World {
         self.list_all();
         for at in 0..self.hosts.len() {
             if self.hosts[at].daemon.is_some() {
-                // The `Run` event that processes the queued packets may still be scheduled for the original end of a
+                // The `Run` event that processes the queued packets may still be scheduled for the planned end of a
                 // pause that was cut short above, so schedule another one now.
                 if self.hosts[at].run_due {
                     self.queue.push(self.now, Event::Run { host: at, life: self.hosts[at].life });

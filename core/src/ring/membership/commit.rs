@@ -247,9 +247,10 @@ impl Membership {
             if matches!(member.rejected, Some(Cause::Ended | Cause::Left)) {
                 continue;
             }
-            // A merge-detect from the node would prolong the polling, but none arrives if IP multicast has stopped
-            // working. Only an unproven status of the node prolongs it then (see `statuses`). Its statuses may not
-            // become unproven until the stamp that they echo is a failure timeout old, so polling must last longer.
+            // Polling continues while merge-detects of the node arrive, but none do if IP multicast has stopped
+            // working. In that case, `statuses` continues the polling for each status that fails to prove two-way
+            // contact (`exchange::Receipt::Unproven`). The first such status can take a failure timeout to come,
+            // because the stamp that it echoes must first become too old. So this polling must last longer than that.
             let extra = if env.data_path == DataPath::Multicast { INTEREST } else { Span::ZERO };
             self.poll(node, terms.timeout + extra, env.now);
             let budget = &mut self.peers.meet(node, member.incarnation).budget;

@@ -355,8 +355,9 @@ impl<'a> Count<'a> {
         }
         let is_current = |entry: &Entry| self.latest > Epoch::START && entry.report.epoch == self.latest;
         // The ring may inherit the threshold of members that are already quorate. Once a threshold has been lowered,
-        // the ring may inherit only the threshold of the latest primary, because a member that misses the end of this
-        // synchronization keeps using that threshold.
+        // the ring may inherit only the threshold of the latest primary. A member that misses the end of this
+        // synchronization keeps the lowered threshold. If the others adopted an outdated member's threshold instead,
+        // they would not know of that any more, and both sides of a later split could be quorate.
         let has_lapsed = |entry: &Entry| !is_current(entry) && (self.lowered || entry.report.claims(claim::LOWERED));
         let inherited = [
             ballot.highest(|entry| entry.quorate && !has_lapsed(entry)),

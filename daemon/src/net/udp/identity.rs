@@ -54,8 +54,8 @@ impl Identities {
             true
         } else if let Some(owner) = peers.list().iter().find(|peer| peer.address == Some(from)) {
             // The frame comes from a peer's address, but carries another id. That is normal for a retransmission, which
-            // keeps the id of the original sender. In an announcement, it shows that the wrong node runs at that
-            // address.
+            // keeps the id of the node that first sent it. In an announcement, it shows that the wrong node runs at
+            // that address.
             self.displaced.extend(announces.then_some(owner.node));
             !self.displaced.contains(&owner.node)
         } else if announces && claimed.is_none() {
