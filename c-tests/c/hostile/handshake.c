@@ -126,7 +126,7 @@ int main(int argc, char **argv)
 		garbage();
 		refused(0, 0, CPG, 3, "an old version did not get CS_ERR_VERSION");
 		refused(2 + random_below(1000), 0xffffffff, CPG, 3, "a future version did not get CS_ERR_VERSION");
-		refused(1, 1, 21 + random_below(1000), 19, "an unknown service did not get CS_ERR_NOT_SUPPORTED");
+		refused(1, 1, 64 + random_below(1000), 19, "an unknown service did not get CS_ERR_NOT_SUPPORTED");
 		refused(0, 0xffffffff, 0x14000014, 19, "a huge service number did not get CS_ERR_NOT_SUPPORTED");
 		truncated_hello(round % 4 == 0);
 		byte_by_byte();
