@@ -28,7 +28,7 @@
 //! | 960 | client | events: 1 = the client dispatches without waiting for the socket |
 //! | 1024 | daemon | events: 1 = the daemon has a backlog; 2 = the client must read before it sends |
 //! | 1088 | daemon | zero-copy: 1 = the daemon delivers the client's own messages by reference |
-//! | 1092 | daemon | smallest message that the client may *offer* for reading in place; 0: none (always in 0.1.0) |
+//! | 1092 | daemon | smallest message that the client may *offer* for reading in place; 0: no offers, as in 0.1.0 |
 //! | 1152 | client | zero-copy: bitmap of the allocated units (several words) |
 //! | 1216 | client | zero-copy: a counter that changes to wake a waiter when half of the units are free (futex) |
 //! | 1220 | client | zero-copy: 1 = a client thread sleeps on the word above |

@@ -121,7 +121,7 @@ impl Consumer {
         self.known = CHUNKS.count(&self.ring.header).saturating_sub(self.consumed).max(self.known);
     }
 
-    /// Whether [`Consumer::peek`] returns a chunk or a fault.
+    /// True if [`Consumer::peek`] has something to return, which is a chunk or a fault.
     pub fn is_ready(&self) -> bool {
         self.known > 0 || self.ring.header.is_lost()
     }
@@ -281,7 +281,8 @@ mod tests {
                 let message = vec![byte; len as usize];
                 while !producer.push(&message[..5], &[Body::of_slice(&message[5..])])? {
                     producer.publish();
-                    // An arbitrary predicate. All bytes of a message are equal, so its id has this remainder too.
+                    // The predicate is arbitrary. All bytes of a message are equal, so its id and its first byte leave
+                    // the same remainder when divided by 4.
                     let has_match = sent.iter().any(|message: &Vec<u8>| message[0] % 4 == 3);
                     prop_assert_eq!(consumer.any(|id| id % 4 == 3)?, has_match);
                     let (chunk, mut bytes) = (consumer.peek()?.expect("a full ring has a chunk"), Vec::new());

@@ -133,7 +133,8 @@ fn default_timeouts_survive_a_sudden_drop_to_ten_megabits() {
 
 /// The sender's status frames are queued behind its data, so the other members renew its lease from its data frames.
 /// That keeps it in the ring despite the short failure timeout, but only until the stall limit, which is 2.2 times the
-/// token timeout. Each run lasts 0.5 s longer than that limit.
+/// token timeout. Each run lasts 0.5 s longer than that limit, so the sender stays only if its queue has drained by
+/// then.
 #[test]
 fn a_short_failure_timeout_survives_a_sender_whose_link_slows_down_until_the_stall_limit() {
     for (mbit, knet, token, stays) in
@@ -268,8 +269,8 @@ fn repeated_bursts_on_a_long_path_keep_up_with_corosync() {
         let knet = |nodes: usize| over_knet(Options { plain_hosts: nodes, ..udpu.clone() }, KnetOptions::new(1));
         let [corosync, times @ ..] = [knet(Corosync::All.hosts()), knet(1), knet(0), udpu.clone()]
             .map(|options| repeated_burst_ms(&Scenario::loaded(options, 7000)));
-        // The baseline is corosync over knet. With a short token timeout, the udpu run need not match that baseline.
-        // corosync itself needs 2 s per burst over udpu, so keeping up with it there does not call for larger visits.
+        // The baseline is corosync over knet. A short token timeout limits the size of a visit, and the udpu run then
+        // need not match that baseline, because corosync itself needs 2 s per burst over udpu.
         let compared = &times[..if token < 3000 { 2 } else { 3 }];
         assert!(compared.iter().all(|ms| 2 * ms <= 3 * corosync), "{token}: {times:?} ms, corosync {corosync} ms");
     }
