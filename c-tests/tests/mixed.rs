@@ -249,10 +249,19 @@ fn one_way_cuts_heal_beside_two_corosyncs() {
 }
 
 /// How long it takes from the start of all daemons until a client on each node sees three members.
+///
+/// If a corosync daemon starts while two others form their ring, they sometimes need a token timeout, even without an
+/// evensong node. With several corosync nodes, node 3 therefore starts only when that ring exists.
 fn formation_time(lab: &Lab, engines: [Engine; 3]) -> Duration {
     lab.nodes().iter().for_each(|node| node.kill());
     let began = Instant::now();
-    lab.launch(&engines);
+    if engines.iter().filter(|engine| **engine == Corosync).count() > 1 {
+        lab.launch(&engines[..2]);
+        lab.wait_for_ring(&[1, 2]);
+        lab.node(3).launch(engines[2]);
+    } else {
+        lab.launch(&engines);
+    }
     drop(Group::join(lab, "talk", &[1, 2, 3]));
     began.elapsed()
 }
