@@ -38,7 +38,8 @@ pub fn id_of(address: Ipv4Addr, clear_high_bit: bool) -> u32 {
     u32::from(address) & if clear_high_bit { 0x7fff_ffff } else { u32::MAX }
 }
 
-/// Checks what the transport needs and reads it; `None` after a reported error.
+/// Reads the transport's settings, and reports what is wrong with them to `problems`. A result does not mean that they
+/// are valid. Returns `None` only if the local node has no address on the first link.
 pub fn read(
     root: &Section,
     nodes: &[Node],

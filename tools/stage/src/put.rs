@@ -149,11 +149,11 @@ pub fn make_dir(dir: &Path) -> Result<(), String> {
     let missing: Vec<&Path> = missing.collect();
     fs::create_dir_all(dir).map_err(|e| format!("{}: {e}", dir.display()))?;
     for new in missing {
-        let opened = new.metadata().and_then(|now| {
+        let made_readable = new.metadata().and_then(|now| {
             let mode = now.permissions().mode() | 0o755;
             fs::set_permissions(new, fs::Permissions::from_mode(mode))
         });
-        opened.map_err(|e| format!("{}: {e}", new.display()))?;
+        made_readable.map_err(|e| format!("{}: {e}", new.display()))?;
     }
     Ok(())
 }
