@@ -40,7 +40,8 @@ pub enum TaskResult {
     Read(Result<Box<DaemonConfig>, String>),
     /// The ticket, and whether the files were reopened.
     LogsReopened(u64, bool),
-    /// The ticket and the file that was written; `None` after a failure, which has been logged.
+    /// The ticket and the path of the file that was written. The path is `None` if the task failed; the failure has
+    /// been logged.
     Dumped(u64, Option<PathBuf>),
     /// The new listening socket for native clients, if the old one had been deleted.
     RunDirRestored(io::Result<Option<UnixListener>>),

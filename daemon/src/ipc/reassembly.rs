@@ -43,7 +43,7 @@ struct Message {
     total: u32,
     /// The bytes that have arrived so far, including dropped ones.
     len: u64,
-    /// `None` once fragments have been dropped.
+    /// The fragments received so far. This is `None` once any fragment has been dropped; later ones are then not kept.
     fragments: Option<Vec<Stored>>,
     /// When it last grew or the group changed.
     updated: Instant,
@@ -86,8 +86,8 @@ impl Reassembly {
             (Some(fragments), Some(data)) => fragments.push((fragment, data)),
             _ => message.fragments = None,
         }
-        let sum = message.len.cmp(&u64::from(total));
-        if message.total != total || sum.is_gt() || (part == Part::Last && sum.is_ne()) {
+        let len_vs_total = message.len.cmp(&u64::from(total));
+        if message.total != total || len_vs_total.is_gt() || (part == Part::Last && len_vs_total.is_ne()) {
             self.messages.remove(&from);
             return Outcome::Incomplete;
         }

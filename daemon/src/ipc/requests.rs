@@ -302,8 +302,8 @@ fn reader(mut body: Body<'_>) -> impl FnMut(&mut [u8]) + '_ {
     move |into| body.split_to(into.len() as u32).copy_to(into)
 }
 
-/// Whether a synchronous call waits behind a client's queued messages. Also true for a client that has hung up or is
-/// being closed.
+/// Whether a synchronous call waits behind a client's queued messages. Also returns true if the client is gone or is
+/// being closed, or if the check fails with a fault, which closes the client.
 fn in_call(id: ClientId, server: &mut Server) -> bool {
     server.clients.with(id, |client| Ok(client.connection.level()?.in_call)) != Some(false)
 }

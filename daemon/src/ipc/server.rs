@@ -381,7 +381,8 @@ impl Server {
     /// Moves as much as fits from all backlogs into the event queues, even if the copy budget is spent: a long
     /// iteration is better than a lost client. If that frees nothing, it disconnects the client with the largest
     /// backlog, provided that this backlog exceeds `least` bytes. Messages that a client has sent itself do not count
-    /// towards its backlog here. Returns `None` if no memory was freed and no client was disconnected.
+    /// towards its backlog here. Returns `Some` if it has freed memory or disconnected a client, and `None` if it could
+    /// do neither.
     #[cold]
     fn free_memory(&mut self, least: u64) -> Option<()> {
         let before = self.pool.used();

@@ -31,8 +31,8 @@ pub fn foreign(frame: &[u8]) -> Option<&'static str> {
     })
 }
 
-/// The protocol of a datagram that knet rejected; `None` if it is unknown or is knet itself. A bare Totem frame comes
-/// from the udp or udpu transport.
+/// Names the protocol of a datagram that knet rejected. Returns `None` if the protocol is unknown or is knet itself, or
+/// if the datagram is too short to tell. A bare Totem frame comes from the udp or udpu transport.
 pub fn foreign_to_knet(datagram: &[u8]) -> Option<&'static str> {
     match foreign(datagram) {
         None if datagram.len() >= TOTEM_PREFIXES[0].len() => Some("udp or udpu"),

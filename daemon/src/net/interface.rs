@@ -108,8 +108,9 @@ impl Interfaces {
         Ok(self.table.as_ref().map_err(|error| *error)?.find(ip).map(|(index, _)| index))
     }
 
-    /// Applies a bounded number of notifications. Returns true if an address that was looked up has changed, or if the
-    /// state or MTU of its interface has.
+    /// Applies a new listing from the thread, if there is one, and a bounded number of notifications. Returns true if
+    /// an address that was looked up has changed or was announced again, or if the state or MTU of its interface has
+    /// changed. Also returns true when a listing arrives after the initial one had failed.
     pub fn update(&mut self) -> bool {
         // Fails with EAGAIN unless the thread has finished a listing.
         let _count = self.wakeup.read();

@@ -51,8 +51,9 @@ struct Sample {
 }
 
 impl Sample {
-    /// Samples the batch that starts with the first frame of the largest size in `outbox`; `None` if that is not a data
-    /// frame. A batch consists of consecutive frames of one size, and may end with one shorter frame.
+    /// Samples the batch that starts with the first frame of the largest size in `outbox`. Returns `None` if `outbox`
+    /// is empty or that frame is not a data frame. A batch consists of consecutive frames of one size, and may end with
+    /// one shorter frame.
     fn of(outbox: &Outbox) -> Option<Sample> {
         let runs = outbox.runs();
         let size = runs.iter().map(|(_, run)| run.stride()).max()?;
@@ -141,7 +142,8 @@ impl Tracker {
     }
 
     /// Records a received token. Returns the sequence number up to which all members have all frames: the lower aru of
-    /// the last two tokens. Returns `None` for the first token of a ring, a duplicate, or another ring's token.
+    /// the last two tokens. Returns `None` for the first token of a ring, for a token that is not newer than the last
+    /// one, and for another ring's token.
     fn on_token(&mut self, token: &Token) -> Option<Seq> {
         if token.ring != self.ring || self.token.is_some_and(|(hops, _)| token.token_seq.is_up_to(hops)) {
             return None;

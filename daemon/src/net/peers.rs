@@ -35,7 +35,7 @@ pub struct Listed {
 }
 
 impl Listed {
-    /// Whether an address is known for it, or a lookup of its name has failed.
+    /// Returns true if an address is known for this node, and also if a lookup of its name has failed.
     fn is_answered(&self) -> bool {
         self.address.is_some() || !self.offered.is_empty() || !self.lookup_error.is_empty()
     }
@@ -164,7 +164,8 @@ impl AddressBook {
     }
 
     /// Why this node has no address: the lookup of its name failed, or gave only a loopback address. The loopback case
-    /// counts only once a peer has an address or a failed lookup. `None` otherwise.
+    /// counts only once a peer has an address or a failed lookup. Returns `None` if this node has an address, or if
+    /// neither reason applies yet.
     pub fn own_fault(&self) -> Option<String> {
         let Listed { host, address: None, lookup_error, .. } = &self.own else { return None };
         match self.own_loopback {

@@ -37,11 +37,11 @@ impl Symptom {
         Symptom::Rejected(format!("packets arrive from {from}, which is not in the nodelist"))
     }
 
-    /// The symptom of a failed send; `None` for a full queue, an oversized MTU probe or a missing socket, which
-    /// the transports record as `ENETDOWN`.
+    /// Returns the symptom of a failed send, or `None` if the failure is ordinary: a full queue, a lack of memory, an
+    /// oversized MTU probe or a missing socket. The transports record a missing socket as `ENETDOWN`.
     pub fn of_send(errno: Errno) -> Option<Symptom> {
-        let is_ordinary = [Errno::EAGAIN, Errno::ENOBUFS, Errno::ENOMEM, Errno::EMSGSIZE, Errno::ENETDOWN];
-        (!is_ordinary.contains(&errno)).then_some(Symptom::Refused(errno))
+        let ordinary_errors = [Errno::EAGAIN, Errno::ENOBUFS, Errno::ENOMEM, Errno::EMSGSIZE, Errno::ENETDOWN];
+        (!ordinary_errors.contains(&errno)).then_some(Symptom::Refused(errno))
     }
 }
 

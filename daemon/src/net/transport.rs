@@ -78,8 +78,9 @@ pub trait Transport: AsFd + Debug + Send {
     /// How such a datagram reaches `peers` on each link. Valid until the next [`Event`] or reload.
     fn routes(&self, peers: &[NodeId]) -> Vec<Route>;
 
-    /// The buffer sizes granted to the sockets that carry frames; `None` while no socket is bound. With knet, all peers
-    /// share one send buffer, and `send` is one peer's share. The sizes change only together with an [`Event`].
+    /// The buffer sizes granted to the sockets that carry frames. Returns `None` if no socket is bound or the sizes
+    /// cannot be read. With knet, all peers share one send buffer, and `send` is one peer's share. The sizes change
+    /// only together with an [`Event`].
     fn socket_buffers(&self) -> Option<SocketBuffers>;
 
     /// Takes the send and receive failures observed since the last call.

@@ -49,7 +49,8 @@ impl PidFile {
         Err(Error::AlreadyRunning { pid: None, path: path.to_owned() })
     }
 
-    /// Returns `None` if another process holds the lock, or has just removed the file.
+    /// Locks the file and writes this process's id to it. Returns `None` if another process holds the lock, or has just
+    /// removed or replaced the file.
     fn try_claim(path: &Path) -> io::Result<Option<PidFile>> {
         // `drop` needs an absolute path, because the working directory changes later.
         let path = std::path::absolute(path)?;

@@ -27,7 +27,8 @@ pub struct RunDir {
     path: PathBuf,
     socket_mode: u32,
     instance: Mutex<Instance>,
-    /// Reports deletions in the directory; `None` if the user's inotify instances are used up.
+    /// Reports deletions in the directory. This is `None` if no inotify instance could be created, for example because
+    /// the user's instances are used up.
     watch: Option<Inotify>,
 }
 

@@ -45,7 +45,8 @@ pub struct Sentinel {
     socket: OwnedFd,
     heartbeat: Heartbeat,
     orders: SentinelOrders,
-    /// Whether the orders (frames and recipients), the key or the addresses have changed since the last briefing.
+    /// True if a briefing is due, because the orders (frames and recipients), the key or the addresses have changed
+    /// since the last briefing that was sent successfully.
     outdated: bool,
     /// Whether the sentinel has closed its socket, and so is about to end or has ended.
     hung_up: bool,
@@ -75,7 +76,8 @@ impl Sentinel {
     }
 
     /// How long the event loop may sleep before it must call `beat`, so that the sentinel does not report a stall.
-    /// `None` means no limit, because there are no peers. After a hang-up, it is the interval for calling `reap`.
+    /// Returns `None`, which means no limit, if there are no peers. After a hang-up, it returns the interval for
+    /// calling `reap` instead, with or without peers.
     pub fn longest_sleep(&self) -> Option<Duration> {
         // Half of the eight ticks after which the sentinel reports a stall.
         let watched = (!self.orders.peers.is_empty()).then(|| 4 * Duration::from_nanos(self.orders.tick.0));

@@ -14,7 +14,8 @@ use crate::sys::process::pidfd;
 #[derive(Debug)]
 pub struct Parent {
     pid: Pid,
-    /// `None` before Linux 5.3, under a seccomp filter that refuses `pidfd_open`, or if the daemon was already gone.
+    /// The daemon's pidfd. This is `None` if the daemon was already gone, or if `pidfd_open` failed, as it does before
+    /// Linux 5.3 and under a seccomp filter that refuses it.
     pidfd: Option<OwnedFd>,
 }
 

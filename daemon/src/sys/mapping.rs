@@ -193,7 +193,8 @@ fn register(start: NonNull<u8>, len: u32) -> &'static Entry {
     entry
 }
 
-/// Handles a bus error of the calling thread; false if `address` is in no [`Mapping`]. Async-signal-safe.
+/// Handles a bus error of the calling thread: marks the [`Mapping`] that contains `address` as lost, and replaces its
+/// pages with zeros. Returns false if no mapping contains `address`, or if the replacement fails. Async-signal-safe.
 pub(super) fn recover(address: usize) -> bool {
     let mut next = &FIRST;
     // SAFETY: entries are never freed.

@@ -109,8 +109,8 @@ fn query(request: &[u8]) -> nix::Result<Vec<Update>> {
     Ok(updates)
 }
 
-/// Reads one datagram; true if it ends a dump. Fails with `EINTR` if the table changed during the dump, because entries
-/// may be missing.
+/// Reads one datagram and appends its changes to `updates`. Returns true if the datagram ends a dump. Fails with
+/// `EINTR` if the table changed during the dump, because entries may be missing.
 fn receive(fd: &OwnedFd, buffer: &mut [u8], updates: &mut Vec<Update>) -> nix::Result<bool> {
     let received = recv(fd.as_raw_fd(), buffer, MsgFlags::MSG_TRUNC)?;
     let mut rest = buffer.get(..received).ok_or(Errno::EMSGSIZE)?;

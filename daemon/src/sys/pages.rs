@@ -51,7 +51,8 @@ impl Pages {
         self.size
     }
 
-    /// Grows the buffer by `more` bytes and returns them for filling; `None` if they exceed the capacity.
+    /// Grows the buffer by `more` bytes and returns them for filling. Returns `None`, and leaves the buffer unchanged,
+    /// if the new length would exceed the capacity.
     pub fn extend(&mut self, more: usize) -> Option<&mut [u8]> {
         let start = self.len;
         self.len = start.checked_add(more).filter(|len| *len <= self.size)?;

@@ -11,7 +11,7 @@ use nix::sys::epoll::{Epoll, EpollEvent, EpollTimeout};
 /// refuse it.
 static MISSING: AtomicBool = AtomicBool::new(false);
 
-/// Waits for events, at most `timeout` (`None`: for ever); returns how many there are.
+/// Waits for events for at most `timeout`, or without a limit if `timeout` is `None`. Returns the number of events.
 pub fn epoll_wait(epoll: &Epoll, events: &mut [EpollEvent], timeout: Option<Duration>) -> nix::Result<usize> {
     if timeout == Some(Duration::ZERO) || timeout.is_none() || MISSING.load(Ordering::Relaxed) {
         return epoll.wait(events, rounded(timeout));

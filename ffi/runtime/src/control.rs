@@ -45,7 +45,8 @@ pub trait Library: Sized + 'static {
     fn handles() -> &'static Handles<Instance<Self>>;
     /// The thread-local storage for the library's dispatch calls.
     fn slots() -> &'static LocalKey<DispatchSlots<DispatchState<Self>>>;
-    /// Builds the callback arguments for an event. Returns `None` if the client has no callback for it.
+    /// Builds the callback arguments for an event. Returns `None` if no callback is to run, for example because the
+    /// client has none for this event, or has deleted the tracker that the event is for.
     fn call(instance: &Instance<Self>, event: ControlEvent) -> Option<(Self::Call, Box<Self::Held>)>;
 }
 

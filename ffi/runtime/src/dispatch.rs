@@ -35,8 +35,8 @@ pub trait Source: Sized + 'static {
     /// Whether the handle has been finalized.
     fn is_finalized(&self) -> bool;
 
-    /// Builds the callback arguments for an event. Returns `None` if the client has no callback for it. Memory that the
-    /// callback needs goes into `held`.
+    /// Builds the callback arguments for an event. Returns `None` if no callback is to run, for example because the
+    /// client has none for this event. Memory that the callback needs goes into `held`.
     fn call_for(&self, event: Self::Event<'_>, held: &mut Option<Self::Held>) -> Option<Self::Call>;
 }
 

@@ -20,7 +20,8 @@ impl Successor {
         Successor { soname, handle: OnceLock::new() }
     }
 
-    /// Returns the address of one of its functions, or `None` if the library is not loaded. `name` ends with NUL.
+    /// Returns the address of one of the library's functions. Returns `None` if the library was not loaded at the first
+    /// lookup, or has no such function. `name` must end with NUL.
     pub fn function(&self, name: &str) -> Option<usize> {
         let name = CStr::from_bytes_with_nul(name.as_bytes()).ok()?;
         // SAFETY: a C string; with RTLD_NOLOAD no code is loaded.

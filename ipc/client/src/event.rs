@@ -80,7 +80,7 @@ pub struct Ring {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Quorum {
-    /// Whether the partition has quorum. Always true if no provider is configured.
+    /// Whether the partition has quorum. This is always true if no quorum provider is configured.
     pub quorate: bool,
     /// The ring that this state applies to. Without a provider, it has no nodes.
     pub ring: Ring,

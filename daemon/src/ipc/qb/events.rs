@@ -60,7 +60,7 @@ impl EventQueue {
         backlog.push(&self.message, body)
     }
 
-    /// Writes an entry of the backlog; false if it does not fit.
+    /// Writes an entry of the backlog. Returns false if the entry does not fit in the ring buffer.
     pub fn push_queued(&mut self, entry: Queued<'_>) -> Result<bool, Fault> {
         match entry {
             Queued::Record(record, rest) => {

@@ -27,8 +27,8 @@ pub struct FloodDetector {
 }
 
 impl FloodDetector {
-    /// Takes the number of requests since the last call. Returns true if the daemon should poll again after one
-    /// interval.
+    /// Counts `requests`, the number of requests since the last call. Returns true if the daemon should poll again
+    /// after one interval.
     pub fn floods(&mut self, requests: usize) -> bool {
         if requests >= BATCH {
             *self = FloodDetector { intervals: GRACE, ..FloodDetector::default() };

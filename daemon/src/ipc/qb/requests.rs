@@ -53,8 +53,9 @@ impl RequestQueue {
         RequestQueue { ring, codec, responses, uid, buffers, current: None, calls, answered: false, arguments }
     }
 
-    /// Decodes the oldest request. This function answers two kinds of request itself, and then returns `None`: a
-    /// request that does not concern the node, and a zero-copy send that is invalid or has waited for `ZERO_COPY_WAIT`.
+    /// Decodes the oldest request. Returns `None` if there is no request, or if this function has answered it. It
+    /// answers two kinds of request itself: one that does not concern the node, and a zero-copy send that is invalid or
+    /// has waited for `ZERO_COPY_WAIT`.
     #[inline]
     pub fn peek(&mut self) -> Result<Option<Incoming>, Fault> {
         let Some(chunk) = self.ring.peek()? else { return Ok(None) };

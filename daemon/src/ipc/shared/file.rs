@@ -16,9 +16,9 @@ const DIRECTORIES: [&str; 3] = ["/dev/shm/", "/run/", "/var/run/"];
 pub struct ClientFile(pub File);
 
 impl ClientFile {
-    /// Opens and unlinks a file of at least `len` bytes whose name starts with `prefix`. It must belong to `uid`,
-    /// unless that is 0: a client that connected as root may have changed its user since. A refused file is left
-    /// untouched.
+    /// Opens and unlinks a file of at least `len` bytes whose name starts with `prefix`. The file must belong to `uid`.
+    /// If `uid` is 0, any owner is accepted, because a client that connected as root may have changed its user since. A
+    /// refused file is left untouched.
     pub fn claim(path: &[u8], prefix: &str, uid: u32, len: u64) -> io::Result<ClientFile> {
         let named = |error: io::Error| io::Error::new(error.kind(), format!("\"{}\": {error}", path.escape_ascii()));
         open(path, prefix, uid, len).map(ClientFile).map_err(named)

@@ -95,7 +95,8 @@ pub fn set_crash_dump_dir(dir: &Path) {
     let _already_set = DIR.set(dir.to_owned());
 }
 
-/// Dumps into the state directory; `None` if the recorder is off or the directory is not set yet.
+/// Dumps into the state directory. Returns `None`, and writes nothing, if the recorder is off or the directory is not
+/// set yet.
 pub fn dump_after_crash() -> Option<std::io::Result<PathBuf>> {
     DIR.get().filter(|_| is_on()).map(|dir| dump(dir))
 }

@@ -253,8 +253,8 @@ impl Knet {
         }
     }
 
-    /// The compressed frame and the id of its compression model. `None` if compression is off or does not pay, or if
-    /// `deadline` has passed.
+    /// Returns the compressed frame and the id of its compression model. Returns `None` if compression is off, if
+    /// `deadline` has passed, or if the compressor leaves this frame uncompressed.
     fn compress(&mut self, frame: &[u8], deadline: Instant) -> Option<(Run, u8)> {
         let (compressor, handle, start) = (self.compressor.as_mut()?, &mut self.counters.handle, Instant::now());
         let compressed = if start < deadline { compressor.compress(frame) } else { None };

@@ -114,7 +114,7 @@ pub fn destroy(handle: u64, object: u32) -> Result<(), Status> {
     Ok(())
 }
 
-/// Returns the parent of an object, or `None` for the root.
+/// Returns the parent of an object, or `None` if the object is the root, which has no parent.
 pub fn parent_of(handle: u64, object: u32) -> Result<Option<u32>, Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let path = path_of(&instance, object)?;

@@ -112,7 +112,7 @@ fn list_of(path: &str) -> Option<&str> {
     path.rsplit_once('.').map(|(list, _)| list).filter(|list| LISTS.contains(list))
 }
 
-/// Returns the path of an object's parent, or `None` for the root.
+/// Returns the path of an object's parent, or `None` if the object is the root, which has no parent.
 pub fn parent(path: &str) -> Option<&str> {
     if path.is_empty() {
         return None;
@@ -218,7 +218,7 @@ fn number_text(value: &Value) -> Option<String> {
 }
 
 /// Converts the bytes that a client writes to a key. If the key has an `existing` value, its type is kept, as in
-/// corosync 1. Returns `None` if the bytes are invalid for that type.
+/// corosync 1. Returns `None` if the bytes are invalid for the type that the key has or, if it is new, would get.
 ///
 /// In the `FROM_FILE` objects, a number must be given as decimal text, and a new key becomes a string. Elsewhere, a
 /// number may be binary or decimal text, and a new key becomes binary data.

@@ -156,7 +156,7 @@ pub unsafe fn leave<G: Generation>(handle: u64, group: *const cpg_name) -> Statu
 }
 
 /// Stores the members of a group, truncated to the `CPG_MEMBERS_MAX` entries that `list` must hold. `not_joined` is the
-/// error for a handle that is in no group; with `None`, such a handle may ask too.
+/// error for a handle that is in no group. If `not_joined` is `None`, such a handle gets the members too.
 pub unsafe fn membership<G: Generation>(
     handle: u64,
     group: *const cpg_name,

@@ -40,7 +40,7 @@ pub unsafe fn mcast_groups<G: Generation>(
     })
 }
 
-/// Sends a message to `groups`, or to the joined groups if that is `None`. `number` is the `evs_guarantee_t` value.
+/// Sends a message to `groups`, or to the joined groups if `groups` is `None`. `number` is the `evs_guarantee_t` value.
 ///
 /// # Safety
 /// As [`mcast_joined`].

@@ -17,7 +17,8 @@ pub enum Naming {
     NodeId,
 }
 
-/// Reads `EVENSONG_EVS1_RELEASE`. Returns `None` if it names no release with this soname.
+/// Reads `EVENSONG_EVS1_RELEASE`. Returns `Naming::InAddr` if the variable is unset or empty, and `None` if it has any
+/// other value that is not a release with this soname.
 pub fn naming() -> Option<Naming> {
     match secure_env(c"EVENSONG_EVS1_RELEASE") {
         None => Some(Naming::InAddr),

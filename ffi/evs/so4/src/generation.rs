@@ -25,7 +25,8 @@ pub fn release() -> Vec<u8> {
     secure_env(c"EVENSONG_EVS4_RELEASE").unwrap_or_default()
 }
 
-/// Whether `EVENSONG_EVS4_RELEASE` selects the early callbacks; `None` if it names no release with this soname.
+/// Whether `EVENSONG_EVS4_RELEASE` selects the early callbacks. Returns `Some(false)` if the variable is unset or
+/// empty, and `None` if it has any other value that is not a release with this soname.
 pub fn is_early() -> Option<bool> {
     match release().as_slice() {
         b"0.96" | b"0.97" | b"0.98" | b"0.99" => Some(true),

@@ -32,7 +32,7 @@ pub unsafe fn input<'a, T>(pointer: *const T) -> Result<&'a T> {
     unsafe { pointer.as_ref() }.ok_or(Status::InvalidParam)
 }
 
-/// An array, which may be NULL if it is empty.
+/// Borrows a C array. `pointer` may be NULL if `count` is 0.
 ///
 /// # Safety
 /// `pointer` is NULL or points to `count` elements that are valid for `'a`.
@@ -45,7 +45,7 @@ pub(crate) unsafe fn array<'a, T>(pointer: *const T, count: u64) -> Result<&'a [
     Ok(unsafe { std::slice::from_raw_parts(pointer, count as usize) })
 }
 
-/// A buffer, which may be NULL if it is empty.
+/// Borrows a C buffer. `pointer` may be NULL if `size` is 0.
 ///
 /// # Safety
 /// `pointer` is NULL or points to `size` bytes that are valid for `'a`.

@@ -99,10 +99,11 @@ fn wait_for(child: Pid) -> i32 {
 /// The supervisor's state for one child.
 struct Supervisor {
     child: Pid,
-    /// A pidfd that is readable once the child has exited; `None` if the kernel provides none. End of file on the
-    /// socket is not a reliable sign of the exit, because the child's own children may have inherited the socket.
+    /// A pidfd that is readable once the child has exited, or `None` if `pidfd_open` failed. End of file on the socket
+    /// is not a reliable sign of the exit, because the child's own children may have inherited the socket.
     process: Option<OwnedFd>,
-    /// The socket to the child. `None` after the child has closed it, as it does when it calls exec.
+    /// The socket to the child. This becomes `None` when the child closes its end, as it does when it calls exec, but
+    /// only if there is a pidfd. Without one, end of file counts as the child's exit.
     channel: Option<OwnedFd>,
     /// Whether health checking is running.
     started: bool,
@@ -309,7 +310,7 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Sends the warning signal or, if that was sent before, SIGKILL. Returns true if it sent SIGKILL.
+    /// Sends the warning signal and returns false. If the warning was sent before, sends SIGKILL and returns true.
     fn escalate(&mut self) -> bool {
         let last = std::mem::replace(&mut self.warned, true);
         self.kill(if last { libc::SIGKILL } else { state::lock().warn_signal });
@@ -329,7 +330,7 @@ fn quorate() -> bool {
     state.cluster.update_quorum().is_ok() && state.cluster.is_quorate()
 }
 
-/// Whether one of `flags`, or a hangup, is pending on a descriptor.
+/// Returns true if any of `flags`, a hangup or an error is pending on a descriptor. Does not wait.
 fn polls(fd: BorrowedFd<'_>, flags: PollFlags) -> bool {
     poll(&mut [PollFd::new(fd, flags)], PollTimeout::ZERO).is_ok_and(|count| count > 0)
 }

@@ -182,8 +182,8 @@ impl<S: StateMachine> Replica<S> {
         self.shared.status()
     }
 
-    /// Waits until the state or the status has changed since `seen`, and returns the new status. `None` after
-    /// `timeout`.
+    /// Waits until the state or the status has changed since `seen`, and returns the new status. Returns `None` if
+    /// neither has changed within `timeout`.
     ///
     /// Several changes may be reported as one. To see every update, let the [`StateMachine`] send each one to a channel
     /// of the application.

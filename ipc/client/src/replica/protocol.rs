@@ -409,7 +409,8 @@ impl<T> Protocol<T> {
         }
     }
 
-    /// Sends pending messages until `send` returns false. Returns true if `send` has refused none.
+    /// Sends pending messages until `send` refuses one by returning false. Returns false if that happened, and true
+    /// otherwise.
     pub fn flush(&mut self, now: Instant, mut send: impl FnMut(&[u8]) -> Result<bool>) -> Result<bool> {
         // This becomes false once `send` has refused a message, so that no later message overtakes that one.
         let mut is_open = true;

@@ -9,7 +9,7 @@ use crate::Error;
 /// An update or read. `T` delivers the outcome to its caller.
 pub struct Call<T> {
     pub id: u64,
-    /// `None` for a read, which sends only a *barrier*: a log entry without an update.
+    /// The update to send. This is `None` for a read, which sends only a *barrier*: a log entry without an update.
     pub update: Option<Vec<u8>>,
     deadline: Option<Instant>,
     pub caller: T,

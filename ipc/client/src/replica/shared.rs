@@ -60,8 +60,8 @@ pub struct Inbox<O> {
 }
 
 impl<O> Inbox<O> {
-    /// Takes and queues the request. Returns `None` if too many calls or bytes are pending, and an error if the replica
-    /// has stopped.
+    /// Takes the request out of `request` and queues it. Returns an error if the replica has stopped, and `None` if too
+    /// many calls or bytes are pending or `request` is already `None`. In these cases `request` is left unchanged.
     pub fn push(&mut self, request: &mut Option<Request<O>>) -> Option<Result<()>> {
         if self.is_closed {
             return Some(self.readiness.clone());
@@ -95,8 +95,8 @@ impl<O> Inbox<O> {
         !self.is_closed && self.exchanged_at.elapsed() >= STALLED_AFTER
     }
 
-    /// Updates `status` from the protocol. Returns whether the state, the members or the reason for waiting have
-    /// changed, or the protocol has reported a new `Loss` of updates.
+    /// Updates `status` from the protocol. Returns true if at least one of the state, the members and the reason for
+    /// waiting has changed, or if the protocol has reported a new `Loss` of updates.
     fn update_status<T>(&mut self, protocol: &mut Protocol<T>, state_changes: u64, now: Instant) -> bool {
         let is_stalled = self.readiness.is_err() || now.duration_since(self.progressed) >= STALLED_AFTER;
         let (waiting, loss, status) = (is_stalled.then(|| protocol.obstacle()), protocol.take_loss(), &mut self.status);
@@ -196,15 +196,15 @@ impl<S: StateMachine> Shared<S> {
         result
     }
 
-    /// Repeats an attempt until it has a result. `None` after `timeout`.
+    /// Repeats `attempt` until it returns `Some`, and returns that result. Returns `None` if `timeout` expires first.
     pub fn wait<R>(&self, timeout: Duration, mut attempt: impl FnMut(&mut Inbox<S::Output>) -> Option<R>) -> Option<R> {
         self.attempt(&mut attempt).or_else(|| {
             let mut result = None;
-            let is_open = |inbox: &mut Inbox<_>| {
+            let must_wait = |inbox: &mut Inbox<_>| {
                 result = attempt(inbox);
                 result.is_none()
             };
-            self.threads.wait_while_for(&mut self.inbox.lock(), is_open, timeout);
+            self.threads.wait_while_for(&mut self.inbox.lock(), must_wait, timeout);
             self.attempt(|_| result)
         })
     }

@@ -35,7 +35,8 @@ impl Compressor {
         self.model
     }
 
-    /// Returns `None` if the frame is no longer than the threshold or does not shrink; it is then sent uncompressed.
+    /// Compresses a frame. Returns `None` if its length is at most the threshold, if it does not shrink, or if the
+    /// encoder fails. The frame is then sent uncompressed.
     pub fn compress(&mut self, frame: &[u8]) -> Option<&[u8]> {
         if frame.len() <= self.threshold {
             return None;

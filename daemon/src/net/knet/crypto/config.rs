@@ -134,7 +134,7 @@ pub struct CryptoConfig {
 }
 
 impl CryptoConfig {
-    /// Returns `None` without a hash, because knet has no unauthenticated encryption.
+    /// Returns `None` if `hash` is `Hash::None`, because knet has no unauthenticated encryption.
     pub fn new(cipher: Cipher, hash: Hash, key: Key) -> Option<CryptoConfig> {
         (hash != Hash::None).then_some(CryptoConfig { cipher, hash, key })
     }

@@ -28,7 +28,7 @@ impl<J: Job> Round<J> {
         Round { jobs, outputs, claimed: AtomicUsize::new(0), consumed: AtomicUsize::new(0) }
     }
 
-    /// Claims and runs a job. Returns false if there is none within the lookahead.
+    /// Claims and runs a job. Returns false if there is no unclaimed job within the lookahead.
     pub fn run_next(&self, buffers: &mut Buffers) -> bool {
         let end = self.jobs.len().min(self.consumed.load(Relaxed) + LOOKAHEAD);
         let Ok(index) = self.claimed.fetch_update(Relaxed, Relaxed, |next| (next < end).then_some(next + 1)) else {
