@@ -54,8 +54,8 @@ impl<'a> Burst<'a> {
 
 /// The caller's side of a submission.
 pub trait Source {
-    /// Whether a synchronous call or a disconnect of the client is queued behind the submission. The node asks only if
-    /// the submission cannot be executed at once.
+    /// Returns true if a synchronous call is queued behind the submission, or if the client is disconnecting. The node
+    /// asks only if the submission cannot be executed at once.
     fn in_call(&mut self) -> bool;
 
     /// Called when the first request has been admitted and is about to be executed. Returning false withdraws the

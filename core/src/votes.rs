@@ -22,10 +22,11 @@ pub struct QuorumRule {
     pub with_help: u32,
     /// The fewest votes that are quorate without such help, and so exclude a second quorate ring.
     pub unaided: u32,
-    /// The nodes that may be the tie-breaker node, whose side wins a tie. The list is empty if that could be any node,
-    /// and `None` if no tie-breaker is configured.
+    /// The nodes that may be the tie-breaker node, whose side wins a tie. An empty list means that any node could be
+    /// the tie-breaker node. `None` means that no tie-breaker is configured.
     pub tie_holders: Option<Vec<NodeId>>,
-    /// `None` without a quorum provider. Otherwise the members of this node's ring if it is quorate, and empty if not.
+    /// The members of this node's ring if that ring is quorate, and an empty list if it is not. `None` means that there
+    /// is no quorum provider.
     pub quorate_ring: Option<Vec<NodeId>>,
 }
 

@@ -22,7 +22,9 @@ pub struct Comparison {
     pub changes: Vec<MapEdit>,
 }
 
-/// Compares the `named` file, or the default one, with a daemon's cmap. Returns `None` if there is no file.
+/// Compares the `named` file, or the default one, with a daemon's cmap. Returns `None` if neither `named` nor the
+/// environment selects a file and no default file exists. A selected file that is missing is reported as a problem in
+/// the result.
 pub fn compare(named: Option<&Path>, map: &Map) -> Option<Comparison> {
     let source = Source::locate(named);
     let Source::File(file) = source.clone() else { return None };

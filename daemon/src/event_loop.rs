@@ -554,8 +554,8 @@ impl<S: Environment> EventLoop<S> {
     /// Polls the descriptors for at most `wait` (`None`: without a limit), and handles their events.
     fn poll_descriptors(&mut self, wait: Option<Duration>) -> io::Result<()> {
         let mut events = [EpollEvent::empty(); EVENTS_MAX];
-        let asleep = (wait != Some(Duration::ZERO)).then(Instant::now);
-        if let Some(since) = asleep {
+        let sleep_start = (wait != Some(Duration::ZERO)).then(Instant::now);
+        if let Some(since) = sleep_start {
             self.outputs.iterations.stop(since);
         }
         let count = match epoll_wait(&self.epoll, &mut events, wait) {
@@ -563,7 +563,7 @@ impl<S: Environment> EventLoop<S> {
             Err(nix::errno::Errno::EINTR) => 0,
             Err(error) => return Err(error.into()),
         };
-        if let Some(since) = asleep {
+        if let Some(since) = sleep_start {
             let now = Instant::now();
             self.outputs.iterations.start(now);
             self.outputs.health.on_wakeup((now - since).saturating_sub(wait.unwrap_or(Duration::MAX)), now);

@@ -42,7 +42,8 @@ enum Any {
     Sync(SyncMessage),
 }
 
-/// Decodes a message of any kind in `Any`; `None` if it is rejected or ignored.
+/// Decodes a message of any kind in `Any`. Returns `None` both for a malformed message and for one that the decoders
+/// ignore.
 fn decode_all(bytes: &[u8], order: Order) -> Option<Any> {
     if let Some(message) = SyncMessage::decode(bytes, order).ok()? {
         return Some(Any::Sync(message));

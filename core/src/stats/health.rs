@@ -18,7 +18,7 @@ pub fn diagnosis_keys(subject: &str) -> [String; 2] {
     ["what", "advice"].map(|part| format!("{PREFIX}{subject}.{part}"))
 }
 
-/// Whether a key or prefix may select any of these keys.
+/// Returns true if `prefix`, which may be a whole key, could select a key under `stats.health`.
 pub fn overlaps(prefix: &str) -> bool {
     prefix.starts_with(PREFIX) || PREFIX.starts_with(prefix)
 }

@@ -99,12 +99,13 @@ fn quality_prefix(node: NodeId, link: LinkId) -> String {
     format!("{QUALITY}node{}.link{}.", node.0, link.0)
 }
 
-/// The [`prefix`] with which a link's key starts; `None` for a key of no link.
+/// The [`prefix`] with which a link's key starts. Returns `None` if `key` is not under `stats.knet.node`.
 fn link_prefix(key: &str) -> Option<&str> {
     key.rfind('.').filter(|_| key.starts_with(LINKS)).map(|dot| &key[..=dot])
 }
 
-/// The node that a key or prefix under `stats.knet.node` selects; `None` unless it has the dot after the node id.
+/// The node that a key or prefix under `stats.knet.node` selects. Returns `None` unless `key` continues with a node id
+/// and a dot, because a prefix without that dot can select several nodes.
 fn node_of(key: &str) -> Option<NodeId> {
     key.strip_prefix(LINKS)?.split_once('.')?.0.parse().ok().map(NodeId)
 }

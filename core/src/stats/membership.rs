@@ -19,7 +19,7 @@ pub fn standing_keys(node: NodeId) -> [String; 3] {
     ["stalls", "stalled_ms", "probation_ms"].map(|name| format!("{PREFIX}node{}.{name}", node.0))
 }
 
-/// Whether a key or prefix may select any of these keys.
+/// Returns true if `prefix`, which may be a whole key, could select a key under `stats.membership`.
 pub fn overlaps(prefix: &str) -> bool {
     prefix.starts_with(PREFIX) || PREFIX.starts_with(prefix)
 }

@@ -41,7 +41,7 @@ pub fn encode(from: NodeId, frames: &[Bytes]) -> Bytes {
     out.into()
 }
 
-/// The frames of a bundle; `None` if any of them is truncated or is not a multicast.
+/// The frames of a bundle. Returns `None` if the bundle is truncated, or if any of its frames is not a multicast.
 pub fn decode(bundle: &Bytes, order: Order) -> Option<Vec<Bytes>> {
     let (mut rest, mut frames) = (bundle.get(HEADER..)?, Vec::new());
     while !rest.is_empty() {

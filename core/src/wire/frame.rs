@@ -120,7 +120,8 @@ impl FrameHeader {
     }
 }
 
-/// Whether a frame's target is `node` or all nodes. Only frames sent over knet have a reliable target.
+/// Returns true if the frame is addressed to `node`, and also if it is addressed to all nodes (target 0). Only frames
+/// sent over knet have a reliable target.
 #[inline]
 pub fn is_addressed_to(frame: &[u8], node: NodeId) -> bool {
     frame.get(HEADER - 4..HEADER) == Some(&[0; 4])
@@ -128,7 +129,7 @@ pub fn is_addressed_to(frame: &[u8], node: NodeId) -> bool {
 }
 
 /// The ring id of a multicast, a token or a hold cancel. These frames concern only the members of that ring. Returns
-/// `None` for other frames.
+/// `None` for a frame of another type, and if the header or the ring id cannot be decoded.
 pub fn ring_of(frame: &[u8]) -> Option<RingId> {
     let header = FrameHeader::decode(frame).ok()?;
     let at = match header.kind {

@@ -37,7 +37,7 @@ pub struct Join {
 }
 
 impl Join {
-    /// Whether the sender declares itself failed: it leaves, or continues alone.
+    /// Returns true if the sender declares itself failed, which it does both to leave and to continue alone.
     pub fn withdraws(&self) -> bool {
         self.leaves || self.failed.contains(&self.from)
     }

@@ -57,7 +57,8 @@ pub fn begin(out: &mut Vec<u8>, service: u32, function: u32, size: usize) {
     writer.u32(0);
 }
 
-/// Reads both headers; `None` if the message is not addressed to the totempg group "a".
+/// Reads the totempg group header and the service header. Returns `None` if the message is not addressed to the totempg
+/// group "a".
 pub fn decode(bytes: &[u8], order: Order) -> Result<Option<Incoming<'_>>, DecodeError> {
     let Some(mut reader) = message_for(b"a", bytes, order)? else { return Ok(None) };
     let offset = reader.position();

@@ -108,7 +108,7 @@ pub struct StatusFrame {
     pub body: Body,
 }
 
-/// Whether a frame is a status or sentinel frame.
+/// Returns true for both status frames and sentinel frames.
 #[inline]
 pub fn is_status(frame: &[u8]) -> bool {
     frame.get(TYPE_AT) == Some(&(FrameType::HoldCancel as u8))

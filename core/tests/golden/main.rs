@@ -112,7 +112,8 @@ fn messages_in_several_frames() {
     assert!(seen.len() >= 8, "too few messages were reassembled: {seen:?}");
 }
 
-/// If this frame ends a fragmented message, the payloads of all its frames; `None` unless all were captured.
+/// Returns the payloads of all frames of the fragmented message that this frame ends. Returns `None` if the frame ends
+/// no such message, or if one of the message's frames was not captured.
 fn chain_that_ends_in<'a>(
     payload: &'a [u8],
     mcast: &Mcast,

@@ -271,7 +271,7 @@ pub fn parse_priority(value: &str) -> Option<i32> {
     }
 }
 
-/// Whether `value` has the syntax of an IP address or a host name. No name is resolved.
+/// Returns true if `value` is syntactically valid as either an IP address or a host name. No name is resolved.
 pub fn is_address(value: &str) -> bool {
     let name = |c: u8| c.is_ascii_alphanumeric() || b"-._".contains(&c);
     value.parse::<IpAddr>().is_ok()

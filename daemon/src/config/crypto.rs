@@ -30,7 +30,9 @@ pub struct KeySource<'a> {
     pub is_fips: bool,
 }
 
-/// Reads the settings and the key. `None` means clear text, or that a problem was reported.
+/// Reads the crypto settings and the key. Returns `None` if the file enables neither a cipher nor a hash, so that
+/// traffic is sent as clear text. It also returns `None` if the transport, the hash or the key is unusable, which it
+/// reports to `problems`.
 pub fn read(root: &Section, source: &KeySource<'_>, problems: &mut Problems) -> Option<CryptoConfig> {
     let secauth = root.last("totem", "secauth").filter(|entry| entry.value == "on");
     let enabled_by = |key| root.last("totem", key).or(secauth).filter(|entry| entry.value != "none");

@@ -10,7 +10,8 @@ use super::problem::{Place, Problems};
 const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 const DOS_EOF: &[u8] = b"\x1a";
 
-/// The text without byte order marks and carriage returns at line ends; `None` if the file is too large.
+/// Returns the text without byte order marks and with LF line ends. If the file has more than `FILE_MAX` bytes, it
+/// reports an error and returns `None`.
 pub fn normalize(bytes: &[u8], file: &Place, problems: &mut Problems) -> Option<Zeroizing<Vec<u8>>> {
     if bytes.len() > FILE_MAX {
         problems.error(file, "", format!("the file has more than the limit of {FILE_MAX} bytes"));
@@ -49,7 +50,8 @@ pub fn normalize(bytes: &[u8], file: &Place, problems: &mut Problems) -> Option<
     Some(text)
 }
 
-/// Bytes per code unit and whether they are big-endian, from the byte order mark or from leading ASCII.
+/// Detects UTF-16 or UTF-32 from the byte order mark, or UTF-16 from leading ASCII characters. Returns the bytes per
+/// code unit and a flag that is true for big-endian, or `None` if it detects neither encoding.
 fn wide_encoding(bytes: &[u8]) -> Option<(usize, bool)> {
     match bytes {
         [0xff, 0xfe, 0, 0, ..] => Some((4, false)),

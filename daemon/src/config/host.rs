@@ -31,7 +31,7 @@ pub struct Host {
     /// Each address with its netmask, in the kernel's order.
     addresses: Vec<(IpAddr, Option<IpAddr>)>,
     key_files: &'static [&'static str],
-    /// The resolver. With `None`, no name resolves.
+    /// The function that resolves a host name. If this is `None`, every lookup fails.
     look_up: Option<LookUp>,
     is_verifying: bool,
     is_fips: bool,
@@ -131,7 +131,8 @@ impl Host {
         self.has(network).then_some(network).into_iter().chain(subnet).collect()
     }
 
-    /// Whether one of the default key files exists, or cannot be checked.
+    /// Returns true if one of the default key files exists. A file whose existence cannot be checked counts as
+    /// existing.
     pub fn has_default_key(&self) -> bool {
         self.key_files.iter().any(|path| std::fs::exists(path).unwrap_or(true))
     }

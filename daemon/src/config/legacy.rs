@@ -83,7 +83,9 @@ pub fn check_redundancy(root: &Section, problems: &mut Problems) -> bool {
     true
 }
 
-/// Reads the local node's id and its network; `None` after a reported error.
+/// Reads the local node's id and its network settings, and reports errors to `problems`. Returns `None` if the file
+/// configures redundant rings, if udpu has no members or too many, or if the local address or id cannot be determined.
+/// Other errors do not prevent a result.
 pub fn read(root: &Section, host: &Host, problems: &mut Problems) -> Option<(NodeId, NetConfig)> {
     check_default_secauth(root, host, problems);
     if check_redundancy(root, problems) {

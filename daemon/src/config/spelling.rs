@@ -3,7 +3,8 @@
 /// Longer words are not compared, since all known words are shorter.
 const WORD_MAX: usize = 64;
 
-/// The candidate with the smallest edit distance from `word`; `None` if none is close enough.
+/// The candidate with the smallest edit distance from `word`. Returns `None` if no candidate is close enough, or if
+/// `word` is empty or longer than `WORD_MAX`.
 pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     if word.is_empty() || word.len() > WORD_MAX {
         return None;

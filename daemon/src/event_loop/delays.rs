@@ -26,7 +26,8 @@ const NO_PAUSE: Duration = Duration::from_millis(10);
 #[derive(Debug, Default)]
 pub struct Delays {
     pauses: VecDeque<Pause>,
-    /// Start of the previous iteration and the longest sleep planned since; `None` on a node without peers.
+    /// The start of the previous iteration, and the longest sleep planned since. It is `None` before the first
+    /// iteration, and always on a node without peers.
     previous: Option<(Instant, Duration)>,
 }
 

@@ -89,7 +89,8 @@ fn title(pid: i32) -> String {
 pub struct LossWatch {
     /// The start of the period, with the counts of retransmit requests and received frames at that time.
     start: Option<(Instant, u64, u64)>,
-    /// The rate in the last complete period; `None` if it indicated no fault.
+    /// The retransmit requests in the last complete period, as a percentage of the received frames. It is `None` until
+    /// a period is complete, and if the requests stayed below `LOSS_PERCENT` or below `LOSS_MIN`.
     percent: Option<u64>,
 }
 

@@ -32,7 +32,8 @@ pub enum Sign {
 }
 
 impl Sign {
-    /// The sender of a frame and its state; `None` for data frames and tokens, which only members send.
+    /// Returns the sender of a frame, and what the frame shows about the sender's state. Returns `None` if the header
+    /// is invalid, and for data frames and tokens, which only members send.
     #[inline]
     pub fn of(frame: &[u8]) -> Option<(NodeId, Sign)> {
         let header =
@@ -124,7 +125,8 @@ impl Peer {
         }
     }
 
-    /// Whether the peer left right after joining, and is not known to have been killed or to be outdated.
+    /// Returns true if the peer left within `REFUSAL` of joining, unless it is known to have been killed or to be
+    /// outdated.
     pub fn has_bounced(&self) -> bool {
         let is_early = |(left, (joined, _)): (&Left, (Instant, u64))| {
             left.reason < Departure::Killed && left.at - joined < REFUSAL

@@ -37,7 +37,8 @@ impl Peers {
     }
 
     /// The record of a peer, which is created if necessary. Without a nodelist any id can appear, so a full table
-    /// evicts an absent node. Returns `None` for the local node and for id 0.
+    /// evicts an absent node. Returns `None` for the local node, for id 0, and if a full table has no absent node to
+    /// evict.
     fn entry(&mut self, node: u32) -> Option<&mut Peer> {
         if self.records.len() >= 2 * NODES_MAX && !self.records.contains_key(&node) {
             let absent = self.records.keys().copied().find(|other| !self.is_member(*other))?;

@@ -9,7 +9,8 @@ pub struct Reloads {
     /// The id of the last request: the ring sequence number, and the count of requests on that ring. Requests are
     /// delivered in agreed order, so the id is the same on all members.
     requested: (u64, u64),
-    /// The node that made that request; `None` once `begin` has moved it to `reading`.
+    /// The node that made that request. It is `None` before the first request, and once `begin` has moved it to
+    /// `reading`.
     requester: Option<u32>,
     /// The request that the latest read of the file answers, and the node that made it. `end` clears the node.
     reading: ((u64, u64), Option<u32>),

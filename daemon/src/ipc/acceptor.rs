@@ -99,7 +99,8 @@ impl Acceptor {
         self.pending.values().map(Pending::deadline).min()
     }
 
-    /// Takes one step of one handshake; `None` when there is nothing to do.
+    /// Takes one step of one handshake. Returns `None` if there is nothing to do, if `epoll_wait` fails, or if `accept`
+    /// is interrupted.
     pub fn poll(&mut self, gate: &Gate<'_>, now: Instant) -> Option<Progress> {
         if let Some((key, _)) = self.pending.iter().find(|(_, pending)| pending.deadline() <= now) {
             return self.proceed(*key, gate, now);

@@ -31,7 +31,7 @@ impl Pool {
         self.0.used.get()
     }
 
-    /// An empty chunk for at least `size` bytes; `None` if the system has no memory.
+    /// Returns an empty chunk for at least `size` bytes, or `None` if the allocation fails.
     pub fn allocate(&self, size: usize) -> Option<Chunk> {
         // A cached chunk is used only if less than an eighth of it would be wasted.
         let cacheable = size > CHUNK / 8 * 7 && size <= CHUNK;

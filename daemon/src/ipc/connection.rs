@@ -128,7 +128,8 @@ pub trait Connection: Debug {
     /// Bytes that the connection may occupy, charged against `ipc_memory_max`. The value must not change.
     fn memory_size(&self) -> u64;
 
-    /// Whether [`Connection::peek`] would return a request or a fault. Called in the spin loop.
+    /// Returns true if [`Connection::peek`] has something to return, be it a request or a fault. Called in the spin
+    /// loop.
     fn has_request(&mut self) -> bool;
 
     /// Decodes the oldest request. A blocked request is peeked again later.
@@ -143,8 +144,8 @@ pub trait Connection: Debug {
     /// Consumes the first `size` bytes of the peeked burst.
     fn consume_burst(&mut self, _size: u32) {}
 
-    /// Writes a whole burst into the event queue; false if its messages must be pushed one by one. Called only while
-    /// the backlog is empty.
+    /// Writes a whole burst into the event queue and returns true. Returns false if it has written nothing, and the
+    /// messages must then be pushed one by one. Called only while the backlog is empty.
     fn push_burst(&mut self, _burst: &Burst<'_>) -> Result<bool, Fault> {
         Ok(false)
     }
@@ -209,7 +210,8 @@ pub trait Connection: Debug {
     /// Reports the daemon's load.
     fn set_load(&mut self, _load: Load) {}
 
-    /// Makes [`Connection::fd`] ready at the next request; false if a request is already pending.
+    /// Arranges for [`Connection::fd`] to become ready at the next request. Returns false if a request is already
+    /// pending, in which case the event loop must not sleep.
     fn prepare_to_sleep(&mut self) -> bool;
 
     /// Called when the server is awake and polls for requests again. The client then no longer needs to signal them.

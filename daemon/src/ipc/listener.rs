@@ -43,7 +43,8 @@ pub fn bind_abstract(name: &str) -> io::Result<UnixListener> {
 
 /// The listening side of a wire dialect. The acceptor reads the request, authorizes the peer and sends any refusal.
 pub trait Dialect: Debug {
-    /// The size of the handshake request, as far as the `received` bytes show; `None` if they are invalid.
+    /// The size of the handshake request, as far as the bytes in `received` show it. The size may grow as more bytes
+    /// arrive. Returns `None` if those bytes are not the start of a valid request.
     fn request_size(&self, received: &[u8]) -> Option<usize>;
 
     /// The refusal for an invalid or truncated request; without one, the socket is closed silently.

@@ -66,7 +66,7 @@ impl Monitor {
         !self.due.is_empty()
     }
 
-    /// How long the event loop may sleep; `None` if the readers set no limit.
+    /// The longest time for which the event loop may sleep. Returns `None` if no reader limits the sleep.
     pub fn longest_sleep(&self, multi_node: bool) -> Option<Duration> {
         if self.is_due() || self.resume_at.is_some() {
             return Some(Duration::ZERO);

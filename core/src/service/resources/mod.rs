@@ -98,7 +98,8 @@ fn put(context: &mut Context<'_>, key: &str, value: Value) {
     let _full = context.maps.config.set(key, value);
 }
 
-/// The `poll_period` of a resource; `None` if it is missing or invalid.
+/// The `poll_period` of a resource. Returns `None` if the key is missing, or is not a number of milliseconds from
+/// `PERIOD_MIN` to `PERIOD_MAX`.
 fn period(context: &Context<'_>, prefix: &str) -> Option<Span> {
     let set = context.maps.config.get(&format!("{prefix}poll_period"))?;
     // A value from the configuration file is an integer, but an operator may have set it as a string.

@@ -23,7 +23,7 @@ pub struct Monitor([Resource; Reading::ALL.len()]);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Resource {
-    /// The configured `max`; `None` if the resource is not monitored.
+    /// The configured `max`. It is `None` if that key is missing or invalid, and the resource is then not monitored.
     max: Option<f64>,
     period: Span,
     /// When to take the next measurement.

@@ -24,8 +24,8 @@ pub struct Watch(BTreeMap<String, Resource>);
 #[derive(Clone, Copy, Debug)]
 struct Resource {
     period: Span,
-    /// When to check the resource next; `None` from the check that finds the resource failed until the resource is
-    /// reconfigured.
+    /// When to check the resource next. A check that finds the resource failed sets this to `None`, which stops the
+    /// checks until the resource is reconfigured.
     due: Option<Instant>,
     /// When the resource's monitor last wrote `last_updated`. Before the first write, it is the time at which watching
     /// began.

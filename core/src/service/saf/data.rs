@@ -13,7 +13,7 @@ static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 /// Bytes that snapshots may share.
 pub type Buffer = Arc<Vec<u8>>;
 
-/// A part of a snapshot: a range of `buffer`, or of [`ZEROS`] if that is `None`.
+/// A part of a snapshot. It is a range of `buffer`, or a range of [`ZEROS`] if `buffer` is `None`.
 #[derive(Debug)]
 pub struct Piece {
     pub buffer: Option<Buffer>,

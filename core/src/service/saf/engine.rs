@@ -70,7 +70,8 @@ struct Epoch {
     unsent: Records,
     /// Whether the transitional configuration that ends this ring has been delivered.
     ending: bool,
-    /// The quorum state that this node last reported to the participants; `None` before its first report on this ring.
+    /// The value of `Engine::quorate` that this node last reported to the participants. It is `None` before the first
+    /// report on this ring, and `Some(None)` if the node reported that it has no quorum provider.
     reported_quorum: Option<Option<bool>>,
     /// Whether this node has asked the participants to pause their publishers.
     reported_pause: bool,

@@ -246,7 +246,8 @@ impl Inboxes {
         }
     }
 
-    /// Matches events until the budget is used up. Returns true if all of them have been matched.
+    /// Matches the events against the subscriptions of each handle in the offer's audience. Returns true if that is
+    /// complete, and false if the budget ran out first.
     fn advance<'a>(&mut self, offer: &mut Offer, events: impl Iterator<Item = &'a [u8]>) -> bool {
         let parsed = Candidates::parse(events);
         while let Some(&handle) = offer.audience.get(offer.handle) {
@@ -318,7 +319,8 @@ impl Inboxes {
         None
     }
 
-    /// When the next subscriber reaches [`PAUSE_MAX`]; `None` if no subscriber pauses the publishers.
+    /// The earliest time at which a subscriber will have paused the publishers for [`PAUSE_MAX`]. Returns `None` if no
+    /// subscriber is pausing them.
     pub fn deadline(&self) -> Option<Instant> {
         self.pausing.values().copied().min()
     }

@@ -25,7 +25,8 @@ coded_struct! {
     /// A lock or a request for one.
     pub struct Lock {
         pub id: Id,
-        /// `None` for an orphan.
+        /// The handle through which the lock was requested. It is `None` for an orphan, a lock that has outlived its
+        /// handle.
         pub owner: Option<Handle>,
         /// The owner's id for the lock.
         pub number: u64,

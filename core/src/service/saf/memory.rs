@@ -67,7 +67,8 @@ impl Share {
 /// of daemons that do not support shares, or an address space limit that was lowered at run time.
 #[derive(Debug, Default)]
 pub struct Guard {
-    /// The bytes that the daemon may use; `None` if unknown.
+    /// The number of bytes that the daemon may use. It is `None` if that is unknown, and the node then has the full
+    /// share.
     pub memory: Option<u64>,
     /// The memory use at the last trial allocation, or the lowest use since then if that is less.
     probed: u64,

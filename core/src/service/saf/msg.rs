@@ -209,7 +209,8 @@ pub fn announce_more(local: &mut Local) {
     }
 }
 
-/// The bytes that would be left in the message's priority area; `None` if it does not fit.
+/// The bytes that would be left in the message's priority area after adding the message. Returns `None` if the message
+/// does not fit, if its priority is invalid, or if `object` is not a queue.
 pub fn room_after(object: &Object, message: &Message) -> Option<u64> {
     let Body::Queue { queue } = &object.header.body else { return None };
     let priority = usize::from(message.priority);
@@ -236,7 +237,7 @@ fn route(
     }
 }
 
-/// Whether a send or reply from this node would fail if it were applied now.
+/// Returns true if `op` is a send or a reply that would fail if it were applied now. `from` is the sending node.
 pub fn expects_failure(store: &Store, senders: &Senders, from: NodeId, op: &Op) -> bool {
     match op {
         Op::Send { to, message } => !route(store, to, from, message, false).is_ok_and(|(queues, _)| {

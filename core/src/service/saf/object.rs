@@ -52,7 +52,7 @@ coded_struct! {
         pub id: Id,
         /// The ids of objects with the same name that were merged into this one after a partition, newest first.
         pub aliases: Vec<Id>,
-        /// `None` after an unlink.
+        /// The object's name. It is `None` once the object has been unlinked.
         pub name: Option<Blob>,
         pub retention: u64,
         /// When its last handle was closed, on the local clock. For an object that another node has transferred, that
@@ -113,7 +113,8 @@ impl Object {
         self.header.aliases.iter().chain([&self.header.id])
     }
 
-    /// Whether both are copies of one object, directly or through an alias.
+    /// Returns true if `self` and `other` are copies of one object, which means that they share an id. Aliases count as
+    /// ids.
     pub fn is_copy_of(&self, other: &Object) -> bool {
         self.ids().any(|own| other.ids().any(|other_id| own == other_id))
     }

@@ -68,8 +68,9 @@ impl Replica {
         }
     }
 
-    /// Whether the replica suggests that a message send, a message reply or a checkpoint synchronize call will fail.
-    /// This is only a hint, because calls that the ring orders before that call may not have arrived yet.
+    /// Returns true if `op` is a message send, a message reply or a checkpoint synchronize call, and the replica
+    /// suggests that it will fail. This is only a hint, because calls that the ring orders before that call may not
+    /// have arrived yet.
     pub fn expects_failure(&self, node: NodeId, session: u64, op: &Op) -> bool {
         match op {
             Op::Msg { op } => msg::expects_failure(&self.store, &self.senders, node, op),

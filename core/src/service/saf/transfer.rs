@@ -26,7 +26,7 @@ use super::Rule;
 /// What the sender encodes next.
 #[derive(Clone, Copy, Debug)]
 enum Cursor {
-    /// The object after this one, or the first object for `None`.
+    /// The object that follows the one with this id, or the first object if the id is `None`.
     Object(Option<Id>),
     /// An object's first entry at or after this position, starting at this byte offset.
     Entry(Id, u64, usize),

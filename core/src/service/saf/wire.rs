@@ -55,7 +55,8 @@ coded! {
         /// The version of the sender's replica. The participants compare these after a membership change.
         1 => Hello { version: Version },
         2 => State { state: State },
-        /// The sender's quorum state, or `None` without a quorum provider. It precedes the node's first call on a ring.
+        /// Reports whether the sender is quorate. `quorate` is `None` if the sender has no quorum provider. This record
+        /// precedes the node's first call on a ring.
         3 => Quorum { quorate: Option<bool> },
         4 => Call { call: Call, op: Op },
         /// Ends a call if it is still blocked. The call waits on `handle`, or for a message reply if that is `None`.
@@ -108,7 +109,7 @@ pub fn begin(ring: RingId, len: usize, out: &mut Vec<u8>) {
     ring.write(&mut writer);
 }
 
-/// The ring and the stream bytes of a message; `None` for another version.
+/// Returns the ring id and the stream bytes of a message, or `None` if the message's version is not `VERSION`.
 pub fn decode<'a>(message: &Incoming<'a>) -> Result<Option<(RingId, &'a [u8])>, DecodeError> {
     let mut reader = Reader::new(message.bytes, message.order);
     reader.skip(SERVICE_HEADER, "service header")?;

@@ -58,7 +58,8 @@ impl Counter {
         }
     }
 
-    /// Sets the verdict. Returns true if it has changed.
+    /// Decides whether the node is quorate, and returns true if the verdict has changed. While `wait_for_all` is still
+    /// waiting for votes, the verdict stays as it is.
     fn decide(&self, state: &mut LocalState, context: &mut Context<'_>) -> bool {
         let (total, expected) = (state.present().total, state.nodes.me().expected);
         if state.settings.wait_for_all && state.waiting {

@@ -173,7 +173,8 @@ impl Device {
         }
     }
 
-    /// Checks the timeout. Returns true if the device has just timed out, which withdraws its vote.
+    /// Checks the timeout. Returns true if the device has just timed out. A device that times out has its vote
+    /// withdrawn.
     pub fn tick(&mut self, now: Instant) -> bool {
         let expired = self.deadline().is_some_and(|deadline| deadline <= now);
         if expired {

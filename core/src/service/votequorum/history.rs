@@ -67,7 +67,8 @@ impl Primary {
         }
     }
 
-    /// Whether the selected members have more than half of its votes, or half including the tie-breaker node.
+    /// Returns true if the selected members have more than half of this primary's votes, or if they have exactly half
+    /// and the tie-breaker node `holder` is selected. Returns false if the primary has no members.
     fn is_majority(&self, holder: Option<NodeId>, selected: impl Fn(NodeId) -> bool) -> bool {
         let weight =
             |(node, votes): &(NodeId, u32)| if selected(*node) { i64::from(*votes) } else { -i64::from(*votes) };

@@ -134,8 +134,8 @@ impl Votequorum {
         }
     }
 
-    /// The votes and the quorum device of a member; `None` if the node is unknown, or if votequorum is not the quorum
-    /// provider.
+    /// The votes and the quorum device of a node, which need not be a member. Id 0 means the local node. Returns `None`
+    /// if the node is unknown, or if votequorum is not the quorum provider.
     pub fn info(&self, node: NodeId) -> Option<Info> {
         requests::describe(&self.state, node).ok().filter(|_| self.enabled)
     }

@@ -163,7 +163,7 @@ impl TieBreaker {
 /// The settings of the quorum device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Device {
-    /// Its votes; `None` keeps the current value.
+    /// The device's votes. If this is `None`, applying the settings leaves the device's current votes unchanged.
     pub votes: Option<u32>,
     /// The longest time between two polls.
     pub timeout: Span,

@@ -87,8 +87,9 @@ pub struct LocalState {
     pub id_range: Option<(NodeId, NodeId)>,
     /// Whether `two_node` is suspended because a ring had more than two members.
     pub outgrown: bool,
-    /// The verdict that is held back until the node has bound a local address; `None` from then on. Without an address
-    /// the node must not be quorate, because its peers may be running without any way to reach it.
+    /// The verdict that is withheld until the node has bound a local address. It is `None` once the node has an
+    /// address. Without an address the node must not be quorate, because its peers may be running without any way to
+    /// reach it.
     pub withheld: Option<bool>,
 }
 
@@ -245,8 +246,8 @@ impl LocalState {
         self.quorate && self.suspension == Suspension::None
     }
 
-    /// The tie-breaker node of each ring that is or may be the latest primary. The list is empty if this node has not
-    /// been quorate yet, and `None` without a tie-breaker.
+    /// The tie-breaker node of each ring that is or may be the latest primary. Returns `None` if no tie-breaker is
+    /// configured. Otherwise the list is empty if this node has not been quorate yet.
     pub fn tie_holders(&self) -> Option<Vec<NodeId>> {
         let tie_breaker = Some(self.settings.tie_breaker.as_ref()?);
         let forming = self.view.synchronizing.then(|| self.as_primary());
@@ -334,7 +335,7 @@ impl LocalState {
     }
 
     /// Sets the verdict, and returns true if it has changed. Every verdict must pass through here. While the node has
-    /// no address, the verdict is only stored in `withheld`, and the result is false.
+    /// no address, the verdict is only stored in `withheld`, and this function returns false.
     pub fn set_verdict(&mut self, quorate: bool, context: &mut Context<'_>) -> bool {
         if let Some(withheld) = &mut self.withheld {
             *withheld = quorate;

@@ -24,8 +24,8 @@ impl<'a> Evidence<'a> {
         distinct(self.of(kind).map(|(node, _)| node))
     }
 
-    /// Whether a member that reports `kind` has a local or one-sided fault on every link to the node. `broken` lists
-    /// the members' local link faults.
+    /// Returns true if some member that reports `kind` has a fault on every link to the node. Both local faults and
+    /// one-sided faults count. `broken` lists the members' local link faults.
     fn is_unable(&self, cluster: &Cluster<'_>, kind: Kind, broken: &[(u32, Option<u8>)]) -> bool {
         self.reporters(kind).into_iter().any(|reporter| {
             let own = self.0.iter().filter(|(node, finding)| *node == reporter && ONE_SIDED.contains(&finding.kind));

@@ -64,7 +64,8 @@ impl Coalescing {
         self.is_holding()
     }
 
-    /// Whether the held wake-up must be sent: the stream has paused since the previous poll, or a limit is reached.
+    /// Returns true if a wake-up is being held and must now be sent. That is the case if no message has been delivered
+    /// since the previous poll, or if the hold has reached its byte limit or `HOLD_TIME`.
     pub fn is_due(&mut self, now: Instant) -> bool {
         let Volume { messages, bytes } = self.delivered;
         self.hold.as_mut().is_some_and(|hold| {

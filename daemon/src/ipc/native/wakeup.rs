@@ -30,7 +30,8 @@ impl Wakeup {
         self.is_deferred()
     }
 
-    /// Checks the client's progress; true if it has not read and must be woken.
+    /// Checks the client's progress. Returns true if the client must be woken, because its wake-up was deferred and it
+    /// has read none of its pending events since the deferral or the previous check.
     pub fn missed(&mut self, head: u32, tail: u32) -> bool {
         match self.deferred_at.take() {
             None => {}

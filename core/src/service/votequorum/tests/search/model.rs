@@ -348,7 +348,8 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Runs a step. Returns false if the members of a ring disagreed at any point.
+    /// Runs a step. Returns false if, at any point, the members of a ring announced different verdicts, or a node's
+    /// announced verdict differed from its own state.
     pub fn run(&mut self, action: Action, hosts: &mut [Host]) -> bool {
         use Action::{CancelWait, CastVote, DoubleVotes, ExpectPresent, Leave, Reload, Timeout};
         self.agreed = true;
