@@ -33,7 +33,7 @@ pub struct NodeConfig {
     /// Whether peers are discovered, because there is no nodelist. Other nodes may then join although they are not in
     /// `nodes`.
     pub discovery: bool,
-    /// Sequence number of the last ring that this node was in (0: none).
+    /// The sequence number of the last ring that this node was in, or 0 if no earlier ring is known.
     pub last_ring_seq: u64,
     /// The membership promises of the previous daemon on this machine. Only the value at startup is used.
     pub inherited: Inherited,
@@ -46,7 +46,7 @@ pub struct NodeConfig {
     /// Whether to build frames even on a ring of one, so that tests and the simulator exercise packing, fragmentation
     /// and reassembly.
     pub always_frame: bool,
-    /// `totem.config_version`; 0: none.
+    /// The value of `totem.config_version`. 0 means that the configuration has no version.
     pub config_version: u64,
     /// `totem.key`. cmap holds only its fingerprint.
     pub inline_key: Option<InlineKey>,
@@ -116,16 +116,17 @@ pub struct TotemConfig {
     pub adaptive_max: (u32, u32),
     /// Whether the representative refrains from holding the token while frames are being retransmitted.
     pub cancel_hold_on_retransmit: bool,
-    /// The token counts as lost if neither it nor a multicast arrives for this long; `None` disables that.
+    /// The token counts as lost if neither it nor a multicast arrives for this long. `None` disables this timeout.
     pub heartbeat: Option<Span>,
-    /// The timeouts of fast membership; `None` disables it.
+    /// The timeouts of fast membership, or `None` if fast membership is disabled.
     pub failure: Option<FailureConfig>,
     /// Whether large batches of frames may be relayed from member to member, instead of being sent to each.
     pub relay: bool,
 }
 
 /// The ring's settings as written in the configuration file, in milliseconds or counts. Most are in the `totem`
-/// section, and a few in `evensong`. `None` selects the default, and so does 0 for most of them.
+/// section, and a few in `evensong`. `None` selects the default, and so does 0 for every number except
+/// `token_coefficient` and `token_warning`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub struct TotemOptions {

@@ -135,7 +135,8 @@ impl Frames {
         &space[..at]
     }
 
-    /// The bytes of a payload; `None` if it is a `Payload::Caller` or has been released.
+    /// The bytes of a payload. Returns `None` if it is a `Payload::Caller`, has been released, or has been replaced by
+    /// a shorter payload in `narrow`.
     pub fn bytes(&self, payload: Payload) -> Option<&[u8]> {
         let slot = &self.slots[self.index(payload)?];
         if slot.count == 1 {

@@ -82,8 +82,8 @@ pub enum Input {
     Salt(Box<Salt>),
     /// This node's health summary, for the other members of the current ring.
     Summary(Vec<u8>),
-    /// The answer to `Output::Reload`: the new configuration. `None` means that it has errors, which were logged, and
-    /// nothing changes.
+    /// The answer to `Output::Reload`: the new configuration. `None` means that it could not be read or applied; the
+    /// errors were logged, and nothing changes.
     Reloaded(Option<Box<Reload>>),
     /// The answer to `Output::ReopenLogs`.
     LogsReopened {

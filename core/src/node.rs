@@ -595,7 +595,7 @@ impl Node {
         crate::links::addresses(&self.control.links)
     }
 
-    /// Whether a cpg client is a member of a group, or is joining or leaving one.
+    /// Returns true if a cpg client is a member of a group. A client that is joining or leaving counts as a member.
     pub fn is_in_group(&self, client: ClientId) -> bool {
         self.multicast.cpg.is_in_group(client)
     }
@@ -662,7 +662,8 @@ impl Node {
         self.shared.ring.membership().standings(self.shared.now)
     }
 
-    /// The votes and the quorum device of a member; `None` without votequorum.
+    /// The votes and the quorum device of a member. Returns `None` if the node is unknown, or if votequorum is not the
+    /// quorum provider.
     pub fn votes_of(&self, node: NodeId) -> Option<Info> {
         self.control.registry.instance::<Votequorum>().info(node)
     }

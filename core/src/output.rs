@@ -48,7 +48,7 @@ pub enum Output {
         to: ClientId,
         /// This node.
         node: NodeId,
-        /// The process that sent cpg messages; `None` for evs.
+        /// The process that sent the messages if they are cpg messages, or `None` if they are evs messages.
         pid: Option<u32>,
         /// Whether the recipient is also the sender of the burst.
         own: bool,
@@ -61,7 +61,7 @@ pub enum Output {
         node: NodeId,
         /// Process of the sender.
         pid: u32,
-        /// Whether this is the first, a middle or the last fragment.
+        /// The fragment's position in its message: first, middle or last.
         part: Part,
         /// Length of the whole message.
         total: u32,

@@ -58,7 +58,7 @@ impl Seq {
         }
     }
 
-    /// Whether this number comes before `other` or is the same.
+    /// Returns true if this number comes before `other` or equals it.
     pub const fn is_up_to(self, other: Seq) -> bool {
         !other.is_before(self)
     }

@@ -6,8 +6,8 @@
  *
  * It reads these commands from standard input, and exits when that is closed:
  *
- *   rate N     send N messages per second; 0: none, -1: as many as possible
- *   size N     send messages of N bytes; 0: a mix from 32 bytes to 200 kB
+ *   rate N     send N messages per second; 0 stops sending them, and -1 sends as many as possible
+ *   size N     send messages of N bytes; 0 selects a mix of sizes from 32 bytes to 200 kB
  *   mark TEXT  send one marker message with this text, after all earlier messages
  *   nap N      spend N microseconds on each delivered message
  *   answer N   send N messages immediately, and again after each membership change

@@ -71,8 +71,9 @@ static int descriptors(void)
 }
 
 /*
- * Makes the calls that `how` selects until one fails, and returns its error. Returns -1 if the scenario could not be
- * set up, and -2 if a dispatch succeeded after the hang-up.
+ * Makes the calls that `how` selects until one fails with an error other than `CS_ERR_TRY_AGAIN`, and returns that
+ * error. "blocked", "evs" and "later" make only one call, and return its result. Returns -1 if the scenario could not
+ * be set up, and -2 if a dispatch succeeded after the hang-up.
  */
 static int watch(const char *how, cpg_handle_t handle, evs_handle_t evs, int fd)
 {

@@ -47,7 +47,8 @@ fn limits(soft_mib: u64, max_mib: u64, timeout_ms: u64) -> String {
 /// A reader timeout that no test reaches.
 const NEVER: u64 = 600_000;
 
-/// A running ring; `None`, reported as a skip, if this machine cannot run it.
+/// Starts a ring with one node for each of `engines`. If this machine cannot run it, reports the test as skipped and
+/// returns `None`.
 fn ring(engines: &[Engine], config: Config) -> Option<Lab> {
     let lab = engines.iter().all(|engine| engine.is_available()).then(|| Lab::new(engines.len()))??;
     lab.configure(config);

@@ -44,8 +44,8 @@ impl<const BROKEN: bool> State for Registers<BROKEN> {
     }
 }
 
-/// An operation on a register. It wrote `new`, or was a read if that is `None`. It returned `old`, which is `None` if
-/// the outcome is unknown.
+/// An operation on a register. It wrote `new`, or it was a read if `new` is `None`. It returned `old`, which is `None`
+/// if the outcome is unknown.
 #[derive(Clone, Copy, Debug)]
 struct Operation {
     new: Option<u8>,

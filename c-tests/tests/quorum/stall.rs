@@ -27,7 +27,7 @@ impl StallMonitor<'_> {
         StallMonitor { lab, host: HostMonitor::start(), token, pauses, in_previous_step: false }
     }
 
-    /// Ends a step of the test, and returns whether the host stalled in this step or the previous one. The previous one
+    /// Ends a step of the test, and returns true if the host stalled in this step or the previous one. The previous one
     /// counts because a new ring forms only some timeouts after the stall.
     pub fn end_step(&mut self) -> bool {
         let pauses: Vec<usize> = self.lab.nodes().iter().map(|node| node.log().matches(PAUSE).count()).collect();

@@ -93,8 +93,8 @@ fn step_down_counts(lab: &Lab) -> Vec<usize> {
     lab.nodes().iter().map(|node| node.log().matches("this node leaves the ring").count()).collect()
 }
 
-/// The most rings that a member of `part` should install in a step, given the partitions `before` it. `None` for a
-/// merge, which can take any number.
+/// The most rings that a member of `part` should install in a step, given the partitions `before` it. Returns `None` if
+/// `part` results from a merge, which can take any number of rings.
 fn planned_rings(before: &[Vec<usize>], part: &[usize]) -> Option<usize> {
     before.iter().find(|old| part.iter().all(|node| old.contains(node))).map(|old| usize::from(old != part))
 }

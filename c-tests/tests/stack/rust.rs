@@ -30,11 +30,11 @@ fn cargo(what: &str) -> Program {
 /// skipped. With `EVENSONG_REQUIRE_LAB=1`, the test fails instead.
 fn fetched() -> bool {
     let fetched = cargo("fetch").run();
-    let here = fetched.code() == Some(0);
-    if !here {
+    let succeeded = fetched.code() == Some(0);
+    if !succeeded {
         missing(&format!("the crate rust-corosync cannot be fetched: {}", fetched.stderr.trim_end()));
     }
-    here
+    succeeded
 }
 
 fn build(package: &str, example: &Path) -> PathBuf {

@@ -118,7 +118,7 @@ impl State {
         Ok(())
     }
 
-    /// Whether `name` is the number of this link, or the address of any node on it.
+    /// Returns true if `name` identifies link `number`, either by that number or by the address of any node on it.
     fn link_matches(&self, number: u8, name: &str) -> bool {
         let mut ends = self.nodes.iter().flat_map(|node| &node.links).filter(|link| link.number.0 == number);
         name.parse() == Ok(number) || ends.any(|link| link.source == name || link.destination == name)

@@ -94,7 +94,8 @@ impl Watch {
         }
     }
 
-    /// Returns whether an exit signal has arrived. If `quiet`, it first blocks until there is an event or a signal.
+    /// Returns whether an exit signal has arrived. If `quiet` is true, it first blocks until there is an event or a
+    /// signal.
     fn wait(&self, quiet: bool) -> bool {
         let sessions = [&self.quorum, self.config.session(), self.statistics.session()].map(AsFd::as_fd);
         let mut fds: Vec<PollFd<'_>> = std::iter::once(self.signals.as_fd())

@@ -12,6 +12,6 @@ use crate::time::Span;
 pub struct Inherited {
     /// The time until the last of them expires.
     pub left: Span,
-    /// The nodes to which they were made; `None` if that could be any node.
+    /// The nodes to which the promises were made. `None` means that any node may hold one.
     pub holders: Option<Vec<NodeId>>,
 }

@@ -13,7 +13,7 @@ use crate::features::RingFeatures;
 #[derive(Debug, Default)]
 pub struct Announcer {
     features: RingFeatures,
-    /// Whether this node's holds must be sent, because they have changed or the ring is new.
+    /// True if this node's holds must be sent: they have changed, or the ring is new and `ever_changed` is set.
     changed: bool,
     /// Whether this node has ever had a hold. Only then does it send its holds to each new ring.
     ever_changed: bool,

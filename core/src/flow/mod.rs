@@ -213,7 +213,7 @@ impl Flow {
         }
     }
 
-    /// Decides on a client's oldest request. `in_call` returns whether a call or a disconnect of the client is queued
+    /// Decides on a client's oldest request. `in_call` returns true if a call or a disconnect of the client is queued
     /// behind that request.
     #[inline]
     pub fn admit(

@@ -53,7 +53,8 @@ pub struct Engine {
     hosts: Vec<Host>,
     deadline: Option<Instant>,
     data_mtu: u32,
-    /// The lowest data MTU among the links in use whose MTU is measured or configured; `None` until there is one.
+    /// The lowest data MTU among the links in use whose MTU is measured or configured. It is `None` until there is such
+    /// a link, and keeps its last value when no such link remains.
     measured_mtu: Option<u32>,
     /// The destination and bytes of the last unicast frame that may have been a token.
     last_unicast: (NodeId, Vec<u8>),
@@ -364,7 +365,7 @@ impl Engine {
         }
     }
 
-    /// When [`Engine::tick`] must be called next; `None` without peers.
+    /// When [`Engine::tick`] must be called next. Returns `None` if there is no link to any peer.
     pub fn deadline(&self) -> Option<Instant> {
         self.deadline
     }
@@ -427,7 +428,7 @@ impl Engine {
     }
 
     /// The largest frame that needs no fragmentation, ignoring links whose MTU is still being discovered. Until the
-    /// first result, Ethernet's MTU is assumed. `None` without peers.
+    /// first result, Ethernet's MTU is assumed. Returns `None` if there are no peers.
     pub fn datagram_payload(&self) -> Option<u32> {
         let mtu = self.measured_mtu.unwrap_or_else(|| self.local.settings.overhead.data_mtu(1500, false));
         (!self.hosts.is_empty()).then_some(mtu + SPARE)

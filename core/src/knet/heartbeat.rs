@@ -210,8 +210,8 @@ impl Heartbeat {
         Stamp { number: self.last_number, sent: now }
     }
 
-    /// Handles the pong to `ping`. Returns `None` if it is replayed, is older than a pong that has already arrived, or
-    /// answers a ping that was never sent.
+    /// Handles the pong to `ping`. Returns `None` if the pong is replayed, is older than a pong that has already
+    /// arrived, or answers a ping that was never sent.
     pub fn on_pong(&mut self, ping: Stamp, loaded: bool, settings: &LinkSettings, now: Instant) -> Option<Answer> {
         let Stamp { number, sent } = ping;
         // An equal send time does not mean a replay, because path MTU discovery sends several pings at one instant.

@@ -63,7 +63,8 @@ pub(super) struct Host {
     chosen: LinkSet,
     /// In round-robin mode, the index among the chosen links of the link that was used last.
     turn: u32,
-    /// When data or a pong last arrived; `None` before the first pong.
+    /// When data or a pong last arrived, or `None` before the first pong. While the peer is unreachable, only data that
+    /// extends its grace period counts.
     last_received: Option<Instant>,
     /// Whether the grace period is cancelled. It stays so until the peer is reachable again.
     grace_cancelled: bool,
@@ -122,7 +123,7 @@ impl Host {
         self.best.is_some()
     }
 
-    /// Whether data is sent to the peer: it is reachable, or in its grace period.
+    /// Returns true if data is sent to the peer, because it is either reachable or in its grace period.
     pub fn has_route(&self) -> bool {
         self.chosen.len() > 0
     }

@@ -50,7 +50,8 @@ pub(super) struct Pmtu {
     measured: bool,
     /// The route's MTU, if the last search found a path MTU that is smaller.
     black_hole: Option<u32>,
-    /// When the last full search ended; `None` if a new one is pending.
+    /// When the last full search ended. It is `None` until the first search ends, and from the request for a new search
+    /// until a search ends.
     searched: Option<Instant>,
     search: Option<Search>,
 }

@@ -74,7 +74,7 @@ impl Quality {
         self.probation_left > 0
     }
 
-    /// Whether frequent pings are needed, to decide that the link is impaired or has recovered.
+    /// Whether frequent pings are needed, either to confirm that the link is impaired or to detect its recovery.
     pub fn is_unsettled(&self) -> bool {
         self.is_impaired() || self.slow.is_some_and(|slow| slow.lasted >= SLOW_WATCHED) || self.lost != 0
     }

@@ -49,7 +49,8 @@ impl LinkSettings {
 pub struct PeerSettings {
     /// 1 to 65535.
     pub node: NodeId,
-    /// Its addresses by link number; `None` while a name is unresolved.
+    /// The peer's addresses by link number. An entry is `None` if the peer has no address on that link, if its name is
+    /// unresolved, or if the link is not bound on this node.
     pub addresses: [Option<IpAddr>; LINKS_MAX],
 }
 

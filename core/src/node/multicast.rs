@@ -282,7 +282,8 @@ impl Multicast {
     }
 
     /// Decodes a cpg or evs message that `deliver_cpg` has not delivered, and whose bytes are the payload `held`.
-    /// `None` if there is nothing to deliver, as for a multicast to a cpg group that this node does not know.
+    /// Returns `Ok(None)` if there is nothing to deliver, as for a multicast to a cpg group that this node does not
+    /// know.
     pub fn decode(
         &mut self,
         incoming: &Incoming<'_>,

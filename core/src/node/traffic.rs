@@ -102,8 +102,8 @@ impl Traffic {
     }
 }
 
-/// The route under which a message is counted; `None` for evs messages, which are not counted. The literals 0, 1 and 6
-/// are function ids of `cpg::wire`.
+/// The route under which a message is counted. Returns `None` for evs messages, which are not counted, and for a
+/// control message that has no route. The literals 0, 1 and 6 are function ids of `cpg::wire`.
 #[inline]
 pub fn route_of(message: &Message) -> Option<Route> {
     match message {

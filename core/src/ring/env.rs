@@ -45,7 +45,7 @@ pub struct Env {
     pub config_version: u64,
     /// The size of the nodelist.
     pub(super) nodes: usize,
-    /// The nodes of the nodelist, sorted; `None` if nodes outside it can be discovered.
+    /// The nodes of the nodelist, sorted. It is `None` if there is no nodelist, so that peers are discovered.
     pub(super) listed: Option<Vec<NodeId>>,
     /// Whether other nodes are configured.
     pub has_peers: bool,

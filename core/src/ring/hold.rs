@@ -73,7 +73,7 @@ pub struct TokenHold {
     seq_unchanged: u32,
     /// Whether the ring is idle, so that the representative may be holding the token.
     idle: bool,
-    /// Whether the ring was idle, or nearly so, at the last visit. A hold cancel does not clear this.
+    /// True if the ring was idle or nearly idle at the last visit. A hold cancel does not clear this.
     was_idle: bool,
     /// Whether the token may be resting with another node, which has sent lately.
     rests_elsewhere: bool,
@@ -136,7 +136,8 @@ impl TokenHold {
         }
     }
 
-    /// Records the last delivered frame while delivery is paused, or `None` once it has caught up.
+    /// Records how far delivery has come. `delivered` is the last delivered frame while delivery is paused, and `None`
+    /// while it is not paused.
     pub fn set_delivered(&mut self, delivered: Option<Seq>, now: Instant) {
         if std::mem::replace(&mut self.catch_up.delivered, delivered) != delivered && !self.throttled {
             self.defer_timer.hasten(now);
@@ -219,7 +220,8 @@ impl TokenHold {
         self.held.take()
     }
 
-    /// Whether the hold ends at `due`, or the messages queued during a rest are to be sent.
+    /// Returns true if the hold timer expires at `due`. Either the hold or rest then ends, or the messages queued
+    /// during a rest are to be sent.
     pub fn poll_hold(&mut self, due: Instant) -> bool {
         self.hold_timer.expire(due)
     }

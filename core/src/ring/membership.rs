@@ -213,7 +213,7 @@ impl Membership {
         std::cmp::max_by_key(self.monitor.leases.ring, self.installed, |ring| ring.seq)
     }
 
-    /// Whether `node` is in the lease table, as an active or a rejected member.
+    /// Returns true if `node` is in the lease table. Both active and rejected members count.
     fn watches(&self, node: NodeId) -> bool {
         self.monitor.leases.get(node).is_some()
     }

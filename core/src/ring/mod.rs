@@ -221,7 +221,8 @@ impl<M> Ring<M> {
         }
     }
 
-    /// `None` if the frame is malformed.
+    /// Handles one received frame. Returns `None` if the frame is malformed, except for a join, a merge-detect or a
+    /// status, which the membership code decodes.
     fn on_frame(&mut self, bytes: Bytes, outputs: &mut Outputs) -> Option<()> {
         let header @ FrameHeader { order, .. } = FrameHeader::decode(&bytes).ok()?;
         match header.kind {
@@ -672,7 +673,7 @@ impl<M> Ring<M> {
         self.ordering.reassembler.take_whole(take);
     }
 
-    /// Whether the node is on a ring or forming one.
+    /// Returns true if the node is either on a ring or forming one.
     #[inline]
     pub fn is_started(&self) -> bool {
         self.membership.is_started()
@@ -689,7 +690,7 @@ impl<M> Ring<M> {
         self.outbox.syncing
     }
 
-    /// Whether the latest configuration change, or messages before it, have yet to be delivered.
+    /// Returns true if the latest configuration change or any message before it has yet to be delivered.
     pub fn is_installing(&self) -> bool {
         self.ordering.is_installing()
     }
@@ -767,8 +768,8 @@ impl<M> Ring<M> {
         self.policy.stats(self.members().len() < 2, &self.env)
     }
 
-    /// The last token visit at which all members had every frame, or more frames than before; `now` on a ring of one.
-    /// `None` during a membership change.
+    /// The last token visit at which all members had every frame, or more frames than before. On a ring of one, it is
+    /// `now`. Returns `None` during a membership change and the service synchronization that follows it.
     #[inline]
     pub fn progress(&self, now: Instant) -> Option<Instant> {
         let visit = if self.membership.is_singleton() { now } else { self.detector.progress_at() };

@@ -17,7 +17,7 @@ pub struct Outbox {
     pub sync: Queue,
     /// Whether the services are synchronizing, so that client messages must wait.
     pub syncing: bool,
-    /// Whether a ring of one has yet to synchronize, or to deliver the messages that were queued before it formed.
+    /// True until a new ring of one has both synchronized and delivered the messages that were queued before it formed.
     pub draining: bool,
 }
 

@@ -375,7 +375,7 @@ impl SendPolicy {
         self.load.frames == self.load.own && now >= self.light.shared_until
     }
 
-    /// Whether the last rotation or visit carried enough to delay the token.
+    /// Returns true if the last rotation or this node's last visit carried enough frames to delay the token.
     pub fn is_loaded(&self) -> bool {
         self.load.frames.max(self.sent.frames) >= LOADED
     }

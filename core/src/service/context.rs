@@ -44,7 +44,8 @@ impl Outgoing {
         Outgoing { bytes, safe: false, resent_each_sync: false }
     }
 
-    /// The message as a receiver sees it; `None` if its headers are invalid.
+    /// The message as a receiver sees it; `None` if its headers are invalid or it is not addressed to the totempg group
+    /// "a".
     pub fn as_incoming(&self) -> Option<Incoming<'_>> {
         wire::decode(&self.bytes, Order::NATIVE).ok().flatten()
     }
@@ -283,7 +284,7 @@ pub trait ControlService: Any + Debug + Send {
     /// The addresses or states of links have changed.
     fn on_links(&mut self, _context: &mut Context<'_>) {}
 
-    /// The daemon completed [`Output::Reload`]; `None` if the new configuration was rejected.
+    /// The daemon completed [`Output::Reload`]. `reload` is `None` if the new configuration was rejected.
     fn reloaded(&mut self, _reload: Option<&Reload>, _context: &mut Context<'_>) {}
 
     /// The daemon completed [`Output::ReopenLogs`]. `done` is false if it failed.

@@ -61,7 +61,7 @@ pub enum Message {
         group: GroupIndex,
         /// Sending process.
         pid: u32,
-        /// Whether it is the first, a middle or the last fragment.
+        /// The fragment's position in its message: first, middle or last.
         part: Part,
         /// Length of the whole message.
         total: u32,

@@ -41,7 +41,7 @@ pub struct Entry {
     pub listed: u32,
     /// Whether clients may use it in this configuration.
     pub enabled: fn(&NodeConfig) -> bool,
-    /// Creates the service; `None` if the registry holds no instance for this entry.
+    /// The function that creates the service, or `None` if the registry holds no instance for this entry.
     create: Option<Constructor>,
 }
 

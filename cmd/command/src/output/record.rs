@@ -21,8 +21,8 @@ pub struct NodeRecord {
     pub title: String,
     /// Whether the node is in the nodelist. Always true for the local node, and for all nodes if there is no nodelist.
     pub listed: bool,
-    /// The sequence number of the ring in which it became a member; 0 for the local node, and `None` if it is not a
-    /// member.
+    /// The sequence number of the ring in which the node became a member. It is 0 for the local node, and `None` for a
+    /// node that is not a member.
     pub member_since: Option<u64>,
     /// The daemon that it runs.
     pub daemon: Option<Daemon>,

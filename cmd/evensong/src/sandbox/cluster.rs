@@ -54,7 +54,8 @@ pub struct Cluster<'a> {
     /// The first three bytes of the nodes' loopback addresses, derived from the sandbox's process id. The last byte is
     /// the node id.
     network: [u8; 3],
-    /// The daemon of each node, at the index of its node id minus 1; `None` once the daemon is known to have exited.
+    /// The daemon of each node, at the index of its node id minus 1. An entry is `None` before the daemon is started,
+    /// and once it is known to have exited.
     processes: Vec<Option<Process>>,
     /// The nodes that are split from the others.
     split_off: Vec<u32>,

@@ -168,7 +168,8 @@ impl Screen {
         (self.list, self.order, self.above) = (list, 0, 0);
     }
 
-    /// Sets the refresh interval. `ms` is `None` if `INTERVALS` has no further step, and the interval then stays.
+    /// Sets the refresh interval. `ms` is `None` if `INTERVALS` has no further step, and the interval then stays
+    /// unchanged.
     fn set_interval(&mut self, ms: Option<&u64>) -> Action {
         self.interval = ms.map_or(self.interval, |ms| Duration::from_millis(*ms));
         Action::Interval(self.interval)

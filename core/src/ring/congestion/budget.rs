@@ -46,8 +46,8 @@ impl Visit {
         (self.lost.count_ones(), self.frames.min(u128::BITS).saturating_sub(self.lost.trailing_zeros()))
     }
 
-    /// The bytes that passed before a queue overflowed, but at least half of `bytes`; `None` if no queue did. An
-    /// overflow is recognized by its lost tail: a full queue damages nearly every frame that follows.
+    /// The bytes that passed before a queue overflowed, but at least half of `bytes`. Returns `None` if the losses show
+    /// no overflow. An overflow is recognized by its lost tail: a full queue damages nearly every frame that follows.
     fn before_overflow(&self) -> Option<u64> {
         let (lost, tail) = self.losses();
         let passed = self.retransmitted + scale(self.bytes, self.lost.trailing_zeros().into(), self.frames.into());

@@ -112,9 +112,9 @@ impl Peers {
             .all(|guest| self[node].candidacy.members.contains(guest) || hears(node, *guest) && hears(*guest, node))
     }
 
-    /// The members of a foreign `ring` to admit to these `hosts`, or `None` while they wait for each other. They join
-    /// together, because the clients on one of them must not see another leave while the two are still connected. A
-    /// member that does not reach all `hosts` is left behind after `COMPANION_WAIT`.
+    /// The members of a foreign `ring` to admit to these `hosts`, or `None` while those members wait for each other.
+    /// They join together, because the clients on one of them must not see another leave while the two are still
+    /// connected. A member that does not reach all `hosts` is left behind after `COMPANION_WAIT`.
     fn accepted_of(&self, ring: &[NodeId], hosts: &[NodeId], now: Instant) -> Option<Vec<NodeId>> {
         let of = |node: &NodeId| &self[*node].candidacy;
         let is_accepted = |node: &NodeId| {

@@ -276,7 +276,8 @@ impl Membership {
         }
     }
 
-    /// Whether this node's ring had quorum or a majority, and the members that it has not rejected are no majority.
+    /// Returns true if this node's ring had quorum or a majority, the next ring is formed in a closed gather, and the
+    /// members that this node has not rejected are not a majority.
     pub(super) fn is_losing_majority(&self, me: NodeId) -> bool {
         self.rank_flags() != 0 && self.is_closed() && !self.rule.is_majority(self.remaining(me))
     }

@@ -110,7 +110,8 @@ pub struct Monitor {
     receiving: bool,
     /// How many members have kept this node waiting for at least `SUSPECT_AFTER` in this stall.
     suspects: usize,
-    /// Set if members were rejected since [`Monitor::take_news`]; true if the other members may not know the reason.
+    /// This is `Some` if members were rejected since the last call of [`Monitor::take_news`]. It is `Some(true)` if the
+    /// other members may not know the reason.
     news: Option<bool>,
 }
 
@@ -179,7 +180,8 @@ impl Monitor {
         }
     }
 
-    /// `Some` if members were rejected since the last call; it holds true if the other members must be told at once.
+    /// Returns `Some` if members were rejected since the last call. The result is `Some(true)` if the other members
+    /// must be notified at once.
     pub fn take_news(&mut self) -> Option<bool> {
         self.news.take()
     }
@@ -252,7 +254,7 @@ impl Monitor {
         self.leases.slack() > Span::ZERO && self.leases.expiry(scene.env.me, scene.rule).is_some_and(is_near)
     }
 
-    /// Whether this node, or a member that has answered recently, reports `flag`.
+    /// Returns true if this node or any active member that has answered recently reports `flag`.
     fn anyone_says(&self, flag: u16, scene: &Scene<'_>) -> bool {
         // Go by the arrival time of the status: on a slow link, even a recent one echoes an old request.
         let limit = STALL + self.leases.slack();

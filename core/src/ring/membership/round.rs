@@ -154,8 +154,9 @@ impl Round {
         self.join.expire(due)
     }
 
-    /// If the consensus timer expires at `due`, marks as failed the nodes that have not agreed, and returns whether the
-    /// gather must start again. Otherwise returns `None`.
+    /// If the consensus timer expires at `due`, marks as failed the nodes that have not agreed, and returns
+    /// `Some(true)` if the gather must start again or `Some(false)` if it continues. Returns `None` if the timer does
+    /// not expire at `due`.
     pub fn expire_consensus(&mut self, due: Instant, env: &Env) -> Option<bool> {
         let awaited = self.consensus.expire(due).then(|| Vec::from_iter(self.awaited(env.me)))?;
         if self.own.fail(&awaited) || std::mem::replace(&mut self.awaits_commit, true) {

@@ -25,7 +25,7 @@ const QUIET: u32 = 10;
 /// The state of one recovery.
 #[derive(Debug)]
 pub struct Recovery<M> {
-    /// `None` if this node has not been on a ring.
+    /// The ring whose frames are recovered, or `None` if this node has not been on a ring.
     old_ring: Option<RingId>,
     /// The highest old-ring frame that a transitional member has delivered.
     high_delivered: Seq,

@@ -53,7 +53,7 @@ pub enum Reason {
 pub struct ConfigVersion {
     /// Why it is sent.
     pub reason: Reason,
-    /// `None` if the file sets no version.
+    /// The sender's `totem.config_version`, or `None` if that key is not set.
     pub version: Option<u64>,
 }
 

@@ -15,7 +15,7 @@ use crate::service::{GroupIndex, Membership};
 /// A fragment of a large message.
 #[derive(Clone, Copy, Debug)]
 pub struct Piece {
-    /// Whether it is the first, a middle or the last fragment.
+    /// The fragment's position in its message: first, middle or last.
     pub part: Part,
     /// Length of the whole message.
     pub total: u32,

@@ -49,7 +49,7 @@ impl Iteration {
         Iteration { items, position: 0 }
     }
 
-    /// The next item; `None` at the end.
+    /// Returns the next item, or `None` at the end. The call after that starts again at the first item.
     pub fn step(&mut self) -> Option<Item> {
         let item = self.items.get(self.position).copied();
         self.position = if item.is_some() { self.position + 1 } else { 0 };

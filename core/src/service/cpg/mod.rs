@@ -59,7 +59,7 @@ struct Joined {
 
 #[derive(Debug, Default)]
 struct Client {
-    /// `None` if the client is in no group.
+    /// The group that the client is in, is joining or is leaving. It is `None` if there is no such group.
     joined: Option<Joined>,
     /// Whether the client has called `cpg_finalize`. It then gets no more events, and its requests fail.
     finalized: bool,
@@ -238,7 +238,7 @@ impl Cpg {
         }
     }
 
-    /// Whether a client is in a group, or is joining or leaving one.
+    /// Returns true if a client is in a group. A client that is joining or leaving counts as being in the group.
     pub fn is_in_group(&self, client: ClientId) -> bool {
         self.clients.get(client).is_some_and(|state| state.joined.is_some())
     }

@@ -74,7 +74,7 @@ pub enum Exec {
         group: GroupName,
         /// Sending process.
         pid: u32,
-        /// Whether it is the first, a middle or the last fragment.
+        /// The fragment's position in its message: first, middle or last.
         part: Part,
         /// Length of the whole message.
         total: u32,
@@ -138,7 +138,7 @@ pub fn encode_mcast(node: NodeId, group: &GroupName, pid: u32, len: u32, out: &m
 pub struct Piece {
     /// Sending process.
     pub pid: u32,
-    /// Whether it is the first, a middle or the last fragment.
+    /// The fragment's position in its message: first, middle or last.
     pub part: Part,
     /// Length of the whole message.
     pub total: u32,
