@@ -64,7 +64,8 @@ impl<T> Watch<T> {
     }
 }
 
-/// Waits for the descriptor; false if `timeout` has already passed since `start`.
+/// Waits for the descriptor to become readable, and returns true even if that wait times out. Returns false without
+/// waiting if `timeout` has already passed since `start`.
 pub(crate) fn wait(receiver: &Receiver, start: Instant, timeout: Duration) -> bool {
     let left = timeout.saturating_sub(start.elapsed());
     if !left.is_zero() {

@@ -12,7 +12,7 @@ pub struct Activity {
     /// Whether a request was sent since the last `take_sent`. Sending checks that the daemon is alive, so a dispatch
     /// call can skip that check.
     sent: AtomicBool,
-    /// The thread that dispatched last ([`sys::thread_id`]); 0: none.
+    /// The thread that dispatched last ([`sys::thread_id`]), or 0 if no thread has dispatched yet.
     dispatcher: AtomicUsize,
     /// Messages sent since the event queue was last drained, up to 2.
     messages: AtomicU32,

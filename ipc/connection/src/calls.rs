@@ -96,8 +96,8 @@ fn read_reply(channel: &Channel, number: u32) -> Result<(Status, Vec<u8>), Statu
     Ok((Status::from_code(status).unwrap_or(Status::Library), body))
 }
 
-/// Whether `last`, the number of the call that the daemon answered last, is `number` or a later one. The numbers wrap
-/// around.
+/// Whether the call `number` has been answered. This is true if `last`, the number of the call that the daemon answered
+/// last, equals `number` or comes after it. The numbers wrap around.
 fn is_answered(last: u32, number: u32) -> bool {
     last.wrapping_sub(number) < u32::MAX / 2
 }

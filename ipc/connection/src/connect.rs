@@ -62,7 +62,7 @@ pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) ->
     Ok((fd, memory))
 }
 
-/// Whether the socket becomes readable or is closed within `timeout`.
+/// Returns true if the socket becomes readable, is closed or fails within `timeout`, and false otherwise.
 fn becomes_readable(fd: &OwnedFd, timeout: Duration) -> bool {
     let start = Instant::now();
     loop {

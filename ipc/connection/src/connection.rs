@@ -99,8 +99,8 @@ impl Connection {
         self.channel.control().flow_state().load(Ordering::Relaxed) != 0
     }
 
-    /// Locks state that the threads of this connection share. `None`: this is a forked child, and the mutex stayed
-    /// locked for a second. The caller should return `CS_ERR_TRY_AGAIN`.
+    /// Locks state that the threads of this connection share. Returns `None` only in a forked child, if the mutex stays
+    /// locked for a second. The caller should then return `CS_ERR_TRY_AGAIN`.
     #[inline]
     pub fn lock<'a, T>(&self, mutex: &'a Mutex<T>) -> Option<MutexGuard<'a, T>> {
         mutex.try_lock().or_else(|| self.channel.creator.lock_contended(mutex))

@@ -248,7 +248,8 @@ impl<'c> Dispatch<'c> {
         Ok(None)
     }
 
-    /// The step to return when the ring buffer is empty; `None` to search again.
+    /// Returns the dispatch call's next step when the ring buffer is empty, or `None` if the caller must check for an
+    /// event again.
     #[inline(always)]
     fn on_empty<E>(&mut self) -> Result<Option<Next<E>>, Status> {
         match self.mode {
@@ -268,8 +269,10 @@ impl<'c> Dispatch<'c> {
         self.connection.events().is_none_or(|mut events| events.prepare_wait(&self.connection.channel))
     }
 
-    /// Waits for events that did not fit into the ring buffer; false if there are none. Such events are already pending
-    /// in the daemon, so even the nonblocking modes are allowed to wait for them.
+    /// Waits for events that did not fit into the ring buffer. Such events are already pending in the daemon, so even
+    /// the nonblocking modes are allowed to wait for them. Returns true if the caller must check for an event again,
+    /// even if the wait timed out. Returns false if the backlog is empty, and the ring buffer is empty or cannot be
+    /// locked.
     fn await_backlog(&self) -> bool {
         let channel = &self.connection.channel;
         if channel.control().event_backlog().load(Ordering::Acquire) == 0 {

@@ -63,8 +63,9 @@ impl EventQueue {
         self.readiness.detect_polling(channel);
     }
 
-    /// The fast path: moves the claim `id` to the event that directly follows, unless that is a fragment or refers to a
-    /// zero-copy block. After `None`, the claim is unchanged and the caller must take the slow path.
+    /// The fast path: moves the claim `id` to the event that directly follows. It returns `None` in all but the
+    /// simplest case, for example if there is another claim, or if that event is a fragment or refers to a zero-copy
+    /// block. The claim is then unchanged, and the caller must take the slow path.
     #[inline(always)]
     pub fn claim_adjacent(&mut self, channel: &Channel, id: &ClaimId) -> Option<Claimed> {
         if self.readiness.is_byte_missing() {
@@ -173,7 +174,8 @@ impl EventQueue {
         self.consumer.is_empty(channel.control().event_tail())
     }
 
-    /// Prepares a blocking wait on the socket; false if an event has arrived.
+    /// Prepares a blocking wait on the socket. Returns false if the caller must not wait, because an event has arrived
+    /// or arming the socket has shown that the connection has ended.
     pub fn prepare_wait(&mut self, channel: &Channel) -> bool {
         channel.activity.note_dispatcher();
         if !self.is_empty(channel) {
@@ -184,8 +186,9 @@ impl EventQueue {
         self.readiness.arm(channel, &mut self.consumer)
     }
 
-    /// Tries to end a dispatch call that has drained the queue; false if an event has arrived meanwhile. The call then
-    /// dispatches that event too, which is cheaper than having the daemon make the socket readable again.
+    /// Tries to end a dispatch call that has drained the queue. Returns false if arming the socket shows that the
+    /// connection has ended, or if an event has arrived meanwhile. The call dispatches such an event too, which is
+    /// cheaper than having the daemon make the socket readable again.
     #[inline]
     pub fn try_finish(&mut self, channel: &Channel) -> bool {
         channel.activity.note_dispatcher();

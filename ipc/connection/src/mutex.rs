@@ -25,7 +25,7 @@ const MAX_SLEEP: Duration = Duration::from_millis(100);
 #[derive(Default)]
 #[repr(align(64))]
 pub struct CheckedMutex<T> {
-    /// The thread that holds it ([`sys::thread_id`]); 0: none.
+    /// The thread that holds the mutex ([`sys::thread_id`]), or 0 while it is unlocked.
     holder: AtomicUsize,
     /// 1 if a thread may be sleeping on this word.
     sleepers: AtomicU32,

@@ -84,7 +84,8 @@ impl Readiness {
         channel.activity.set_ping_pong(self.round_trips == PING_PONG_ROUNDS);
     }
 
-    /// Reads the daemon's byte and arms the socket; false if an event has arrived or the connection has ended.
+    /// Reads the daemon's byte and arms the socket. Returns false if an event has arrived, or if the read shows that
+    /// the connection has ended.
     pub fn arm(&mut self, channel: &Channel, consumer: &mut Consumer) -> bool {
         let (armed, tail) = (channel.control().event_armed(), channel.control().event_tail());
         if armed.load(Ordering::Acquire) != 0 {

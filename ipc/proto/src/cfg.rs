@@ -19,7 +19,7 @@ coded! {
         },
         /// corosync_cfg_get_node_addrs.
         0x0104 => Addresses {
-            /// The node; 0: this one.
+            /// The node to query; 0 stands for the local node.
             node: NodeId,
         },
         /// corosync_cfg_kill_node.

@@ -134,9 +134,10 @@ coded! {
             event: u32,
             /// The key.
             key: String,
-            /// The old value; `None` if the key was added.
+            /// The old value, or `None` if a configuration key was added. For a statistic, `old` and `new` both hold
+            /// its latest value.
             old: Option<Value>,
-            /// The new value; `None` if the key was deleted.
+            /// The new value, or `None` if a configuration key was deleted.
             new: Option<Value>,
         },
     }

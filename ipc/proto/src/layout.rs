@@ -329,8 +329,8 @@ impl Welcome {
         out
     }
 
-    /// Reads the message. `None` if the magic is wrong, or if the client is accepted but an area lies outside the
-    /// memory or is not aligned to 64 bytes.
+    /// Reads the message. Returns `None` if the magic is wrong. If the client is accepted, it also returns `None` if
+    /// the memory is smaller than `CONTROL_SIZE`, or if an area lies outside the memory or is not aligned to 64 bytes.
     #[inline]
     pub fn from_bytes(bytes: &[u8; WELCOME_SIZE]) -> Option<Welcome> {
         let word = |n: usize| u32::from_ne_bytes([bytes[n * 4], bytes[n * 4 + 1], bytes[n * 4 + 2], bytes[n * 4 + 3]]);
@@ -404,8 +404,9 @@ impl Service {
     }
 }
 
-/// The quota of an event ring buffer of `size` bytes, given the client's request quota `share` (0: unlimited). It is
-/// larger than the request quota, because a group member receives the messages of all senders.
+/// The quota of an event ring buffer of `size` bytes, given the client's request quota `share`. It is a multiple of the
+/// request quota, up to `size`, because a group member receives the messages of all senders. A `share` of 0 means no
+/// limit, and the result is then `size`.
 #[inline]
 pub fn event_quota(share: u32, size: u32) -> u32 {
     const FACTOR: u32 = 16;

@@ -86,7 +86,8 @@ pub fn is_offered(header: &RecordHeader) -> bool {
     header.kind == kind::CPG_MCAST && header.flags & (LENT | OFFERED) == LENT | OFFERED
 }
 
-/// The offset and length of a request's message in the zero-copy area; `None` for any other request.
+/// The offset and length of a request's message in the zero-copy area. Returns `None` unless the request is a zero-copy
+/// cpg multicast.
 pub fn lent(header: &RecordHeader) -> Result<Option<(u32, u32)>, BadRequest> {
     match (header.kind == kind::CPG_MCAST && header.flags & LENT != 0, header.len, header.b) {
         (false, ..) => Ok(None),
@@ -145,7 +146,7 @@ pub fn is_synchronous(kind: u16) -> bool {
 }
 
 /// Validates a request header, and returns the offset of the message in the body. The bytes before that offset are
-/// arguments. `None`: the whole body is arguments.
+/// arguments. Returns `None` for a request that is not a multicast; its whole body is arguments.
 #[inline]
 pub fn payload_offset(header: &RecordHeader) -> Result<Option<u32>, BadRequest> {
     let Some(service) = service(header.kind) else { return Err(BadRequest::Kind(header.kind)) };

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-/// Whether a character can end a line, control a terminal, or reorder the text around it.
+/// True for a character that can do any of these: end a line, control a terminal, or reorder the text around it.
 pub fn is_unprintable(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

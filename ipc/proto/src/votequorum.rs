@@ -58,7 +58,7 @@ coded! {
         },
         /// votequorum_getinfo.
         0x0503 => Info {
-            /// The node; 0: this one.
+            /// The node to query; 0 stands for the local node.
             node: NodeId,
         },
         /// votequorum_setexpected.
@@ -114,7 +114,7 @@ coded! {
         },
         /// votequorum_get_qdevice_extra_info.
         0x050c => ExtraInfo {
-            /// The node; 0: this one.
+            /// The node to query; 0 stands for the local node.
             node: NodeId,
         },
     }

@@ -38,7 +38,7 @@ words! {
     request_asleep = REQUEST_ASLEEP;
     /// Requests: 1 while a client thread waits for free space.
     request_space_wanted = REQUEST_ROOM_WANTED;
-    /// Requests: bytes of the ring buffer that the client should use; 0: all.
+    /// Requests: how many bytes of the ring buffer the client should use; 0 allows the whole ring buffer.
     request_quota = REQUEST_SHARE;
     /// Events: where the daemon writes next.
     event_tail = EVENT_TAIL;
@@ -72,7 +72,8 @@ words! {
     zero_copy_freed = LOANS_FREED;
     /// 1 while a client thread waits for `zero_copy_freed` to change.
     zero_copy_wanted = LOANS_WANTED;
-    /// Smallest message that the client should send through [`crate::offer`]; 0: no offers.
+    /// Smallest message that the client should send through [`crate::offer`]. While it is 0, the client makes no
+    /// offers.
     offer_min = OFFER_MIN;
     /// State of the handshake in [`crate::offer`].
     offer_state = OFFER_STATE;

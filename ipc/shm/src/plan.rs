@@ -40,7 +40,7 @@ impl Return {
     }
 }
 
-/// Decides the place of a record of `need` bytes, or `None` while there is no free space.
+/// Decides the place of a record of `need` bytes. Returns `None` if the record does not fit into the free space.
 ///
 /// `back` lets the producer wrap early if the consumer is close behind. Both then work in memory that stays in the
 /// cache, and the rest of the buffer is never touched. The producer does not wrap early unless four such records fit at

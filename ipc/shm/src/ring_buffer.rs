@@ -136,7 +136,7 @@ impl Producer {
         self.back = back;
     }
 
-    /// Sets the bytes that [`Reach::Quota`] allows; 0: all.
+    /// Sets how many bytes [`Reach::Quota`] allows. A `quota` of 0 allows the whole ring buffer.
     #[inline]
     pub fn set_quota(&mut self, quota: u32) {
         self.quota = if quota == 0 { self.area.size() } else { quota.min(self.area.size()) };
@@ -280,7 +280,8 @@ impl Producer {
     }
 
     /// Returns the address of `need` contiguous free bytes at the tail, wrapping the tail to offset 0 first if `place`
-    /// says so. The caller advances the tail past those bytes. `None` if there is no space.
+    /// says so. The caller advances the tail past those bytes. Returns `None` if the free space within `reach` is too
+    /// small.
     #[inline(always)]
     fn reserve(
         &mut self,

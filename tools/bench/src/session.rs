@@ -103,7 +103,8 @@ impl Session {
         format!("run{}", self.groups.replace(self.groups.get() + 1))
     }
 
-    /// Announces a case. Returns false if `--case` excludes it or this host cannot run that many nodes.
+    /// Announces a case. Returns false instead if `--case` excludes it, or if it has several nodes and network
+    /// namespaces are unavailable.
     pub fn begin_case(&self, name: &str, nodes: usize, report: &mut Report) -> bool {
         if !self.cases.is_empty() && !self.cases.iter().any(|part| name.contains(part)) {
             return false;

@@ -106,7 +106,8 @@ impl State {
         nodes.pairs().all(|(from, to)| self.runs(from) && self.loss(from, to) == 0)
     }
 
-    /// Whether the node is paused, hung or off, or has a link to another daemon that loses packets.
+    /// True if the node is paused, hung or off. Also true if its daemon runs and packets are lost, in either direction,
+    /// between it and another daemon.
     pub(crate) fn is_impaired(&self, node: usize) -> bool {
         let is_lossy = |other: usize| self.has_daemon(other) && self.loss(node, other).max(self.loss(other, node)) > 0;
         match self.health(node) {
@@ -164,7 +165,7 @@ impl Faults {
         Some(self.explanations()).filter(|all| all.iter().all(|blamed| blamed.len() <= 1))
     }
 
-    /// Whether the node or one of its links was affected.
+    /// True if the node itself, or at least one of its links, was affected.
     pub fn involve(&self, node: usize) -> bool {
         self.nodes.contains(node) || self.links.iter().any(|ends| ends.contains(node))
     }

@@ -21,7 +21,7 @@ pub enum Claim {
     Gap(Duration, Duration),
 }
 
-/// A claim about evensong, corosync or, with `None`, both.
+/// A claim about evensong or corosync. If `engine` is `None`, the claim applies to both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Expectation {
     pub engine: Option<Engine>,

@@ -204,7 +204,8 @@ impl Running {
         self.stdin = None;
     }
 
-    /// The next line of its standard output, without the newline; `None` at the end of the output or at its timeout.
+    /// The next line of its standard output, without the newline. Returns `None` at the end of the output, or if the
+    /// program's timeout expires before a line arrives.
     pub fn line(&mut self) -> Option<String> {
         self.line_within(self.deadline.saturating_duration_since(Instant::now()))
     }

@@ -47,7 +47,7 @@ pub struct Client {
     pub life: u32,
     /// Its connection id on its node; 0 before it connects.
     pub id: ClientId,
-    /// 0: evs, else the number of its cpg group.
+    /// The number of its cpg group, or 0 if it is an evs client.
     pub channel: usize,
     /// Its process id.
     pub pid: u32,

@@ -97,7 +97,7 @@ pub struct Host {
     pub life: u32,
     /// Its daemon.
     pub daemon: Option<Box<Daemon>>,
-    /// Version of its configuration file; 0: none.
+    /// The version of its configuration file, or 0 if the file sets no version.
     pub config_version: u64,
     /// The ring sequence number on its disk.
     pub stored: u64,

@@ -109,13 +109,13 @@ impl World {
             })
     }
 
-    /// Kills a daemon, but not its sentinel; false if none runs.
+    /// Kills a daemon, but not its sentinel. Returns false if the host has no daemon.
     pub fn crash(&mut self, at: usize) -> bool {
         Sentinel::on_exit(self, at);
         self.power_off(at)
     }
 
-    /// Kills a daemon and its sentinel; false if none runs.
+    /// Kills a daemon and its sentinel. Returns false if the host has no daemon.
     pub fn power_off(&mut self, at: usize) -> bool {
         if self.hosts[at].daemon.is_none() {
             return false;

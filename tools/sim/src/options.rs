@@ -84,7 +84,7 @@ pub struct ClientLoad {
     pub safe: u32,
     /// Messages per million that the client sends in fragments, as libcpg does with large messages.
     pub partial: u32,
-    /// The mean lifetime of a client in nanoseconds; 0: as long as its daemon runs.
+    /// The mean lifetime of a client in nanoseconds. If it is 0, clients live as long as their daemon runs.
     pub life: u64,
 }
 
@@ -93,7 +93,7 @@ pub struct ClientLoad {
 pub struct Reshape {
     /// When, in nanoseconds.
     pub at: u64,
-    /// The host whose link changes; `None`: all hosts.
+    /// The host whose link changes. If it is `None`, the links of all hosts change.
     pub host: Option<usize>,
     /// Which direction.
     pub side: Side,
@@ -140,7 +140,7 @@ pub struct Options {
     pub bad_links: usize,
     /// The loss rate on those paths, per million.
     pub bad_loss: u32,
-    /// Mean time between faults, in nanoseconds; 0: none.
+    /// Mean time between random faults, in nanoseconds. If it is 0, none of the faults in `faults` are injected.
     pub fault_every: u64,
     /// The kinds of faults to inject. A kind that is listed twice is twice as likely.
     pub faults: Vec<Kind>,

@@ -117,15 +117,15 @@ impl World {
                 Action::Sent
             }
         };
-        let (sent, bound) = (self.now, self.time_for(first, loses));
+        let (began, bound) = (self.now, self.time_for(first, loses));
         let step = (bound / 64).max(10_000);
         let mut missing = self.missing_of(action, first);
-        while missing.is_some() && self.now < sent + bound + self.totem.token.0 && self.wrong.is_none() {
+        while missing.is_some() && self.now < began + bound + self.totem.token.0 && self.wrong.is_none() {
             self.run_until(self.now + step);
             missing = self.missing_of(action, first);
         }
         // Compute the limit again, because the wait also covered the messages that other clients sent meanwhile.
-        let (took, bound) = (self.now - sent, self.time_for(first, loses));
+        let (took, bound) = (self.now - began, self.time_for(first, loses));
         if took > bound + step && self.wrong.is_none() {
             let lost = if loses { ", one frame lost" } else { "" };
             let text = format!(

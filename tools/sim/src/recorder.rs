@@ -72,7 +72,7 @@ pub enum Call {
 /// An output, with the payload and the deadline that the node reported at that time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Polled {
-    /// The output; `None` when the node has no more.
+    /// The output, or `None` if the node had no output pending.
     pub output: Option<Output>,
     /// The bytes of its payload, if the node holds them.
     payload: Vec<u8>,

@@ -106,7 +106,8 @@ fn put(item: &Item, target: &Path, directories: &Directories) -> Result<bool, St
     }
 }
 
-/// Writes a file atomically; true when it changed.
+/// Writes a file atomically. Returns false, and writes nothing, if `target` is already a regular file with these bytes
+/// and this mode.
 pub fn write_over(target: &Path, bytes: &[u8], mode: u32) -> Result<bool, String> {
     let same = target.symlink_metadata().is_ok_and(|m| m.is_file() && m.permissions().mode() & 0o7777 == mode)
         && fs::read(target).is_ok_and(|old| old == bytes);

@@ -107,8 +107,8 @@ impl Version {
         self.tip.written.index
     }
 
-    /// Whether the history of its last update is known, or it has no update. The history is unknown if the update came
-    /// through a replica of release 0.3.0.
+    /// True if it has no update, or if the history of its last update is known. That history is unknown if the update
+    /// came through a replica of release 0.3.0.
     pub(super) fn has_known_history(&self) -> bool {
         !self.has_updates() || self.last_written().history != 0
     }

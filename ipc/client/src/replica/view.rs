@@ -156,7 +156,8 @@ impl View {
         Some(Entry { id: id.digest, content: Content::Roster(roster) })
     }
 
-    /// The possible loss of updates that concerns all participants; `None` if the view is guaranteed.
+    /// The possible loss of updates that concerns all participants. It is `None` if the view's base is certain to have
+    /// every committed entry.
     pub fn shared_loss(&self) -> Option<Loss> {
         (!self.is_guaranteed).then(|| match self.base_version.has_updates() {
             true => Loss::Restarts { from: self.base_version.clone(), absent: self.absent },

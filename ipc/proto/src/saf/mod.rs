@@ -133,7 +133,7 @@ coded! {
         0x1584 => LockWaiter { lock: u64, signal: u64, held_exclusive: bool, wants_exclusive: bool },
         /// One per message, for a queue opened with `notify`.
         0x1585 => MessageReceived { handle: u64 },
-        /// A tracked group changed or, with `None`, was deleted.
+        /// A tracked group has changed. `group` is `None` if it was deleted.
         0x1586 => Group { name: Blob, group: Option<msg::GroupView> },
     }
 }

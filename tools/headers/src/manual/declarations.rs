@@ -27,7 +27,7 @@ impl Declaration {
         self.code.split_once('(').filter(|_| self.kind == Kind::Function).map_or(&self.code, |(_, list)| list)
     }
 
-    /// Whether this function or callback has a parameter with this name.
+    /// Whether this declaration has a parameter with this name. It is false for anything but a function or a callback.
     pub fn has_parameter(&self, name: &str) -> bool {
         self.code.ends_with(");") && self.parameters().split(',').any(|parameter| declared_name(parameter) == name)
     }

@@ -95,8 +95,8 @@ impl Group {
         self.members[member].running.say(line);
     }
 
-    /// Makes members send `rate` messages per second (-1: as fast as possible, 0: none) of `size` bytes (0: a mix from
-    /// 32 bytes to 200 kB).
+    /// Makes members send `rate` messages per second of `size` bytes each. With a `rate` of -1 they send as fast as
+    /// possible, and with 0 they stop sending. A `size` of 0 selects a mix from 32 bytes to 200 kB.
     pub fn talk(&mut self, members: &[usize], rate: i64, size: usize) {
         for member in members {
             self.say(*member, &format!("size {size}"));
@@ -237,7 +237,8 @@ impl Group {
         self.daemons.iter().map(|(node, daemon)| format!("node {node}: {}", daemon.report())).collect()
     }
 
-    /// Reads the members' output until `done` is true; false after the timeout. Panics when one of `members` ends.
+    /// Reads the members' output until `done` is true. Returns false if `TIMEOUT` passes first. Panics when one of
+    /// `members` ends.
     fn wait(&mut self, members: &[usize], mut done: impl FnMut(&mut Group) -> bool) -> bool {
         let began = Instant::now();
         loop {

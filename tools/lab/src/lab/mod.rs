@@ -99,8 +99,8 @@ pub struct RingId {
 type Seen = (RingId, Vec<u32>);
 
 impl Lab {
-    /// Creates nodes with a network and a default configuration, but no daemons yet. If the host does not allow that,
-    /// reports a skip and returns `None`.
+    /// Creates nodes with a network and a default configuration, but no daemons yet. If that fails, it reports a skip
+    /// and returns `None`, or panics if `EVENSONG_REQUIRE_LAB` is 1.
     pub fn new(nodes: usize) -> Option<Lab> {
         Lab::with_mtu(nodes, 1500)
     }
@@ -292,7 +292,8 @@ impl Lab {
     }
 }
 
-/// Parses an output line of `lab/ring.c`. Returns `None` for the line that reports that the daemon is gone.
+/// Parses an output line of `lab/ring.c`. Returns `None` for any line that does not describe a ring, such as the one
+/// that reports that the daemon is gone.
 fn parse_ring(line: &str) -> Option<Seen> {
     let mut words = line.strip_prefix("ring ")?.split(' ');
     let (rep, seq) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);

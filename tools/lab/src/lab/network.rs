@@ -25,7 +25,8 @@ const LOSS: &str = "table netdev lab {\n  chain loss { }\n  chain in {\n\
 const CUTS: &str = "table bridge lab {\n  set cuts { type ifname . ifname; }\n  chain paths { }\n  chain between {\n\
     type filter hook forward priority 0\n    iifname . oifname @cuts drop\n    jump paths\n  }\n}\n";
 
-/// The sender, the receiver and the link of a cut. `None` stands for all links.
+/// The sender, the receiver and the link of a cut. If the link is `None`, all links from the sender to the receiver are
+/// cut.
 type Cut = (usize, usize, Option<u8>);
 
 /// One bridge per link, in a network namespace of their own.

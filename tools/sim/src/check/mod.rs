@@ -177,7 +177,7 @@ pub struct Sender {
     pub groups: u8,
     /// Whether it has asked to leave its group.
     pub leaves: bool,
-    /// Whether it has disconnected, or its daemon has ended.
+    /// True once the client has disconnected or its daemon has ended.
     pub gone: bool,
     /// How many messages it has sent that are long enough to carry a number.
     pub sent: u32,

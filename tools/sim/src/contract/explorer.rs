@@ -46,7 +46,8 @@ pub fn clusters() -> Vec<(&'static str, Cluster)> {
     ]
 }
 
-/// Actions that happen at once, and how long they last; `None`: until the schedule's final repair.
+/// Actions that happen at once, and how long they last. If `lasts` is `None`, they last until the schedule's final
+/// repair.
 #[derive(Clone, Debug)]
 struct Change {
     actions: Vec<Action>,

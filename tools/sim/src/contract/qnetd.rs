@@ -22,7 +22,7 @@ type Report = (RingId, Vec<NodeId>);
 #[derive(Clone, Debug, Default)]
 struct Client {
     is_reachable: bool,
-    /// `None` while the arbiter has no connection with it.
+    /// The ring that the client last reported; `None` while the arbiter has no connection with the client.
     report: Option<Report>,
     /// When it last exchanged a message with the arbiter.
     last_contact: u64,

@@ -105,8 +105,9 @@ fn read(file: &Path) -> Result<Scenario, String> {
 }
 
 impl Contract {
-    /// Returns whether the violations are the known ones, or an error if a file is unusable. With `--record`, a suite
-    /// passes whatever it finds. The command `play` fails on any violation, even a known one.
+    /// Returns true if the violations are the known ones, and false if they differ. Returns an error if a file is
+    /// unusable. With `--record`, a suite passes whatever it finds. The command `play` fails on any violation, even a
+    /// known one.
     pub fn run(&self) -> Result<bool, String> {
         let numbered =
             |&Seeds { seed, seeds }: &Seeds| (seed..seed.saturating_add(seeds)).map(|seed| (seed, drawn(seed)));

@@ -29,7 +29,7 @@ pub struct Plan {
     pub second: Option<(usize, Trap)>,
     /// A host whose daemon is killed and restarted beforehand, so that frames of an earlier incarnation exist.
     pub restarted: Option<usize>,
-    /// Mean time between replayed status and sentinel frames; 0: none.
+    /// Mean time between replayed status and sentinel frames. If it is 0, no frames are replayed.
     pub replay_every: u64,
     /// Time between the messages of a healthy node.
     pub message_every: u64,

@@ -200,7 +200,8 @@ fn outvotes_the_rest(world: &World, host: usize) -> bool {
     2 * own > nodes.iter().map(|it| it.votes).sum()
 }
 
-/// Whether the plan must remove no node: it has no fault apart from replays, or a single short silence or stall.
+/// True if all nodes must stay in the ring under this plan. That is so if it has no fault apart from replays, or if its
+/// only fault is a short silence or stall.
 ///
 /// `alone` is whether the bad node has quorum by its own votes. If such a daemon hangs, it could remove the others when
 /// it resumes. The others therefore leave its ring after the timeout for a silent node, and do not wait for the longer

@@ -119,7 +119,8 @@ impl Server<'_> {
         sent > 0
     }
 
-    /// Submits the program's next message, or a burst of up to `most`; `None` if none is due.
+    /// Submits the program's next message, or a burst of up to `most`. Returns `None` if no message is due, or if the
+    /// program cannot send, for example because it is not connected or not a member of its group.
     fn offer(&mut self, index: usize, most: u32) -> Option<Admission> {
         let (client, now) = (self.connection(index)?, self.world.now);
         let program = &mut self.world.workload.programs[index];

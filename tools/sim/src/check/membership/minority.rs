@@ -32,7 +32,8 @@ pub struct MinorityFirst {
     has_device: bool,
     /// The number of configurations examined so far.
     seen: usize,
-    /// For each host, the latest majority ring, or `None` if the host is a member of that ring.
+    /// For each host, the latest majority ring. The entry is `None` if the host is a member of that ring, or if there
+    /// has been no majority ring yet.
     omitted_by: Vec<Option<Majority>>,
     /// The rings that have a majority of the votes but withhold quorum. Such a ring counts as a majority only after it
     /// has reported quorum.
@@ -117,8 +118,8 @@ impl MinorityFirst {
         Ok(())
     }
 
-    /// The regular configuration in which a running host is quorate. With a quorum device, it is `None` once the host
-    /// has installed a later configuration (exception 4).
+    /// The regular configuration in which a running host is quorate, or `None` if the host is not quorate. With a
+    /// quorum device, it is also `None` once the host has installed a later configuration (exception 4).
     fn quorate_in(&self, checker: &Checker, at: usize) -> Option<usize> {
         let current = checker.views[at].config?;
         if self.has_provider {
