@@ -1,8 +1,8 @@
 //! Clients that bypass the library and write invalid data into the socket, or into the shared memory while the daemon
 //! reads it. Such a client loses its own connection, and no other client is affected.
 //!
-//! This covers a part of case B07 (shared memory truncated under the daemon, and memory exhaustion). The invalid data
-//! comes from a fixed seed; set `EVENSONG_SEED` to choose another.
+//! Of case B07 in docs/CASES.md, this covers the attempt to truncate the shared memory, but not memory exhaustion. The
+//! invalid data comes from a fixed seed; set `EVENSONG_SEED` to choose another.
 
 mod life;
 

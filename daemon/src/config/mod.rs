@@ -314,7 +314,7 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
             true => legacy::read(root, host, &mut problems).unzip(),
             false => (membership(tree, &mut nodes, &own, host, &mut problems), None),
         };
-        let ids = ring_ids(&nodes, root);
+        let ids = effective_ids(&nodes, root);
         // `at` is the local node's index in the nodelist.
         let at = local.and_then(|local| ids.iter().position(|id| *id == local));
         net = at.and_then(|at| network::read(root, &nodes, at, &ids, &mut problems)).or(net);
@@ -351,9 +351,9 @@ fn build(tree: &Tree, text: &[u8], ident: &str, host: &Host, before: Option<&Key
     let rejected = problems.rejected();
     let problems = problems.into_sorted();
     let node = local.filter(|_| !rejected).map(|local| {
-        let mut ids = if nodes.is_empty() { vec![local] } else { ring_ids(&nodes, root) };
+        let mut ids = if nodes.is_empty() { vec![local] } else { effective_ids(&nodes, root) };
         ids.sort();
-        let quorum = quorum::read(root, &nodes, &ring_ids(&nodes, root));
+        let quorum = quorum::read(root, &nodes, &effective_ids(&nodes, root));
         NodeConfig {
             quorum,
             readers,
@@ -424,7 +424,7 @@ fn membership(
     let local = nodes::check(nodes, root.last("evensong", "local_node"), host, problems)?;
     addresses::check(root, nodes, local, host, problems);
     let node = &nodes[local];
-    let id = node.ring_id(clear).map(NodeId);
+    let id = node.effective_id(clear).map(NodeId);
     // Report only a missing address here. An address from which no id can be derived has already been reported.
     if id.is_none() && node.addresses[0].is_none() {
         let text = format!("{} has no nodeid, and no ring0_addr to derive one from", node.label());
@@ -433,12 +433,12 @@ fn membership(
     id
 }
 
-/// The node ids that the nodes have in the ring (not Totem ring ids), in the order of the nodelist.
-fn ring_ids(nodes: &[Node], root: &Section) -> Vec<NodeId> {
+/// The node ids, configured or derived, in the order of the nodelist.
+fn effective_ids(nodes: &[Node], root: &Section) -> Vec<NodeId> {
     let clear = totem::clears_high_bit(root);
     // A node without an id has already been reported. It gets a placeholder, so that it still counts as a node.
     let unknown = |n: usize| u32::MAX - n as u32;
-    nodes.iter().enumerate().map(|(n, node)| NodeId(node.ring_id(clear).unwrap_or(unknown(n)))).collect()
+    nodes.iter().enumerate().map(|(n, node)| NodeId(node.effective_id(clear).unwrap_or(unknown(n)))).collect()
 }
 
 /// The effective `netmtu` in bytes.

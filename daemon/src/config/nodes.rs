@@ -60,9 +60,8 @@ impl Node {
         }
     }
 
-    /// The node id that this node has in the ring (not a Totem ring id): the configured one, or else its IPv4 address
-    /// on link 0 as a number.
-    pub fn ring_id(&self, clear_high_bit: bool) -> Option<u32> {
+    /// The configured node id, or else the node's IPv4 address on link 0 as a number.
+    pub fn effective_id(&self, clear_high_bit: bool) -> Option<u32> {
         if let Some((id, _)) = &self.id {
             return Some(*id);
         }

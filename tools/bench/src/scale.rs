@@ -82,9 +82,9 @@ fn measure(session: &mut Session, extent: Extent, report: &mut Report) -> Result
                 builds.retain(|other| *other != build || build == Build::Evensong);
             }
         }
-        // Despite its name, `floor` turns an upper limit into a goal. Only the ring of 128 has goals.
-        let floor = |floor: Option<f64>| floor.filter(|_| nodes == 128).map_or(Goal::None, Goal::ValueAtMost);
-        rows.into_iter().zip(LIMITS).for_each(|(row, most)| session.add(row, floor(most), report));
+        // Only the ring of 128 has goals.
+        let goal = |limit: Option<f64>| limit.filter(|_| nodes == 128).map_or(Goal::None, Goal::ValueAtMost);
+        rows.into_iter().zip(LIMITS).for_each(|(row, most)| session.add(row, goal(most), report));
     }
     Ok(())
 }

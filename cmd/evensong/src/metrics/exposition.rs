@@ -140,7 +140,7 @@ fn stalls_and_probation(out: &Samples, node: &Node) {
     out.gauge("node_stalled_seconds", "Total length of those stalls.", node.stalled_ms as f64 / 1e3);
     out.gauge(
         "node_probation_seconds",
-        "Contact that the node still needs to be admitted.",
+        "Remaining time of stable contact before the node is admitted.",
         node.probation_ms as f64 / 1e3,
     );
 }
