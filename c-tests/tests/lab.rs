@@ -50,7 +50,7 @@ fn a_node_is_isolated_and_ends_with_the_lab() {
     lab.node(1).shell("ping -c 1 -W 5 node2 || [ ! -x /bin/ping ]");
     let mut child = node.program("sleep").arg("1000").spawn();
     // The pid that the node's process 1 has on the host.
-    let first = node.first_pid();
+    let first = node.init_pid();
     assert!(child.ended().is_none());
     drop(lab);
     assert!(child.wait_within(Duration::from_secs(60)).is_some(), "a program outlived its node");
@@ -76,7 +76,7 @@ fn a_killed_test_leaves_nothing() {
 #[ignore = "runs as a child process of a_killed_test_leaves_nothing"]
 fn held() {
     let Some(lab) = Lab::new(1) else { return };
-    println!("first {}", lab.node(1).first_pid());
+    println!("first {}", lab.node(1).init_pid());
     std::thread::sleep(Duration::from_secs(60));
 }
 

@@ -24,7 +24,7 @@ fn check_on_corosync(name: &str, corosync: &mut CorosyncDaemon) {
     for against in [Against::System, Against::Staged] {
         let program = program(name, against);
         // Some programs kill the daemon.
-        corosync.revive();
+        corosync.ensure_running();
         expected::on_corosync(name, &corosync.client(&program).run());
     }
 }

@@ -198,7 +198,7 @@ impl Node {
             Input::Leave => control.call_each(shared, |service, context| service.leave(context)),
             Input::Stop => shared.ring.stop(&mut shared.outputs),
         }
-        if is_reload && !self.shared.ring.is_changing() {
+        if is_reload && !self.shared.ring.is_synchronizing() {
             self.update_quorum_rule();
         }
         self.drain_ring();
@@ -323,7 +323,7 @@ impl Node {
         self.shared.budget.tick(self.shared.now);
         self.monitor().check();
         self.flow.announce(&mut self.multicast.environment(&mut self.shared));
-        if self.shared.ring.is_changing() {
+        if self.shared.ring.is_synchronizing() {
             let wait = SyncWait { device: self.monitor().awaits_device, missing: self.sync.missing() };
             self.shared.ring.membership_mut().set_sync_wait(wait);
         }
@@ -333,7 +333,7 @@ impl Node {
         for key in self.control.registry.cmap_mut().take_due() {
             self.statistics.update(&key, &mut self.control.maps, &self.shared);
             self.update_health_keys(&key);
-            if !stats::is_ring_key(&key) {
+            if !stats::is_ring_stats_key(&key) {
                 self.shared.outputs.push_back(Output::ReadStat { key });
             }
         }
@@ -475,7 +475,7 @@ impl Node {
             }
             _ => self.control.deliver(origin, &incoming, shared)?,
         }
-        if incoming.service == votequorum::wire::SERVICE && !self.shared.ring.is_changing() {
+        if incoming.service == votequorum::wire::SERVICE && !self.shared.ring.is_synchronizing() {
             self.update_quorum_rule();
         }
         Ok(())
@@ -571,7 +571,7 @@ impl Node {
     }
 
     /// Whether the ring is in the operational state.
-    pub fn is_on_ring(&self) -> bool {
+    pub fn is_ring_operational(&self) -> bool {
         self.shared.ring.is_operational()
     }
 
@@ -613,7 +613,7 @@ impl Node {
     /// The statistics key or prefix that a request reads. Before it submits that request, the caller must send the
     /// current values of its own statistics with [`Input::Map`].
     #[inline]
-    pub fn reads_statistics<'a>(&self, client: ClientId, request: &'a Request) -> Option<&'a str> {
+    pub fn statistics_read_by<'a>(&self, client: ClientId, request: &'a Request) -> Option<&'a str> {
         let Request::Control(request) = request else { return None };
         match &**request {
             ControlRequest::Cmap(cmap::Request::TrackStats { prefix, .. }) => Some(prefix),

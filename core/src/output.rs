@@ -132,7 +132,7 @@ pub enum Output {
         ticket: u64,
     },
     /// The cmap keys that configure this part of the caller have changed. The caller must read them again.
-    Follow(Follower),
+    Follow(RuntimeSetting),
     /// Update statistics through `Input::Map`, because a client tracks them.
     ReadStat {
         /// A key or key prefix of the statistics map.
@@ -229,7 +229,7 @@ pub enum CryptoPhase {
 
 /// A part of the caller whose settings can be changed through cmap at run time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Follower {
+pub enum RuntimeSetting {
     /// The log: keys below `logging`.
     Log,
     /// The network: the addresses whose packets are dropped, and how often a missing interface is checked.

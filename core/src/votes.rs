@@ -27,7 +27,7 @@ pub struct QuorumRule {
     pub tie_holders: Option<Vec<NodeId>>,
     /// The members of this node's ring if that ring is quorate, and an empty list if it is not. `None` means that there
     /// is no quorum provider.
-    pub quorate_ring: Option<Vec<NodeId>>,
+    pub quorate_members: Option<Vec<NodeId>>,
 }
 
 impl QuorumRule {
@@ -105,13 +105,13 @@ impl QuorumRule {
 
     /// Whether a quorum provider tells this node's clients that it is not quorate.
     pub(crate) fn lacks_quorum(&self) -> bool {
-        self.quorate_ring.as_ref().is_some_and(Vec::is_empty)
+        self.quorate_members.as_ref().is_some_and(Vec::is_empty)
     }
 
     /// Whether this node is quorate, and these sorted `members` include all members of its ring.
     pub(crate) fn extends_quorum(&self, members: &[NodeId]) -> bool {
         let is_included = |ring: &Vec<NodeId>| ring.iter().all(|node| members.binary_search(node).is_ok());
-        self.quorate_ring.as_ref().is_some_and(|ring| !ring.is_empty() && is_included(ring))
+        self.quorate_members.as_ref().is_some_and(|ring| !ring.is_empty() && is_included(ring))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Work that the node (the protocol core, which does no I/O) has requested and the event loop has yet to do. Replies
 //! and events for clients are not queued here; they go straight to the IPC server.
 
-use evensong_core::output::{CryptoPhase, Follower, LogEvent, Reading, Recovery, SentinelOrders, SessionStep};
+use evensong_core::output::{CryptoPhase, LogEvent, Reading, Recovery, RuntimeSetting, SentinelOrders, SessionStep};
 
 use crate::net::Outbox;
 
@@ -23,11 +23,11 @@ pub struct Effects {
     /// The node needs random bytes, from which the session keys of a new ring are derived.
     pub wants_salt: bool,
     /// Subsystems that must re-read their settings from cmap.
-    pub followers: Vec<Follower>,
+    pub followers: Vec<RuntimeSetting>,
     /// Statistics keys that must be refreshed because clients track them.
     pub stats_keys: Vec<String>,
     /// The recorded scheduling pauses (`stats.schedmiss`) must be cleared.
-    pub forget_delays: bool,
+    pub clear_schedmiss: bool,
     /// knet's counters are to be reset.
     pub clear_knet: bool,
     /// Ticket numbers of requests to reopen the log files. The node matches each result to its request by that number.

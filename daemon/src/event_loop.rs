@@ -125,11 +125,11 @@ pub trait Environment {
     fn store_expected_votes(&mut self, votes: u32);
     /// Records, for the next daemon on this host, which peers still hold a promise from this node not to become quorate
     /// without them. See `process/promises.rs`.
-    fn leave_promises(&mut self, promises: Inherited);
+    fn store_promises(&mut self, promises: Inherited);
     /// Reopens the log files.
     fn reopen_logs(&mut self);
     /// Applies the `logging` keys of cmap to the logger.
-    fn follow_log(&mut self, map: &Map);
+    fn apply_log_settings(&mut self, map: &Map);
     /// Where the configuration comes from.
     fn source(&self) -> Source;
     /// The directory for persistent state.
@@ -264,7 +264,7 @@ impl<S: Environment> EventLoop<S> {
         }
         // This input also sends the frames that announce that this node leaves the ring.
         self.input(Input::Stop);
-        self.env.leave_promises(self.node.promises(self.now().core));
+        self.env.store_promises(self.node.promises(self.now().core));
         self.ipc.clients.flush();
         // Only a clean exit disarms the watchdog. It stays armed if another node has killed this one.
         if let Some(watchdog) = self.watchdog.take().filter(|_| status == 0) {
@@ -279,7 +279,7 @@ impl<S: Environment> EventLoop<S> {
         let now = self.now();
         self.outputs.iterations.start(now.system);
         if let Some(sentinel) = &self.sentinel {
-            sentinel.beat(self.clock.boot_time(now));
+            sentinel.beat(self.clock.time_since_boot(now));
         }
         let worked = self.turn(now);
         self.pause(now.system);
@@ -430,7 +430,7 @@ impl<S: Environment> EventLoop<S> {
                 return true;
             }
         }
-        worked |= self.serve_leaving();
+        worked |= self.serve_disconnected_clients();
         if worked && paced {
             // Flow control let only some senders through in this pass. The others go first in the next one.
             self.active.sort_by_key(|(_, idle)| *idle == 0);

@@ -15,13 +15,13 @@ pub fn measure(reading: Reading) -> Vec<MapEdit> {
             read_to_string("/proc/loadavg").ok().and_then(|text| load(&text)).map(|load| Value::Double(load.to_bits()))
         }
     };
-    let keys = value.map(|value| [("current", value), ("last_updated", Value::U64(since_start()))]);
+    let keys = value.map(|value| [("current", value), ("last_updated", Value::U64(monotonic_nanos()))]);
     let edit = |(key, value)| MapEdit::Set { key: format!("{}{key}", reading.prefix()), value };
     keys.into_iter().flatten().map(edit).collect()
 }
 
 /// `CLOCK_MONOTONIC` in nanoseconds, the clock that monitored processes also use for `last_updated`.
-fn since_start() -> u64 {
+fn monotonic_nanos() -> u64 {
     let now = clock_gettime(ClockId::CLOCK_MONOTONIC).map(std::time::Duration::from);
     now.map_or(0, |now| now.as_nanos() as u64)
 }

@@ -151,7 +151,7 @@ fn serve(
     let mut node = Node::new(config.node);
     node.handle(Input::Links(initial_links), Instant(0));
     let mut edits = config::edits(node.map(), &config.keys);
-    edits.extend(unusual_file(&config.source));
+    edits.extend(config_path_edit(&config.source));
     node.handle(Input::Map(edits), Instant(0));
     EventLoop::new(node, ipc, listeners, signals, net, health, env)
         .and_then(|mut event_loop| event_loop.run())
@@ -160,7 +160,7 @@ fn serve(
 
 /// The cmap edit that publishes the path of the active configuration file; `None` for the default path or the built-in
 /// configuration.
-fn unusual_file(source: &Source) -> Option<MapEdit> {
+fn config_path_edit(source: &Source) -> Option<MapEdit> {
     let Source::File(path) = source else { return None };
     let value = Value::text(path.to_string_lossy().into_owned());
     (path != Path::new(config::DEFAULT_FILE)).then(|| MapEdit::SetStat { key: CONFIG_FILE.to_owned(), value })
@@ -240,7 +240,7 @@ impl Environment for Process {
         self.writer.store_expected_votes(votes);
     }
 
-    fn leave_promises(&mut self, promises: Inherited) {
+    fn store_promises(&mut self, promises: Inherited) {
         self.promises.leave(promises, self.writer.stored_ring_seq());
     }
 
@@ -261,7 +261,7 @@ impl Environment for Process {
         log::notice!(Subsystem::Config, "Reopening log files and reloading the configuration");
     }
 
-    fn follow_log(&mut self, map: &Map) {
+    fn apply_log_settings(&mut self, map: &Map) {
         let (config, problems) = config::log(map, &ident());
         for problem in problems.iter().filter(|problem| problem.severity >= Severity::Warning) {
             log::log(problem.severity.into(), Subsystem::Config, problem.for_log());

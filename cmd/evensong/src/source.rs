@@ -14,7 +14,7 @@ use evensong_command::quorum::{flag, Cluster, Partition, FLAGS};
 use evensong_command::{code_name, corosync_is_running, instance, progress, Failure, Maps, Service, Session};
 use evensong_core::stats::{health, membership};
 use evensong_daemon::health::IPV6_EXTRA;
-use evensong_daemon::net::path_mtu::largest_packet;
+use evensong_daemon::net::path_mtu::path_mtu_to;
 use evensong_daemon::HEALTH_PROBLEMS;
 use evensong_proto::cfg::{Answer, Request};
 use evensong_proto::control::{ControlAnswer, ControlEvent};
@@ -296,7 +296,7 @@ impl Source {
                 self.measure_links(node, statistics);
                 let address = node.addresses.first().and_then(|address| address.parse::<IpAddr>().ok());
                 // If the configured address is a host name, use the address that the daemon resolved.
-                node.path_bytes = address.or(used.first().copied()).and_then(largest_packet);
+                node.path_bytes = address.or(used.first().copied()).and_then(path_mtu_to);
             }
         }
         nodes.into_values().collect()

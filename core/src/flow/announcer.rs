@@ -33,7 +33,7 @@ impl Announcer {
     }
 
     /// Whether some member ignores holds, as corosync does.
-    pub fn any_incapable(&self) -> bool {
+    pub fn any_ignores_holds(&self) -> bool {
         self.features.peer_ignores_backpressure
     }
 

@@ -105,7 +105,7 @@ pub(crate) struct Flow {
     /// The number of delivered messages from *uncontrolled* nodes, that is, nodes that ignore holds.
     uncontrolled: u64,
     /// The reader that last asked the ring to throttle the token.
-    token_for: Option<ClientId>,
+    throttling_reader: Option<ClientId>,
     /// The factor by which competition for the CPUs scales the rates and times of pacing: half the number of active
     /// clients, between 1 and `CONTENTION_MAX`.
     contention: u64,
@@ -126,7 +126,7 @@ impl Flow {
             holds: Holds::default(),
             announcer: Announcer::default(),
             uncontrolled: 0,
-            token_for: None,
+            throttling_reader: None,
             contention: 1,
             logged: None,
         }
@@ -152,7 +152,7 @@ impl Flow {
     /// Counts a delivered message if its node ignores holds. `obeys_holds` returns whether that node supports them.
     #[inline]
     pub fn on_message(&mut self, obeys_holds: impl FnOnce() -> bool) {
-        if self.announcer.any_incapable() && !obeys_holds() {
+        if self.announcer.any_ignores_holds() && !obeys_holds() {
             self.uncontrolled += 1;
         }
     }
@@ -252,14 +252,14 @@ impl Flow {
             // If the token is overdue, a request goes to `obstructed`, which may refuse it. A later fragment of a
             // message keeps waiting instead, because refusing it would waste the fragments that were already sent.
             let begun = request.payload().is_some() && !starts_message(request);
-            if !space && !begun && client.sender.misses_token(node.ring.last_visit(), node.now) {
+            if !space && !begun && client.sender.is_token_overdue(node.ring.originated_count(), node.now) {
                 return self.obstructed(id, request, Wait::Turn, in_call(), node);
             }
             return Decision::Wait(Wait::Turn);
         }
         client.sender.sent(cost, self.contention, node.now);
         if node.ring.members().len() > 1 {
-            let heavy_until = client.weight.add(cost, node.ring.last_visit(), node.now);
+            let heavy_until = client.weight.add(cost, node.ring.originated_count(), node.now);
             self.heavy_until = self.heavy_until.max(heavy_until);
             if heavy_until <= node.now {
                 node.ring.on_light_message(node.now < self.heavy_until, node.now);
@@ -318,23 +318,23 @@ impl Flow {
         // A new episode number lets each waiting sender send `sender::GRANT` bytes. An episode starts when the reader
         // begins to block. One also starts when senders that ignore holds outrun the reader, since the senders that
         // obey holds would otherwise wait forever.
-        let outrun = client.reader.is_outrun(&self.limits) && self.announcer.any_incapable();
+        let outrun = client.reader.is_outrun(&self.limits) && self.announcer.any_ignores_holds();
         client.episode = client.episode.wrapping_add((outrun || (blocks && pressure != before)).into());
         if std::mem::replace(&mut client.uncontrolled, self.uncontrolled) != self.uncontrolled && grew {
             client.uncontrolled_until = node.now.after(UNCONTROLLED_FOR);
         }
         // Throttling the token delays all groups, so it is done only if senders that ignore holds have recently added
         // to the backlog. Growth from light evensong senders alone does not justify it.
-        let uncontrolled = self.announcer.any_incapable() && node.now < client.uncontrolled_until;
+        let uncontrolled = self.announcer.any_ignores_holds() && node.now < client.uncontrolled_until;
         if !client.reader.is_near_hard_limit(&self.limits) {
-            if self.token_for.take_if(|other| *other == id).is_some() {
+            if self.throttling_reader.take_if(|other| *other == id).is_some() {
                 node.ring.throttle_token(false, node.now);
             }
         } else if grew && uncontrolled && !node.groups_of(id).is_empty() {
-            self.token_for = Some(id);
+            self.throttling_reader = Some(id);
             node.ring.throttle_token(true, node.now);
         }
-        let holds_token = self.token_for == Some(id) && node.ring.is_token_throttled();
+        let holds_token = self.throttling_reader == Some(id) && node.ring.is_token_throttled();
         let must_read = client.reader.must_read(&self.limits);
         // The second condition is never true outside the simulator.
         if client.reader.overflows(&self.limits) || (blocks && !node.ring.obeys(Mutation::ReaderLimits)) {
@@ -361,7 +361,7 @@ impl Flow {
     pub fn reader_state(&self, id: ClientId, throttled: bool) -> ReaderState {
         self.clients.get(id).map_or_else(ReaderState::default, |Client { reader, .. }| ReaderState {
             must_read: reader.must_read(&self.limits),
-            urgent: (throttled && self.token_for == Some(id)) || reader.pressure() == Some(Pressure::Pace),
+            urgent: (throttled && self.throttling_reader == Some(id)) || reader.pressure() == Some(Pressure::Pace),
         })
     }
 
@@ -401,7 +401,7 @@ impl Flow {
             return Decision::Wait(wait);
         }
         let ring = &*node.ring;
-        let expects_free_space = !ring.has_room() && !sender.misses_token(ring.last_visit(), node.now);
+        let expects_free_space = !ring.has_room() && !sender.is_token_overdue(ring.originated_count(), node.now);
         match request.payload().filter(|_| !matches!(request, Request::CpgPartialMcast { .. })) {
             None => Decision::Refuse(wait),
             Some(_) if !in_call || !node.ring.is_started() => Decision::Wait(wait),
@@ -430,7 +430,7 @@ impl Flow {
                 ),
             });
         }
-        if let Some(Blocker { group, .. }) = blocker.filter(|_| sender.may_demand(now)) {
+        if let Some(Blocker { group, .. }) = blocker.filter(|_| sender.is_wait_report_due(now)) {
             self.announcer.waiting(group);
             self.on_waiting(&[group], node);
         }
@@ -470,7 +470,7 @@ impl Flow {
     pub fn remove(&mut self, client: ClientId, node: &mut Environment<'_>) {
         self.clients.remove(client);
         self.set_holds(client, Vec::new());
-        if self.token_for.take_if(|other| *other == client).is_some() {
+        if self.throttling_reader.take_if(|other| *other == client).is_some() {
             node.ring.throttle_token(false, node.now);
         }
     }
@@ -495,7 +495,7 @@ impl Flow {
         self.holds.check();
         assert!((1..=CONTENTION_MAX).contains(&self.contention));
         assert!(
-            self.token_for.is_none_or(|id| self.clients.get(id).is_some()),
+            self.throttling_reader.is_none_or(|id| self.clients.get(id).is_some()),
             "the token must wait only for a connected client"
         );
         for (id, holds) in &self.local {

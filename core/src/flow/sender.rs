@@ -80,7 +80,7 @@ impl Sender {
     }
 
     /// Records that the send queue is full after the token visit `visit`. Returns true once the next visit is overdue.
-    pub fn misses_token(&mut self, visit: Seq, now: Instant) -> bool {
+    pub fn is_token_overdue(&mut self, visit: Seq, now: Instant) -> bool {
         self.queue_full.take_if(|(before, _)| *before != visit);
         now.since(self.queue_full.get_or_insert((visit, now)).1) >= TOKEN_WAIT
     }
@@ -103,7 +103,7 @@ impl Sender {
     }
 
     /// Whether it is time to report again to the readers that this client is waiting.
-    pub fn may_demand(&mut self, now: Instant) -> bool {
+    pub fn is_wait_report_due(&mut self, now: Instant) -> bool {
         is_due(&mut self.demanded, DEMAND_EVERY, now)
     }
 
@@ -166,7 +166,7 @@ mod tests {
     fn each_token_visit_restarts_the_wait_for_the_token() {
         let mut sender = Sender::default();
         let missed = [(1, 0), (2, 400), (2, 800), (2, 900), (3, 901)]
-            .map(|(visit, ms)| sender.misses_token(Seq(visit), Instant(ms * 1_000_000)));
+            .map(|(visit, ms)| sender.is_token_overdue(Seq(visit), Instant(ms * 1_000_000)));
         assert_eq!(missed, [false, false, false, true, false]);
     }
 

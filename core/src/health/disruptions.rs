@@ -2,7 +2,7 @@
 
 use evensong_proto::ids::NodeId;
 
-use super::{recovery_time, Fault};
+use super::{membership_change_time, Fault};
 use crate::config::TotemConfig;
 use crate::time::{Instant, Span};
 
@@ -27,7 +27,7 @@ impl Disruptions {
             *self = Disruptions { first: now, ..Disruptions::default() };
         }
         self.count = self.count.saturating_add(1);
-        self.until = now.after(Span(recovery_time(config).0.saturating_mul(QUIET)));
+        self.until = now.after(Span(membership_change_time(config).0.saturating_mul(QUIET)));
         if !lost.is_empty() {
             self.last_lost = lost.to_vec();
         }

@@ -58,7 +58,7 @@ pub struct Standing {
 }
 
 /// The time that the protocol needs to form a new ring after a member has failed.
-pub fn recovery_time(config: &TotemConfig) -> Span {
+pub fn membership_change_time(config: &TotemConfig) -> Span {
     Span(config.token.0.saturating_add(config.consensus.0))
 }
 

@@ -163,7 +163,7 @@ impl Engine {
         let status = compression == 0 && is_status(frames.frame(0));
         // A retransmitted token is the first sign of a failed link, so it is sent on all links.
         let urgent =
-            !broadcast && !status && is_token(frames.frame(0), compression) && self.repeats(to, frames.bytes());
+            !broadcast && !status && may_be_token(frames.frame(0), compression) && self.repeats(to, frames.bytes());
         let first = Data { seq: advance(before, 1), compression, broadcast, ..Data::default() };
         let batch = Batch { node: self.local.node, frames, first, fragment: (self.data_mtu + SPARE) as usize };
         let (packets, bytes) = batch.size(overhead);
@@ -230,7 +230,7 @@ impl Engine {
 
     /// The peers to which a broadcast is currently sent.
     pub(super) fn recipients(&self) -> impl Iterator<Item = NodeId> + '_ {
-        self.hosts.iter().filter(|host| host.has_route()).map(|host| host.node)
+        self.hosts.iter().filter(|host| host.has_data_link()).map(|host| host.node)
     }
 
     /// Like [`Engine::receive_opened`], for a packet that was not sealed with a session key.
@@ -487,7 +487,7 @@ fn is_classic_join(frame: &[u8]) -> bool {
 /// bundle of such frames, and a bundle has the frame type `HoldCancel`. A compressed frame cannot be inspected, so it
 /// counts as a possible token.
 #[inline]
-fn is_token(frame: &[u8], compression: u8) -> bool {
+fn may_be_token(frame: &[u8], compression: u8) -> bool {
     compression != 0
         || !FrameHeader::decode(frame)
             .is_ok_and(|header| matches!(header.kind, FrameType::Mcast | FrameType::HoldCancel))

@@ -124,7 +124,7 @@ impl Host {
     }
 
     /// Returns true if data is sent to the peer, because it is either reachable or in its grace period.
-    pub fn has_route(&self) -> bool {
+    pub fn has_data_link(&self) -> bool {
         self.chosen.len() > 0
     }
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 use bytes::BytesMut;
 
 use super::keyring::{Keyring, Role};
-use super::session::{is_marked, Serial, Session};
+use super::session::{has_session_magic, Serial, Session};
 use super::PacketKey;
 
 /// How a packet was encrypted, which determines whether a replay can be detected.
@@ -62,11 +62,11 @@ impl<K: PacketKey + PartialEq> Opener<K> {
     pub fn open(&mut self, keys: &Keyring<K>, session: &mut Session<K>, datagrams: &[u8], stride: usize) {
         self.buffer.clear();
         self.results.clear();
-        if !datagrams.chunks(stride).any(is_marked) {
+        if !datagrams.chunks(stride).any(has_session_magic) {
             return self.open_envelopes(keys, &[false, true], datagrams, stride);
         }
         for datagram in datagrams.chunks(stride) {
-            if !is_marked(datagram) {
+            if !has_session_magic(datagram) {
                 self.open_envelopes(keys, &[false, true], datagram, stride);
                 continue;
             }

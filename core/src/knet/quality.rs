@@ -61,7 +61,7 @@ pub(super) struct Quality {
     probation_left: u32,
     doublings: u32,
     /// The time of the last pong that arrived while the link was impaired.
-    recovered: Option<Instant>,
+    last_impaired: Option<Instant>,
 }
 
 /// Counts the groups of adjacent set bits, so that an outage counts as one loss however long it is.
@@ -110,9 +110,9 @@ impl Quality {
                 true => self.probation_left = PROBATION << self.doublings,
                 false => self.probation_left -= u32::from(!is_slow),
             }
-            self.recovered = Some(now);
+            self.last_impaired = Some(now);
         } else if (count >= SLOW_PONGS && lasted >= SLOW_FOR) || weight >= LOSS_WEIGHT {
-            let relapse = self.recovered.is_some_and(|at| now.since(at) < RELAPSE);
+            let relapse = self.last_impaired.is_some_and(|at| now.since(at) < RELAPSE);
             self.doublings = if relapse { DOUBLINGS_MAX.min(self.doublings + 1) } else { 0 };
             self.probation_left = PROBATION << self.doublings;
         }

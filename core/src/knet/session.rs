@@ -236,6 +236,6 @@ fn salt_input(ring: RingId, salts: &[(NodeId, Salt)]) -> Vec<u8> {
 /// Whether a datagram starts with [`MAGIC`]. A datagram in libknet's format starts with a random IV, so one in four
 /// billion of those matches too.
 #[inline]
-pub(super) fn is_marked(datagram: &[u8]) -> bool {
+pub(super) fn has_session_magic(datagram: &[u8]) -> bool {
     datagram.starts_with(&MAGIC)
 }

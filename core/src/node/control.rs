@@ -101,7 +101,7 @@ impl Control {
     /// a later message goes into the client queue. From the synchronization queue, it could overtake the rest of a
     /// partly sent client message, and receivers would take it for that rest.
     fn send(&mut self, message: Outgoing, shared: &mut Shared) {
-        if !shared.ring.is_changing() || shared.is_past_last_barrier {
+        if !shared.ring.is_synchronizing() || shared.is_past_last_barrier {
             Control::queue(message, shared);
         } else if shared.ring.members().len() == 1 && !shared.ring.is_installing() {
             // A single node synchronizes without sending.
@@ -147,14 +147,14 @@ impl Control {
         let mut any = false;
         loop {
             let (waiting, room) = ring.waiting();
-            let is_first = room > 0 && self.bulk_visit != ring.last_visit();
-            if ring.is_changing() || !(is_first || waiting < 3 * room) {
+            let is_first = room > 0 && self.bulk_visit != ring.originated_count();
+            if ring.is_synchronizing() || !(is_first || waiting < 3 * room) {
                 return any;
             }
             let size = (ring.visit_bytes() / 8).clamp(512, 64 * 1024);
             let Some(message) = self.registry.poll_message(size, *now) else { return any };
             ring.mcast(&[&message.bytes], false, *now, outputs);
-            self.bulk_visit = ring.last_visit();
+            self.bulk_visit = ring.originated_count();
             any = true;
         }
     }

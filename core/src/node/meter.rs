@@ -100,7 +100,7 @@ mod tests {
     use evensong_proto::Value;
 
     use super::*;
-    use crate::stats::RingKeys;
+    use crate::stats::RingStatsKeys;
     use crate::wire::frame::hold_cancel;
     use crate::wire::status::{Body, Incarnation, StatusFrame};
 
@@ -125,7 +125,7 @@ mod tests {
             meter.sent(&[0xc0, 0x70, 3, 0], now.after(Span::from_millis(10)));
             now = now.after(Span::from_millis(50));
         }
-        let (mut keys, stats) = (RingKeys::default(), meter.stats(RingCounters::default(), 0, now));
+        let (mut keys, stats) = (RingStatsKeys::default(), meter.stats(RingCounters::default(), 0, now));
         assert_eq!((stats.received.token, stats.sent.token, stats.sent.mcast), (1000, 1000, 0));
         let value = |key: &str| keys.value(key, &stats).and_then(|value| value.as_u64());
         assert_eq!(value("stats.srp.orf_token_rx"), Some(1000));

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::service_sync::ServiceSync;
 use crate::config::NodeConfig;
 use crate::flow::Flow;
-use crate::health::{recovery_time, Alarm, Delivery, Diagnosis, Fault, Notice, Report};
+use crate::health::{membership_change_time, Alarm, Delivery, Diagnosis, Fault, Notice, Report};
 use crate::observation::Observation;
 use crate::output::{LogEvent, LogLevel, Output};
 use crate::ring::{is_overdue, Ring};
@@ -46,7 +46,8 @@ impl Monitor<'_> {
     /// Logs lasting faults, and their end.
     #[inline]
     pub fn check(&mut self) {
-        let (now, grace, progress) = (self.now, recovery_time(&self.config.totem), self.ring.progress(self.now));
+        let (now, grace, progress) =
+            (self.now, membership_change_time(&self.config.totem), self.ring.progress(self.now));
         let interrupted = progress.is_none_or(|visit| is_overdue(visit, &self.config.totem, now));
         if let Some(notice) = self.state.interrupted.update(interrupted, grace, now) {
             let ended = format!("Message delivery resumed after {} ms", self.since_progress().0 / 1_000_000);

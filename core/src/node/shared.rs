@@ -70,6 +70,6 @@ impl Shared {
     /// Sends a message of service synchronization, ahead of the messages in the client queue.
     pub fn send_sync(&mut self, message: &[u8]) {
         self.traffic.sent(traffic::of_bytes(message));
-        self.ring.mcast_change(&[message], self.now, &mut self.outputs);
+        self.ring.mcast_sync(&[message], self.now, &mut self.outputs);
     }
 }

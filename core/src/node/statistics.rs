@@ -8,13 +8,13 @@ use super::shared::Shared;
 use super::traffic::Traffic;
 use crate::output::Output;
 use crate::service::context::Maps;
-use crate::stats::{cleared_by, RingKeys, Stats, SCHEDMISS};
+use crate::stats::{cleared_by, RingStatsKeys, Stats, SCHEDMISS};
 
 /// The source of `stats.srp` and `stats.pg`.
 #[derive(Debug, Default)]
 pub struct Statistics {
     pub meter: Meter,
-    ring_keys: RingKeys,
+    ring_keys: RingStatsKeys,
 }
 
 impl Statistics {

@@ -35,10 +35,9 @@ struct Part {
     len: u32,
 }
 
-/// The location of a complete message. Despite the name, it never refers to a single fragment, as a *piece* in the
-/// payload format can.
+/// The location of a complete message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Piece {
+pub enum MessageLocation {
     /// The message is within one frame, at this range of the frame's buffer.
     Inside(Range<usize>),
     /// The message was reassembled from several frames; see [`Assembler::joined`].
@@ -97,7 +96,7 @@ impl Assembler {
 
     /// The next complete message, or `None` at the end of the frame. `memory` must be the buffer passed to `open`.
     #[inline(always)]
-    pub fn next(&mut self, memory: &Bytes) -> Option<Piece> {
+    pub fn next(&mut self, memory: &Bytes) -> Option<MessageLocation> {
         if self.joined.len > 0 {
             self.joined.clear();
         }
@@ -119,10 +118,10 @@ impl Assembler {
                 }
                 if is_complete && std::mem::take(&mut self.holds) {
                     std::mem::swap(&mut self.held, &mut self.joined);
-                    return Some(Piece::Joined);
+                    return Some(MessageLocation::Joined);
                 }
             } else if is_complete {
-                return Some(Piece::Inside(range));
+                return Some(MessageLocation::Inside(range));
             } else {
                 self.held.clear();
                 self.held.push(memory, range);
@@ -153,8 +152,8 @@ impl Assembler {
         let mut messages = Vec::new();
         while let Some(piece) = self.next(payload) {
             messages.push(match piece {
-                Piece::Inside(range) => payload.slice(range),
-                Piece::Joined => self.joined.join().into(),
+                MessageLocation::Inside(range) => payload.slice(range),
+                MessageLocation::Joined => self.joined.join().into(),
             });
         }
         Ok(messages)

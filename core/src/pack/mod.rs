@@ -20,11 +20,11 @@ mod packed;
 mod packer;
 
 pub(crate) use assembler::is_same;
-pub use assembler::{Assembler, Chain, Piece, ASSEMBLY_MAX};
+pub use assembler::{Assembler, Chain, MessageLocation, ASSEMBLY_MAX};
 pub use batch::Batch;
 pub use blocks::Blocks;
 pub use packed::{check_mcast, Packed};
-pub use packer::{chain_payload, frames_for, next_step, Packer};
+pub use packer::{chain_payload, frames_for, next_fragment_number, Packer};
 
 /// Size of the fixed part of a packed payload.
 pub const PACK_HEADER: usize = 8;

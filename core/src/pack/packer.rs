@@ -30,7 +30,7 @@ pub fn frames_for(len: u64, limit: usize) -> u32 {
 }
 
 /// The fragment number after `step`. These numbers count from 1, and skip 0 when they wrap.
-pub fn next_step(step: u8) -> u8 {
+pub fn next_fragment_number(step: u8) -> u8 {
     step.checked_add(1).unwrap_or(1)
 }
 
@@ -196,7 +196,7 @@ impl Packer {
             self.staged += wanted;
             write(self.blocks.with_room(wanted), wanted);
             if left > 0 {
-                self.close(next_step(self.continuation), &mut emit);
+                self.close(next_fragment_number(self.continuation), &mut emit);
             }
         }
         // Unless frames are filled, the last fragment must not share its frame with the next message.

@@ -160,7 +160,7 @@ impl Env {
 
     /// Whether every member is known to run evensong. On a leased ring, this is known even before the services have
     /// synchronized.
-    pub fn is_pure(&self) -> bool {
+    pub fn is_all_evensong(&self) -> bool {
         self.terms.is_some() || self.features.all_evensong
     }
 

@@ -328,7 +328,7 @@ impl Membership {
             Demand::Gather => Some(self.enter_gather(call)),
             Demand::Refuse => {
                 let refused = Vec::from_iter(self.round.awaited(call.env.me).filter(|_| self.is_closed()));
-                let demand = self.give_up(|node| refused.contains(&node), Cause::Omitted, call)?;
+                let demand = self.reject_members(|node| refused.contains(&node), Cause::Omitted, call)?;
                 self.on_demand(demand, call)
             }
             Demand::Resign => Some(self.resign(call)),

@@ -443,7 +443,7 @@ impl<M> Ring<M> {
         // A member that keeps missing a frame eventually leaves the ring. If this node sent that frame and no other
         // member has it, all of them would leave. So this node leaves just before, if the others are a majority.
         let may_leave = self.detector.is_near_failure() && self.membership.is_spare(env.me);
-        match suspicion.or((may_leave && self.ordering.is_only_holder(env.me)).then_some(Suspicion::FailedToSend)) {
+        match suspicion.or((may_leave && self.ordering.is_only_source(env.me)).then_some(Suspicion::FailedToSend)) {
             Some(Suspicion::Stalled(member)) => {
                 let evidence = self.ordering.evidence(token.aru.next(), member, env.me);
                 log_any(outputs, LogLevel::Warning, evidence.diagnosis(self.outbox.full_frame(), env.data_path));
@@ -532,7 +532,7 @@ impl<M> Ring<M> {
         self.env.now = now;
         if self.hold.on_message(|| self.outbox.regular.has_room(), now) {
             self.send_with_held_token(false, outputs);
-        } else if self.hold.needs_cancel(self.policy.backlog() > 0, self.sender.is_late(), &self.env)
+        } else if self.hold.needs_cancel(self.policy.backlog() > 0, self.sender.has_retransmitted(), &self.env)
             && self.has_peers()
         {
             self.hold.send_cancel(self.membership.view().ring, &self.env, outputs);
@@ -598,7 +598,7 @@ impl<M> Ring<M> {
     }
 
     /// Sends a message of service synchronization.
-    pub fn mcast_change(&mut self, parts: &[&[u8]], now: Instant, outputs: &mut Outputs) {
+    pub fn mcast_sync(&mut self, parts: &[&[u8]], now: Instant, outputs: &mut Outputs) {
         self.outbox.sync.push(parts, false);
         self.request_token(now, outputs);
     }
@@ -686,7 +686,7 @@ impl<M> Ring<M> {
     }
 
     /// Whether services are synchronizing after a membership change.
-    pub fn is_changing(&self) -> bool {
+    pub fn is_synchronizing(&self) -> bool {
         self.outbox.syncing
     }
 
@@ -743,7 +743,7 @@ impl<M> Ring<M> {
     /// A value that changes with every visit that sends new frames: the number of frames that this node has originated.
     /// It also changes whenever messages are sent with a resting token.
     #[inline]
-    pub fn last_visit(&self) -> Seq {
+    pub fn originated_count(&self) -> Seq {
         Seq(self.ordering.originated())
     }
 

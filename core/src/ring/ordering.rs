@@ -204,7 +204,7 @@ impl<M> Ordering<M> {
     /// at the second visit, because at the first the token may merely have overtaken it. `took` is the duration of the
     /// rotation, or `None` for a ring's first token.
     pub fn count_missing(&mut self, last: Seq, took: Option<Span>, env: &Env) -> Loss {
-        self.request_after = request_after(took.filter(|_| env.is_pure()), env.config.miss_count_const);
+        self.request_after = request_after(took.filter(|_| env.is_all_evensong()), env.config.miss_count_const);
         let (mut loss, mut burst, mut missing) = (Loss::default(), 0, Vec::new());
         let mut old = self.missing.iter().peekable();
         self.live().each_missing(last, MISSING_MAX, |seq| {
@@ -362,7 +362,7 @@ impl<M> Ordering<M> {
     }
 
     pub fn awaits_safe(&self) -> bool {
-        self.window.awaits_others()
+        self.window.has_undelivered_safe()
     }
 
     /// Another member has retransmitted a frame of this node.
@@ -371,7 +371,7 @@ impl<M> Ordering<M> {
     }
 
     /// Whether the first frame that a member misses is this node's, and no other member seems to have it.
-    pub fn is_only_holder(&self, me: NodeId) -> bool {
+    pub fn is_only_source(&self, me: NodeId) -> bool {
         let missing = self.last_aru.next();
         let entry = self.live().entries().take_while(|entry| entry.first.is_up_to(missing)).last();
         self.repaired != Some(missing)

@@ -10,7 +10,9 @@ use std::collections::VecDeque;
 use evensong_proto::cursor::Order;
 
 use crate::config::MAX_MESSAGES;
-use crate::pack::{chain_payload, next_step, Batch, Packed, Packer, PACK_HEADER, PAYLOAD_MAX, PAYLOAD_MIN, PIECE_COST};
+use crate::pack::{
+    chain_payload, next_fragment_number, Batch, Packed, Packer, PACK_HEADER, PAYLOAD_MAX, PAYLOAD_MIN, PIECE_COST,
+};
 use crate::run::Run;
 use crate::wire::frame::MCAST_HEADER;
 
@@ -93,7 +95,7 @@ impl Queue {
             } else if message > whole {
                 break;
             }
-            if Self::chain_step(payload).is_none_or(|(fragmented, _)| fragmented == 0) {
+            if Self::fragment_info(payload).is_none_or(|(fragmented, _)| fragmented == 0) {
                 if !fits {
                     return if before == 0 { count } else { before };
                 }
@@ -159,7 +161,7 @@ impl Queue {
         let room = self.packer.limit() - PACK_HEADER - PIECE_COST;
         let mut pieces = rest.chunks(room).peekable();
         while let Some(piece) = pieces.next() {
-            let next = if pieces.peek().is_some() { next_step(step) } else { 0 };
+            let next = if pieces.peek().is_some() { next_fragment_number(step) } else { 0 };
             let batch = Batch::single(chain_payload(MCAST_HEADER, next, step, piece));
             self.add(Waiting { batch, safe });
             step = next;
@@ -228,7 +230,7 @@ impl Queue {
 
     /// Records that the payloads from `pop` were sent as these frames, so that `restart` can resend a partial message.
     pub fn sent(&mut self, frames: &Run, safe: bool) {
-        let step = |at: usize| Self::chain_step(frames.frame(at));
+        let step = |at: usize| Self::fragment_info(frames.frame(at));
         let last = frames.len() - 1;
         if step(last).is_none_or(|(fragmented, _)| fragmented == 0) {
             return self.begun.clear();
@@ -244,7 +246,7 @@ impl Queue {
     }
 
     /// A frame's `fragmented` field (0 if its last message ends in it), and whether its last piece starts a message.
-    fn chain_step(frame: &[u8]) -> Option<(u8, bool)> {
+    fn fragment_info(frame: &[u8]) -> Option<(u8, bool)> {
         let packed = Packed::decode(frame.get(MCAST_HEADER..)?, Order::NATIVE).ok()?;
         Some((packed.fragmented, packed.continuation == 0 || packed.count() > 1))
     }
@@ -253,7 +255,7 @@ impl Queue {
     pub fn restart(&mut self) {
         let begun = std::mem::take(&mut self.begun);
         let last = begun.iter().flat_map(Run::frames).last();
-        let Some((last_step, _)) = last.and_then(Self::chain_step) else { return };
+        let Some((last_step, _)) = last.and_then(Self::fragment_info) else { return };
         let mut message = Vec::new();
         for frame in begun.iter().flat_map(Run::frames) {
             let payload = &frame[MCAST_HEADER..];

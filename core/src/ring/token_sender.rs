@@ -171,7 +171,7 @@ impl TokenSender {
 
     /// Whether the last token has been retransmitted. Retransmissions before a call of `hasten` do not count.
     #[inline]
-    pub fn is_late(&self) -> bool {
+    pub fn has_retransmitted(&self) -> bool {
         self.retries > 0
     }
 

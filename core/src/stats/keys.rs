@@ -21,7 +21,7 @@ pub const TOKEN_ROTATION: &str = "stats.token.rotation_ns";
 const FAILED_GATHERS_MAX: u32 = 3;
 
 /// Whether a key or prefix covers only statistics of the ring.
-pub fn is_ring_key(key: &str) -> bool {
+pub fn is_ring_stats_key(key: &str) -> bool {
     ["stats.srp.", "stats.pg.", "stats.token.", "stats.window."].iter().any(|prefix| key.starts_with(prefix))
 }
 
@@ -35,11 +35,11 @@ pub fn cleared_by(key: &str) -> Option<Cleared> {
 
 /// Maps [`Stats`] to keys. Counters are reported relative to their values when the statistics were last cleared.
 #[derive(Debug, Default)]
-pub struct RingKeys {
+pub struct RingStatsKeys {
     base: Stats,
 }
 
-impl RingKeys {
+impl RingStatsKeys {
     /// Makes the keys count from this snapshot.
     pub fn clear(&mut self, stats: Stats) {
         self.base = stats;
@@ -47,7 +47,9 @@ impl RingKeys {
 
     /// The value of one key.
     pub fn value(&self, key: &str, stats: &Stats) -> Option<Value> {
-        is_ring_key(key).then(|| self.all(stats).into_iter().find(|(other, _)| other == key))?.map(|(_, value)| value)
+        is_ring_stats_key(key)
+            .then(|| self.all(stats).into_iter().find(|(other, _)| other == key))?
+            .map(|(_, value)| value)
     }
 
     /// All keys with their values.

@@ -7,12 +7,12 @@ pub mod knet;
 mod links;
 pub mod membership;
 
-pub use self::keys::{cleared_by, is_ring_key, RingKeys, CLEAR, PREFIX, SCHEDMISS, TOKEN_ROTATION};
+pub use self::keys::{cleared_by, is_ring_stats_key, RingStatsKeys, CLEAR, PREFIX, SCHEDMISS, TOKEN_ROTATION};
 pub use self::links::{refresh as refresh_knet, show as show_links, show_state as show_link_state};
 use crate::time::Span;
 
 /// A snapshot of the ring's statistics. Clearing statistics through cmap restarts the averages but never resets these
-/// counters; `RingKeys` instead subtracts the values that they had at the last clear.
+/// counters; `RingStatsKeys` instead subtracts the values that they had at the last clear.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
     /// Protocol events.

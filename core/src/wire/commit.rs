@@ -132,7 +132,7 @@ impl CommitToken {
     }
 
     /// The size of a token in corosync's encoding for this many members, with its [`LeaseOffer`].
-    pub fn leased_size(members: usize) -> usize {
+    pub fn size_with_lease_offer(members: usize) -> usize {
         COMMIT + (4 + COMMIT_ENTRY) * members + LeaseOffer::size(members)
     }
 

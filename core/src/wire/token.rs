@@ -57,7 +57,7 @@ pub struct Limit {
 }
 
 /// Reads the extensions, as the token's fields `limit`, `light`, `relay` and `withholder`.
-fn read_feedback(reader: &mut Reader<'_>) -> Option<(Option<Limit>, NodeId, bool, NodeId)> {
+fn read_extensions(reader: &mut Reader<'_>) -> Option<(Option<Limit>, NodeId, bool, NodeId)> {
     let mut field = || reader.u32("feedback").ok();
     field().filter(|tag| *tag == FEEDBACK_TAG)?;
     let (limit, light) = (Limit { node: NodeId(field()?), bytes: field()? }, NodeId(field()?));
@@ -172,7 +172,7 @@ impl Token {
         for _ in 0..count {
             rtr.push((read_ring(&mut reader)?, Seq(reader.u32("rtr_list.seq")?)));
         }
-        let (limit, light, relay, withholder) = read_feedback(&mut reader).unwrap_or_default();
+        let (limit, light, relay, withholder) = read_extensions(&mut reader).unwrap_or_default();
         if withholder == NodeId(0) && FrameHeader::decode(bytes).is_ok_and(|header| header.encapsulated == 1) {
             return Err(reader.error("withholder", Fault::Short));
         }

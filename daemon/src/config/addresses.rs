@@ -68,7 +68,7 @@ pub fn check(root: &Section, nodes: &[Node], local: usize, host: &Host, problems
         if version.is_some_and(|version| version.choose(&[address]).is_none()) {
             endpoint.flaw(problems, "is not in the address family that totem.ip_version selects");
         }
-        check_reachable(endpoint, address, &endpoints, problems);
+        check_usable_by_peers(endpoint, address, &endpoints, problems);
     }
 }
 
@@ -136,7 +136,7 @@ fn check_unique(endpoints: &[Endpoint<'_>], problems: &mut Problems) {
 
 /// Reports an address that peers cannot use: one that is not unicast, is in another family than the link's first
 /// address, or is loopback while the link has other addresses that are not. No packet is sent.
-fn check_reachable(endpoint: &Endpoint<'_>, address: IpAddr, all: &[Endpoint<'_>], problems: &mut Problems) {
+fn check_usable_by_peers(endpoint: &Endpoint<'_>, address: IpAddr, all: &[Endpoint<'_>], problems: &mut Problems) {
     let on_link =
         || all.iter().filter(|other| other.link == endpoint.link).filter_map(|other| Some((other, other.address?)));
     if address.is_unspecified() || address.is_multicast() || address == Ipv4Addr::BROADCAST {

@@ -10,7 +10,7 @@ use super::check::{check, check_value};
 use super::keys::{kind, FACILITIES};
 use super::parse::{Entry, Section, Tree};
 use super::problem::{Place, Problem, Problems, Severity};
-use super::settings::from_start;
+use super::settings::resolve_in_start_dir;
 use crate::log::{Debug, Level, LogConfig, Subsystem, Target, Timestamp};
 
 /// Builds the settings. Invalid values in `logging_daemon` sections for corosync are reported here; the `check` module
@@ -134,7 +134,7 @@ fn set(target: &mut Target, section: &str, entry: &Entry, problems: &mut Problem
             old_name("to_logfile", problems);
             target.to_logfile = on.unwrap_or(target.to_logfile);
         }
-        "logfile" if !word.is_empty() => target.logfile = Some(from_start(word)),
+        "logfile" if !word.is_empty() => target.logfile = Some(resolve_in_start_dir(word)),
         "logfile_priority" => target.logfile_priority = Level::from_word(word).unwrap_or(target.logfile_priority),
         "syslog_priority" => target.syslog_priority = Level::from_word(word).unwrap_or(target.syslog_priority),
         "syslog_level" => {
@@ -186,7 +186,7 @@ pub fn check_files(root: &Section, config: &LogConfig, problems: &mut Problems) 
     let mut unchecked: BTreeSet<&PathBuf> = targets.filter_map(|target| target.logfile.as_ref()).collect();
     let entries = sections.into_iter().flat_map(|section| section.entries.iter().map(move |entry| (section, entry)));
     for (section, entry) in entries.filter(|(_, entry)| entry.key == "logfile" && !entry.value.is_empty()) {
-        let path = from_start(&entry.value);
+        let path = resolve_in_start_dir(&entry.value);
         if !unchecked.remove(&path) {
             continue;
         }

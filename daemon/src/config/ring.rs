@@ -46,7 +46,7 @@ pub fn check(root: &Section, nodes: usize, problems: &mut Problems) {
     {
         problems.warning(&entry.at, "evensong.failure_timeout_ms", "ignored: fast_membership is no");
     }
-    device_wait(root, nodes, problems);
+    check_raised_failure_timeout(root, nodes, problems);
     zeros(root, &TotemConfig::derive(&options, nodes), problems);
     let faults = faults(&options, nodes);
     if faults.is_empty() {
@@ -114,7 +114,7 @@ fn relations(root: &Section, options: &TotemOptions, nodes: usize, problems: &mu
 }
 
 /// Warns if the ring will use a longer failure timeout than the setting, because of the quorum device.
-fn device_wait(root: &Section, nodes: usize, problems: &mut Problems) {
+fn check_raised_failure_timeout(root: &Section, nodes: usize, problems: &mut Problems) {
     let sync_timeout = super::quorum::device(root).and_then(|device| device.sync_timeout_ms).filter(|ms| *ms > 0);
     let failure = TotemConfig::derive(&options(root), nodes).failure;
     let (Some(entry), Some(ms), Some(failure)) = (root.last("evensong", "failure_timeout_ms"), sync_timeout, failure)

@@ -121,7 +121,7 @@ impl Default for EvensongSection {
 }
 
 /// Resolves a relative path against the directory in which the daemon was started, even after it has changed directory.
-pub(super) fn from_start(path: impl AsRef<Path>) -> PathBuf {
+pub(super) fn resolve_in_start_dir(path: impl AsRef<Path>) -> PathBuf {
     static START: OnceLock<PathBuf> = OnceLock::new();
     START.get_or_init(|| std::env::current_dir().unwrap_or_default()).join(path)
 }
@@ -139,7 +139,7 @@ pub fn system(root: &Section) -> SystemConfig {
             Some("no") => RootCgroup::No,
             _ => RootCgroup::Auto,
         },
-        state_dir: from_start(text("state_dir").map_or(defaults.state_dir, PathBuf::from)),
+        state_dir: resolve_in_start_dir(text("state_dir").map_or(defaults.state_dir, PathBuf::from)),
         previous_state_dir: defaults.previous_state_dir.filter(|_| text("state_dir").is_none()),
     }
 }
@@ -197,7 +197,7 @@ pub fn limits(root: &Section, problems: &mut Problems) -> Limits {
     // Round up to whole pages, because the buffers of a connection are adjacent in one mapping.
     let ring = size("ipc_ring_size").and_then(|size| u32::try_from(size.next_multiple_of(4096)).ok());
     let limits = Limits {
-        ring_size: ring.unwrap_or(defaults.ring_size),
+        ring_buffer_size: ring.unwrap_or(defaults.ring_buffer_size),
         clients_max: int("ipc_clients_max").map_or(defaults.clients_max, |n| n as usize),
         memory_max: size("ipc_memory_max").unwrap_or(defaults.memory_max),
         backlog_max: defaults.backlog_max,
@@ -228,7 +228,7 @@ pub fn readers(root: &Section, limits: &Limits, problems: &mut Problems) -> Read
     ReaderLimits {
         soft,
         hard,
-        slack: 2 * u64::from(limits.ring_size),
+        slack: 2 * u64::from(limits.ring_buffer_size),
         timeout: time("reader_timeout_ms").unwrap_or(defaults.timeout),
         replica_timeout: time("replica_timeout_ms").unwrap_or(defaults.replica_timeout),
     }

@@ -304,7 +304,7 @@ fn the_evensong_section_is_read_and_checked() {
         load_here("evensong {\n    single_node: yes\n    nodeid: 7\n    ipc_ring_size: 8M\n    safe_delivery: no\n}\n");
     let config = alone.for_start().expect("one node");
     assert_eq!(config.node.node, NodeId(7));
-    assert_eq!(config.limits.ring_size, 8 << 20);
+    assert_eq!(config.limits.ring_buffer_size, 8 << 20);
     assert!(!config.node.honour_safe);
     let limits = with("logging {", "evensong {\n    ipc_ring_size: 3\n}\nlogging {");
     rejected(&limits, &["14: error: evensong.ipc_ring_size", "between"]);

@@ -10,7 +10,7 @@ use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 
 use crate::ipc::Now;
-use crate::sys::clock::boot_time;
+use crate::sys::clock::time_since_boot;
 
 /// `CLOCK_BOOTTIME` since the loop's start.
 ///
@@ -29,17 +29,17 @@ impl Clock {
         let resume = TimerFd::new(ClockId::CLOCK_REALTIME, TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK)?;
         let how = TimerSetTimeFlags::TFD_TIMER_ABSTIME | TimerSetTimeFlags::TFD_TIMER_CANCEL_ON_SET;
         resume.set(Expiration::OneShot(TimeSpec::new(libc::time_t::MAX, 0)), how)?;
-        Ok(Clock { epoch: boot_time(), resume })
+        Ok(Clock { epoch: time_since_boot(), resume })
     }
 
     #[inline]
     pub fn now(&self) -> Now {
-        Now { system: Instant::now(), core: CoreInstant((boot_time() - self.epoch).as_nanos() as u64) }
+        Now { system: Instant::now(), core: CoreInstant((time_since_boot() - self.epoch).as_nanos() as u64) }
     }
 
     /// The value of `CLOCK_BOOTTIME` at `now`.
     #[inline]
-    pub fn boot_time(&self, now: Now) -> Duration {
+    pub fn time_since_boot(&self, now: Now) -> Duration {
         self.epoch + Duration::from_nanos(now.core.0)
     }
 

@@ -35,18 +35,18 @@ impl<S: Environment> EventLoop<S> {
             client.gone = true;
         }
         self.ipc.poll_reader(id);
-        let bytes = self.ipc.limits().ring_size;
+        let bytes = self.ipc.limits().ring_buffer_size;
         self.leaving.push(Leaving { client: id, bytes, until: Instant::now() + LEAVING_MAX });
-        self.serve_leaver(id);
+        self.serve_disconnected_client(id);
     }
 
     /// Serves one batch of each client that has hung up, as for any other client. Returns whether a request was taken.
-    pub(super) fn serve_leaving(&mut self) -> bool {
+    pub(super) fn serve_disconnected_clients(&mut self) -> bool {
         let clients: Vec<ClientId> = self.leaving.iter().map(|leaving| leaving.client).collect();
-        clients.into_iter().fold(false, |worked, id| self.serve_leaver(id) | worked)
+        clients.into_iter().fold(false, |worked, id| self.serve_disconnected_client(id) | worked)
     }
 
-    fn serve_leaver(&mut self, id: ClientId) -> bool {
+    fn serve_disconnected_client(&mut self, id: ClientId) -> bool {
         let now = self.now();
         let Some(leaving) = self.leaving.iter_mut().find(|leaving| leaving.client == id) else { return false };
         let mut router = self.outputs.router(&mut self.network);

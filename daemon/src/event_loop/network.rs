@@ -9,7 +9,7 @@ use evensong_core::run::Run;
 
 use super::{send_outbox, Environment, EventLoop};
 use crate::effects::Effects;
-use crate::health::Sign;
+use crate::health::LivenessSign;
 use crate::ipc::{Now, Submitted};
 use crate::log::flight::{Direction, Traffic};
 use crate::net::{Event, OffloadGuard, Outbox, Transport};
@@ -107,7 +107,7 @@ impl<S: Environment> EventLoop<S> {
                 if let Some(network) = &mut self.network {
                     run.frames().for_each(|frame| network.arrived.note(Direction::In, frame));
                 }
-                if let Some((node, sign)) = Sign::of(run.frame(0)) {
+                if let Some((node, sign)) = LivenessSign::of(run.frame(0)) {
                     self.outputs.health.on_sign(node, sign, now.system);
                 }
                 if ends_with_token(&run) {

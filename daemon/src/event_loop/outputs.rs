@@ -102,7 +102,7 @@ impl Outputs {
                 Output::Follow(follower) => effects.followers.push(follower),
                 Output::ReadStat { key } => effects.stats_keys.push(key),
                 Output::ClearStats(cleared) => {
-                    effects.forget_delays |= cleared.schedmiss;
+                    effects.clear_schedmiss |= cleared.schedmiss;
                     if cleared.schedmiss {
                         self.iterations.clear();
                         self.health.forget_pause();

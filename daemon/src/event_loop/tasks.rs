@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use evensong_core::input::{Input, Reload};
-use evensong_core::output::{Follower, LogLevel, Salt};
+use evensong_core::output::{LogLevel, RuntimeSetting, Salt};
 use nix::sys::epoll::{EpollEvent, EpollFlags};
 
 use super::network::Network;
@@ -50,20 +50,20 @@ impl<S: Environment> EventLoop<S> {
         }
         for follower in self.outputs.effects.followers.drain(..) {
             match follower {
-                Follower::Log => self.env.follow_log(self.node.map()),
-                Follower::Network => {
+                RuntimeSetting::Log => self.env.apply_log_settings(self.node.map()),
+                RuntimeSetting::Network => {
                     if let Some(network) = &mut self.network {
                         network.net.apply_map(self.node.map());
                     }
                 }
-                Follower::Watchdog => {
+                RuntimeSetting::Watchdog => {
                     if let Some(watchdog) = &self.watchdog {
                         watchdog.follow(self.node.map());
                     }
                 }
             }
         }
-        if std::mem::take(&mut self.outputs.effects.forget_delays) {
+        if std::mem::take(&mut self.outputs.effects.clear_schedmiss) {
             self.delays.clear();
         }
         self.outputs.router(&mut self.network).apply_clear();
@@ -98,7 +98,7 @@ impl<S: Environment> EventLoop<S> {
         match self.reading {
             ReloadState::None => {
                 self.set_reading(ReloadState::Once);
-                self.outputs.health.on_reading();
+                self.outputs.health.on_reload_started();
                 self.tasks.begin(Task::Read(self.env.source(), config::active_keys(self.node.map())));
             }
             ReloadState::Once | ReloadState::Again => self.reading = ReloadState::Again,

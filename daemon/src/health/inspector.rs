@@ -17,7 +17,7 @@ use super::setup::Setup;
 use super::summary::{Finding, Kind};
 use crate::config::{self, Concern, Host, Problem, Source};
 use crate::log::{self, Subsystem};
-use crate::net::path_mtu::largest_packet;
+use crate::net::path_mtu::path_mtu_to;
 use crate::net::TransportKind;
 
 /// How often a node with peers checks for changed files. A node without peers checks only on request.
@@ -250,7 +250,7 @@ fn path_mtu(Baseline { setup, addresses }: &Baseline) -> Vec<Finding> {
     let is_measured = |node: u32| node != setup.node && setup.layout.transport != TransportKind::Knet;
     for ((node, _), address) in addresses.iter().filter(|((node, _), _)| is_measured(*node)) {
         let extra = if address.is_ipv6() { IPV6_EXTRA } else { 0 };
-        if let Some(mtu) = largest_packet(*address).filter(|mtu| *mtu < setup.frame_size + extra) {
+        if let Some(mtu) = path_mtu_to(*address).filter(|mtu| *mtu < setup.frame_size + extra) {
             let detail = format!("{mtu} bytes, below the packet size of {}", setup.frame_size + extra);
             let finding =
                 Finding { peers: vec![*node], figure: (mtu - extra).into(), ..Finding::new(Kind::PathMtu, detail) };

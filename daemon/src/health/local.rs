@@ -74,8 +74,9 @@ impl ClientWatch {
             let reader = readers.iter().max_by_key(|reader| reader.queued)?;
             Some(Finding { figure: reader.queued as u64, ..Finding::new(Kind::ClientBehind, title(reader.pid)) })
         };
-        let limit =
-            server.exhausted_limit(server.limits().ring_size.into()).map(|key| Finding::new(Kind::ClientLimit, key));
+        let limit = server
+            .exhausted_limit(server.limits().ring_buffer_size.into())
+            .map(|key| Finding::new(Kind::ClientLimit, key));
         blocked.or_else(behind).into_iter().chain(limit).collect()
     }
 }

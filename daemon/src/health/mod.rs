@@ -44,7 +44,7 @@ use self::inspector::Inspector;
 pub use self::inspector::IPV6_EXTRA;
 use self::local::{ClientWatch, LossWatch};
 use self::overload::OverloadWatch;
-pub use self::peer::Sign;
+pub use self::peer::LivenessSign;
 use self::peer::Viewpoint;
 use self::peers::Peers;
 use self::reloads::Reloads;
@@ -238,7 +238,7 @@ impl Health {
     }
 
     /// Records what a membership frame shows about the state of its sender `node`.
-    pub fn on_sign(&mut self, node: NodeId, sign: Sign, now: Instant) {
+    pub fn on_sign(&mut self, node: NodeId, sign: LivenessSign, now: Instant) {
         self.peers.on_sign(node, sign, now);
     }
 
@@ -261,7 +261,7 @@ impl Health {
     }
 
     /// Called when the daemon begins to read its configuration for a reload.
-    pub fn on_reading(&mut self) {
+    pub fn on_reload_started(&mut self) {
         self.reloads.begin();
     }
 
@@ -334,7 +334,7 @@ impl Health {
     /// joins, announces its version and then exits.
     fn recognize_outdated(&mut self, node: &Node, now: Instant) {
         let own = node.config().config_version;
-        for (id, peer) in self.peers.records.iter_mut().filter(|(_, peer)| peer.has_bounced()) {
+        for (id, peer) in self.peers.records.iter_mut().filter(|(_, peer)| peer.left_soon_after_joining()) {
             let version = config_version(node, *id);
             if (1..own).contains(&version) {
                 peer.on_departure(Departure::Outdated, format!("its config_version is {version}, not {own}"), now);

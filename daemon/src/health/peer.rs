@@ -22,7 +22,7 @@ const REFUSAL: Duration = Duration::from_secs(10);
 
 /// The state of a node, as shown by a membership frame from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sign {
+pub enum LivenessSign {
     /// Its daemon has sent the frame.
     Running,
     /// Its sentinel reports that the event loop does not run.
@@ -31,17 +31,17 @@ pub enum Sign {
     Ended,
 }
 
-impl Sign {
+impl LivenessSign {
     /// Returns the sender of a frame, and what the frame shows about the sender's state. Returns `None` if the header
     /// is invalid, and for data frames and tokens, which only members send.
     #[inline]
-    pub fn of(frame: &[u8]) -> Option<(NodeId, Sign)> {
+    pub fn of(frame: &[u8]) -> Option<(NodeId, LivenessSign)> {
         let header =
             FrameHeader::decode(frame).ok().filter(|it| !matches!(it.kind, FrameType::Mcast | FrameType::Token))?;
         let sign = match sentinel_report(frame) {
-            None => Sign::Running,
-            Some(Body::Stalled) => Sign::Frozen,
-            Some(_) => Sign::Ended,
+            None => LivenessSign::Running,
+            Some(Body::Stalled) => LivenessSign::Frozen,
+            Some(_) => LivenessSign::Ended,
         };
         Some((header.node, sign))
     }
@@ -92,7 +92,7 @@ pub struct Viewpoint<'a> {
 #[derive(Debug, Default)]
 pub struct Peer {
     pub links: BTreeMap<u8, LinkRecord>,
-    pub sign: Option<(Sign, Instant)>,
+    pub sign: Option<(LivenessSign, Instant)>,
     pub daemon: Option<Daemon>,
     pub summary: Option<Summary>,
     /// When it last joined, and the sequence number of that ring.
@@ -127,7 +127,7 @@ impl Peer {
 
     /// Returns true if the peer left within `REFUSAL` of joining, unless it is known to have been killed or to be
     /// outdated.
-    pub fn has_bounced(&self) -> bool {
+    pub fn left_soon_after_joining(&self) -> bool {
         let is_early = |(left, (joined, _)): (&Left, (Instant, u64))| {
             left.reason < Departure::Killed && left.at - joined < REFUSAL
         };
@@ -149,7 +149,7 @@ impl Peer {
         };
         let sign = self.sign.filter(|(_, at)| is_recent(at)).map(|(sign, _)| sign);
         let has_pinged = self.links.values().filter_map(|link| link.received).any(|at| is_recent(&at));
-        let runs = sign == Some(Sign::Running) || (sign.is_none() && view.watched && has_pinged);
+        let runs = sign == Some(LivenessSign::Running) || (sign.is_none() && view.watched && has_pinged);
         for (number, link) in self.links.iter().filter(|_| view.watched || !is_member) {
             let Some(own) = view.links.get(number) else { continue };
             // A node outside the ring may have stopped, and its links are then down without being faulty. For such a
@@ -170,7 +170,7 @@ impl Peer {
         }
         if runs && (!view.watched || self.links.values().any(LinkRecord::is_up)) {
             add(Finding::new(Kind::Heard, ""));
-        } else if sign == Some(Sign::Frozen) {
+        } else if sign == Some(LivenessSign::Frozen) {
             add(Finding::new(Kind::Frozen, ""));
         }
         if let Some(left) = &self.left {

@@ -10,7 +10,7 @@ use evensong_proto::ids::{NodeId, RingId, NODES_MAX};
 
 use super::diagnosis::Layout;
 use super::link::{describe, Change};
-use super::peer::{Daemon, Peer, Sign, Viewpoint};
+use super::peer::{Daemon, LivenessSign, Peer, Viewpoint};
 use super::summary::{Finding, Kind, Summary};
 use crate::history::{event, Record};
 use crate::net::{Symptom, Symptoms};
@@ -53,7 +53,7 @@ impl Peers {
         self.records.retain(|node, _| layout.nodes.contains_key(node) || members.contains(node));
     }
 
-    pub fn on_sign(&mut self, node: NodeId, sign: Sign, now: Instant) {
+    pub fn on_sign(&mut self, node: NodeId, sign: LivenessSign, now: Instant) {
         if let Some(peer) = self.records.get_mut(&node.0) {
             peer.sign = Some((sign, now));
         }

@@ -52,7 +52,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Size of each of the two ring buffers of a connection, in bytes.
-    pub ring_size: u32,
+    pub ring_buffer_size: u32,
     /// Most connections at a time.
     pub clients_max: usize,
     /// Most bytes of shared memory and backlogs (events queued in the daemon) over all connections.
@@ -66,14 +66,14 @@ pub struct Limits {
 impl Limits {
     /// Shared memory of one connection, in bytes.
     pub fn connection_size(&self) -> u64 {
-        u64::from(evensong_proto::Welcome::accept(self.ring_size).size)
+        u64::from(evensong_proto::Welcome::accept(self.ring_buffer_size).size)
     }
 }
 
 impl Default for Limits {
     fn default() -> Limits {
         Limits {
-            ring_size: evensong_proto::DEFAULT_RING,
+            ring_buffer_size: evensong_proto::DEFAULT_RING,
             clients_max: 1024,
             memory_max: 32 << 30,
             backlog_max: u64::MAX,

@@ -156,7 +156,7 @@ impl Requests {
         let Admission { executed, decision } = node.submit(id, Submission::Burst(burst, &mut source), now);
         let (lens, recipients) = (&self.lens[..executed], source.recipients);
         let bytes = if executed == self.lens.len() { incoming.size } else { lens.iter().copied().map(stride).sum() };
-        let body = stable(records.split_to(bytes), recipients, &mut self.message);
+        let body = copy_if_shared(records.split_to(bytes), recipients, &mut self.message);
         router.route(node, server, Submitted { body, lens });
         let wait = if let Decision::Wait(wait) | Decision::Refuse(wait) = decision { Some(wait) } else { None };
         Served { requests: executed as u32, bytes, wait }
@@ -174,7 +174,7 @@ impl Requests {
         now: CoreInstant,
     ) -> Result<Option<Wait>, Fault> {
         let Incoming { request, buffer, at, .. } = incoming;
-        if let Some(prefix) = node.reads_statistics(id, request) {
+        if let Some(prefix) = node.statistics_read_by(id, request) {
             let update = router.refresh_stats(prefix, node, server, now);
             node.handle(update, now);
         }
@@ -192,7 +192,8 @@ impl Requests {
         match node.submit(id, Submission::Request(request, &mut source), now).decision {
             Decision::Accept => {
                 // A fragment needs no private copy here, because the server stores one copy for all recipients.
-                let body = if part.is_none() { stable(body, source.recipients, &mut self.message) } else { body };
+                let body =
+                    if part.is_none() { copy_if_shared(body, source.recipients, &mut self.message) } else { body };
                 router.route(node, server, Submitted { body, lens: &[] });
             }
             Decision::Wait(wait) => return Ok(Some(wait)),
@@ -310,7 +311,7 @@ fn in_call(id: ClientId, server: &mut Server) -> bool {
 
 /// Returns the payload, copied to `copy` if several other clients would read it straight from the sender's memory.
 #[inline]
-fn stable<'a>(body: Body<'a>, recipients: Recipients, copy: &'a mut Vec<u8>) -> Body<'a> {
+fn copy_if_shared<'a>(body: Body<'a>, recipients: Recipients, copy: &'a mut Vec<u8>) -> Body<'a> {
     if !recipients.in_place || recipients.others <= 1 {
         return body;
     }

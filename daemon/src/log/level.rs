@@ -212,7 +212,7 @@ impl Default for Target {
 
 impl Target {
     /// The level that `debug` puts in place of the configured priorities, if it is on.
-    fn floor(&self) -> Option<Level> {
+    fn debug_override(&self) -> Option<Level> {
         match self.debug {
             Debug::Off => None,
             Debug::On => Some(Level::Debug),
@@ -222,17 +222,17 @@ impl Target {
 
     /// Least important level that the system log gets, if it gets any.
     pub fn syslog_level(&self) -> Option<Level> {
-        self.to_syslog.then(|| self.floor().unwrap_or(self.syslog_priority))
+        self.to_syslog.then(|| self.debug_override().unwrap_or(self.syslog_priority))
     }
 
     /// Least important level that standard error gets, if it gets any.
     pub fn stderr_level(&self) -> Option<Level> {
-        self.to_stderr.then(|| self.floor().unwrap_or(self.logfile_priority))
+        self.to_stderr.then(|| self.debug_override().unwrap_or(self.logfile_priority))
     }
 
     /// Least important level that the file gets, if there is one.
     pub fn file_level(&self) -> Option<Level> {
-        (self.to_logfile && self.logfile.is_some()).then(|| self.floor().unwrap_or(self.logfile_priority))
+        (self.to_logfile && self.logfile.is_some()).then(|| self.debug_override().unwrap_or(self.logfile_priority))
     }
 
     /// Least important level that goes anywhere.

@@ -8,7 +8,7 @@ use crate::sys::socket::option;
 const PORT: u16 = 5405;
 
 /// The path MTU to `address`, including IP and UDP headers, as far as the kernel knows it.
-pub fn largest_packet(address: IpAddr) -> Option<u32> {
+pub fn path_mtu_to(address: IpAddr) -> Option<u32> {
     let any = if address.is_ipv4() { IpAddr::V4(Ipv4Addr::UNSPECIFIED) } else { IpAddr::V6(Ipv6Addr::UNSPECIFIED) };
     route_mtu((any, 0).into(), (address, PORT).into())
 }

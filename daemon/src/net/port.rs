@@ -43,7 +43,7 @@ pub fn capped_buffers(granted: SocketBuffers, requested: usize) -> Option<String
 }
 
 /// Sets the DSCP and the priority of a socket's packets.
-pub fn mark(socket: &Socket, dscp: u8) -> io::Result<()> {
+pub fn set_dscp_and_priority(socket: &Socket, dscp: u8) -> io::Result<()> {
     match socket.domain()? {
         Domain::IPV4 => socket.set_tos_v4(u32::from(dscp) << 2)?,
         _ => socket.set_tclass_v6(u32::from(dscp) << 2)?,
@@ -120,7 +120,7 @@ impl Port {
 
     /// Sets the DSCP of outgoing packets.
     pub fn set_dscp(&self, dscp: u8) -> io::Result<()> {
-        mark(&self.socket, dscp)
+        set_dscp_and_priority(&self.socket, dscp)
     }
 
     /// Forgets which segment sizes the kernel refused. If GSO is off altogether, as after `EIO`, it stays off.

@@ -23,7 +23,7 @@ pub struct Reports {
     protocols_logged: BTreeSet<(NodeId, &'static str)>,
     rejected: BTreeSet<(IpAddr, Option<NodeId>)>,
     /// When a rejection that did not fit into `rejected` was last logged, whatever its cause.
-    unlisted_logged: Option<Instant>,
+    overflow_logged: Option<Instant>,
     /// Evidence for the health diagnosis, until it is collected.
     pub symptoms: Symptoms,
 }
@@ -135,9 +135,9 @@ impl Reports {
         if self.rejected.len() < REJECTED_MAX || self.rejected.contains(&(from, node)) {
             return self.rejected.insert((from, node));
         }
-        let due = self.unlisted_logged.is_none_or(|at| now.duration_since(at) >= UNLISTED_INTERVAL);
+        let due = self.overflow_logged.is_none_or(|at| now.duration_since(at) >= UNLISTED_INTERVAL);
         if due {
-            self.unlisted_logged = Some(now);
+            self.overflow_logged = Some(now);
         }
         due
     }

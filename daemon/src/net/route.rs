@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use socket2::Socket;
 
-use super::port::{mark, Port, SOCKET_BUFFER};
+use super::port::{set_dscp_and_priority, Port, SOCKET_BUFFER};
 
 /// The addresses of some peers on one link.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +28,7 @@ impl Route {
         socket.set_nonblocking(true)?;
         socket.set_recv_buffer_size(1)?;
         socket.set_send_buffer_size(SOCKET_BUFFER)?;
-        mark(&socket, self.dscp)?;
+        set_dscp_and_priority(&socket, self.dscp)?;
         Ok(socket)
     }
 }

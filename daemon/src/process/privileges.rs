@@ -24,7 +24,7 @@ const PENDING_DESCRIPTORS: u64 = 512;
 /// that the log thread keeps the normal scheduling class.
 pub fn prepare(config: &SystemConfig, clients_max: usize) {
     descriptors(clients_max as u64 * CLIENT_DESCRIPTORS + PENDING_DESCRIPTORS + OWN_DESCRIPTORS);
-    file_sizes();
+    raise_file_size_limit();
     if config.lock_memory {
         lock_memory();
     }
@@ -60,7 +60,7 @@ fn descriptors(wanted: u64) {
 
 /// Raises `RLIMIT_FSIZE`. The memory that is shared with a client is a file, so a low limit on file sizes would prevent
 /// the daemon from creating it.
-fn file_sizes() {
+fn raise_file_size_limit() {
     if setrlimit(Resource::RLIMIT_FSIZE, RLIM_INFINITY, RLIM_INFINITY).is_ok() {
         return;
     }

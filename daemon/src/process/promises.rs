@@ -17,7 +17,7 @@ use evensong_proto::ids::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::log::{self, Subsystem};
-use crate::sys::clock::boot_time;
+use crate::sys::clock::time_since_boot;
 
 const FILE: &str = "promises";
 
@@ -52,7 +52,7 @@ impl PromiseRecord {
     /// Returns the recorded promises, or no promises if neither directory shows an earlier daemon. A crash is assumed
     /// in every other case, and always if the record cannot be emptied.
     pub fn take(&self, config: &NodeConfig, has_state: bool) -> Inherited {
-        let (now, has_record) = (boot_time(), self.path.symlink_metadata().is_ok());
+        let (now, has_record) = (time_since_boot(), self.path.symlink_metadata().is_ok());
         let record = std::fs::read(&self.path).ok().and_then(|bytes| serde_json::from_slice::<Record>(&bytes).ok());
         let is_current = |it: &Record| Some(&it.boot) == boot_id().as_ref() && it.ring_seq == config.last_ring_seq;
         match (self.write(&[]), record.filter(is_current)) {
@@ -69,7 +69,8 @@ impl PromiseRecord {
     pub fn leave(&self, promises: Inherited, ring_seq: u64) {
         let Some(boot) = boot_id() else { return };
         let holders = promises.holders.map(|holders| holders.into_iter().map(|node| node.0).collect());
-        let record = Record { boot, ring_seq, until: boot_time() + Duration::from_nanos(promises.left.0), holders };
+        let record =
+            Record { boot, ring_seq, until: time_since_boot() + Duration::from_nanos(promises.left.0), holders };
         self.write(&serde_json::to_vec(&record).expect("the record has only numbers and text"));
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use nix::sys::memfd::{memfd_create, MemFdCreateFlag};
 
-use crate::sys::clock::boot_time;
+use crate::sys::clock::time_since_boot;
 use crate::sys::mapping::Mapping;
 
 /// Offset of the flag for a clean shutdown. The time is at offset 0.
@@ -26,7 +26,7 @@ impl Heartbeat {
         let file = File::from(memfd_create(c"heartbeat", MemFdCreateFlag::MFD_CLOEXEC)?);
         file.set_len(SIZE.into())?;
         let heartbeat = Heartbeat::open(&file)?;
-        heartbeat.beat(boot_time());
+        heartbeat.beat(time_since_boot());
         Ok((heartbeat, file))
     }
 
@@ -52,7 +52,7 @@ impl Heartbeat {
     pub fn age(&self) -> Duration {
         // The beat is read before the clock, so that it is never later than the clock's value.
         let last = self.0.word(0).load(Acquire);
-        Duration::from_millis(wrapped(boot_time()).wrapping_sub(last).into())
+        Duration::from_millis(wrapped(time_since_boot()).wrapping_sub(last).into())
     }
 }
 
@@ -71,7 +71,7 @@ mod tests {
         let (sentinel, hour) = (Heartbeat::open(&file).expect("a mapping"), Duration::from_secs(3600));
         assert!(sentinel.age() < hour);
         // The stored time wraps at 2^32 ms, so this beat is equivalent to one an hour ago.
-        daemon.beat(boot_time() + Duration::from_millis(1 << 32) - hour);
+        daemon.beat(time_since_boot() + Duration::from_millis(1 << 32) - hour);
         assert!((hour..2 * hour).contains(&sentinel.age()));
     }
 }

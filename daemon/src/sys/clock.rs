@@ -7,7 +7,7 @@ use nix::time::ClockId;
 
 /// The time since boot, including suspend.
 #[inline]
-pub fn boot_time() -> Duration {
+pub fn time_since_boot() -> Duration {
     ClockId::CLOCK_BOOTTIME.now().expect("Linux has had this clock since 2.6.39").into()
 }
 

@@ -8,25 +8,25 @@ use std::ptr::NonNull;
 use zeroize::Zeroize;
 
 /// Anonymous pages that begin as zeros.
-struct Vault {
+struct SecretPages {
     base: NonNull<u8>,
     len: usize,
 }
 
 // SAFETY: it owns its pages as a `Box<[u8]>` does.
-unsafe impl Send for Vault {}
+unsafe impl Send for SecretPages {}
 // SAFETY: a shared reference allows only reading.
-unsafe impl Sync for Vault {}
+unsafe impl Sync for SecretPages {}
 
-impl Vault {
-    fn new(len: usize) -> Vault {
+impl SecretPages {
+    fn new(len: usize) -> SecretPages {
         let (access, kind) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
         // SAFETY: a new mapping at an address that the kernel chooses.
         let base = unsafe { libc::mmap(std::ptr::null_mut(), len.max(1), access, kind, -1, 0) };
         assert!(base != libc::MAP_FAILED, "no memory for a key");
         // SAFETY: the advice changes no contents, and concerns only that mapping.
         unsafe { libc::madvise(base, len.max(1), libc::MADV_DONTDUMP) };
-        Vault { base: NonNull::new(base.cast()).expect("the kernel does not choose address 0"), len }
+        SecretPages { base: NonNull::new(base.cast()).expect("the kernel does not choose address 0"), len }
     }
 
     fn bytes_mut(&mut self) -> &mut [std::mem::MaybeUninit<u8>] {
@@ -35,7 +35,7 @@ impl Vault {
     }
 }
 
-impl Drop for Vault {
+impl Drop for SecretPages {
     fn drop(&mut self) {
         self.bytes_mut().zeroize();
         // SAFETY: this is the mapping of `new`, and no reference into it outlives `self`.
@@ -45,13 +45,13 @@ impl Drop for Vault {
 
 /// A value in pages that are excluded from core dumps and wiped on drop. The caller must wipe the stack on which it
 /// built the value.
-pub struct Secret<T>(Vault, PhantomData<T>);
+pub struct Secret<T>(SecretPages, PhantomData<T>);
 
 impl<T> Secret<T> {
     /// Moves `value` into protected pages.
     pub fn new(value: T) -> Secret<T> {
         const { assert!(align_of::<T>() <= 4096) };
-        let vault = Vault::new(size_of::<T>());
+        let vault = SecretPages::new(size_of::<T>());
         // SAFETY: the mapping is large enough, and aligned to a page.
         unsafe { vault.base.cast::<T>().write(value) };
         Secret(vault, PhantomData)
@@ -82,12 +82,12 @@ impl<T> fmt::Debug for Secret<T> {
 }
 
 /// Bytes in pages that are excluded from core dumps and wiped on drop.
-pub struct SecretBytes(Vault);
+pub struct SecretBytes(SecretPages);
 
 impl SecretBytes {
     /// Copies `bytes` into protected pages.
     pub fn new(bytes: &[u8]) -> SecretBytes {
-        let mut vault = Vault::new(bytes.len());
+        let mut vault = SecretPages::new(bytes.len());
         // Byte by byte, because a vectorized copy would leave the key in registers, which a core dump includes.
         for (to, byte) in vault.bytes_mut().iter_mut().zip(bytes) {
             to.write(std::hint::black_box(*byte));

@@ -12,7 +12,7 @@ use evensong_connection::{Connection, Mode};
 use evensong_proto::control::{ControlAnswer, ControlEvent, ControlRequest};
 use evensong_proto::{Service, Status};
 
-use crate::dispatch::{Dispatch, Finalized, Source};
+use crate::dispatch::{Dispatch, FinalizedStatus, Source};
 use crate::{DispatchSlots, Handles};
 
 /// Converts a `cs_dispatch_flags_t` value. Unknown values act as `CS_DISPATCH_BLOCKING`.
@@ -26,9 +26,9 @@ fn mode(flags: u32) -> Mode {
 }
 
 /// The result of a dispatch call whose handle is finalized during the call, in corosync 2 and later.
-pub const FINALIZED: Finalized = Finalized { called: Status::BadHandle, waiting: Status::BadHandle };
+pub const FINALIZED: FinalizedStatus = FinalizedStatus { called: Status::BadHandle, waiting: Status::BadHandle };
 /// The result of a dispatch call whose handle is finalized during the call, in corosync 1.
-pub const FINALIZED_1: Finalized = Finalized { called: Status::Ok, waiting: Status::Library };
+pub const FINALIZED_1: FinalizedStatus = FinalizedStatus { called: Status::Ok, waiting: Status::Library };
 
 /// The parts that differ between the request/reply libraries.
 pub trait Library: Sized + 'static {
@@ -112,7 +112,7 @@ pub type DispatchState<L> = Dispatch<Instance<L>>;
 pub fn dispatch<L: Library>(
     handle: u64,
     flags: u32,
-    finalized: Finalized,
+    finalized: FinalizedStatus,
     callback: impl Fn(L::Call) + Copy,
 ) -> Status {
     crate::dispatch::dispatch(handle, mode(flags), finalized, |_: &Instance<L>, call| callback(call))

@@ -12,7 +12,7 @@ use evensong_connection::{Connection, Decode, Mode, Next};
 use evensong_proto::Status;
 
 use crate::slots::{Active, DispatchSlots, SlotState};
-use crate::{guard_quick, Handles, Pinned};
+use crate::{catch_panics, Handles, Pinned};
 
 /// The object behind a handle, as a source of callbacks.
 pub trait Source: Sized + 'static {
@@ -42,17 +42,17 @@ pub trait Source: Sized + 'static {
 
 /// The result of a dispatch call whose handle is finalized during the call. It differs between upstream releases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Finalized {
+pub struct FinalizedStatus {
     /// The result if the handle is finalized during a callback.
     pub called: Status,
     /// The result if the handle is finalized while the call waits for an event.
     pub waiting: Status,
 }
 
-impl Finalized {
+impl FinalizedStatus {
     /// The same result in both cases.
-    pub const fn always(status: Status) -> Finalized {
-        Finalized { called: status, waiting: status }
+    pub const fn always(status: Status) -> FinalizedStatus {
+        FinalizedStatus { called: status, waiting: status }
     }
 }
 
@@ -64,7 +64,7 @@ impl Finalized {
 pub fn dispatch<S: Source>(
     handle: u64,
     mode: Mode,
-    finalized: Finalized,
+    finalized: FinalizedStatus,
     callback: impl Fn(&S, S::Call) + Copy,
 ) -> Status {
     let mut active = match Active::begin(S::slots(), || Dispatch::new(handle, mode, finalized)) {
@@ -96,7 +96,7 @@ enum Step<C> {
 pub struct Dispatch<S: Source> {
     /// `None` once the call has ended.
     running: Option<Running<S>>,
-    finalized: Finalized,
+    finalized: FinalizedStatus,
 }
 
 /// The resources of a dispatch call that has not ended. The fields must be dropped in the order of their declaration.
@@ -108,7 +108,7 @@ struct Running<S: Source> {
 }
 
 impl<S: Source> Dispatch<S> {
-    fn new(handle: u64, mode: Mode, finalized: Finalized) -> Result<Dispatch<S>, Status> {
+    fn new(handle: u64, mode: Mode, finalized: FinalizedStatus) -> Result<Dispatch<S>, Status> {
         let source = S::handles().pin(handle).ok_or(Status::BadHandle)?;
         // SAFETY: a pinned source neither moves nor is dropped, and `events` is dropped before the pin.
         let events = evensong_connection::Dispatch::new(unsafe { &*std::ptr::from_ref(source.connection()) }, mode);
@@ -120,12 +120,12 @@ impl<S: Source> Dispatch<S> {
     #[inline]
     fn step(&mut self) -> Step<S::Call> {
         let mut step = Step::Return(Status::Library);
-        guard_quick(|| {
+        catch_panics(|| {
             step = self.advance();
             Status::Ok
         });
         if let Step::Return(_) = step {
-            guard_quick(|| {
+            catch_panics(|| {
                 self.running = None;
                 Status::Ok
             });
@@ -169,7 +169,7 @@ impl<S: Source> SlotState for Dispatch<S> {
     }
 
     fn abandon(&mut self) {
-        guard_quick(|| {
+        catch_panics(|| {
             if let Some(running) = self.running.take() {
                 running.events.abandon();
             }

@@ -15,7 +15,7 @@ mod slots;
 mod sys;
 
 pub use forward::Successor;
-pub use guard::{guard, guard_quick};
+pub use guard::{catch_panics, guard};
 pub use handles::{Handles, Pinned};
 pub use iovecs::with_iovecs;
 pub use numbering::DispatchNumbering;

@@ -19,7 +19,7 @@ use std::thread::LocalKey;
 
 use evensong_proto::Status;
 
-use crate::{guard_quick, sys};
+use crate::{catch_panics, sys};
 
 /// The state of one dispatch call, as stored in a slot.
 pub trait SlotState {
@@ -144,7 +144,7 @@ impl<T: SlotState + 'static> Active<T> {
         let mut begun = Err(Status::Library);
         // The address of `begun` identifies the caller's frame, because its offset from that frame is constant.
         let frame = (&raw const begun).addr();
-        guard_quick(|| {
+        catch_panics(|| {
             begun = match slots.try_with(DispatchSlots::is_interrupted) {
                 Ok(true) => Err(Status::TryAgain),
                 Ok(false) => state().map(|state| Active(slots.with(|slots| slots.put(state, frame)))),

@@ -11,7 +11,7 @@ use evensong_lab::Program;
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
 use crate::report::{Column, Report, Row};
-use crate::section::{Level, Pace, Spec};
+use crate::section::{Level, RunPlan, Spec};
 use crate::session::Session;
 use crate::target::{Build, Target};
 
@@ -20,7 +20,7 @@ pub const SPEC: Spec = Spec {
     title: "Chat rooms of 20 users",
     programs: &["chatbench"],
     needs: &[],
-    paces: [Pace(1, 0.2, 5.0), Pace(1, 1.0, 5.0), Pace(5, 120.0, 180.0), Pace(5, 120.0, 1800.0)],
+    run_plans: [RunPlan(1, 0.2, 5.0), RunPlan(1, 1.0, 5.0), RunPlan(5, 120.0, 180.0), RunPlan(5, 120.0, 1800.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "messages per user", logarithmic: false }),
     measure,

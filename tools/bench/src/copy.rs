@@ -10,7 +10,7 @@ use crate::compile::{self, Headers};
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
 use crate::report::{Column, Report, Row};
-use crate::section::{Pace, Spec};
+use crate::section::{RunPlan, Spec};
 use crate::session::Session;
 use crate::side::Side;
 use crate::target::Target;
@@ -20,7 +20,7 @@ pub const SPEC: Spec = Spec {
     title: "Copy routines beside libc's memcpy",
     programs: &["evsbench", "ringbench"],
     needs: &[],
-    paces: [Pace(1, 0.02, 2.0), Pace(1, 0.3, 4.0), Pace(5, 2.0, 85.0), Pace(5, 0.3, 170.0)],
+    run_plans: [RunPlan(1, 0.02, 2.0), RunPlan(1, 0.3, 4.0), RunPlan(5, 2.0, 85.0), RunPlan(5, 0.3, 170.0)],
     all_cases_by_default: true,
     axis: Some(Axis::BYTES),
     measure,

@@ -9,7 +9,7 @@ use crate::knet::{Suite, ENCRYPTED, PLAIN};
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
 use crate::report::{Column, Report, Row};
-use crate::section::{Pace, Spec};
+use crate::section::{RunPlan, Spec};
 use crate::session::Session;
 use crate::target::{Build, Target};
 
@@ -18,7 +18,7 @@ pub const SPEC: Spec = Spec {
     title: "evsbench",
     programs: &["evsbench", "evsbench-2005", "evsbench-0.80", STATIC_EVS],
     needs: &[],
-    paces: [Pace(1, 0.03, 8.0), Pace(1, 0.3, 7.0), Pace(5, 2.0, 140.0), Pace(5, 0.25, 420.0)],
+    run_plans: [RunPlan(1, 0.03, 8.0), RunPlan(1, 0.3, 7.0), RunPlan(5, 2.0, 140.0), RunPlan(5, 0.25, 420.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "bytes per write", logarithmic: false }),
     measure,

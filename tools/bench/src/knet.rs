@@ -6,7 +6,7 @@ use evensong_lab::lab::{Config, Engine, Lab};
 use crate::cluster::{Cluster, Daemon, NODES};
 use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
-use crate::section::{Need, Pace, Spec};
+use crate::section::{Need, RunPlan, Spec};
 use crate::session::Session;
 use crate::{ring, table};
 
@@ -15,7 +15,7 @@ pub const SPEC: Spec = Spec {
     title: "Three nodes over knet, one sender",
     programs: &["ringbench", "cpglat"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.08, 6.0), Pace(1, 0.25, 12.0), Pace(5, 2.0, 80.0), Pace(5, 1.5, 210.0)],
+    run_plans: [RunPlan(1, 0.08, 6.0), RunPlan(1, 0.25, 12.0), RunPlan(5, 2.0, 80.0), RunPlan(5, 1.5, 210.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

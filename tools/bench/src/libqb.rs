@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
-use crate::section::{Need, Pace, Spec};
+use crate::section::{Need, RunPlan, Spec};
 use crate::session::Session;
 use crate::{ring, table};
 
@@ -16,7 +16,7 @@ pub const SPEC: Spec = Spec {
     title: "cpgbench with corosync's libcpg",
     programs: &[],
     needs: &[Need::Namespaces, Need::File(evensong_lab::corosync::DAEMON)],
-    paces: [Pace(1, 0.08, 3.0), Pace(1, 0.4, 9.0), Pace(5, 2.0, 50.0), Pace(5, 3.0, 130.0)],
+    run_plans: [RunPlan(1, 0.08, 3.0), RunPlan(1, 0.4, 9.0), RunPlan(5, 2.0, 50.0), RunPlan(5, 3.0, 130.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

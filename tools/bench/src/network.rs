@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
-use crate::section::{Need, Pace, Spec};
+use crate::section::{Need, RunPlan, Spec};
 use crate::session::Session;
 use crate::target::duration;
 use crate::{latency, ring, table};
@@ -21,7 +21,7 @@ pub const SPEC: Spec = Spec {
     title: "Three nodes under a flood: shaped links and a light group",
     programs: &["cpgflood", "cpglat"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.3, 7.0), Pace(1, 1.0, 15.0), Pace(5, 2.0, 110.0), Pace(3, 3.0, 190.0)],
+    run_plans: [RunPlan(1, 0.3, 7.0), RunPlan(1, 1.0, 15.0), RunPlan(5, 2.0, 110.0), RunPlan(3, 3.0, 190.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

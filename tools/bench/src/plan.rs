@@ -4,7 +4,7 @@
 //! than on the program.
 
 use crate::plot::Axis;
-use crate::section::{Level, Need, Pace, Section, Spec};
+use crate::section::{Level, Need, RunPlan, Section, Spec};
 use crate::target::duration;
 
 pub const CPG_SPEC: Spec = Spec {
@@ -12,7 +12,7 @@ pub const CPG_SPEC: Spec = Spec {
     title: "cpgbench: one sender that receives its own messages",
     programs: &[],
     needs: &[],
-    paces: [Pace(1, 0.05, 2.0), Pace(1, 0.3, 7.0), Pace(5, 2.0, 210.0), Pace(5, 3.0, 280.0)],
+    run_plans: [RunPlan(1, 0.05, 2.0), RunPlan(1, 0.3, 7.0), RunPlan(5, 2.0, 210.0), RunPlan(5, 3.0, 280.0)],
     all_cases_by_default: false,
     axis: Some(Axis::BYTES),
     measure: |session, extent, report| session.run(&cpg(extent), report),
@@ -23,7 +23,7 @@ pub const SERIES_SPEC: Spec = Spec {
     title: "cpgbench: the 100 to 1400 byte series",
     programs: &[],
     needs: &[],
-    paces: [Pace(1, 0.05, 1.0), Pace(1, 0.1, 4.0), Pace(5, 2.0, 300.0), Pace(3, 1.0, 90.0)],
+    run_plans: [RunPlan(1, 0.05, 1.0), RunPlan(1, 0.1, 4.0), RunPlan(5, 2.0, 300.0), RunPlan(3, 1.0, 90.0)],
     all_cases_by_default: true,
     axis: Some(Axis { logarithmic: false, ..Axis::BYTES }),
     measure: |session, extent, report| session.run(&series(extent), report),
@@ -34,7 +34,7 @@ pub const MULTI_SPEC: Spec = Spec {
     title: "cpgmulti: many processes, many groups",
     programs: &["cpgmulti", "cpgbeside"],
     needs: &[],
-    paces: [Pace(1, 0.3, 8.0), Pace(1, 0.7, 13.0), Pace(5, 2.0, 130.0), Pace(5, 3.0, 180.0)],
+    run_plans: [RunPlan(1, 0.3, 8.0), RunPlan(1, 0.7, 13.0), RunPlan(5, 2.0, 130.0), RunPlan(5, 3.0, 180.0)],
     all_cases_by_default: false,
     axis: None,
     measure: |session, extent, report| session.run(&many(extent), report),
@@ -45,7 +45,7 @@ pub const LAT_SPEC: Spec = Spec {
     title: "cpglat: round trip of 100 bytes, one message outstanding",
     programs: &["cpglat"],
     needs: &[],
-    paces: [Pace(1, 0.05, 1.0), Pace(1, 0.5, 6.0), Pace(5, 2.0, 45.0), Pace(5, 3.0, 60.0)],
+    run_plans: [RunPlan(1, 0.05, 1.0), RunPlan(1, 0.5, 6.0), RunPlan(5, 2.0, 45.0), RunPlan(5, 3.0, 60.0)],
     all_cases_by_default: false,
     axis: None,
     measure: |session, extent, report| session.run(&[latency("poll", extent), latency("spin", extent)], report),
@@ -56,7 +56,7 @@ pub const PLAIN_SPEC: Spec = Spec {
     title: "plainloop: compiled with corosync's headers",
     programs: &["plainloop"],
     needs: &[Need::File("/usr/include/corosync/cpg.h")],
-    paces: [Pace(1, 0.05, 1.0), Pace(1, 0.15, 2.0), Pace(5, 2.0, 90.0), Pace(15, 1.0, 125.0)],
+    run_plans: [RunPlan(1, 0.05, 1.0), RunPlan(1, 0.15, 2.0), RunPlan(5, 2.0, 90.0), RunPlan(15, 1.0, 125.0)],
     all_cases_by_default: false,
     axis: None,
     measure: |session, extent, report| session.run(&[64, 1400].map(|size| plain(size, extent)).concat(), report),

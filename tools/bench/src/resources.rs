@@ -5,7 +5,7 @@
 use crate::plan::{Extent, Goal};
 use crate::process;
 use crate::report::{Report, Row};
-use crate::section::{Pace, Spec};
+use crate::section::{RunPlan, Spec};
 use crate::session::Session;
 use crate::side::{Daemon, Side};
 use evensong_lab::Running;
@@ -17,7 +17,7 @@ pub const SPEC: Spec = Spec {
     title: "Resources",
     programs: &["cpgidle"],
     needs: &[],
-    paces: [Pace(1, 0.2, 4.0), Pace(1, 1.5, 17.0), Pace(5, 2.0, 85.0), Pace(3, 3.0, 240.0)],
+    run_plans: [RunPlan(1, 0.2, 4.0), RunPlan(1, 1.5, 17.0), RunPlan(5, 2.0, 85.0), RunPlan(3, 3.0, 240.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

@@ -10,7 +10,7 @@ use evensong_lab::Running;
 use crate::knet::ENCRYPTED;
 use crate::plan::{Extent, Goal};
 use crate::report::{Column, Report, Row};
-use crate::section::{Need, Pace, Spec};
+use crate::section::{Need, RunPlan, Spec};
 use crate::session::Session;
 use crate::target::{Build, Target};
 
@@ -19,7 +19,7 @@ pub const SPEC: Spec = Spec {
     title: "The Rust crate, and replicated state on three encrypted nodes",
     programs: &["ringbench", "cpglat"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.3, 20.0), Pace(1, 1.0, 30.0), Pace(5, 2.0, 200.0), Pace(5, 3.0, 260.0)],
+    run_plans: [RunPlan(1, 0.3, 20.0), RunPlan(1, 1.0, 30.0), RunPlan(5, 2.0, 200.0), RunPlan(5, 3.0, 260.0)],
     all_cases_by_default: true,
     axis: None,
     measure,

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::plan::{Extent, Goal};
 use crate::report::{Column, Report, Row};
-use crate::section::{Pace, Spec};
+use crate::section::{RunPlan, Spec};
 use crate::session::Session;
 use crate::target::{Build, Target};
 
@@ -16,7 +16,7 @@ pub const SPEC: Spec = Spec {
     title: "ckptbench and evtbench: the SA Forum services",
     programs: &["ckptbench", "evtbench", "cpglat", "ringbench"],
     needs: &[],
-    paces: [Pace(1, 0.05, 3.0), Pace(1, 0.15, 6.0), Pace(5, 2.0, 260.0), Pace(5, 0.25, 40.0)],
+    run_plans: [RunPlan(1, 0.05, 3.0), RunPlan(1, 0.15, 6.0), RunPlan(5, 2.0, 260.0), RunPlan(5, 0.25, 40.0)],
     all_cases_by_default: true,
     axis: None,
     measure,

@@ -12,7 +12,7 @@ use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
 use crate::process::CpuMeter;
 use crate::report::{Report, Row};
-use crate::section::{Need, Pace, Spec};
+use crate::section::{Need, RunPlan, Spec};
 use crate::session::{catch_panic, Session};
 use crate::target::{Build, Target};
 
@@ -21,7 +21,7 @@ pub const SPEC: Spec = Spec {
     title: "4 to 128 daemons on encrypted knet",
     programs: &["cpgflood"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.2, 16.0), Pace(1, 1.0, 180.0), Pace(5, 2.0, 900.0), Pace(3, 3.0, 480.0)],
+    run_plans: [RunPlan(1, 0.2, 16.0), RunPlan(1, 1.0, 180.0), RunPlan(5, 2.0, 900.0), RunPlan(3, 3.0, 480.0)],
     all_cases_by_default: true,
     axis: Some(Axis { label: "nodes", logarithmic: true }),
     measure,

@@ -113,7 +113,7 @@ pub struct Spec {
     /// Without these, the section is skipped.
     pub needs: &'static [Need],
     /// The number and length of the runs at each [`Level`], in the order quick, default, publish and full.
-    pub paces: [Pace; 4],
+    pub run_plans: [RunPlan; 4],
     /// If false, the default level sets `Extent::quick`, as `--quick` does. The two levels can still run different
     /// cases, because a section may also choose its cases by `Extent::is_selective`.
     pub all_cases_by_default: bool,
@@ -134,7 +134,7 @@ pub enum Need {
 /// Its fields are the number of runs of each test, the seconds of each run, and the typical seconds of the whole
 /// section, including the runs on corosync.
 #[derive(Clone, Copy)]
-pub struct Pace(pub usize, pub f64, pub f64);
+pub struct RunPlan(pub usize, pub f64, pub f64);
 
 /// How thorough a run is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -147,7 +147,7 @@ pub enum Level {
 
 impl Spec {
     pub fn extent(&self, level: Level) -> Extent {
-        let Pace(runs, seconds, _) = self.paces[level as usize];
+        let RunPlan(runs, seconds, _) = self.run_plans[level as usize];
         let quick = level == Level::Quick || level == Level::Default && !self.all_cases_by_default;
         Extent { runs, seconds, level, quick }
     }
@@ -155,7 +155,7 @@ impl Spec {
     /// A rough duration of the section in seconds. It scales the typical duration to the runs and seconds of `extent`,
     /// and assumes that half of the typical duration is setup, which does not depend on the seconds per run.
     pub fn estimate(&self, extent: Extent) -> f64 {
-        let Pace(runs, seconds, total) = self.paces[extent.level as usize];
+        let RunPlan(runs, seconds, total) = self.run_plans[extent.level as usize];
         total * extent.runs as f64 / runs as f64 * (1.0 + extent.seconds / seconds) / 2.0
     }
 }

@@ -9,7 +9,7 @@ use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
 use crate::process;
 use crate::report::{Column, Report, Row, Samples};
-use crate::section::{Pace, Spec};
+use crate::section::{RunPlan, Spec};
 use crate::session::Session;
 use crate::target::{Build, Target};
 
@@ -18,7 +18,7 @@ pub const SPEC: Spec = Spec {
     title: "One sender: the usual deployment, and best cases",
     programs: &["ringbench", "udpflood"],
     needs: &[],
-    paces: [Pace(1, 0.05, 12.0), Pace(1, 0.5, 50.0), Pace(5, 2.0, 760.0), Pace(5, 3.0, 1000.0)],
+    run_plans: [RunPlan(1, 0.05, 12.0), RunPlan(1, 0.5, 50.0), RunPlan(5, 2.0, 760.0), RunPlan(5, 3.0, 1000.0)],
     all_cases_by_default: true,
     axis: Some(Axis::BYTES),
     measure,
@@ -186,7 +186,7 @@ impl Setup {
         for lab in targets.iter().filter_map(Target::lab) {
             suite.inspect(|suite| suite.wait_for_mtu(lab));
             match self.network {
-                Network::Gro | Network::Gigabit => lab.merge_on_arrival(),
+                Network::Gro | Network::Gigabit => lab.enable_gro(),
                 Network::NoOffload => lab.disable_gso(),
                 Network::None | Network::Offload => {}
             }

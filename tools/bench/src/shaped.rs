@@ -8,7 +8,7 @@ use crate::knet::ENCRYPTED;
 use crate::network::field;
 use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
-use crate::section::{Need, Pace, Spec};
+use crate::section::{Need, RunPlan, Spec};
 use crate::session::Session;
 use crate::target::{duration, Build, Target};
 
@@ -17,7 +17,7 @@ pub const SPEC: Spec = Spec {
     title: "3 to 16 nodes on encrypted knet, with links of 100 Mbit/s",
     programs: &["cpgflood", "cpglat"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.3, 8.0), Pace(1, 1.0, 70.0), Pace(5, 2.0, 260.0), Pace(5, 3.0, 320.0)],
+    run_plans: [RunPlan(1, 0.3, 8.0), RunPlan(1, 1.0, 70.0), RunPlan(5, 2.0, 260.0), RunPlan(5, 3.0, 320.0)],
     all_cases_by_default: true,
     axis: None,
     measure,

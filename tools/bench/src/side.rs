@@ -142,7 +142,7 @@ impl Daemon {
     pub fn start(&mut self) {
         match &mut self.process {
             Process::Evensong(daemon) => daemon.restart(),
-            Process::Corosync(daemon) => daemon.revive(),
+            Process::Corosync(daemon) => daemon.ensure_running(),
         }
     }
 

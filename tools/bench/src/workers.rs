@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row, Samples};
-use crate::section::{Need, Pace, Spec};
+use crate::section::{Need, RunPlan, Spec};
 use crate::session::Session;
 use crate::{knet, ring, table};
 
@@ -22,7 +22,7 @@ pub const SPEC: Spec = Spec {
     title: "Send workers with aes256/sha256",
     programs: &["ringbench"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.05, 3.0), Pace(1, 0.15, 6.0), Pace(5, 2.0, 900.0), Pace(15, 0.5, 130.0)],
+    run_plans: [RunPlan(1, 0.05, 3.0), RunPlan(1, 0.15, 6.0), RunPlan(5, 2.0, 900.0), RunPlan(15, 0.5, 130.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

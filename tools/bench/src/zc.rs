@@ -6,7 +6,7 @@ use evensong_lab::lab::Config;
 use crate::plan::{Extent, Goal};
 use crate::plot::Axis;
 use crate::report::{Column, Report, Row};
-use crate::section::{Pace, Spec};
+use crate::section::{RunPlan, Spec};
 use crate::session::Session;
 use crate::target::{Build, Target};
 
@@ -15,7 +15,7 @@ pub const SPEC: Spec = Spec {
     title: "cpgbenchzc: zero-copy buffers",
     programs: &["cpgbenchzc", "ringbench"],
     needs: &[],
-    paces: [Pace(1, 0.05, 2.0), Pace(1, 0.1, 7.0), Pace(5, 2.0, 120.0), Pace(9, 0.7, 320.0)],
+    run_plans: [RunPlan(1, 0.05, 2.0), RunPlan(1, 0.1, 7.0), RunPlan(5, 2.0, 120.0), RunPlan(9, 0.7, 320.0)],
     all_cases_by_default: true,
     axis: Some(Axis::BYTES),
     measure,

@@ -14,7 +14,7 @@ use crate::conditions::State;
 use crate::history::History;
 use crate::nodes::Nodes;
 use crate::properties::absence::{BACK_WITHIN, LONGEST_WAIT};
-use crate::properties::removal::{has_met_short_timeout, has_used_up_budget};
+use crate::properties::removal::{has_used_up_budget, is_excused_by_short_timeout};
 use crate::properties::{quorum, GAP_MARGIN};
 use crate::run::{length, Period, Run};
 use crate::scenario::{Action, Scenario, Step};
@@ -101,7 +101,7 @@ impl Subject {
             Subject::Gap => gap(run),
             Subject::Removed(nodes) => sum(nodes, removed),
             Subject::LostQuorum(nodes) => sum(nodes, lost_quorum),
-            Subject::Out(nodes) => sum(nodes, time_out),
+            Subject::Out(nodes) => sum(nodes, time_without_quorum),
         }
     }
 
@@ -171,7 +171,7 @@ fn once(run: &Run<'_>, node: usize, times: &[Duration], is_excused: impl Fn(Dura
 }
 
 fn may_be_removed(run: &Run<'_>, node: usize, time: Duration) -> bool {
-    has_used_up_budget(run, node, time) || has_met_short_timeout(run, node, time)
+    has_used_up_budget(run, node, time) || is_excused_by_short_timeout(run, node, time)
 }
 
 fn removed(run: &Run<'_>, node: usize) -> Measure {
@@ -184,7 +184,7 @@ fn follows_an_exit(run: &Run<'_>, node: usize, time: Duration) -> bool {
     let is_recent = |step: &&Step| (step.at..=step.at + run.cluster.failure() + GAP_MARGIN).contains(&time);
     run.scenario.steps().iter().filter(is_recent).any(|step| {
         matches!(step.action, Action::Kill(_) | Action::Stop(_))
-            && !run.conditions.at(step.at).deserving_quorum(&run.cluster).contains(node)
+            && !run.conditions.at(step.at).nodes_expected_quorate(&run.cluster).contains(node)
     })
 }
 
@@ -196,7 +196,7 @@ fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
     let losses = run.losses_of_quorum(node).into_iter().map(|period| period.start);
     let times = Vec::from_iter(losses.chain(run.removals(node)));
     once(run, node, &times, |time| {
-        run.cluster.all().iter().any(|other| has_met_short_timeout(run, other, time))
+        run.cluster.all().iter().any(|other| is_excused_by_short_timeout(run, other, time))
             || has_used_up_budget(run, node, time)
             || follows_an_exit(run, node, time)
     })
@@ -206,8 +206,8 @@ fn lost_quorum(run: &Run<'_>, node: usize) -> Measure {
 /// allow quorum. Counting the time for which the node is cut off would favour corosync, which tells a removed node of
 /// its loss of quorum later than the contract permits. Each counted period has the allowance that the contract gives a
 /// node to rejoin.
-fn time_out(run: &Run<'_>, node: usize) -> Measure {
-    let deserving = |state: &State| state.deserving_quorum(&run.cluster);
+fn time_without_quorum(run: &Run<'_>, node: usize) -> Measure {
+    let deserving = |state: &State| state.nodes_expected_quorate(&run.cluster);
     let needless = |loss: Period| run.conditions.spans(loss, |state| deserving(state).contains(node));
     let periods = Vec::from_iter(run.losses_of_quorum(node).into_iter().flat_map(needless));
     let allowance = |period: &Period| {

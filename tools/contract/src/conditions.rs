@@ -119,7 +119,7 @@ impl State {
 
     /// The nodes that any engine should have in a quorate ring: the largest group whose nodes are all in contact and
     /// have the votes for quorum. If several groups have that size, only the nodes that are common to all of them.
-    pub(crate) fn deserving_quorum(&self, cluster: &Cluster) -> Nodes {
+    pub(crate) fn nodes_expected_quorate(&self, cluster: &Cluster) -> Nodes {
         let has_votes = |group: Nodes| {
             let has_arbiter = cluster.arbiter().is_some_and(|arbiter| self.in_contact(group | Nodes::one(arbiter)));
             cluster.has_quorum(group, has_arbiter)
@@ -130,7 +130,7 @@ impl State {
     }
 
     /// Whether a third host reaches both ends of a link that loses packets, so that its ring could keep either end.
-    pub(crate) fn has_choice(&self) -> bool {
+    pub(crate) fn could_keep_either_end(&self) -> bool {
         let reaches = |one: usize, other: usize| self.in_contact(Nodes::from_iter([one, other]));
         let mut bad = self.hosts().pairs().filter(|(from, to)| self.loss(*from, *to) > 0);
         bad.any(|(from, to)| self.hosts().iter().any(|third| reaches(third, from) && reaches(third, to)))
@@ -224,14 +224,16 @@ impl Conditions {
 
     /// When the daemon that a node has at `time` ends. Returns the end of the scenario if that daemon never ends, and
     /// `time` itself if the node has no daemon then.
-    pub(crate) fn life_end(&self, node: usize, time: Duration) -> Duration {
+    pub(crate) fn daemon_end_time(&self, node: usize, time: Duration) -> Duration {
         let ended = self.states[self.index(time)..].iter().find(|state| !state.has_daemon(node));
         ended.map_or(self.end, |state| state.since).max(time)
     }
 
-    /// Whether a new fault occurs after a lossy link has let the ring choose which end to remove (see `has_choice`).
+    /// Whether a new fault occurs after a lossy link has let the ring choose which end to remove (see
+    /// `could_keep_either_end`).
     pub(crate) fn has_fault_after_choice(&self) -> bool {
-        let first = self.states.windows(2).find(|pair| pair[0].since < pair[1].since && pair[0].has_choice());
+        let first =
+            self.states.windows(2).find(|pair| pair[0].since < pair[1].since && pair[0].could_keep_either_end());
         first.is_some_and(|pair| {
             let [early, all] = [pair[0].since, self.end].map(|until| self.faults(Duration::ZERO..until));
             early.nodes != all.nodes || all.links.iter().any(|ends| !early.links.contains(ends))

@@ -91,7 +91,10 @@ impl<'a> Run<'a> {
         times.push(self.scenario.end());
         let is_stall = |period: &Period| length(period) >= SHORTEST_STALL;
         let while_both_live = |Range { start, end }: Period| {
-            start..end.min(self.conditions.life_end(sender, start)).min(self.conditions.life_end(receiver, start))
+            start
+                ..end
+                    .min(self.conditions.daemon_end_time(sender, start))
+                    .min(self.conditions.daemon_end_time(receiver, start))
         };
         times.windows(2).map(|pair| pair[0]..pair[1]).filter(is_stall).map(while_both_live).filter(is_stall).collect()
     }
@@ -131,7 +134,10 @@ impl<'a> Run<'a> {
     pub fn has_fault_after_link_choice(&self) -> bool {
         let mut departures = self.history.records.iter().flat_map(|record| &record.departures);
         let is_choice = |at: Duration| {
-            self.conditions.during(at.saturating_sub(self.cluster.corosync_timeout())..at).iter().any(State::has_choice)
+            self.conditions
+                .during(at.saturating_sub(self.cluster.corosync_timeout())..at)
+                .iter()
+                .any(State::could_keep_either_end)
         };
         self.conditions.has_fault_after_choice() && departures.any(|(at, _)| is_choice(*at))
     }
@@ -157,7 +163,8 @@ impl<'a> Run<'a> {
                 // search starts slightly earlier.
                 let next = record.views.iter().find(|view| view.at + self.resolution() >= *at);
                 let last_seen = record.deliveries.iter().rfind(|(time, from)| *from == node && time < at);
-                let has_same_daemon = self.conditions.life_end(node, last_seen.map_or(Duration::ZERO, |it| it.0)) > *at;
+                let has_same_daemon =
+                    self.conditions.daemon_end_time(node, last_seen.map_or(Duration::ZERO, |it| it.0)) > *at;
                 if has_same_daemon && next.is_some_and(|view| view.quorate) {
                     removals.push(*at);
                 }
@@ -173,7 +180,7 @@ impl<'a> Run<'a> {
         let views = &self.record(node).views;
         let is_loss = |next: &usize| {
             let (before, after) = (views[next - 1], views[*next]);
-            before.quorate && !after.quorate && self.conditions.life_end(node, before.at) >= after.at
+            before.quorate && !after.quorate && self.conditions.daemon_end_time(node, before.at) >= after.at
         };
         // Each loss or start is a pair: its time, and the index of the first view that can end it.
         let losses = (1..views.len()).filter(is_loss).map(|next| (views[next].at, next));
@@ -181,7 +188,7 @@ impl<'a> Run<'a> {
         let starts = starts.map(|step| (step.at, views.partition_point(|view| view.at < step.at).max(1)));
         let period = |(start, next): (Duration, usize)| {
             let regained = views.iter().skip(next).find(|view| view.quorate);
-            start..regained.map_or(Duration::MAX, |view| view.at).min(self.conditions.life_end(node, start))
+            start..regained.map_or(Duration::MAX, |view| view.at).min(self.conditions.daemon_end_time(node, start))
         };
         losses.chain(starts).map(period).collect()
     }

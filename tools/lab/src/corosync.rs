@@ -49,7 +49,7 @@ impl CorosyncDaemon {
             return None;
         }
         let mut corosync = CorosyncDaemon::prepare(crate::daemon::CONFIG);
-        corosync.revive();
+        corosync.ensure_running();
         Some(corosync)
     }
 
@@ -72,7 +72,7 @@ impl CorosyncDaemon {
     }
 
     /// Starts the daemon unless it is already running, and waits until clients can connect.
-    pub fn revive(&mut self) {
+    pub fn ensure_running(&mut self) {
         if self.is_running() {
             return;
         }

@@ -277,21 +277,21 @@ impl Running {
         self.stdin = None;
         let mut status = self.wait_within(self.deadline.saturating_duration_since(Instant::now()));
         if status.is_none() {
-            self.seen_rest(Duration::ZERO);
+            self.read_remaining_lines(Duration::ZERO);
             self.seen.push_str("(still running when its time was up)\n");
         }
         self.end_group();
         if status.is_some() {
             status = self.child.wait().ok();
-            self.seen_rest(Duration::from_secs(5));
+            self.read_remaining_lines(Duration::from_secs(5));
         }
-        self.readers_end(Duration::from_secs(5));
+        self.wait_for_readers(Duration::from_secs(5));
         let (stdout, stderr) = (std::mem::take(&mut self.seen), self.stderr_text());
         Finished { status, stdout, stderr }
     }
 
     /// Appends the unread lines of standard output to `seen`, waiting at most `timeout` for each.
-    fn seen_rest(&mut self, timeout: Duration) {
+    fn read_remaining_lines(&mut self, timeout: Duration) {
         loop {
             match self.lines.recv_timeout(timeout) {
                 Ok(line) => self.seen.push_str(&line),
@@ -302,7 +302,7 @@ impl Running {
 
     /// Waits for the threads that read its pipes. Those are closed once its group has ended,
     /// unless a grandchild left the group and keeps them.
-    fn readers_end(&self, timeout: Duration) {
+    fn wait_for_readers(&self, timeout: Duration) {
         let deadline = Instant::now() + timeout;
         while Instant::now() < deadline && self.readers.iter().any(|reader| !reader.is_finished()) {
             std::thread::sleep(Duration::from_millis(1));
@@ -312,7 +312,7 @@ impl Running {
     /// Kills its whole process group. What it has printed until then can still be read.
     pub fn kill(&mut self) {
         self.end_group();
-        self.readers_end(Duration::from_secs(1));
+        self.wait_for_readers(Duration::from_secs(1));
     }
 
     fn end_group(&mut self) {

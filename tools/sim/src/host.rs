@@ -218,23 +218,25 @@ impl Host {
     }
 
     /// Removes from a sent or received frame the extensions that the emulated daemon would not support.
-    pub fn disguise(&self, frame: Bytes) -> Bytes {
+    pub fn strip_extensions(&self, frame: Bytes) -> Bytes {
         match (self.plain, self.incapable) {
-            (true, _) => network::disguised(frame),
+            (true, _) => network::without_extensions(frame),
             (false, true) => network::without_capabilities(frame),
             (false, false) => frame,
         }
     }
 
-    /// Like [`Host::disguise`], for a sent frame. There is one exception, in the profile `saf`: when a stand-in for
-    /// corosync retransmits an evensong node's capability announcement, the announcement stays intact. The SA Forum
+    /// Like [`Host::strip_extensions`], for a sent frame. There is one exception, in the profile `saf`: when a stand-in
+    /// for corosync retransmits an evensong node's capability announcement, the announcement stays intact. The SA Forum
     /// services need all members to read the same announcements.
-    pub fn disguise_sent(&self, frame: Bytes, options: &Options) -> Bytes {
-        let frame = self.disguise(frame);
+    pub fn strip_sent_extensions(&self, frame: Bytes, options: &Options) -> Bytes {
+        let frame = self.strip_extensions(frame);
         if !self.plain || options.profile != Profile::Saf {
             return frame;
         }
-        network::restored(frame, |id| options.corosync_hosts().iter().all(|at| options.ids[*at] != id))
+        network::with_announcement_restored(frame, |id| {
+            options.corosync_hosts().iter().all(|at| options.ids[*at] != id)
+        })
     }
 
     /// The queue of its uplink or of its switch port.

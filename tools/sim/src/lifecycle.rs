@@ -102,7 +102,7 @@ impl World {
     /// the host lose its stored ring sequence number, because it could otherwise reuse a live ring id.
     fn is_forgotten(&self, at: usize) -> bool {
         let id = self.hosts[at].id;
-        let settled = |host: &Host| host.daemon.as_ref().is_none_or(|daemon| daemon.node.is_on_ring());
+        let settled = |host: &Host| host.daemon.as_ref().is_none_or(|daemon| daemon.node.is_ring_operational());
         self.hosts.iter().all(settled)
             && self.checker.views.iter().filter(|view| view.alive).all(|view| {
                 view.config.is_none_or(|config| !self.checker.configs[config].members.contains(&id)) && view.synced

@@ -201,7 +201,7 @@ impl Network {
 /// Removes evensong's extensions from a frame, so that its sender and receiver treat each other as corosync nodes.
 /// Joins and merge-detects lose their appended data, and a capability announcement gets a version that no node
 /// understands.
-pub fn disguised(frame: Bytes) -> Bytes {
+pub fn without_extensions(frame: Bytes) -> Bytes {
     let bare = match FrameHeader::decode(&frame).map(|header| header.kind) {
         Ok(FrameType::Join) => Join::decode(&frame, Order::NATIVE).ok().map(|join| join.size()),
         Ok(FrameType::MergeDetect) => Some(MERGE_DETECT),
@@ -214,9 +214,10 @@ pub fn disguised(frame: Bytes) -> Bytes {
     patch_announcement(frame, 4, &u32::MAX.to_ne_bytes())
 }
 
-/// Undoes what [`disguised`] did to a capability announcement, if `is_evensong` is true for the node that first sent
-/// the frame. A real corosync node would retransmit such a frame unchanged, so its simulated stand-in must too.
-pub fn restored(frame: Bytes, is_evensong: impl Fn(u32) -> bool) -> Bytes {
+/// Undoes what [`without_extensions`] did to a capability announcement, if `is_evensong` is true for the node that
+/// first sent the frame. A real corosync node would retransmit such a frame unchanged, so its simulated stand-in must
+/// too.
+pub fn with_announcement_restored(frame: Bytes, is_evensong: impl Fn(u32) -> bool) -> Bytes {
     use evensong_core::wire::frame::{MCAST_HEADER, RECOVERY};
     let header = |at: usize| FrameHeader::decode(frame.get(at..)?).ok().filter(|found| found.kind == FrameType::Mcast);
     match header(0).and_then(|outer| header(if outer.encapsulated == RECOVERY { MCAST_HEADER } else { 0 })) {

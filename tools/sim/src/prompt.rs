@@ -53,7 +53,7 @@ impl World {
         let rng = &mut Rng::new(self.options.seed ^ self.now, 12);
         let mut lost = false;
         for _ in 0..PROBES {
-            let rest = self.draw_rest(rng);
+            let rest = self.draw_idle_time(rng);
             self.run_until(self.now + rest);
             // One frame may be lost on its way to one node, or to several.
             let loses = rng.one_in(3);
@@ -73,7 +73,7 @@ impl World {
 
     /// Draws the idle time before a probe. It is either within the rotations before the token is held, or any time up
     /// to one second.
-    fn draw_rest(&self, rng: &mut Rng) -> u64 {
+    fn draw_idle_time(&self, rng: &mut Rng) -> u64 {
         if rng.one_in(3) {
             return rng.below(1000 * MILLI);
         }

@@ -41,11 +41,13 @@ pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
         Mutation::SafQuorum | Mutation::SafRevocation => (&[Profile::Saf], Some(Property::LockExclusion)),
         Mutation::SafResendOrder => (&[Profile::Saf], Some(Property::DeliveryOrder)),
         Mutation::SafEventsOnce | Mutation::SafMessagesOnce => (&[Profile::Saf], Some(Property::SingleDelivery)),
-        Mutation::StepDown => return breach(rule, Contract::OneQuorateSide, first, most),
-        Mutation::SilentRemoval => return breach(rule, Contract::BoundedGap, first, most),
-        Mutation::PromiseWait | Mutation::StallBudget => return breach(rule, Contract::NoNeedlessRemoval, first, most),
-        Mutation::ShortProbation => return breach(rule, Contract::NoNeedlessAbsence, first, most),
-        Mutation::MinorityRing => return breach(rule, Contract::GroupsStayTogether, first, most),
+        Mutation::StepDown => return find_contract_violation(rule, Contract::OneQuorateSide, first, most),
+        Mutation::SilentRemoval => return find_contract_violation(rule, Contract::BoundedGap, first, most),
+        Mutation::PromiseWait | Mutation::StallBudget => {
+            return find_contract_violation(rule, Contract::NoNeedlessRemoval, first, most)
+        }
+        Mutation::ShortProbation => return find_contract_violation(rule, Contract::NoNeedlessAbsence, first, most),
+        Mutation::MinorityRing => return find_contract_violation(rule, Contract::GroupsStayTogether, first, most),
         _ => (&[Profile::Mixed, Profile::Lossy, Profile::Partition, Profile::Crash, Profile::Plain], None),
     };
     (0..most).find_map(|n| {
@@ -64,7 +66,7 @@ pub fn detect(rule: Mutation, first: u64, most: u64) -> Option<Caught> {
 
 /// Looks for a random schedule in which `property` of the membership contract holds with `rule` enabled, and is
 /// violated with `rule` disabled.
-fn breach(rule: Mutation, property: Contract, first: u64, most: u64) -> Option<Caught> {
+fn find_contract_violation(rule: Mutation, property: Contract, first: u64, most: u64) -> Option<Caught> {
     (0..most).find_map(|n| {
         let seed = first.wrapping_add(n);
         let (scenario, with) = suite::drawn(seed);

@@ -60,7 +60,7 @@ pub struct Shaper {
     frames: VecDeque<Queued>,
     bytes: u64,
     /// When the bucket has enough tokens for the frame at the head.
-    paid_at: u64,
+    head_ready_at: u64,
 }
 
 impl Shaper {
@@ -90,9 +90,10 @@ impl Shaper {
     fn start_head(&mut self, now: u64) -> Option<u64> {
         let bytes = self.frames.front()?.wire_bytes();
         if let Some(shape) = self.shape {
-            self.paid_at = self.paid_at.max(now.saturating_sub(shape.time_for(shape.burst))) + shape.time_for(bytes);
+            self.head_ready_at =
+                self.head_ready_at.max(now.saturating_sub(shape.time_for(shape.burst))) + shape.time_for(bytes);
         }
-        Some(self.paid_at.max(now))
+        Some(self.head_ready_at.max(now))
     }
 }
 

@@ -215,7 +215,7 @@ impl World {
     /// to form another ring does not count as a member.
     pub fn missing_ring(&self) -> Option<String> {
         self.checker.missing_ring().or_else(|| {
-            let leaves = |host: &&Host| host.daemon.as_ref().is_some_and(|daemon| !daemon.node.is_on_ring());
+            let leaves = |host: &&Host| host.daemon.as_ref().is_some_and(|daemon| !daemon.node.is_ring_operational());
             self.hosts.iter().find(leaves).map(|host| format!("node {} is still forming a new ring", host.id.0))
         })
     }
@@ -332,7 +332,7 @@ impl World {
             (Input::Packet { bytes }, Some(knet), Some(endpoint)) => {
                 let datagram = Datagram(bytes);
                 match endpoint.receive(&datagram, &knet.file, now) {
-                    Ok(Some(frame)) => self.feed(at, Input::Packet { bytes: self.hosts[at].disguise(frame) }),
+                    Ok(Some(frame)) => self.feed(at, Input::Packet { bytes: self.hosts[at].strip_extensions(frame) }),
                     Ok(None) => {}
                     Err(rejected) => self.note(&format!("{}: knet: {rejected}", self.hosts[at].id.0)),
                 }
@@ -381,7 +381,7 @@ impl World {
         if host.daemon.is_none() {
             return;
         }
-        let frame = if self.knet.is_some() || host.libknet().is_some() { frame } else { host.disguise(frame) };
+        let frame = if self.knet.is_some() || host.libknet().is_some() { frame } else { host.strip_extensions(frame) };
         if host.busy_until <= self.now && host.inbox.is_empty() && host.slow == 0 {
             self.receive(at, Input::Packet { bytes: frame });
             return Server::run(self, at);
@@ -807,7 +807,7 @@ impl World {
     fn send_frame(&mut self, at: usize, to: NodeId, frame: Bytes) {
         let host = &mut self.hosts[at];
         self.trace.step(hash(&frame), u64::from(to.0));
-        let frame = host.disguise_sent(frame, &self.options);
+        let frame = host.strip_sent_extensions(frame, &self.options);
         let checked = self.checker.on_frame(at, to, &frame);
         if host.busy_until > self.now {
             host.outbox.push_back((to, frame));

@@ -138,7 +138,7 @@ fn serve(nodes: u32, command: &[OsString]) -> Result<u8, String> {
     let owned = Owned::create(if command.is_empty() { Directory::shared() } else { Directory::private() })?;
     let directory = owned.directory();
     let listener = UnixListener::bind(directory.socket()).and_then(|it| it.set_nonblocking(true).map(|()| it));
-    let listener = listener.map_err(|error| too_long(directory.socket(), &error))?;
+    let listener = listener.map_err(|error| listen_error(directory.socket(), &error))?;
     let mut cluster = Cluster::start(directory, nodes, &installation, interrupt.clone())?;
     let spawn = |mut program: Command| {
         end_with_sandbox(&mut program, Signal::SIGTERM).spawn().map_err(|error| not_run(&program, &error))
@@ -168,7 +168,7 @@ fn serve(nodes: u32, command: &[OsString]) -> Result<u8, String> {
 }
 
 /// The message for any failure to listen on the control socket. Its advice assumes that the path is too long.
-fn too_long(socket: PathBuf, error: &std::io::Error) -> String {
+fn listen_error(socket: PathBuf, error: &std::io::Error) -> String {
     format!("Cannot listen on {}: {error}. Use a shorter path in TMPDIR or {}", socket.display(), directory::VARIABLE)
 }
 

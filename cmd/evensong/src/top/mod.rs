@@ -76,7 +76,7 @@ fn show(
             let Event::Key(key) = event::read()? else { continue };
             match screen.key(key).filter(|_| key.kind != KeyEventKind::Release) {
                 Some(Action::End) => return Ok(()),
-                Some(Action::Pause) => *terminal = pause()?,
+                Some(Action::SuspendProcess) => *terminal = suspend_process()?,
                 // The send cannot fail, because the query thread lives as long as this loop.
                 Some(Action::Interval(interval)) => drop(intervals.send(interval)),
                 None => {}
@@ -88,7 +88,7 @@ fn show(
 
 /// Suspends the process, and sets the terminal up again when it resumes. In raw mode Ctrl-Z is an ordinary key, so the
 /// signal must be raised here.
-fn pause() -> std::io::Result<DefaultTerminal> {
+fn suspend_process() -> std::io::Result<DefaultTerminal> {
     ratatui::restore();
     raise(Signal::SIGTSTP)?;
     ratatui::try_init()

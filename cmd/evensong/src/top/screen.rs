@@ -44,7 +44,7 @@ pub enum Action {
     /// Quit.
     End,
     /// Suspend the process, as on Ctrl-Z.
-    Pause,
+    SuspendProcess,
     /// Change the refresh interval.
     Interval(Duration),
 }
@@ -66,7 +66,7 @@ pub struct Screen {
     /// When the last query finished.
     updated: Instant,
     interval: Duration,
-    /// Whether the space key has frozen the display. This is unrelated to `Action::Pause`.
+    /// Whether the space key has frozen the display. This is unrelated to `Action::SuspendProcess`.
     paused: bool,
     help: bool,
     list: List,
@@ -131,7 +131,7 @@ impl Screen {
         }
         match key.code {
             KeyCode::Char('c') if control => return Some(Action::End),
-            KeyCode::Char('z') if control => return Some(Action::Pause),
+            KeyCode::Char('z') if control => return Some(Action::SuspendProcess),
             KeyCode::Char('q') | KeyCode::Esc => return Some(Action::End),
             KeyCode::Char('?' | 'h') => self.help = true,
             KeyCode::Tab if self.list == List::Programs => self.choose(List::Groups),

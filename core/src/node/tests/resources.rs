@@ -4,7 +4,7 @@ use evensong_proto::Value;
 use crate::config::NodeConfig;
 use crate::input::{Input, MapEdit};
 use crate::node::Node;
-use crate::output::{Follower, Output};
+use crate::output::{Output, RuntimeSetting};
 use crate::output::{Reading, Recovery};
 use crate::time::{Instant, Span};
 
@@ -30,7 +30,7 @@ impl Bench {
         self.node.handle(input, self.now);
         let all = std::iter::from_fn(|| self.node.poll_output());
         all.filter(|output| {
-            matches!(output, Output::Measure(_) | Output::Recover(_) | Output::Follow(Follower::Watchdog))
+            matches!(output, Output::Measure(_) | Output::Recover(_) | Output::Follow(RuntimeSetting::Watchdog))
         })
         .collect()
     }
@@ -141,7 +141,7 @@ fn a_process_that_stops_reporting_triggers_the_watchdog() {
 fn an_invalid_watchdog_timeout_is_reverted() {
     let (mut bench, _) = Bench::new(vec![set("watchdog_timeout", Value::U32(1))]);
     assert_eq!(bench.get("watchdog_timeout"), Value::U32(6));
-    assert!(bench.set("watchdog_timeout", Value::U32(20)).contains(&Output::Follow(Follower::Watchdog)));
+    assert!(bench.set("watchdog_timeout", Value::U32(20)).contains(&Output::Follow(RuntimeSetting::Watchdog)));
     bench.set("watchdog_timeout", Value::U32(121));
     assert_eq!(bench.get("watchdog_timeout"), Value::U32(20));
 }

@@ -13,11 +13,11 @@ const SCORE_MAX: u32 = 6;
 /// Bytes that one random drop can take when packets are merged by segmentation offload.
 const MERGED_MAX: u64 = 64 << 10;
 /// The number of clean rotations that must use at least half of the limit before a higher limit is tried.
-const HOLD: u32 = 384;
-/// Replaces `HOLD` for a limit below corosync's window on a high-latency path, where 384 rotations can take a minute.
-/// The limit may be obsolete much sooner: lost GSO batches look like an overflow, but that loss stops when their sender
-/// switches offload off.
-const HOLD_LONG_PATH: u32 = 16;
+const ROTATIONS_BEFORE_RAISE: u32 = 384;
+/// Replaces `ROTATIONS_BEFORE_RAISE` for a limit below corosync's window on a high-latency path, where 384 rotations
+/// can take a minute. The limit may be obsolete much sooner: lost GSO batches look like an overflow, but that loss
+/// stops when their sender switches offload off.
+const ROTATIONS_BEFORE_RAISE_LONG_PATH: u32 = 16;
 
 /// The frames that a node lost in one rotation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -46,10 +46,10 @@ impl Overflow {
         self.limit
     }
 
-    /// Applies [`HOLD_LONG_PATH`].
+    /// Applies [`ROTATIONS_BEFORE_RAISE_LONG_PATH`].
     pub fn on_long_path(&mut self, bounds: &Bounds) {
         if self.limit.is_some_and(|limit| limit < bounds.initial()) {
-            self.hold = self.hold.min(HOLD_LONG_PATH);
+            self.hold = self.hold.min(ROTATIONS_BEFORE_RAISE_LONG_PATH);
         }
     }
 
@@ -75,7 +75,7 @@ impl Overflow {
                 let floor = if gap { WINDOW_MIN * bounds.frame } else { bounds.initial() };
                 let limit = (self.arrived / 4 * 3).max(used / 8).max(floor);
                 self.limit = Some(limit.min(self.limit.unwrap_or(u64::MAX)));
-                (self.score, self.hold) = (0, HOLD);
+                (self.score, self.hold) = (0, ROTATIONS_BEFORE_RAISE);
             }
             return;
         }

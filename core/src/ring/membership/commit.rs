@@ -207,7 +207,7 @@ impl Membership {
     fn install_leases(&mut self, env: &Env, outputs: &mut Outputs) {
         let (owed, is_alone) = (self.negotiation.owed, self.members.len() == 1);
         self.monitor.suspension.on_install(owed, env.now);
-        if owed > Span::ZERO && self.rule.quorate_ring.is_some() && self.rule.could_be_quorate(&self.members) {
+        if owed > Span::ZERO && self.rule.quorate_members.is_some() && self.rule.could_be_quorate(&self.members) {
             log(outputs, LogLevel::Notice, notices::owed(owed));
         } else if owed == Span::ZERO && !is_alone {
             self.monitor.leases.promises.settle();

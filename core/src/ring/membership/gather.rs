@@ -78,7 +78,7 @@ impl Membership {
     /// Rejects all members, and forms a ring of one.
     pub(super) fn resign(&mut self, call: &mut Call<'_>) -> Transition {
         let me = call.env.me;
-        self.give_up(|_| true, Cause::Resigned, call);
+        self.reject_members(|_| true, Cause::Resigned, call);
         // A merge must not delay the ring of one, because installing that ring may be the only way to tell clients that
         // this node is cut off.
         self.abort_merge(call.env);
@@ -132,7 +132,7 @@ impl Membership {
         let Some((proc, failed)) = self.round.take_join(env).filter(|_| env.has_peers).map(Lists::into_parts) else {
             return;
         };
-        let is_for_all = self.round.is_public(env) || self.admission.is_proposer(me);
+        let is_for_all = self.round.broadcasts_joins(env) || self.admission.is_proposer(me);
         let mut audience = if is_for_all || proc[0] == me { vec![ALL] } else { vec![proc[0], successor(&proc, me)] };
         audience.dedup();
         let join = Join { from: me, leaves: false, proc, failed, ring_seq: self.ring.seq };
@@ -173,7 +173,7 @@ impl Membership {
         let permit = self.ask_permit(members, call.env);
         if let Err(from) = permit {
             self.permit.set(from);
-            self.give_up(|node| !members.contains(&node), Cause::Omitted, call);
+            self.reject_members(|node| !members.contains(&node), Cause::Omitted, call);
         }
         permit.ok()
     }

@@ -81,7 +81,7 @@ impl Admission {
 impl Membership {
     /// The status flags that determine the rank of this node's ring.
     pub(super) fn rank_flags(&self) -> u16 {
-        let is_quorate = self.rule.quorate_ring.as_ref().is_some_and(|ring| !ring.is_empty());
+        let is_quorate = self.rule.quorate_members.as_ref().is_some_and(|ring| !ring.is_empty());
         (flag::PROTECTED * u16::from(self.admission.is_protected)) | (flag::QUORATE * u16::from(is_quorate))
     }
 
@@ -106,7 +106,7 @@ impl Membership {
         let is_disjoint = !status.members.is_empty() && !status.members.iter().any(|node| self.members.contains(node));
         self.compare_config(from, &status, call);
         if status.flags & (flag::PROTECTED | flag::QUORATE) != 0 && answers {
-            self.vouch_for(from, now);
+            self.promise_to_host(from, now);
         }
         if self.rank_flags() != 0 {
             self.monitor.leases.on_candidate_promise(
@@ -176,7 +176,7 @@ impl Membership {
     /// be quorate without `host`. Where the quorum threshold has been lowered, the promise also prevents a second
     /// quorate ring. No promise is made if this node's own ring could be quorate, or during a membership change other
     /// than a merge with `host`.
-    fn vouch_for(&mut self, host: NodeId, now: Instant) {
+    fn promise_to_host(&mut self, host: NodeId, now: Instant) {
         let is_free = self.state == State::Settled || self.admission.is_merging(host);
         if is_free && !self.rule.could_be_quorate(&self.members) {
             self.monitor.leases.promises.promise_as_candidate(host, now + CANDIDATE_PROMISE, now);
@@ -239,7 +239,7 @@ impl Membership {
         let accepts =
             join.proc.contains(&me) && self.is_available() && self.peers.would_join(join.from, hosts, self.rank(), now);
         if accepts {
-            self.give_up(|node| !join.proc.contains(&node), Cause::Omitted, call);
+            self.reject_members(|node| !join.proc.contains(&node), Cause::Omitted, call);
             self.begin_merge(union(&join.proc, &[]), None, call.env);
         }
         accepts
@@ -272,7 +272,7 @@ impl Membership {
         // installed that ring, because that token must visit every member first. Fall back to the members of the
         // installed one.
         if !self.is_operational() && mark.ring_seq < self.confirmed().seq {
-            self.give_up(|node| !members.contains(&node), Cause::Omitted, call);
+            self.reject_members(|node| !members.contains(&node), Cause::Omitted, call);
         }
     }
 

@@ -110,8 +110,8 @@ pub struct Monitor {
     receiving: bool,
     /// How many members have kept this node waiting for at least `SUSPECT_AFTER` in this stall.
     suspects: usize,
-    /// This is `Some` if members were rejected since the last call of [`Monitor::take_news`]. It is `Some(true)` if the
-    /// other members may not know the reason.
+    /// This is `Some` if members were rejected since the last call of [`Monitor::take_rejections`]. It is `Some(true)`
+    /// if the other members may not know the reason.
     news: Option<bool>,
 }
 
@@ -182,7 +182,7 @@ impl Monitor {
 
     /// Returns `Some` if members were rejected since the last call. The result is `Some(true)` if the other members
     /// must be notified at once.
-    pub fn take_news(&mut self) -> Option<bool> {
+    pub fn take_rejections(&mut self) -> Option<bool> {
         self.news.take()
     }
 
@@ -351,7 +351,7 @@ impl Monitor {
             self.reject(node, Cause::Outvoted(time), now, scene.outputs);
         }
         self.hard_deadline(expiry, terms, scene).filter(|deadline| *deadline <= now)?;
-        if scene.rule.quorate_ring.is_some() && scene.env.rules.on(Mutation::MinorityRing) {
+        if scene.rule.quorate_members.is_some() && scene.env.rules.on(Mutation::MinorityRing) {
             self.suspension.step_down();
             return None;
         }

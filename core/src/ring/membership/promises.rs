@@ -341,7 +341,7 @@ mod tests {
 
     #[test]
     fn a_node_without_quorum_merges_at_once_and_owes_what_is_left() {
-        let rule = QuorumRule { quorate_ring: Some(Vec::new()), ..three() };
+        let rule = QuorumRule { quorate_members: Some(Vec::new()), ..three() };
         let permit = after_visit().permit(&ids(&[1, 2]), &[], true, &rule, at(3));
         assert_eq!(permit.map(|permit| at(0) + permit.owed()), Ok(at(5)));
     }

@@ -82,7 +82,7 @@ impl Round {
     }
 
     /// Whether a join goes to all nodes, because the gather is classic or has lasted for `gather_timeout`.
-    pub fn is_public(&self, env: &Env) -> bool {
+    pub fn broadcasts_joins(&self, env: &Env) -> bool {
         self.is_classic || env.now.since(self.began) >= env.gather_timeout()
     }
 

@@ -80,7 +80,7 @@ impl Membership {
         if join.ring_seq >= self.monitor.leases.ring.seq {
             self.monitor.reject(join.from, Cause::Left, call.env.now, call.outputs);
         }
-        self.report_news(call).or(Some(Demand::Review))
+        self.handle_rejections(call).or(Some(Demand::Review))
     }
 
     fn sender(&self, join: &Join, mark: Option<Mark>) -> Sender {

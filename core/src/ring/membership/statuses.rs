@@ -47,7 +47,7 @@ impl Membership {
             Body::Status(status) if to == me => self.on_report(from, incarnation, ring, status, call),
             _ => None,
         };
-        let demand = self.report_news(call).or(demand)?;
+        let demand = self.handle_rejections(call).or(demand)?;
         self.on_demand(demand, call)
     }
 
@@ -153,13 +153,13 @@ impl Membership {
             }
         }
         self.on_hearsay(Vec::from_iter(status.hears.into_iter().filter(|node| !self.members.contains(node))), now);
-        self.monitor.leases.reward(from, sent, self.peers[from].contact.allowance(), now);
+        self.monitor.leases.renew_promise(from, sent, self.peers[from].contact.allowance(), now);
         let demand = is_news.then(|| self.check_members(call)).flatten();
         demand.or(self.permit.is_running().then_some(Demand::Review))
     }
 
     /// Rejects the `selected` members.
-    pub(super) fn give_up(
+    pub(super) fn reject_members(
         &mut self,
         selected: impl Fn(NodeId) -> bool,
         cause: Cause,
@@ -168,14 +168,14 @@ impl Membership {
         for node in self.monitor.leases.nodes(|_| true).into_iter().filter(|node| selected(*node)) {
             self.monitor.reject(node, cause, call.env.now, call.outputs);
         }
-        self.report_news(call)
+        self.handle_rejections(call)
     }
 
     /// If members were rejected, aborts any merge and requests a gather. If this node is losing its majority, it also
     /// tries to replace the lost votes. The other members get a status at once, unless all the rejected ones have
     /// exited or sent a leave message.
-    pub(super) fn report_news(&mut self, call: &mut Call<'_>) -> Option<Demand> {
-        let (is_urgent, env) = (self.monitor.take_news()?, call.env);
+    pub(super) fn handle_rejections(&mut self, call: &mut Call<'_>) -> Option<Demand> {
+        let (is_urgent, env) = (self.monitor.take_rejections()?, call.env);
         self.abort_merge(env);
         if self.is_losing_majority(env.me) {
             self.rescue(env);
@@ -195,7 +195,7 @@ impl Membership {
         let hosts = (!self.admission.is_guest).then_some(&members[..]);
         let mut scene = Scene { env: call.env, outputs: call.outputs, rule, peers, state, high: call.high, hosts };
         let (poll, demand) = self.monitor.check(&mut scene);
-        let news = self.report_news(call);
+        let news = self.handle_rejections(call);
         if poll != Poll::None && news.is_none() {
             self.poll_members(poll == Poll::All, call);
         }
@@ -258,7 +258,7 @@ impl Membership {
         // slow membership change, statuses are padded to that token's size in corosync's encoding, and the member
         // behind such a path counts as silent.
         let nodes = (is_member && self.is_slow(env)).then(|| self.monitor.leases.active().count() + 1);
-        let padding = nodes.map_or(0, CommitToken::leased_size).min(call.full_frame);
+        let padding = nodes.map_or(0, CommitToken::size_with_lease_offer).min(call.full_frame);
         frame.resize(frame.len().max(if flags & flag::PADDED != 0 { call.full_frame } else { padding }), 0);
         // A padded status must test the path that data takes, so it is multicast if data is. Other receivers ignore it,
         // because it is not addressed to them.

@@ -286,7 +286,7 @@ impl Leases {
     }
 
     /// Renews the promise to a member that has answered the frame which this node sent at `proof`.
-    pub fn reward(&mut self, node: NodeId, proof: Instant, allowance: Span, now: Instant) {
+    pub fn renew_promise(&mut self, node: NodeId, proof: Instant, allowance: Span, now: Instant) {
         let (Some(terms), Some(&Member { trust, term, .. })) = (self.terms, self.get(node)) else { return };
         let answer = Answer { proof, now, stall_began: self.stall_began(), term, delay: self.slack() * 2 + allowance };
         self.promise_until(node, verdict::promise_end(trust, answer, terms), trust);

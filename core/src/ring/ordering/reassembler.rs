@@ -8,7 +8,7 @@ use evensong_proto::cursor::Order;
 use evensong_proto::ids::NodeId;
 
 use crate::frames::Found;
-use crate::pack::{Assembler, Piece};
+use crate::pack::{Assembler, MessageLocation};
 use crate::run::Run;
 use crate::wire::frame::{FrameHeader, MCAST_HEADER};
 
@@ -19,7 +19,7 @@ pub struct Delivery {
     pub origin: NodeId,
     /// The sender's byte order.
     pub order: Order,
-    piece: Piece,
+    piece: MessageLocation,
 }
 
 /// Frames of one sender whose messages are being delivered.
@@ -117,8 +117,10 @@ impl Reassembler {
     pub fn found(&self, delivery: &Delivery) -> Option<Found<'_>> {
         let open = self.open.as_ref()?;
         Some(match &delivery.piece {
-            Piece::Inside(range) => Found::Inside(open.run.bytes(), range.clone()),
-            Piece::Joined => Found::Joined(self.assemblers[usize::from(open.sync)].get(&open.origin)?.joined()),
+            MessageLocation::Inside(range) => Found::Inside(open.run.bytes(), range.clone()),
+            MessageLocation::Joined => {
+                Found::Joined(self.assemblers[usize::from(open.sync)].get(&open.origin)?.joined())
+            }
         })
     }
 

@@ -202,7 +202,7 @@ impl<M> Window<M> {
     }
 
     /// Whether an undelivered safe entry is waiting.
-    pub fn awaits_others(&self) -> bool {
+    pub fn has_undelivered_safe(&self) -> bool {
         self.entries.iter().skip(self.kept).any(|entry| entry.safe)
     }
 

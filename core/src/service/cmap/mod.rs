@@ -30,7 +30,7 @@ use self::wire::{ConfigVersion, Reason};
 use super::clients::Clients;
 use super::context::{Context, ControlService, Outcome, Outgoing};
 use crate::map::{Change, DROP_FROM_KEY};
-use crate::output::{Follower, LogLevel, Output};
+use crate::output::{LogLevel, Output, RuntimeSetting};
 use crate::time::{Instant, Span};
 use crate::wire::service::Incoming;
 
@@ -208,7 +208,7 @@ impl Cmap {
         if quorum {
             settings::apply_quorum(context);
         }
-        for (changed, follower) in [(log, Follower::Log), (network, Follower::Network)] {
+        for (changed, follower) in [(log, RuntimeSetting::Log), (network, RuntimeSetting::Network)] {
             if changed {
                 context.outputs.push_back(Output::Follow(follower));
             }

@@ -14,7 +14,7 @@ use evensong_proto::Value;
 
 use super::context::{Context, ControlService};
 use crate::map::Change;
-use crate::output::{Follower, LogLevel, Output};
+use crate::output::{LogLevel, Output, RuntimeSetting};
 use crate::time::{Instant, Span};
 
 use monitor::Monitor;
@@ -75,7 +75,7 @@ impl ControlService for Resources {
             let before = self.timeout;
             self.read_timeout(context);
             if self.timeout != before {
-                context.outputs.push_back(Output::Follow(Follower::Watchdog));
+                context.outputs.push_back(Output::Follow(RuntimeSetting::Watchdog));
             }
             return;
         }

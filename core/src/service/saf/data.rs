@@ -53,7 +53,7 @@ impl Data {
     }
 
     /// The complete contents, for data that is never modified, such as an event.
-    pub fn unwritten(&self) -> &[u8] {
+    pub fn immutable_bytes(&self) -> &[u8] {
         &self.base
     }
 

@@ -60,7 +60,7 @@ enum Phase {
 
 /// The state that is discarded when the ring ends.
 #[derive(Debug, Default)]
-struct Epoch {
+struct PerRingState {
     ring: RingId,
     phase: Phase,
     participants: BTreeMap<NodeId, RecordAssembler>,
@@ -94,7 +94,7 @@ pub struct Engine {
     pub guard: Guard,
     /// Whether this node has run out of memory for the replica, which is then incomplete.
     pub is_out_of_memory: bool,
-    epoch: Epoch,
+    epoch: PerRingState,
     undelivered: Undelivered,
 }
 
@@ -121,7 +121,8 @@ impl Engine {
         self.replica.suspend_grants(&mut self.local);
         self.epoch.ending = true;
         if !change.transitional {
-            let ended = std::mem::replace(&mut self.epoch, Epoch { ring: change.ring, ..Epoch::default() });
+            let ended =
+                std::mem::replace(&mut self.epoch, PerRingState { ring: change.ring, ..PerRingState::default() });
             if let Phase::Transferring(transfer) = ended.phase {
                 transfer.into_objects().for_each(|object| self.local.garbage.push(object.entries));
             }
@@ -245,7 +246,7 @@ impl Engine {
     }
 
     pub fn has_output(&self) -> bool {
-        let Epoch { phase, unsent, ending, .. } = &self.epoch;
+        let PerRingState { phase, unsent, ending, .. } = &self.epoch;
         let transfers = matches!(phase, Phase::Transferring(transfer) if transfer.has_output(self.local.node));
         !ending && (transfers || unsent.bytes() > 0)
     }
@@ -257,7 +258,7 @@ impl Engine {
         if !self.has_output() {
             return None;
         }
-        let Epoch { phase, unsent, ring, .. } = &mut self.epoch;
+        let PerRingState { phase, unsent, ring, .. } = &mut self.epoch;
         if let (Phase::Transferring(transfer), 0) = (phase, unsent.bytes()) {
             unsent.push(transfer.encode(&self.replica, size, self.local.now.0).into());
         }
@@ -295,10 +296,10 @@ impl Engine {
         self.continue_merge(u64::MAX);
         match (&mut self.epoch.phase, record) {
             (Phase::Serving, record) => {
-                if origin == self.local.node && record.is_durable() {
+                if origin == self.local.node && record.is_resent_on_next_ring() {
                     self.undelivered.pop();
                 }
-                self.is_out_of_memory |= !self.guard.can_fill(written_bytes(&record));
+                self.is_out_of_memory |= !self.guard.can_fill(write_allocation_bound(&record));
                 if !self.is_out_of_memory {
                     self.apply(origin, record, tail);
                 }
@@ -396,7 +397,7 @@ fn encode(record: &Record, tail: &[u8]) -> Bytes {
 /// An upper bound on the memory that a checkpoint write allocates, capped at the limit for all checkpoints. Each
 /// element of the write's I/O vector counts with its data plus up to one page, because the bytes from the start of a
 /// page to the element's offset may have to be allocated too.
-fn written_bytes(record: &Record) -> u64 {
+fn write_allocation_bound(record: &Record) -> u64 {
     let Record::Call { op: Op::Ckpt { op: ckpt::Op::Write { elements, .. } }, .. } = record else { return 0 };
     let bytes = elements.iter().map(|element| element.offset.min(PAGE as u64) + element.data.len() as u64);
     bytes.sum::<u64>().min(256 << 20)

@@ -33,7 +33,7 @@ pub fn apply(store: &mut Store, call: Call, op: Op, local: &mut Local) -> Applie
             let entry = Entry { label, data: event.0.into() };
             require(retention == 0 || entry.cost() <= store.room(Kind::Channel), Status::NoResources)?;
             let audience = local.inboxes.audience_of(channel, local.node);
-            local.inboxes.offer(&audience, || std::iter::once(entry.data.unwritten()));
+            local.inboxes.offer(&audience, || std::iter::once(entry.data.immutable_bytes()));
             if retention > 0 {
                 store.change(channel.header.id, local, |channel, _| channel.entries.push(0, entry));
             }

@@ -136,7 +136,7 @@ impl Inboxes {
         self.spent = self.spent.saturating_add(compared + retained.len() * VISIT + retained.bytes()[0] as usize);
         self.audiences.clear();
         for entry in retained.iter() {
-            let parsed = Candidates::parse([entry.data.unwritten()]);
+            let parsed = Candidates::parse([entry.data.immutable_bytes()]);
             for event in parsed.iter().filter(|event| new.matches(event) && first_match(subscriptions, event).is_none())
             {
                 let delivery = Delivery { handle: handle.number, subscription: id, event: event.encoded };

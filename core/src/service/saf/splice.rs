@@ -105,7 +105,7 @@ impl Splice {
 impl Content {
     fn announce(&self, entry: &Entry, readers: &Audience, local: &mut Local) {
         match self {
-            Content::Events { .. } => local.inboxes.offer(readers, || std::iter::once(entry.data.unwritten())),
+            Content::Events { .. } => local.inboxes.offer(readers, || std::iter::once(entry.data.immutable_bytes())),
             Content::Messages { .. } => {
                 let notify = |reader: &Handle| local.notify(*reader, Event::MessageReceived { handle: reader.number });
                 readers.iter().for_each(notify);

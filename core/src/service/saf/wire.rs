@@ -95,7 +95,7 @@ impl Record {
     }
 
     /// Whether the record comes from a client. Such a record is sent again on the next ring unless it was delivered.
-    pub fn is_durable(&self) -> bool {
+    pub fn is_resent_on_next_ring(&self) -> bool {
         matches!(self, Record::Call { .. } | Record::Timeout { .. } | Record::Events { .. })
     }
 }

@@ -289,7 +289,7 @@ impl Policy for Ballot {
         self.adopt(state, context);
     }
 
-    fn expire_window(&mut self, state: &mut LocalState, context: &mut Context<'_>) {
+    fn expire_lms_window(&mut self, state: &mut LocalState, context: &mut Context<'_>) {
         // As in corosync, this node lowers its threshold at once. It does not wait for the delivery of the message
         // below, so the threshold falls even if the token is already lost.
         state.update_threshold(Recount::DropAbsent, context);
@@ -309,7 +309,7 @@ struct Count<'a> {
     /// Whether the latest primary had a lowered threshold.
     lowered: bool,
     /// Whether the ring contains the tie-breaker node of the latest primary.
-    has_holder: bool,
+    has_tie_breaker_node: bool,
     /// Whether the ring lacks a majority of the latest primary.
     minority: bool,
     /// Whether the nodes outside the ring are a majority of the latest primary.
@@ -334,7 +334,7 @@ impl<'a> Count<'a> {
             cast,
             total: ballot.votes_of(|_| true).saturating_add(cast),
             lowered: latest > Epoch::START && current().any(|report| report.claims(claim::LOWERED)),
-            has_holder: ballot.reports().all(|report| report.objections.tie < latest),
+            has_tie_breaker_node: ballot.reports().all(|report| report.objections.tie < latest),
             minority: relevant().any(|report| report.objections.minority >= latest),
             rival: relevant().any(|report| report.objections.rival >= latest),
         }
@@ -396,11 +396,11 @@ impl<'a> Count<'a> {
         // With an odd basis, half is rounded down: a ring with 2 of 5 votes can win a tie.
         let odd_ties = ties && !basis.is_multiple_of(2) && ballot.all_claim(claim::ODD_TIES);
         let may_tie = ties && basis.is_multiple_of(2) || odd_ties && !self.minority;
-        let wins_tie = may_tie && self.has_holder && support == basis / 2;
+        let wins_tie = may_tie && self.has_tie_breaker_node && support == basis / 2;
 
         // The absent part of the latest primary may be quorate without a majority of the cluster: through a lowered
         // threshold, or by winning a tie with an odd basis. In that case `wait_for_all` applies again.
-        let contested = self.rival && (self.lowered || odd_ties && !self.has_holder && total <= needed);
+        let contested = self.rival && (self.lowered || odd_ties && !self.has_tie_breaker_node && total <= needed);
         let waits = |entry: &Entry| entry.waiting || contested && entry.report.claims(claim::WAIT_FOR_ALL);
         let awaited = if contested { basis } else { expected };
         let waiting = total < awaited && ballot.entries.iter().all(waits);

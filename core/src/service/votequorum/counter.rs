@@ -204,7 +204,7 @@ impl Policy for Counter {
         self.decide(state, context);
     }
 
-    fn expire_window(&mut self, state: &mut LocalState, context: &mut Context<'_>) {
+    fn expire_lms_window(&mut self, state: &mut LocalState, context: &mut Context<'_>) {
         self.count(state, Recount::DropAbsent, context);
     }
 }

@@ -33,7 +33,7 @@ pub struct Device {
     /// The latest setting of `master_wins`. It outlasts the registration.
     master_wins: bool,
     /// Whether the current registration has enabled `master_wins`.
-    claims_win: bool,
+    announces_master_wins: bool,
     /// The extra information that the current registration has set.
     extra: Vec<u8>,
 }
@@ -48,7 +48,7 @@ impl Device {
     }
 
     /// Whether the device currently casts its votes.
-    pub fn has_voted(&self) -> bool {
+    pub fn casts_vote(&self) -> bool {
         matches!(self.phase, Phase::Alive { vote: true, .. })
     }
 
@@ -72,8 +72,8 @@ impl Device {
         let bits = [
             (self.is_registered(), flag::DEVICE),
             (self.deadline().is_some(), flag::DEVICE_ALIVE),
-            (self.has_voted(), flag::DEVICE_VOTES),
-            (self.claims_win, flag::DEVICE_WINS),
+            (self.casts_vote(), flag::DEVICE_VOTES),
+            (self.announces_master_wins, flag::DEVICE_WINS),
             (!self.extra.is_empty(), flag::DEVICE_EXTRA),
         ];
         bits.into_iter().filter(|(set, _)| *set).map(|(_, bit)| bit).sum()
@@ -115,7 +115,7 @@ impl Device {
 
     pub fn unregister(&mut self, name: &[u8]) -> Result<(), Status> {
         self.authorize(name)?;
-        (self.claims_win, self.extra) = (false, Vec::new());
+        (self.announces_master_wins, self.extra) = (false, Vec::new());
         self.enter(Phase::Unregistered);
         Ok(())
     }
@@ -150,7 +150,7 @@ impl Device {
 
     pub fn set_master_wins(&mut self, name: &[u8], wins: bool) -> Result<(), Status> {
         self.authorize(name)?;
-        (self.master_wins, self.claims_win) = (wins, wins);
+        (self.master_wins, self.announces_master_wins) = (wins, wins);
         self.assert_invariants();
         Ok(())
     }
@@ -192,7 +192,10 @@ impl Device {
     }
 
     fn assert_invariants(&self) {
-        assert!(!self.claims_win || self.master_wins && self.is_registered(), "master_wins needs a registration");
+        assert!(
+            !self.announces_master_wins || self.master_wins && self.is_registered(),
+            "master_wins needs a registration"
+        );
         debug_assert!(self.name.is_empty() || validate_name(&self.name).is_ok(), "the name must fit a message");
     }
 }
@@ -243,7 +246,7 @@ mod tests {
         for now in [0, 5] {
             assert_eq!((device.poll(b"Q", true, Instant(now + 10)), device.is_awaited()), (Ok(()), false));
             device.on_ring(Instant(now + 30));
-            assert!(!device.tick(Instant(now + 29)) && device.is_awaited() && device.has_voted());
+            assert!(!device.tick(Instant(now + 29)) && device.is_awaited() && device.casts_vote());
         }
         assert!(device.tick(Instant(35)) && !device.tick(Instant(36)));
         assert_eq!((device.is_awaited(), device.flags()), (false, flag::DEVICE));

@@ -123,7 +123,7 @@ impl History {
     }
 
     /// Whether `ring` has a majority of at least one candidate, and so may be the successor of the latest primary.
-    pub fn may_succeed(&self, ring: &[NodeId], tie_breaker: Option<&TieBreaker>) -> bool {
+    pub fn may_be_successor(&self, ring: &[NodeId], tie_breaker: Option<&TieBreaker>) -> bool {
         self.candidates().any(|primary| primary.is_majority(primary.holder(tie_breaker), |node| ring.contains(&node)))
     }
 

@@ -66,7 +66,7 @@ trait Policy {
     fn conclude(&mut self, state: &mut LocalState, context: &mut Context<'_>);
 
     /// `last_man_standing_window` has expired in a quorate ring.
-    fn expire_window(&mut self, state: &mut LocalState, context: &mut Context<'_>);
+    fn expire_lms_window(&mut self, state: &mut LocalState, context: &mut Context<'_>);
 }
 
 /// The service.
@@ -81,7 +81,7 @@ pub struct Votequorum {
     /// synchronization even if it is interrupted here.
     reported: bool,
     /// When `last_man_standing_window` expires.
-    window_end: Option<Instant>,
+    lms_window_end: Option<Instant>,
 }
 
 impl Votequorum {
@@ -93,7 +93,7 @@ impl Votequorum {
             ballot: Ballot::default(),
             counter: Counter::default(),
             reported: false,
-            window_end: None,
+            lms_window_end: None,
         }
     }
 
@@ -122,7 +122,11 @@ impl Votequorum {
             with_help,
             unaided,
             tie_holders: self.state.tie_holders(),
-            quorate_ring: Some(if self.state.shows_quorum() { self.state.shown.members.clone() } else { Vec::new() }),
+            quorate_members: Some(if self.state.shows_quorum() {
+                self.state.shown.members.clone()
+            } else {
+                Vec::new()
+            }),
         }
     }
 
@@ -194,7 +198,7 @@ impl Votequorum {
                 let text = "last_man_standing is disabled: it requires exactly one vote per node";
                 context.log(LogLevel::Warning, "VOTEQ", text.to_owned());
                 state.settings.last_man_standing = false;
-                self.window_end = None;
+                self.lms_window_end = None;
             }
             _ => {}
         }
@@ -320,8 +324,8 @@ impl ControlService for Votequorum {
         self.ballot = Ballot::new(&change.members);
         self.counter.start_ring(&self.state);
         let shrank = self.state.start_ring(change.ring, &change.members, context);
-        if self.state.starts_window(shrank) {
-            self.window_end = Some(context.now.after(self.state.settings.window));
+        if self.state.starts_lms_window(shrank) {
+            self.lms_window_end = Some(context.now.after(self.state.settings.window));
         }
     }
 
@@ -382,15 +386,16 @@ impl ControlService for Votequorum {
     fn deadline(&self) -> Option<Instant> {
         // The window cannot expire during synchronization: `last_man_standing` must not drop absent nodes before it is
         // known whether the ring is quorate without them.
-        let window = self.window_end.filter(|_| !self.state.view.synchronizing);
+        let window = self.lms_window_end.filter(|_| !self.state.view.synchronizing);
         [window, self.state.device.deadline()].into_iter().flatten().min()
     }
 
     fn tick(&mut self, context: &mut Context<'_>) {
-        let expired = !self.state.view.synchronizing && self.window_end.take_if(|end| *end <= context.now).is_some();
+        let expired =
+            !self.state.view.synchronizing && self.lms_window_end.take_if(|end| *end <= context.now).is_some();
         let (policy, state) = self.policy();
         if expired && state.quorate {
-            policy.expire_window(state, context);
+            policy.expire_lms_window(state, context);
         }
         if state.device.tick(context.now) {
             let name = state.device.name().escape_ascii();

@@ -197,7 +197,7 @@ pub struct Settings {
     /// Whether quorum is withheld until all nodes have been members at the same time.
     pub wait_for_all: bool,
     /// Whether `wait_for_all` is not configured, and so takes the value of `two_node`.
-    pub wait_follows: bool,
+    pub wait_for_all_is_default: bool,
     /// Whether absent nodes are no longer expected once `window` has passed.
     pub last_man_standing: bool,
     /// `last_man_standing_window`.
@@ -242,7 +242,7 @@ impl Settings {
         };
         let mut settings = Settings {
             wait_for_all: options.wait_for_all.unwrap_or(false),
-            wait_follows: options.wait_for_all.is_none(),
+            wait_for_all_is_default: options.wait_for_all.is_none(),
             last_man_standing: options.last_man_standing,
             window: millis(options.last_man_standing_window_ms, WINDOW_MS),
             wanted_tie_breaker: tie_breaker,
@@ -299,7 +299,7 @@ impl Settings {
             remarks.push(Remark::TwoNodeOutgrown);
         }
         self.tie_breaker = self.wanted_tie_breaker.clone();
-        if self.wait_follows {
+        if self.wait_for_all_is_default {
             self.wait_for_all = self.two_node;
         }
         if self.tie_breaker.is_none() {

@@ -145,7 +145,7 @@ impl LocalState {
         self.outgrown &= self.view.members.len() > 2;
         self.apply_settings(context);
         self.set_tie_breaker_key(context);
-        if !self.settings.wait_for_all && self.settings.wait_follows && self.waiting {
+        if !self.settings.wait_for_all && self.settings.wait_for_all_is_default && self.waiting {
             self.set_waiting(false, context);
         }
         // Quorum is recounted after each message. If the reload both disables `two_node` and lowers the expected votes,
@@ -257,7 +257,7 @@ impl LocalState {
 
     /// Whether the new ring starts `last_man_standing_window`. `shrank` is true if a member of the previous ring is
     /// absent.
-    pub fn starts_window(&self, shrank: bool) -> bool {
+    pub fn starts_lms_window(&self, shrank: bool) -> bool {
         let (members, needed) = (self.view.members.len(), self.threshold.needed as usize);
         let lowest = self.id_range.and_then(|(lowest, _)| self.nodes.get(lowest));
         let may_win_tie =
@@ -285,7 +285,7 @@ impl LocalState {
 
     /// The votes of the members, with those of the device if it votes on this node.
     pub fn present(&self) -> Votes {
-        self.nodes.votes(self.device.has_voted())
+        self.nodes.votes(self.device.casts_vote())
     }
 
     /// Raises the expected votes to at least the total of the members and the device, and returns that total.
@@ -372,7 +372,7 @@ impl LocalState {
         let (members, tie_breaker) = (&self.view.members, self.settings.tie_breaker.as_ref());
         // A threshold that `last_man_standing` has lowered applies only if the ring may hold a majority of the latest
         // primary's votes. Otherwise it lapses, and the configured expected votes apply.
-        let lapsed = self.is_lowered() && !self.history.may_succeed(members, tie_breaker);
+        let lapsed = self.is_lowered() && !self.history.may_be_successor(members, tie_breaker);
         let half = if lapsed { self.settings.expected } else { self.basis() } / 2;
         let votes = self.as_primary().votes();
         votes > half || votes == half && self.history.may_break_tie(members, tie_breaker)

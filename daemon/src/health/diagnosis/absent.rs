@@ -26,7 +26,7 @@ impl<'a> Evidence<'a> {
 
     /// Returns true if some member that reports `kind` has a fault on every link to the node. Both local faults and
     /// one-sided faults count. `broken` lists the members' local link faults.
-    fn is_unable(&self, cluster: &Cluster<'_>, kind: Kind, broken: &[(u32, Option<u8>)]) -> bool {
+    fn has_fault_on_every_link(&self, cluster: &Cluster<'_>, kind: Kind, broken: &[(u32, Option<u8>)]) -> bool {
         self.reporters(kind).into_iter().any(|reporter| {
             let own = self.0.iter().filter(|(node, finding)| *node == reporter && ONE_SIDED.contains(&finding.kind));
             let links =
@@ -53,7 +53,9 @@ impl<'a> Evidence<'a> {
             Kind::Incompatible | Kind::WrongKey | Kind::Misaddressed => {
                 self.reporters(*kind).iter().any(|node| heard.binary_search(node).is_err())
             }
-            Kind::Refused | Kind::Unresolved | Kind::MixedFamilies => self.is_unable(cluster, *kind, broken),
+            Kind::Refused | Kind::Unresolved | Kind::MixedFamilies => {
+                self.has_fault_on_every_link(cluster, *kind, broken)
+            }
             Kind::Frozen => self.has(*kind) && heard.is_empty(),
             _ => self.has(*kind),
         };

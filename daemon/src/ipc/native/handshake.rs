@@ -37,7 +37,7 @@ impl Dialect for Native {
         }
         let unknown = || peer.refusal(Status::NotSupported, format!("unknown service {service}"));
         let service = Service::from_number(service).ok_or_else(unknown)?;
-        let layout = Welcome::accept(gate.server.limits().ring_size).for_service(service);
+        let layout = Welcome::accept(gate.server.limits().ring_buffer_size).for_service(service);
         gate.admit(peer, service, layout.size.into())?;
         let connection = welcome(&peer.stream, layout, service).map_err(|error| {
             let status = match error.raw_os_error() {

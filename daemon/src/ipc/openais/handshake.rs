@@ -113,7 +113,7 @@ impl Dialect for Openais {
         let Protocol::Openais { cpg_flow_control } = self.protocol else {
             return accept_files(peer, gate, &self.registry, Files::decode(request).map_err(malformed)?);
         };
-        let capacity = gate.server.limits().ring_size;
+        let capacity = gate.server.limits().ring_buffer_size;
         let failed = |error: io::Error| refusal(peer, Status::NoResources, error);
         let stream = peer.stream.try_clone().map_err(failed)?;
         match setup::decode(request).map_err(malformed)? {

@@ -21,14 +21,14 @@ pub struct EventQueue {
     latest_group: cpg::Group,
     /// The group of the latest configuration change that has entered the event ring buffer. Fragments use this group,
     /// because they are encoded only when they leave the backlog.
-    ring_group: cpg::Group,
+    queued_group: cpg::Group,
     message: Message,
 }
 
 impl EventQueue {
     pub fn new(ring: Producer, event_max: u32) -> EventQueue {
         let group = cpg::Group::default();
-        EventQueue { ring, event_max, latest_group: group, ring_group: group, message: Message::default() }
+        EventQueue { ring, event_max, latest_group: group, queued_group: group, message: Message::default() }
     }
 
     /// Encodes an event into the ring buffer or, if that is full or `backlog` is not empty, into `backlog`.
@@ -54,7 +54,7 @@ impl EventQueue {
         }
         self.check_size(body)?;
         if backlog.is_empty() && self.ring.push(&self.message, body)? {
-            self.ring_group.follow(&self.message);
+            self.queued_group.follow(&self.message);
             return Ok(());
         }
         backlog.push(&self.message, body)
@@ -66,12 +66,12 @@ impl EventQueue {
             Queued::Record(record, rest) => {
                 let written = self.ring.push(record, &[Body::of_slice(rest)])?;
                 if written {
-                    self.ring_group.follow(record);
+                    self.queued_group.follow(record);
                 }
                 Ok(written)
             }
             Queued::Fragment(Fragment { from, part, total, .. }, data) => {
-                self.ring_group.deliver_fragment(&mut self.message, from, part, total, data.len() as u32);
+                self.queued_group.deliver_fragment(&mut self.message, from, part, total, data.len() as u32);
                 let body = [Body::of_slice(data)];
                 self.check_size(&body)?;
                 self.ring.push(&self.message, &body)

@@ -107,15 +107,15 @@ pub struct Binding<'a> {
 /// For each link, the peers that count as reachable over it. A reload or a name lookup must not change their addresses
 /// on that link.
 #[derive(Debug, Default)]
-pub struct Working([Vec<NodeId>; LINKS_MAX]);
+pub struct ReachablePeers([Vec<NodeId>; LINKS_MAX]);
 
-impl Working {
+impl ReachablePeers {
     /// Lists each peer under the links on which it is connected. A ring member without any connected link is listed
     /// under all links, because its pongs may merely be late.
-    pub fn new(engine: &Engine, members: &[NodeId]) -> Working {
+    pub fn new(engine: &Engine, members: &[NodeId]) -> ReachablePeers {
         let connected: BTreeSet<NodeId> =
             engine.links().filter(|status| status.connected).map(|status| status.path.node).collect();
-        let mut working = Working::default();
+        let mut working = ReachablePeers::default();
         for status in engine.links() {
             let Path { node, link } = status.path;
             if status.connected || (members.contains(&node) && !connected.contains(&node)) {
@@ -139,7 +139,7 @@ impl Sockets {
     pub fn configure(
         &mut self,
         config: &NetConfig,
-        working: &Working,
+        working: &ReachablePeers,
         transmitter: &mut Transmitter,
         reports: &mut Reports,
     ) {
@@ -195,7 +195,7 @@ impl Sockets {
     pub fn resolved(
         &mut self,
         answers: &BTreeMap<String, Result<Vec<IpAddr>, String>>,
-        working: &Working,
+        working: &ReachablePeers,
         reports: &mut Reports,
     ) {
         for link in &mut self.0 {

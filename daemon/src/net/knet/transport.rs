@@ -26,7 +26,7 @@ use super::crypto::{EnvelopeKey, SESSION_CIPHER};
 use super::messages::{describe, RejectionLog};
 use super::receive::{Origin, Receiver, Reception};
 use super::settings;
-use super::sockets::{Binding, Sockets, Working, SOCKET};
+use super::sockets::{Binding, ReachablePeers, Sockets, SOCKET};
 use super::transmit::{Counters, Failure, Transmitter};
 use crate::net::buffers::Buffers;
 use crate::net::interface::Interfaces;
@@ -353,7 +353,7 @@ impl Transport for Knet {
                     self.check_sockets(now);
                 }
                 (NAMES, Some(names)) => {
-                    let working = Working::new(&self.engine, &self.members);
+                    let working = ReachablePeers::new(&self.engine, &self.members);
                     self.sockets.resolved(&names.take(), &working, &mut self.reports);
                     self.check_sockets(now);
                 }
@@ -400,7 +400,7 @@ impl Transport for Knet {
             self.reports.push(Event::Crypto(CryptoPhase::Loaded));
         }
         self.compressor = config.knet.compression.map(Compressor::new);
-        let working = Working::new(&self.engine, &self.members);
+        let working = ReachablePeers::new(&self.engine, &self.members);
         self.sockets.configure(&config, &working, &mut self.transmitter, &mut self.reports);
         self.config = config;
         self.refresh(now);

@@ -16,7 +16,7 @@ use evensong_cfg::{Cfg, Quirks, StatusFormat};
 use evensong_proto::Status;
 use evensong_runtime::arguments;
 use evensong_runtime::control::{dispatch, Instance};
-use evensong_runtime::dispatch::Finalized;
+use evensong_runtime::dispatch::FinalizedStatus;
 use evensong_types::number;
 use evensong_types::openais::length;
 use evensong_types::saais::*;
@@ -64,7 +64,7 @@ pub extern "C-unwind" fn openais_cfg_dispatch(
 ) -> SaAisErrorT {
     // SAFETY: arguments of a C call are initialized.
     let flags = unsafe { number(dispatchFlags) };
-    SaAisErrorT::from_status(dispatch::<Cfg>(cfg_handle, flags, Finalized::always(Status::Ok), |call| {
+    SaAisErrorT::from_status(dispatch::<Cfg>(cfg_handle, flags, FinalizedStatus::always(Status::Ok), |call| {
         call.run(cfg_handle)
     }))
 }

@@ -34,7 +34,7 @@ impl ClientValue {
     }
 
     /// Returns the value if it fits a buffer of `OLD_MAX` bytes, and otherwise `CS_ERR_TOO_BIG`.
-    pub fn small(self) -> Result<ClientValue, Status> {
+    pub fn check_fits_buffer(self) -> Result<ClientValue, Status> {
         if self.bytes.len() > OLD_MAX {
             return Err(Status::TooBig);
         }
@@ -90,7 +90,7 @@ pub fn destroy(handle: u64, object: u32) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let path = path_of(&instance, object)?;
     // Built-in objects, such as the root and `runtime.connections`, cannot be destroyed.
-    if view::is_fixed(&path) {
+    if view::always_exists(&path) {
         return Err(Status::Access);
     }
     // Trackers report an object as destroyed when its marker key is deleted. So make sure that it has one, and delete

@@ -184,7 +184,7 @@ impl Tracked {
     /// Whether the object at `path` exists, judging by the keys that this tracker knows.
     fn has(&self, path: &str) -> bool {
         let start = view::key_prefix(path);
-        view::is_fixed(path) || self.keys.range(start.clone()..).next().is_some_and(|key| key.starts_with(&start))
+        view::always_exists(path) || self.keys.range(start.clone()..).next().is_some_and(|key| key.starts_with(&start))
     }
 
     /// Whether an event is within the tracking depth.

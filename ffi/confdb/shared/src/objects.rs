@@ -63,7 +63,7 @@ pub fn forget(connection: &Connection, path: &str) {
 }
 
 /// Releases the numbers of an object's descendants, except for the listed children.
-pub fn keep(connection: &Connection, path: &str, children: &[String]) {
+pub fn forget_except(connection: &Connection, path: &str, children: &[String]) {
     let Some(mut objects) = connection.lock(&OBJECTS) else { return };
     let children: BTreeSet<&str> = children.iter().map(String::as_str).collect();
     let mut gone = objects.inside(path);

@@ -83,12 +83,12 @@ pub fn adjust(instance: &Instance<Confdb>, path: &str, key: &str, step: i32) -> 
     }
 }
 
-/// Calls `wanted` for each key with this prefix in a map, and stops early if `wanted` returns false.
+/// Calls `visit` for each key with this prefix in a map, and stops early if `visit` returns false.
 fn each(
     instance: &Instance<Confdb>,
     map: u32,
     prefix: String,
-    mut wanted: impl FnMut(String, Value) -> bool,
+    mut visit: impl FnMut(String, Value) -> bool,
 ) -> Result<(), Status> {
     let iteration = match ask(instance, map, Request::IterationStart { prefix })? {
         Some(Answer::Iteration { iteration }) => iteration,
@@ -97,7 +97,7 @@ fn each(
     let result = loop {
         match ask(instance, map, Request::IterationNext { iteration }) {
             Ok(Some(Answer::Item { key, value })) => {
-                if !wanted(key, value) {
+                if !visit(key, value) {
                     break Ok(());
                 }
             }
@@ -151,7 +151,7 @@ pub fn connections(instance: &Instance<Confdb>, prefix: String) -> Result<Vec<(S
 
 /// Whether an object exists.
 pub fn exists(instance: &Instance<Confdb>, path: &str) -> Result<bool, Status> {
-    if view::is_fixed(path) {
+    if view::always_exists(path) {
         return Ok(true);
     }
     if let Some(connection) = Connection::at(path) {
@@ -188,7 +188,7 @@ pub fn children(instance: &Instance<Confdb>, path: &str) -> Result<Vec<String>, 
     if path == connections::PARENT_PATH {
         children.extend(connections(instance, connections::STATS_PREFIX.to_owned())?.into_iter().map(|(_, path)| path));
         // Release the object numbers of closed connections, or the table in `objects.rs` would grow without bound.
-        objects::keep(&instance.connection, path, &children);
+        objects::forget_except(&instance.connection, path, &children);
     }
     Ok(children)
 }

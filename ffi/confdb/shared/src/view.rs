@@ -87,7 +87,7 @@ pub fn moved_children(path: &str) -> impl Iterator<Item = &'static str> {
 }
 
 /// Whether an object exists even without keys, which is true for the prefixes in `MOVED` and their ancestors.
-pub fn is_fixed(path: &str) -> bool {
+pub fn always_exists(path: &str) -> bool {
     let start = key_prefix(path);
     MOVED.iter().any(|(old, _, _)| old.starts_with(start.as_str()))
 }
@@ -330,7 +330,7 @@ mod tests {
         let one = tracked_prefixes("runtime.connections.chat:CPG:4711:2", true);
         assert_eq!(one, [(STATS, "stats.ipcs.service2.4711.0x2.".to_owned())]);
         assert_eq!(moved_children("runtime.totem.pg").collect::<Vec<_>>(), ["mrp", "mrp"]);
-        assert!(is_fixed("runtime.connections") && is_fixed("") && !is_fixed("totem"));
+        assert!(always_exists("runtime.connections") && always_exists("") && !always_exists("totem"));
     }
 
     #[test]

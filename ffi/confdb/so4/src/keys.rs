@@ -73,7 +73,7 @@ pub unsafe extern "C" fn confdb_key_get(
         // SAFETY: the client passes a valid name, and a buffer of the documented size.
         unsafe {
             let name = bytes(key_name, key_name_len)?;
-            let found = value_of(handle, parent_object_handle, name)?.small()?;
+            let found = value_of(handle, parent_object_handle, name)?.check_fits_buffer()?;
             put(value, value_len, &found.bytes)
         }
     })
@@ -94,7 +94,7 @@ pub unsafe extern "C" fn confdb_key_get_typed(
     status(|| {
         // SAFETY: the client passes a valid name, and a buffer of the documented size.
         unsafe {
-            let found = value_of(handle, parent_object_handle, text(key_name)?)?.small()?;
+            let found = value_of(handle, parent_object_handle, text(key_name)?)?.check_fits_buffer()?;
             put_type(r#type, found.kind)?;
             put(value, value_len, &found.bytes)
         }
@@ -225,7 +225,7 @@ pub unsafe extern "C" fn confdb_key_iter(
     status(|| {
         let len = required(key_name_len)?;
         let (name, found) = next_key(handle, parent_object_handle)?;
-        let found = found.small()?;
+        let found = found.check_fits_buffer()?;
         // SAFETY: `len` was checked for NULL, and the client's buffers have the documented sizes.
         unsafe {
             put_name(key_name, &name)?;
@@ -247,7 +247,7 @@ pub unsafe extern "C" fn confdb_key_iter_typed(
 ) -> cs_error_t {
     status(|| {
         let (name, found) = next_key(handle, parent_object_handle)?;
-        let found = found.small()?;
+        let found = found.check_fits_buffer()?;
         // SAFETY: the client's buffers have the documented sizes.
         unsafe {
             put_name(key_name.cast(), &name)?;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use evensong_connection::cpg::SharedBuffer;
 use evensong_connection::lock_with_timeout;
 use evensong_proto::{Guarantee, Status};
-use evensong_runtime::{guard, guard_quick};
+use evensong_runtime::{catch_panics, guard};
 use parking_lot::Mutex;
 
 use crate::calls::output;
@@ -60,7 +60,7 @@ pub fn zcb_free<G: ZeroCopy>(handle: u64, buffer: *const c_void) -> Status {
 
 /// Sends the first `len` bytes of a buffer.
 pub fn zcb_mcast_joined<G: ZeroCopy>(handle: u64, guarantee: u32, start: *const c_void, len: usize) -> Status {
-    guard_quick(|| with::<G>(handle, |instance| mcast(instance, guarantee, start, len)))
+    catch_panics(|| with::<G>(handle, |instance| mcast(instance, guarantee, start, len)))
 }
 
 fn mcast<G: ZeroCopy>(instance: &Instance<G>, guarantee: u32, start: *const c_void, len: usize) -> Status {

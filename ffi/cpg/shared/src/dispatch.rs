@@ -8,7 +8,7 @@ use evensong_connection::cpg::{Event, GroupChange};
 use evensong_connection::{Connection, Mode, RingChange};
 use evensong_proto::ids::RingId;
 use evensong_proto::{CpgMember, Status};
-use evensong_runtime::dispatch::{Dispatch, Finalized, Source};
+use evensong_runtime::dispatch::{Dispatch, FinalizedStatus, Source};
 use evensong_runtime::{DispatchSlots, Handles};
 
 use crate::instance::{Generation, Instance};
@@ -90,7 +90,7 @@ pub fn dispatch<G: Generation>(handle: u64, mode: Mode) -> Status {
             Call::Ring(ring) => instance.callbacks.ring(handle, ring),
         }
     };
-    evensong_runtime::dispatch::dispatch(handle, mode, Finalized::always(G::FINALIZED), callback)
+    evensong_runtime::dispatch::dispatch(handle, mode, FinalizedStatus::always(G::FINALIZED), callback)
 }
 
 impl<G: Generation> Source for Instance<G> {

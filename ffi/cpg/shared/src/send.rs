@@ -5,7 +5,7 @@ use std::io::IoSlice;
 use evensong_connection::{cpg, Connection};
 use evensong_proto::{Guarantee, Status};
 use evensong_runtime::arguments::to_result;
-use evensong_runtime::{guard, guard_quick, with_iovecs};
+use evensong_runtime::{catch_panics, guard, with_iovecs};
 
 use crate::instance::{with, Generation};
 
@@ -19,7 +19,7 @@ pub unsafe fn mcast_joined<G: Generation>(
     iov_len: usize,
     not_joined: Option<Status>,
 ) -> Status {
-    guard_quick(|| {
+    catch_panics(|| {
         with::<G>(handle, |instance| match not_joined.filter(|_| !instance.is_joined()) {
             Some(error) => error,
             // SAFETY: the caller guarantees that the pointers are valid.

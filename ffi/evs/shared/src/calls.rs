@@ -8,7 +8,7 @@ use evensong_connection::{Connection, Service};
 use evensong_proto::ids::{EvsGroup, NodeId};
 use evensong_proto::{reply, request, Status, MAX_BODY};
 use evensong_runtime::arguments::array;
-use evensong_runtime::{guard, guard_quick};
+use evensong_runtime::{catch_panics, guard};
 
 use crate::instance::{with, Generation, Instance};
 use crate::types::evs_group;
@@ -70,7 +70,7 @@ pub fn finalize<G: Generation>(handle: u64) -> Status {
 /// The callbacks of a handle.
 pub fn callbacks<G: Generation>(handle: u64) -> Result<G, Status> {
     let mut callbacks = Err(Status::BadHandle);
-    let error = guard_quick(|| {
+    let error = catch_panics(|| {
         with::<G>(handle, |instance| {
             callbacks = Ok(instance.callbacks);
             Status::Ok

@@ -8,7 +8,7 @@ use evensong_connection::evs::Event;
 use evensong_connection::{Connection, Mode, RingChange};
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::Status;
-use evensong_runtime::dispatch::{Dispatch, Finalized, Source};
+use evensong_runtime::dispatch::{Dispatch, FinalizedStatus, Source};
 use evensong_runtime::{DispatchSlots, Handles};
 
 use crate::instance::{Generation, Instance};
@@ -68,7 +68,7 @@ pub fn dispatch<G: Generation>(handle: u64, mode: Mode) -> Status {
     evensong_runtime::dispatch::dispatch(
         handle,
         mode,
-        Finalized { called: G::FINALIZED, waiting: G::FINALIZED_WAITING },
+        FinalizedStatus { called: G::FINALIZED, waiting: G::FINALIZED_WAITING },
         callback,
     )
 }

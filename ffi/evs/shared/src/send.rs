@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use evensong_connection::evs;
 use evensong_proto::ids::EvsGroup;
 use evensong_proto::{request, Guarantee, Status};
-use evensong_runtime::{guard_quick, with_iovecs};
+use evensong_runtime::{catch_panics, with_iovecs};
 use libc::iovec;
 
 use crate::calls::groups_of;
@@ -17,7 +17,7 @@ use crate::types::evs_group;
 /// Sends a message to the handle's groups. Each non-empty entry of `iov` must describe readable memory.
 pub unsafe fn mcast_joined<G: Generation>(handle: u64, guarantee: u32, iov: *const iovec, iov_len: usize) -> Status {
     // SAFETY: the caller guarantees that the pointers are valid.
-    guard_quick(|| with::<G>(handle, |instance| unsafe { send(instance, guarantee, None, iov, iov_len) }))
+    catch_panics(|| with::<G>(handle, |instance| unsafe { send(instance, guarantee, None, iov, iov_len) }))
 }
 
 /// Sends a message to the given groups, which need not be joined. `iov` is as for [`mcast_joined`].
@@ -29,7 +29,7 @@ pub unsafe fn mcast_groups<G: Generation>(
     iov: *const iovec,
     iov_len: usize,
 ) -> Status {
-    guard_quick(|| {
+    catch_panics(|| {
         // SAFETY: the caller guarantees that the pointers are valid.
         with::<G>(handle, |instance| unsafe {
             match groups_of(groups, count) {

@@ -8,7 +8,7 @@ use evensong_evs::{Configuration, DispatchState, Generation, Instance, Message};
 use evensong_proto::Status;
 use evensong_runtime::{DispatchSlots, Handles};
 
-use crate::nodes::{self, address_of, in_addr_of, Nodes};
+use crate::nodes::{self, address_of, in_addr_of, AddressCache};
 use crate::{address, ipv4};
 
 /// The client's callbacks.
@@ -30,7 +30,7 @@ thread_local! {
 
 impl Generation for Callbacks {
     const FINALIZED: Status = openais::FINALIZED;
-    type Extras = Nodes;
+    type Extras = AddressCache;
 
     fn handles() -> &'static Handles<Instance<Self>> {
         &HANDLES

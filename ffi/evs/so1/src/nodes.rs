@@ -19,7 +19,7 @@ use crate::generation::Callbacks;
 
 /// The address cache of one handle.
 #[derive(Default)]
-pub struct Nodes {
+pub struct AddressCache {
     known: Mutex<BTreeMap<u32, IpAddr>>,
     /// The last IPv4 lookup: the node id in the high 32 bits and the address in the low 32 bits, or 0. Consecutive
     /// messages often have the same sender, and a map lookup for each would make a small message about 10% more

@@ -8,15 +8,15 @@ use evensong_runtime::arguments::to_result;
 use crate::Result;
 
 /// A session's main connection or one of its side connections (see `session.rs`). It is unrelated to network links.
-pub struct Link {
+pub struct IpcConnection {
     pub connection: Connection,
     /// Held for a whole request and reply, so that the fragments of different threads do not interleave.
     exchange: CheckedMutex<()>,
 }
 
-impl Link {
-    pub fn connect() -> Result<Link> {
-        Ok(Link { connection: Connection::connect(Service::Saf)?, exchange: CheckedMutex::new(()) })
+impl IpcConnection {
+    pub fn connect() -> Result<IpcConnection> {
+        Ok(IpcConnection { connection: Connection::connect(Service::Saf)?, exchange: CheckedMutex::new(()) })
     }
 
     pub fn ask(&self, request: &Request) -> Result<Option<Answer>> {

@@ -13,13 +13,13 @@ use evensong_connection::{lock_with_timeout, Connection, Mode};
 use evensong_proto::saf::{Answer, Event, Op, Request};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;
-use evensong_runtime::dispatch::{Dispatch, Finalized, Source};
+use evensong_runtime::dispatch::{Dispatch, FinalizedStatus, Source};
 use evensong_runtime::{DispatchSlots, Handles};
 use evensong_types::saais::*;
 use parking_lot::Mutex;
 
 use crate::arguments::mode;
-use crate::link::Link;
+use crate::link::IpcConnection;
 use crate::object::{self, Object};
 use crate::table::{unique, Table};
 use crate::Result;
@@ -57,11 +57,11 @@ pub(crate) trait Api: Any + Send + Sync {
 
 pub(crate) struct Session {
     pub api: Box<dyn Api>,
-    main: Link,
+    main: IpcConnection,
     /// The daemon's id for the session, with which side connections attach to it.
     key: u64,
     /// The side connections that no call is using.
-    idle: Mutex<Vec<Link>>,
+    idle: Mutex<Vec<IpcConnection>>,
     /// The asynchronous calls that have not completed, by the tag of their request.
     pending: Table<Completion>,
     /// Whether the session has sent a cluster-wide operation, so that the replicated state may refer to it.
@@ -71,7 +71,7 @@ pub(crate) struct Session {
 
 impl Session {
     pub fn open(api: Box<dyn Api>) -> Result<u64> {
-        let main = Link::connect()?;
+        let main = IpcConnection::connect()?;
         let Some(Answer::Session { session: key }) = main.ask(&Request::Session)? else { return Err(Status::Library) };
         let (idle, replicated, finalized) = Default::default();
         HANDLES.insert(Session { api, main, key, idle, pending: Table::new(), replicated, finalized })
@@ -93,7 +93,7 @@ impl Session {
         self.ask_on(&self.main, request)
     }
 
-    fn ask_on(&self, link: &Link, request: &Request) -> Result<Option<Answer>> {
+    fn ask_on(&self, link: &IpcConnection, request: &Request) -> Result<Option<Answer>> {
         if matches!(request, Request::Call { .. } | Request::Submit { .. }) {
             self.replicated.store(true, Ordering::Relaxed);
         }
@@ -101,7 +101,7 @@ impl Session {
     }
 
     /// Sends a request on a side connection if possible, which leaves the main one free for other threads.
-    pub fn ask_aside(&self, request: &Request) -> Result<Option<Answer>> {
+    pub fn ask_on_side_connection(&self, request: &Request) -> Result<Option<Answer>> {
         let idle = lock_with_timeout(&self.idle).and_then(|mut idle| idle.pop());
         // Fall back to the main connection: the process may be out of descriptors, or have dropped its privileges.
         let Some(link) = idle.or_else(|| self.attach()) else { return self.ask(request) };
@@ -114,10 +114,10 @@ impl Session {
         answer
     }
 
-    fn attach(&self) -> Option<Link> {
+    fn attach(&self) -> Option<IpcConnection> {
         // Check that the main connection is still alive, because a restarted daemon could have given the key to another
         // session.
-        let link = Link::connect().ok().filter(|_| self.main.connection.check_alive())?;
+        let link = IpcConnection::connect().ok().filter(|_| self.main.connection.check_alive())?;
         link.ask(&Request::Attach { session: self.key }).is_ok().then_some(link)
     }
 
@@ -134,7 +134,7 @@ impl Session {
     /// Like `call`, but uses a side connection if `may_wait` says that the operation may wait for another client.
     pub fn call_waiting(&self, op: Op, may_wait: bool) -> Result<Option<Answer>> {
         if may_wait {
-            self.ask_aside(&Request::Call { op })
+            self.ask_on_side_connection(&Request::Call { op })
         } else {
             self.call(op)
         }
@@ -219,7 +219,7 @@ pub fn dispatch(api: ApiId, handle: u64, flags: u32) -> SaAisErrorT {
     // SAFETY: the dispatch loop keeps the closure that `callback` points to alive until that closure has returned.
     let invoke = |session: &Session, callback: *const Invoke| unsafe { (*callback)(session, mode) };
     SaAisErrorT::from_status(match status(|| check(api, handle)) {
-        Status::Ok => evensong_runtime::dispatch::dispatch(handle, mode, Finalized::always(Status::Ok), invoke),
+        Status::Ok => evensong_runtime::dispatch::dispatch(handle, mode, FinalizedStatus::always(Status::Ok), invoke),
         error => error,
     })
 }

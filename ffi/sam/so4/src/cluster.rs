@@ -132,7 +132,7 @@ impl Cluster {
     }
 
     /// Deletes the child's keys from cmap.
-    pub fn clear_state(&self) {
+    pub fn delete_cmap_keys(&self) {
         let prefix = self.prefix.clone();
         let Ok(Some(ControlAnswer::Cmap(Answer::Iteration { iteration }))) =
             self.ask(Request::IterationStart { prefix })

@@ -27,7 +27,7 @@ use std::ffi::{c_int, c_uint, c_void};
 use std::mem::MaybeUninit;
 
 use evensong_proto::Status;
-use evensong_runtime::{guard, guard_quick};
+use evensong_runtime::{catch_panics, guard};
 use evensong_types::{cs_error_t, number};
 
 use types::*;
@@ -134,7 +134,7 @@ pub extern "C" fn sam_stop() -> cs_error_t {
 /// - `CS_ERR_BAD_HANDLE`: Health checking is not running; see `sam_start`.
 #[no_mangle]
 pub extern "C" fn sam_hc_send() -> cs_error_t {
-    cs_error_t::from_status(guard_quick(|| state::heartbeat().map_or_else(|error| error, |()| Status::Ok)))
+    cs_error_t::from_status(catch_panics(|| state::heartbeat().map_or_else(|error| error, |()| Status::Ok)))
 }
 
 /// Registers a health check callback.

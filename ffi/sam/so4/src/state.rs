@@ -100,12 +100,12 @@ pub fn become_child(channel: OwnedFd) {
 }
 
 /// The socket to the supervisor, or `None` if this process is not a supervised child.
-fn to_parent() -> Option<RawFd> {
+fn supervisor_socket() -> Option<RawFd> {
     Some(CHANNEL.load(Ordering::Acquire)).filter(|fd| *fd >= 0)
 }
 
-fn require_parent() -> Result<RawFd, Status> {
-    to_parent().ok_or(Status::BadHandle)
+fn require_supervisor_socket() -> Result<RawFd, Status> {
+    supervisor_socket().ok_or(Status::BadHandle)
 }
 
 /// Fails with `CS_ERR_BAD_HANDLE` unless the process is in one of these phases.
@@ -136,7 +136,7 @@ pub fn initialize(interval: i32, policy: u32) -> Result<(), Status> {
 pub fn start() -> Result<(), Status> {
     let _state = lock();
     within(&[Phase::Registered])?;
-    let channel = require_parent()?;
+    let channel = require_supervisor_socket()?;
     channel::send_bare(channel, Message::Start)?;
     channel::receive_reply(channel)?;
     enter(Phase::Started);
@@ -148,7 +148,7 @@ pub fn start() -> Result<(), Status> {
 pub fn stop() -> Result<(), Status> {
     let _state = lock();
     within(&[Phase::Started])?;
-    let channel = require_parent()?;
+    let channel = require_supervisor_socket()?;
     channel::send_bare(channel, Message::Stop)?;
     channel::receive_reply(channel)?;
     enter(Phase::Registered);
@@ -158,7 +158,7 @@ pub fn stop() -> Result<(), Status> {
 /// Implements `sam_hc_send`. This function is async-signal-safe.
 pub fn heartbeat() -> Result<(), Status> {
     within(&[Phase::Started])?;
-    channel::send_bare(require_parent()?, Message::Heartbeat)
+    channel::send_bare(require_supervisor_socket()?, Message::Heartbeat)
 }
 
 /// Implements `sam_finalize`. If health checking runs and the supervisor is unreachable, it reports success but changes
@@ -181,14 +181,14 @@ pub fn mark_failed() -> Result<(), Status> {
     if state.policy & policy::CMAP == 0 {
         return Err(Status::InvalidParam);
     }
-    channel::send_bare(require_parent()?, Message::Failed)
+    channel::send_bare(require_supervisor_socket()?, Message::Failed)
 }
 
 /// Implements `sam_warn_signal_set`.
 pub fn set_warn_signal(signal: i32) -> Result<(), Status> {
     let mut state = lock();
     within(ALIVE)?;
-    if let Some(channel) = to_parent() {
+    if let Some(channel) = supervisor_socket() {
         channel::send_message(channel, Message::Warn, &signal.to_ne_bytes())?;
         channel::receive_reply(channel)?;
     }
@@ -209,7 +209,7 @@ pub fn store(data: &[u8]) -> Result<(), Status> {
     within(ALIVE)?;
     // Copy first: an impossibly large size then fails to allocate before the client's memory is read.
     let copy = copy(data)?;
-    if let Some(channel) = to_parent() {
+    if let Some(channel) = supervisor_socket() {
         channel::send_message(channel, Message::Store, &(data.len() as u64).to_ne_bytes())?;
         channel::send_data(channel, data)?;
         channel::receive_reply(channel)?;

@@ -74,7 +74,7 @@ fn exit_supervisor(end: End, status: i32) -> ! {
     state.cluster.disconnect_quorum();
     if state.policy & policy::CMAP != 0 {
         if end == End::Clean {
-            state.cluster.clear_state();
+            state.cluster.delete_cmap_keys();
         } else {
             // Ignore an error: if the daemon is gone, no client could read the state anyway.
             let _ignored = state.cluster.state(child::FAILED);
@@ -195,8 +195,8 @@ impl Supervisor {
     /// Whether the child has exited. Without a pidfd, this checks whether its end of the socket is closed.
     fn has_ended(&self) -> bool {
         match (&self.process, &self.channel) {
-            (Some(process), _) => polls(process.as_fd(), PollFlags::POLLIN),
-            (None, Some(channel)) => polls(channel.as_fd(), PollFlags::empty()),
+            (Some(process), _) => is_ready_now(process.as_fd(), PollFlags::POLLIN),
+            (None, Some(channel)) => is_ready_now(channel.as_fd(), PollFlags::empty()),
             (None, None) => false,
         }
     }
@@ -331,7 +331,7 @@ fn quorate() -> bool {
 }
 
 /// Returns true if any of `flags`, a hangup or an error is pending on a descriptor. Does not wait.
-fn polls(fd: BorrowedFd<'_>, flags: PollFlags) -> bool {
+fn is_ready_now(fd: BorrowedFd<'_>, flags: PollFlags) -> bool {
     poll(&mut [PollFd::new(fd, flags)], PollTimeout::ZERO).is_ok_and(|count| count > 0)
 }
 

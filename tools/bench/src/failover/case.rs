@@ -123,7 +123,7 @@ impl Ring {
     }
 
     /// The duration of [`Case::ShortCut`] in seconds.
-    pub fn short_cut(self) -> f64 {
+    pub fn short_cut_seconds(self) -> f64 {
         self.failure_timeout() * if self.variant == Variant::Short { 0.4 } else { 0.75 }
     }
 
@@ -158,7 +158,7 @@ impl Case {
     pub fn row(self, ring: Ring) -> (String, &'static str) {
         let (figure, unit) = match self {
             Case::Killed | Case::Silent | Case::Rejecting | Case::TwoSilent => (", new membership".to_owned(), "s"),
-            Case::ShortCut => (format!(" of {:.1} s, removals", ring.short_cut()), ""),
+            Case::ShortCut => (format!(" of {:.1} s, removals", ring.short_cut_seconds()), ""),
             Case::Stopped => (format!(" for {} s, removals", ring.stop()), ""),
             Case::Flapping | Case::Lossy | Case::Deaf => (", service".to_owned(), "%"),
             Case::Idle => (", CPU time per daemon".to_owned(), "ms/s"),
@@ -191,7 +191,7 @@ impl Case {
 
     /// The seconds between this fault and that of the next trial, which runs concurrently in another ring. The delay
     /// keeps the next fault from disturbing this measurement.
-    pub fn head_start(self, ring: Ring) -> f64 {
+    pub fn seconds_to_next_fault(self, ring: Ring) -> f64 {
         match (self, ring.variant) {
             (Case::Idle, _) | (_, Variant::Corosync) => 0.0,
             (Case::Stopped, Variant::Short) if ring.nodes > 3 => ring.stop(),

@@ -16,7 +16,7 @@ use evensong_lab::Running;
 
 use crate::plan::{Extent, Goal};
 use crate::report::{Report, Row};
-use crate::section::{Need, Pace, Spec};
+use crate::section::{Need, RunPlan, Spec};
 use crate::session::{catch_panic, Session};
 use case::{Case, Extra, Ring, Variant};
 use trial::{Outcome, Trial};
@@ -27,7 +27,7 @@ pub const SPEC: Spec = Spec {
     title: "Failover: one node fails, flaps or loses packets",
     programs: &["cpgflood"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 16.0, 200.0), Pace(1, 60.0, 740.0), Pace(5, 60.0, 3700.0), Pace(3, 60.0, 2220.0)],
+    run_plans: [RunPlan(1, 16.0, 200.0), RunPlan(1, 60.0, 740.0), RunPlan(5, 60.0, 3700.0), RunPlan(3, 60.0, 2220.0)],
     all_cases_by_default: true,
     axis: None,
     measure,
@@ -134,7 +134,10 @@ fn flood(session: &Session, lab: &Lab) -> Running {
 fn delays(plans: &[(Ring, Case)]) -> Vec<f64> {
     let rank = |&(ring, case): &(Ring, Case)| (Reverse(ring.variant), case, Reverse(ring.nodes));
     let earlier = |plan| plans.iter().filter(move |other| rank(other) < rank(plan));
-    plans.iter().map(|plan| SETTLE + earlier(plan).map(|(ring, case)| case.head_start(*ring)).sum::<f64>()).collect()
+    plans
+        .iter()
+        .map(|plan| SETTLE + earlier(plan).map(|(ring, case)| case.seconds_to_next_fault(*ring)).sum::<f64>())
+        .collect()
 }
 
 /// An outcome, and logs of its daemons.

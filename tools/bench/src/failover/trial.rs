@@ -67,7 +67,7 @@ impl<'a> Trial<'a> {
         let (start, window) = (now(), self.case.window(window));
         let figure = match self.case {
             Case::Killed | Case::Silent | Case::Rejecting | Case::TwoSilent => self.recovery(),
-            Case::ShortCut | Case::Stopped => self.outage(),
+            Case::ShortCut | Case::Stopped => self.count_removals(),
             Case::Flapping | Case::Lossy | Case::Deaf => self.service(window),
             Case::Idle => self.idle(window / 6.0),
         };
@@ -150,7 +150,7 @@ impl<'a> Trial<'a> {
     }
 
     /// Counts the node removals that a brief fault causes.
-    fn outage(&mut self) -> Result<f64, String> {
+    fn count_removals(&mut self) -> Result<f64, String> {
         let start = now();
         if self.case == Case::Stopped {
             self.lab.node(VICTIM).pause();
@@ -158,7 +158,7 @@ impl<'a> Trial<'a> {
             self.lab.node(VICTIM).resume();
         } else {
             self.isolate(&[VICTIM]);
-            self.sleep_until(start + self.ring.short_cut())?;
+            self.sleep_until(start + self.ring.short_cut_seconds())?;
             self.lab.heal();
         }
         // A hung ring would not remove any node either, so check that it delivers again.

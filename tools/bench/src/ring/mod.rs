@@ -11,7 +11,7 @@ use evensong_lab::lab::{Config, Engine, Lab};
 use crate::cluster::{Cluster, NODES};
 use crate::plan::{Extent, Goal};
 use crate::report::{Facts, Report, Row};
-use crate::section::{Need, Pace, Spec};
+use crate::section::{Need, RunPlan, Spec};
 use crate::session::Session;
 
 pub const SPEC: Spec = Spec {
@@ -19,7 +19,7 @@ pub const SPEC: Spec = Spec {
     title: "Three nodes, each verifying every message",
     programs: &["ringbench", "cpglat"],
     needs: &[Need::Namespaces],
-    paces: [Pace(1, 0.05, 20.0), Pace(1, 0.15, 40.0), Pace(5, 2.0, 900.0), Pace(3, 1.5, 680.0)],
+    run_plans: [RunPlan(1, 0.05, 20.0), RunPlan(1, 0.15, 40.0), RunPlan(5, 2.0, 900.0), RunPlan(3, 1.5, 680.0)],
     all_cases_by_default: false,
     axis: None,
     measure,

@@ -80,7 +80,7 @@ pub fn has_used_up_budget(run: &Run<'_>, node: usize, time: Duration) -> bool {
 /// Whether the failure timeout is shorter than corosync's, and the node recently had a fault that lasted at least half
 /// of it. Such a fault justifies a removal, because the manual tells operators to set the timeout to twice the longest
 /// silence that a node is to survive.
-pub fn has_met_short_timeout(run: &Run<'_>, node: usize, time: Duration) -> bool {
+pub fn is_excused_by_short_timeout(run: &Run<'_>, node: usize, time: Duration) -> bool {
     let failure = run.cluster.failure();
     let recently = time.saturating_sub(2 * failure + super::GAP_MARGIN)..time;
     let faults = run.conditions.spans(recently.clone(), |state| state.is_impaired(node));

@@ -96,7 +96,7 @@ pub struct RingId {
 }
 
 /// A ring as one node sees it: its id, and the ids of its members in ascending order.
-type Seen = (RingId, Vec<u32>);
+type ReportedRing = (RingId, Vec<u32>);
 
 impl Lab {
     /// Creates nodes with a network and a default configuration, but no daemons yet. If that fails, it reports a skip
@@ -262,7 +262,8 @@ impl Lab {
         ids.sort_unstable();
         let program = compile(&source("lab/ring.c"), Against::Staged);
         let watch = |number: &usize| self.node(*number).client(&program).timeout(timeout * 2).spawn();
-        let mut watchers: Vec<(Running, Option<Seen>)> = numbers.iter().map(|number| (watch(number), None)).collect();
+        let mut watchers: Vec<(Running, Option<ReportedRing>)> =
+            numbers.iter().map(|number| (watch(number), None)).collect();
         let began = Instant::now();
         loop {
             for (running, seen) in &mut watchers {
@@ -281,7 +282,7 @@ impl Lab {
             }
             // The benchmark times this wait, so it must end promptly. Instead of sleeping, block on the output of the
             // node that is furthest behind.
-            let progress = |seen: &Option<Seen>| seen.as_ref().map(|(ring, members)| (*members == ids, *ring));
+            let progress = |seen: &Option<ReportedRing>| seen.as_ref().map(|(ring, members)| (*members == ids, *ring));
             let (running, seen) = watchers.iter_mut().min_by_key(|(_, seen)| progress(seen)).expect("a node");
             match running.line_within(Duration::from_millis(50)) {
                 Some(line) => *seen = parse_ring(&line),
@@ -294,7 +295,7 @@ impl Lab {
 
 /// Parses an output line of `lab/ring.c`. Returns `None` for any line that does not describe a ring, such as the one
 /// that reports that the daemon is gone.
-fn parse_ring(line: &str) -> Option<Seen> {
+fn parse_ring(line: &str) -> Option<ReportedRing> {
     let mut words = line.strip_prefix("ring ")?.split(' ');
     let (rep, seq) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
     let mut members: Vec<u32> = words.filter_map(|word| word.parse().ok()).collect();

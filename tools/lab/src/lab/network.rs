@@ -63,7 +63,7 @@ impl Network {
         let mut text =
             format!("link add name bridge{link} type bridge mcast_snooping 0\nlink set bridge{link} mtu {mtu} up\n");
         for node in nodes {
-            let (port, pid, mac) = (port(node.number(), link), node.first_pid(), mac(node.number(), link));
+            let (port, pid, mac) = (port(node.number(), link), node.init_pid(), mac(node.number(), link));
             let _written = writeln!(
                 text,
                 "link add name {port} mtu {mtu} type veth peer name eth{link} mtu {mtu} address {mac} netns {pid}\n\
@@ -247,7 +247,7 @@ impl Lab {
     /// [`Lab::disable_gso`] they run once for each packet, which takes three times as long as the sender's own work.
     /// After this call, the sender still segments every batch, but its switch port merges the packets again, and the
     /// bridge skips the IP firewall. A loss then hits a whole batch. This call needs ethtool.
-    pub fn merge_on_arrival(&self) {
+    pub fn enable_gro(&self) {
         self.disable_gso();
         let on_switch = |program: Program| _ = program.at(&self.network.place).run().expect_success();
         // The setting exists only if the kernel has br_netfilter.

@@ -141,13 +141,13 @@ impl Node {
     }
 
     /// The pid of the node's process 1, in the host's pid namespace.
-    pub fn first_pid(&self) -> u32 {
+    pub fn init_pid(&self) -> u32 {
         self.first.as_ref().map_or(0, Running::pid)
     }
 
     /// Where the test finds a file of the node: `node.path("/etc/corosync/corosync.conf")`.
     pub fn path(&self, inside: &str) -> PathBuf {
-        PathBuf::from(format!("/proc/{}/root{inside}", self.first_pid()))
+        PathBuf::from(format!("/proc/{}/root{inside}", self.init_pid()))
     }
 
     /// Writes a file of the node.
@@ -306,11 +306,11 @@ impl Node {
     /// Sends a signal to every process of the node except its process 1, as if it hit the whole host.
     pub fn signal_all(&self, signal: Signal) {
         let namespace = |pid: u32| std::fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
-        let own = namespace(self.first_pid()).expect("the node must exist");
+        let own = namespace(self.init_pid()).expect("the node must exist");
         assert_ne!(Some(&own), namespace(std::process::id()).as_ref(), "a node must have its own PID namespace");
         let entries = std::fs::read_dir("/proc").expect("/proc must be readable").flatten();
         let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-        for pid in pids.filter(|pid: &u32| *pid != self.first_pid() && namespace(*pid).as_ref() == Some(&own)) {
+        for pid in pids.filter(|pid: &u32| *pid != self.init_pid() && namespace(*pid).as_ref() == Some(&own)) {
             // A process that has just ended needs no signal.
             let _gone = kill(Pid::from_raw(pid as i32), signal);
         }

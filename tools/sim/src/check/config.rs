@@ -40,7 +40,7 @@ pub enum Next {
 
 /// One node's stay in a configuration.
 #[derive(Clone, Copy, Debug)]
-pub struct Visit {
+pub struct Stay {
     /// The host.
     pub host: usize,
     /// The incarnation of its daemon.
@@ -68,7 +68,7 @@ pub struct Config {
     /// The position at which nodes left this configuration. The key is (index of their next configuration, channel).
     pub left_at: BTreeMap<(usize, usize), Position>,
     /// The nodes that installed it.
-    pub visits: Vec<Visit>,
+    pub stays: Vec<Stay>,
     /// The members of each group after service synchronization, as the first node to finish it reported them.
     pub opening: BTreeMap<usize, Vec<(NodeId, u32)>>,
     /// The host and incarnation of each member when the first member installed it; empty if it is transitional.
@@ -85,7 +85,7 @@ impl Config {
             transitional,
             channels: (0..channels).map(|_| segments()).collect(),
             left_at: BTreeMap::new(),
-            visits: Vec::new(),
+            stays: Vec::new(),
             opening: BTreeMap::new(),
             lives: Vec::new(),
         }
@@ -97,7 +97,7 @@ impl Config {
     }
 
     fn leave(&mut self, host: usize, life: u32, at: Position, next: Next) {
-        if let Some(visit) = self.visits.iter_mut().find(|visit| (visit.host, visit.life) == (host, life)) {
+        if let Some(visit) = self.stays.iter_mut().find(|visit| (visit.host, visit.life) == (host, life)) {
             visit.at = at;
             visit.next = next;
         }
@@ -219,7 +219,7 @@ impl Checker {
         let mut known = self.rings.get(&change.ring).copied();
         if self.wiping {
             // A host that has lost its stored ring sequence number may reuse a ring id once no node is in that ring.
-            known = known.filter(|at| self.configs[*at].visits.iter().any(|visit| visit.next == Next::Here));
+            known = known.filter(|at| self.configs[*at].stays.iter().any(|visit| visit.next == Next::Here));
         }
         let config = match known {
             Some(config) => config,
@@ -237,7 +237,7 @@ impl Checker {
             let text = format!("node {}: {change:?} reuses the id of {}", self.views[host].node.0, existing.name());
             return wrong(Property::RingIds, text);
         }
-        if existing.visits.iter().any(|visit| visit.host == host) {
+        if existing.stays.iter().any(|visit| visit.host == host) {
             return wrong(
                 Property::RingIds,
                 format!("node {} installed {} for the second time", self.views[host].node.0, existing.name()),
@@ -282,7 +282,7 @@ impl Checker {
             }
         }
         let at = Position { segment: 0, entries: 0 };
-        self.configs[to].visits.push(Visit { host, life, at, next: Next::Here });
+        self.configs[to].stays.push(Stay { host, life, at, next: Next::Here });
         Ok(())
     }
 

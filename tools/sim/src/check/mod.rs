@@ -190,7 +190,7 @@ pub struct Sender {
     /// The regular configuration in which a message of this client was last delivered, and that message's number.
     placed: (u32, u32),
     /// The same for transitional configurations.
-    placed_late: (u32, u32),
+    placed_transitional: (u32, u32),
 }
 
 /// The state of one node, as derived from its outputs.
@@ -361,7 +361,7 @@ impl Checker {
             told: false,
             serial: 0,
             placed: (NONE, 0),
-            placed_late: (NONE, 0),
+            placed_transitional: (NONE, 0),
         });
         self.streams.push(None);
         number

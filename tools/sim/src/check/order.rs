@@ -124,7 +124,7 @@ impl Checker {
         message.regular = regular as u32;
         if transitional {
             message.transitional = config as u32;
-            self.check_causes(config, regular, channel, key)?;
+            self.check_causal_order(config, regular, channel, key)?;
         } else {
             message.at = position;
         }
@@ -138,8 +138,8 @@ impl Checker {
         let known = &self.senders[sender as usize];
         let before = if config == regular {
             (known.placed.0 == config as u32).then_some(known.placed.1)
-        } else if known.placed_late.0 == config as u32 {
-            Some(known.placed_late.1)
+        } else if known.placed_transitional.0 == config as u32 {
+            Some(known.placed_transitional.1)
         } else {
             self.last_before(regular, config, channel, sender)
         };
@@ -147,7 +147,7 @@ impl Checker {
         if config == regular {
             known.placed = (config as u32, number);
         } else {
-            known.placed_late = (config as u32, number);
+            known.placed_transitional = (config as u32, number);
         }
         let Some(before) = before.filter(|before| number != before + 1) else { return Ok(()) };
         let is_between =

@@ -16,9 +16,9 @@ fn is_numbered(key: u64) -> bool {
 impl Checker {
     /// Checks the partitions of a regular configuration, at the end of the run. Only the first segment of each channel
     /// is compared; `config::Channel` explains segments.
-    pub(super) fn check_parts(&self, config: usize) -> Checked {
+    pub(super) fn check_partitions(&self, config: usize) -> Checked {
         let regular = &self.configs[config];
-        let next_configs = regular.visits.iter().filter_map(|visit| match visit.next {
+        let next_configs = regular.stays.iter().filter_map(|visit| match visit.next {
             Next::Config(next) => Some(next),
             _ => None,
         });
@@ -84,7 +84,7 @@ impl Checker {
 
     /// Checks causal order: before a message is delivered in a transitional configuration, all messages that its sender
     /// had received before sending it must have been delivered.
-    pub(super) fn check_causes(&self, config: usize, regular: usize, channel: usize, key: u64) -> Checked {
+    pub(super) fn check_causal_order(&self, config: usize, regular: usize, channel: usize, key: u64) -> Checked {
         let (sent_in, after) = self.messages[key as usize].after;
         let Some(left) = self.configs[regular].left_at.get(&(config, channel)) else { return Ok(()) };
         if sent_in as usize != regular || after.segment != left.segment || after.entries <= left.entries {

@@ -122,7 +122,7 @@ impl Checker {
                 if self.honour_safe {
                     self.check_safe(config)?;
                 }
-                self.check_parts(config)?;
+                self.check_partitions(config)?;
             }
         }
         Ok(())
@@ -141,7 +141,7 @@ impl Checker {
             wrong(Property::SafeDelivery, text)
         };
         for (host, life) in &regular.lives {
-            let Some(visit) = regular.visits.iter().find(|visit| visit.host == *host) else {
+            let Some(visit) = regular.stays.iter().find(|visit| visit.host == *host) else {
                 let view = &self.views[*host];
                 if view.alive && view.life == *life {
                     return missed(*host, sequence[last]);
@@ -163,7 +163,7 @@ impl Checker {
                 }
                 Next::Config(next) => {
                     let next = &self.configs[next];
-                    let next_visit = next.visits.iter().find(|visit| visit.host == *host);
+                    let next_visit = next.stays.iter().find(|visit| visit.host == *host);
                     if next_visit.is_some_and(|visit| matches!(visit.next, Next::Config(_))) {
                         let later = &next.channels[0].segments[0];
                         if let Some(key) = after.iter().find(|key| !later.contains(key)) {

@@ -131,7 +131,7 @@ impl Libknet {
                 Libknet::of(world, host).on_pong(peer, sent, now);
             }
             _ if Libknet::of(world, host).links[peer].is_up => {
-                world.feed(host, Input::Packet { bytes: world.hosts[host].disguise(body) });
+                world.feed(host, Input::Packet { bytes: world.hosts[host].strip_extensions(body) });
             }
             _ => {}
         }

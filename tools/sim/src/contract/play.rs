@@ -35,7 +35,7 @@ pub struct Player {
     pub rule_off: Option<Mutation>,
     /// Whether the representative holds the token after three idle rotations instead of 30. The simulator then has far
     /// fewer events to process.
-    pub rests_early: bool,
+    pub holds_token_early: bool,
     /// How many lines from the end of the trace to print.
     pub trace_lines: usize,
 }
@@ -71,7 +71,7 @@ impl Player {
         options.totem = TotemOptions {
             token: Some(millis(cluster.token)),
             failure_timeout: cluster.failure_timeout.map(millis),
-            seqno_unchanged_const: self.rests_early.then_some(3),
+            seqno_unchanged_const: self.holds_token_early.then_some(3),
             ..options.totem
         };
         (options.seed, options.quorum) = (mix(self.seed) ^ u64::from(number), Rule::Given(cluster.quorum));
@@ -167,7 +167,7 @@ impl<'a> Playback<'a> {
             }
             if self.world.now == next {
                 for host in 0..self.is_due.len() {
-                    self.is_due[host] = self.is_due[host] && self.is_refused(host);
+                    self.is_due[host] = self.is_due[host] && self.send_or_must_retry(host);
                 }
             }
         }
@@ -175,7 +175,7 @@ impl<'a> Playback<'a> {
 
     /// Sends a host's pending message. Returns true if the send queue is full, so that the client must retry. If the
     /// daemon is down or paused, the message is dropped.
-    fn is_refused(&mut self, at: usize) -> bool {
+    fn send_or_must_retry(&mut self, at: usize) -> bool {
         let world = &mut *self.world;
         let host = &world.hosts[at];
         let Some(daemon) = host.daemon.as_ref().filter(|_| host.busy_until <= world.now) else { return false };

@@ -96,7 +96,7 @@ fn check_both(scenario: &Scenario, player: Player) -> Vec<Violation> {
 
 /// The scenario of a seed, and its player.
 pub fn drawn(seed: u64) -> (Scenario, Player) {
-    (draw(seed), Player { seed, rests_early: true, ..Player::default() })
+    (draw(seed), Player { seed, holds_token_early: true, ..Player::default() })
 }
 
 fn read(file: &Path) -> Result<Scenario, String> {
@@ -123,7 +123,7 @@ impl Contract {
             }
             Suite::Explore { depth, cluster } => passed = self.explore(usize::from(*depth), cluster)?,
             Suite::Play { file, seed, run, rest_early, trace } => {
-                let player = Player { seed: *seed, rests_early: *rest_early, ..Player::default() };
+                let player = Player { seed: *seed, holds_token_early: *rest_early, ..Player::default() };
                 passed = play(&read(file)?, player, *run, *trace);
             }
         }
@@ -131,7 +131,7 @@ impl Contract {
     }
 
     fn explore(&self, depth: usize, prefix: &str) -> Result<bool, String> {
-        let (player, mut clusters) = (Player { rests_early: true, ..Player::default() }, explorer::clusters());
+        let (player, mut clusters) = (Player { holds_token_early: true, ..Player::default() }, explorer::clusters());
         let names = Vec::from_iter(clusters.iter().map(|(name, _)| *name)).join(", ");
         clusters.retain(|(name, _)| name.starts_with(prefix));
         if clusters.is_empty() {
@@ -191,7 +191,7 @@ impl Contract {
 fn report(title: &str, scenario: &Scenario, player: Player, violations: &[Violation]) {
     println!("\n# {title}");
     violations.iter().for_each(|violation| println!("# {violation}"));
-    let rest = if player.rests_early { " --rest-early" } else { "" };
+    let rest = if player.holds_token_early { " --rest-early" } else { "" };
     println!("# Replay: evensong-sim contract play FILE --seed {}{rest}\n{scenario}", player.seed);
 }
 

@@ -108,7 +108,7 @@ impl Fabric {
 
     /// Ends loss and congestion on a link between two hosts. Cuts and MTU black holes end too if `repair` is set, and
     /// otherwise become permanent.
-    pub(super) fn freeze(&mut self, a: usize, b: usize, link: usize, repair: bool, now: u64) {
+    pub(super) fn end_transient_faults(&mut self, a: usize, b: usize, link: usize, repair: bool, now: u64) {
         for (from, to) in [(a, b), (b, a)] {
             let lane = &mut self.lanes[from][to][link];
             (lane.loss_until, lane.congestion) = (0, Congestion::default());

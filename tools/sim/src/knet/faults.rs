@@ -140,7 +140,7 @@ impl Injector {
     pub(crate) fn end(&self, file: &KnetOptions, fabric: &mut Fabric, now: u64) {
         for (a, b) in pairs(fabric.interfaces.len()) {
             let best = file.configured().min_by_key(|link| fabric.impaired_until(a, b, *link).max(self.added[*link]));
-            file.configured().for_each(|link| fabric.freeze(a, b, link, Some(link) == best, now));
+            file.configured().for_each(|link| fabric.end_transient_faults(a, b, link, Some(link) == best, now));
         }
     }
 }

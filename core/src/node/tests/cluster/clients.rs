@@ -85,7 +85,7 @@ fn a_request_survives_an_aborted_synchronization() {
         }
         cluster.nodes.remove(&2);
         cluster.run(wait);
-        assert!(cluster.nodes[&1].shared.ring.is_changing());
+        assert!(cluster.nodes[&1].shared.ring.is_synchronizing());
         cluster.feed(1, Input::Connect { client: ClientId(1), service: Service::Votequorum, pid: 1 });
         let request = votequorum::Request::Register { name: b"QDEV".to_vec() };
         let request = Request::Control(Box::new(request.into()));

@@ -92,7 +92,7 @@ impl<J: Job> Workers<J> {
             *mailbox = Arc::downgrade(&round);
         }
         let wake = || threads.iter().for_each(|(_, thread)| thread.thread().unpark());
-        if round.lead(&mut self.buffers, wake, &mut consume) {
+        if round.consume_in_order(&mut self.buffers, wake, &mut consume) {
             self.backoff -= self.backoff.div_ceil(8);
         } else {
             self.skip = self.backoff;

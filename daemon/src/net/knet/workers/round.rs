@@ -45,7 +45,12 @@ impl<J: Job> Round<J> {
 
     /// The event loop's part: consumes all outputs in order. Returns whether the workers saved time, which means that
     /// they ran at least a quarter of the jobs and none of them stalled.
-    pub fn lead(&self, buffers: &mut Buffers, wake: impl Fn(), mut consume: impl FnMut(&J, J::Output)) -> bool {
+    pub fn consume_in_order(
+        &self,
+        buffers: &mut Buffers,
+        wake: impl Fn(),
+        mut consume: impl FnMut(&J, J::Output),
+    ) -> bool {
         let (mut own, mut stalled) = (0, false);
         for (index, (job, slot)) in self.jobs.iter().zip(&self.outputs).enumerate() {
             // A worker sleeps when all jobs within the lookahead are claimed. Wake the workers once fewer than half of

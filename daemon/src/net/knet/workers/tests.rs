@@ -93,7 +93,7 @@ fn jobs_run_no_further_ahead_than_the_lookahead() {
     let (round, mut buffers) = (Round::new(jobs(100, |_| {})), Buffers::default());
     let mut run_ahead = || (0..100).take_while(|_| round.run_next(&mut buffers)).count();
     let mut started = run_ahead();
-    let helped = round.lead(
+    let helped = round.consume_in_order(
         &mut Buffers::default(),
         || {},
         |_, number| {

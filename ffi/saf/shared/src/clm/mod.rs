@@ -17,10 +17,10 @@ use crate::tracking::{self, Listing};
 use crate::{time, Result};
 use types::{SaClmClusterChangesT::*, SaClmNodeAddressFamilyT::*, *};
 
-pub const API: ApiId = TypeId::of::<Membership>;
+pub const API: ApiId = TypeId::of::<ClmState>;
 
 #[derive(Default)]
-struct Membership {
+struct ClmState {
     callbacks: SaClmCallbacksT,
     /// Which nodes a change notification lists; `None` while the client does not track changes.
     tracking: Mutex<Option<Listing>>,
@@ -29,14 +29,14 @@ struct Membership {
     joins: Mutex<Vec<(u32, u64, SaTimeT)>>,
 }
 
-impl Api for Membership {
+impl Api for ClmState {
     fn notify(&self, event: Event) -> Option<Callback> {
         let listing = (*self.tracking.lock())?;
         self.track_callback(&event, listing)
     }
 }
 
-impl Membership {
+impl ClmState {
     fn join_time(&self, member: &Member) -> SaTimeT {
         let mut joins = self.joins.lock();
         let known = joins.iter().position(|(node, ..)| *node == member.node.0).map(|index| joins.swap_remove(index));
@@ -96,7 +96,7 @@ impl Membership {
 
 pub fn initialize(callbacks: Option<&SaClmCallbacksT>, version: Option<&mut SaVersionT>) -> Result<u64> {
     negotiate(version, (b'B', 1, 1))?;
-    Session::open(Box::new(Membership { callbacks: callbacks.copied().unwrap_or_default(), ..Membership::default() }))
+    Session::open(Box::new(ClmState { callbacks: callbacks.copied().unwrap_or_default(), ..ClmState::default() }))
 }
 
 fn view(session: &Session) -> Result<View> {
@@ -106,14 +106,14 @@ fn view(session: &Session) -> Result<View> {
 
 /// Starts, changes or stops tracking, and returns the previous setting.
 fn set_tracking(session: &Session, listing: Option<Listing>) -> Result<Option<Listing>> {
-    let mut tracking = session.state::<Membership>()?.tracking.lock();
+    let mut tracking = session.state::<ClmState>()?.tracking.lock();
     session.ask(&Request::TrackView { on: listing.is_some() })?;
     Ok(std::mem::replace(&mut tracking, listing))
 }
 
 pub unsafe fn track(handle: u64, flags: u8, buffer: Option<&mut SaClmClusterNotificationBufferT>) -> Result {
     let session = Session::get(API, handle)?;
-    let state = session.state::<Membership>()?;
+    let state = session.state::<ClmState>()?;
     let flags = tracking::Flags::parse(flags, buffer.is_some(), state.callbacks.saClmClusterTrackCallback.is_some())?;
     // Tracking starts first, so that no change after the current view is missed.
     let previous = flags.changes.map(|listing| set_tracking(&session, Some(listing))).transpose()?;
@@ -126,7 +126,7 @@ pub unsafe fn track(handle: u64, flags: u8, buffer: Option<&mut SaClmClusterNoti
         }),
         _ if flags.current_by_callback => session.start(
             |tag| Request::SendView { tag },
-            Box::new(|session, event| session.state::<Membership>().ok()?.track_callback(&event, Listing::All)),
+            Box::new(|session, event| session.state::<ClmState>().ok()?.track_callback(&event, Listing::All)),
         ),
         _ => Ok(()),
     };
@@ -144,15 +144,15 @@ pub fn stop_tracking(handle: u64) -> Result {
 pub fn node(handle: u64, id: SaClmNodeIdT, timeout: SaTimeT) -> Result<SaClmClusterNodeT> {
     let session = Session::get(API, handle)?;
     time::nonzero_timeout(timeout)?;
-    session.state::<Membership>()?.find(&view(&session)?, id)
+    session.state::<ClmState>()?.find(&view(&session)?, id)
 }
 
 pub fn node_async(handle: u64, id: SaClmNodeIdT, invocation: SaInvocationT) -> Result {
     let session = Session::get(API, handle)?;
-    let callback = session.state::<Membership>()?.callbacks.saClmClusterNodeGetCallback.ok_or(Status::Init)?;
+    let callback = session.state::<ClmState>()?.callbacks.saClmClusterNodeGetCallback.ok_or(Status::Init)?;
     let completion: Completion = Box::new(move |session, event| {
         let Event::View { view, .. } = event else { return None };
-        let found = session.state::<Membership>().and_then(|state| state.find(&view, id));
+        let found = session.state::<ClmState>().and_then(|state| state.find(&view, id));
         let error = SaAisErrorT::from_status(found.err().unwrap_or(Status::Ok));
         // On an error, pass a zeroed node instead of NULL, because clients of openais read it without checking the
         // error.

@@ -12,7 +12,7 @@ use evensong_proto::saf::evt::{Filter, Op, PATTERNS_MAX};
 use evensong_proto::saf::{self, Answer, Event, Kind, Request};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;
-use evensong_runtime::guard_quick;
+use evensong_runtime::catch_panics;
 use evensong_types::saais::*;
 use parking_lot::Mutex;
 
@@ -59,7 +59,7 @@ fn deliver(session: &Session, mode: Mode) {
     status(|| fetch(session, state, if mode == Mode::One { 1 } else { u32::MAX }));
     loop {
         let mut next = None;
-        guard_quick(|| {
+        catch_panics(|| {
             next = state.inbox.lock().pop();
             Status::Ok
         });
@@ -73,7 +73,8 @@ fn fetch(session: &Session, state: &Events, count: u32) -> Result {
     let request = Request::TakeEvents { count };
     // A publishing session fetches on a side connection (see `session.rs`). On the main one, the request would queue
     // behind the events that the session is publishing.
-    let answer = if state.publisher.is_active() { session.ask_aside(&request) } else { session.ask(&request) };
+    let answer =
+        if state.publisher.is_active() { session.ask_on_side_connection(&request) } else { session.ask(&request) };
     let Some(Answer::Events { records }) = answer? else {
         return Err(Status::Library);
     };

@@ -72,7 +72,7 @@ impl Side {
     pub fn of<'a>(mut hosts: impl Iterator<Item = &'a Host> + Clone) -> Option<Side> {
         hosts.clone().any(|host| host.announced).then(|| Side {
             members: hosts.clone().map(|host| 1 << host.index()).sum(),
-            has_device: hosts.clone().any(|host| host.service.state.device.has_voted()),
+            has_device: hosts.clone().any(|host| host.service.state.device.casts_vote()),
             exception: hosts.find_map(|host| host.exception),
         })
     }
@@ -113,7 +113,7 @@ impl Host {
 
     pub fn fingerprint(&self) -> u64 {
         // The patterns have no `..`, so that a new field causes a compile error until it is handled here.
-        let Votequorum { enabled: _, state, ballot, counter, reported, window_end } = &self.service;
+        let Votequorum { enabled: _, state, ballot, counter, reported, lms_window_end } = &self.service;
         let LocalState {
             options: _,
             subscribers: _,
@@ -134,7 +134,7 @@ impl Host {
         } = state;
         let mut hasher = DefaultHasher::new();
         (settings, view, device, threshold, history, quorate, waiting, id_range, outgrown).hash(&mut hasher);
-        (ballot, view.synchronizing.then(|| counter.inherited()), reported, window_end).hash(&mut hasher);
+        (ballot, view.synchronizing.then(|| counter.inherited()), reported, lms_window_end).hash(&mut hasher);
         (nodes.me(), nodes.device_votes, self.file, self.announced, self.forgotten, self.exception).hash(&mut hasher);
         for node in 1..=super::NODES_MAX as u32 {
             // For an absent node, no field except its votes affects later steps.
