@@ -84,7 +84,7 @@ pub unsafe extern "C" fn confdb_key_get(
     outcome(|| unsafe {
         let name = evensong_confdb::bytes(key_name, length(key_name_len))?;
         let (value, value_len) = (arguments::required(value)?, arguments::required(value_len)?);
-        let found = evensong_confdb::key_get(handle, parent_object_handle, name)?.small()?;
+        let found = evensong_confdb::key_get(handle, parent_object_handle, name)?.check_fits_buffer()?;
         value.cast::<u8>().copy_from_nonoverlapping(found.bytes.as_ptr(), found.bytes.len());
         value_len.write(found.bytes.len() as c_int);
         Ok(())
