@@ -50,7 +50,7 @@ fn service_state_dir() -> Option<PathBuf> {
 /// Settings that concern the process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SystemConfig {
-    /// Whether the protocol thread requests real-time scheduling (`SCHED_RR`).
+    /// Whether the event loop's thread requests real-time scheduling (`SCHED_RR`).
     pub round_robin: bool,
     /// The nice value without real-time scheduling. 0 leaves it unchanged, and other values are clamped to the valid
     /// range.

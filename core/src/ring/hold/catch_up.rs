@@ -1,9 +1,9 @@
 //! Defers the token while this node's deliveries lag behind the ring, which slows the senders down.
 //!
 //! The token waits while more than `WINDOW_SIZE` frames (corosync's default window) are undelivered. Normally it waits
-//! at most for this node's share of the token timeout. If the backlog is then larger than at the previous token visit,
-//! the token waits until that is no longer so, which bounds the memory for undelivered frames. This extra wait takes no
-//! longer than delivering the frames of one rotation.
+//! at most for this node's share of the token timeout. If the previous visit also left such a backlog, the token then
+//! waits on until the backlog is no larger than that one, which bounds the memory for undelivered frames. This extra
+//! wait takes no longer than delivering the frames of one rotation.
 
 use crate::config::WINDOW_SIZE;
 use crate::seq::Seq;
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_token_waits_beyond_the_share_only_for_a_growing_backlog() {
+    fn the_token_waits_beyond_the_share_only_if_a_large_backlog_keeps_growing() {
         let mut catch_up = CatchUp::default();
         // Each row: the last delivered frame, the token's seq, the time, and the expected end of the wait.
         for (delivered, seq, now, until) in [

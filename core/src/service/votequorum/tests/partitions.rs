@@ -60,8 +60,7 @@ fn quorate<'a>(cluster: &Cluster, parts: &'a [Vec<u32>]) -> Vec<&'a [u32]> {
 /// Whether votequorum(5) grants quorum to a partition of a cluster that was complete until now.
 fn expected(name: &str, count: u32, part: &[u32]) -> bool {
     let size = part.len() as u32;
-    let waits = name.contains("waiting");
-    let half = size == count / 2 && (count.is_multiple_of(2) || waits && count - size < count / 2 + 1);
+    let half = 2 * size == count;
     let tie_breaker = match name.split(',').next() {
         Some("lowest") => Some(1),
         Some("highest") => Some(count),
@@ -189,7 +188,7 @@ proptest! {
                 cluster.begin(&(1..=count).collect::<Vec<_>>());
             }
             parts.iter().for_each(|part| cluster.ring(part));
-let quorate = quorate(&cluster, &parts);
+            let quorate = quorate(&cluster, &parts);
             prop_assert!(quorate.len() < 2, "{}: {:?} are all quorate", name, quorate);
             if options.auto_tie_breaker {
                 cluster.ring(&(1..=count).collect::<Vec<_>>());
