@@ -44,6 +44,18 @@ proptest! {
     }
 }
 
+/// Random bytes hardly ever begin with the tag of a lease offer, so the property test does not reach these cases.
+#[test]
+fn only_a_complete_lease_offer_is_accepted() {
+    for extends_quorum in [0, 1, 0xff] {
+        let times = [8000_u32, 8000, 0].map(u32::to_le_bytes).concat();
+        let offer = [b"evl2".as_slice(), &times, &[extends_quorum], &[7; 8]].concat();
+        for length in 0..=offer.len() {
+            assert_eq!(status_frame::run(&offer[..length]), length == offer.len(), "{length} bytes");
+        }
+    }
+}
+
 /// Checks that a random script is useful: it must produce served requests, events and rejected requests.
 #[test]
 fn scripts_reach_the_services() {

@@ -2,7 +2,8 @@
 //! status or sentinel frame, as the lease offer that follows a commit token, and as the `Mark` that evensong appends to
 //! a join message. `evensong_core::wire::status` describes these formats.
 //!
-//! The target fails on a panic, or if a value changes when it is encoded and decoded again.
+//! The target fails on a panic, or if a value changes when it is encoded and decoded again. It also fails if a commit
+//! token is accepted with a truncated lease offer, or is rejected for any other trailing bytes.
 
 use evensong_core::seq::Seq;
 use evensong_core::wire::commit::{CommitEntry, CommitToken};
@@ -12,6 +13,13 @@ use evensong_proto::ids::{NodeId, RingId};
 
 /// The offset, in a status frame, of the byte that gives the kind of the frame's body.
 const PREFIX: usize = 29;
+/// The tag with which a lease offer begins, and the size of an offer for two members.
+const OFFER_TAG: &[u8] = b"evl2";
+const OFFER_SIZE: usize = 25;
+
+fn is_truncated_offer(data: &[u8]) -> bool {
+    (1..OFFER_SIZE).contains(&data.len()) && (data.starts_with(OFFER_TAG) || OFFER_TAG.starts_with(data))
+}
 
 /// Passes `data` to each decoder. Returns whether any of them accepted it.
 pub fn run(data: &[u8]) -> bool {
@@ -37,10 +45,13 @@ pub fn run(data: &[u8]) -> bool {
         let (mut bytes, mut again) = (Vec::new(), Vec::new());
         token.encode(from, to, order, &mut bytes);
         bytes.extend_from_slice(data);
-        let token = CommitToken::decode(&bytes, order).expect("trailing bytes must not invalidate a commit token");
+        let decoded = CommitToken::decode(&bytes, order);
+        assert_eq!(decoded.is_err(), is_truncated_offer(data), "exactly a truncated offer must invalidate the token");
+        let Ok(token) = decoded else { continue };
         token.encode(from, to, order, &mut again);
-        assert!(bytes.starts_with(&again));
         accepted |= token.lease.is_some();
+        // The bytes may differ, because every value but 0 of the offer's boolean means true.
+        assert_eq!(CommitToken::decode(&again, order), Ok(token));
     }
     if let Some(mark) = Mark::decode(data) {
         let mut again = Vec::new();
