@@ -13,7 +13,7 @@
 %global _build_id_links none
 
 Name:           evensong
-Version:        0.3.0
+Version:        0.4.0
 Release:        1%{?dist}
 Summary:        Cluster engine that replaces corosync
 # Evensong is BSD-3-Clause; the rest are the licences of the linked crates (deny.toml).
@@ -207,5 +207,8 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 %{_mandir}/man3/*
 
 %changelog
+* Wed Dec 30 2026 evensong developers <maintainers@evensong.example> - 0.4.0-1
+- See CHANGELOG.md.
+
 * Sun Dec 27 2026 evensong developers <maintainers@evensong.example> - 0.3.0-1
 - See CHANGELOG.md.
