@@ -20,13 +20,14 @@ rm -rf target/deb
 mkdir -p target/deb/source
 cp -r debian target/deb/source
 cd target/deb/source
-sed -i "1s/(.*)/(${DEB_VERSION:-$release$snapshot})/; s/>  .*/>  $date/" debian/changelog
+# Only the newest entry describes this build. The entries of earlier releases keep their dates and authors.
+sed -i "1s/(.*)/(${DEB_VERSION:-$release$snapshot})/; 1,/^ -- /s/>  .*/>  $date/" debian/changelog
 if [ -n "${DEBEMAIL:-}" ]; then
 	case $DEBEMAIL in
 	*'<'*) maintainer=$DEBEMAIL ;;
 	*) maintainer="${DEBFULLNAME:-evensong developers} <$DEBEMAIL>" ;;
 	esac
-	MAINTAINER=$maintainer perl -pi -e 's/^(Maintainer: | -- )[^>]*>/$1$ENV{MAINTAINER}/' debian/control debian/changelog
+	MAINTAINER=$maintainer perl -0777 -pi -e 's/^(Maintainer: | -- )[^>]*>/$1$ENV{MAINTAINER}/m' debian/control debian/changelog
 fi
 env -u MAKEFLAGS dpkg-buildpackage --build=binary --no-sign --no-pre-clean --check-builddeps --build-profiles=pkg.evensong.rustup
 cd "$EVENSONG_TREE"
