@@ -67,6 +67,8 @@ workarounds=()
 # qemu-user has no seccomp filters, and rejects the socket options IPV6_DONTFRAG and IP_MULTICAST_IF.
 skip=(--skip a_container_that_refuses_the_call --skip checking_the_local_address_needs_no_descriptor
 	--skip ipv6_works_the_same --skip multicast_reaches_the_group --skip status_frames_reach_non_members)
+# qemu-user reports success for MADV_DONTDUMP, but does not pass it to the kernel.
+skip+=(--skip a_secret_is_left_out_of_core_dumps)
 if [ "$arch" = s390x ]; then
 	"$build/tools/$gnu-cc" -shared -fPIC -Wall -Wextra -Werror -o "$scratch/segment_order.so" c-tests/emulated/segment_order.c
 	workarounds=("QEMU_SET_ENV=LD_PRELOAD=$scratch/segment_order.so")

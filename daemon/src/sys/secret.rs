@@ -120,14 +120,18 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_is_left_out_of_dumps_and_dropped_once() {
+    fn a_secret_keeps_its_value_and_is_dropped_once() {
         let shared = Arc::new(5_u8);
         let (secret, bytes) = (Secret::new(Arc::clone(&shared)), SecretBytes::new(b"key"));
         assert_eq!((**secret, bytes.as_ref(), SecretBytes::new(b"").as_ref()), (5, &b"key"[..], &b""[..]));
-        let addresses =
-            [std::ptr::from_ref(&*secret).addr(), bytes.as_ref().as_ptr().addr(), Arc::as_ptr(&shared).addr()];
-        assert_eq!(addresses.map(is_dumped), [false, false, true]);
         drop(secret);
         assert_eq!(Arc::strong_count(&shared), 1);
+    }
+
+    #[test]
+    fn a_secret_is_left_out_of_core_dumps() {
+        let (secret, bytes, ordinary) = (Secret::new(5_u8), SecretBytes::new(b"key"), Box::new(5_u8));
+        let pointers = [std::ptr::from_ref(&*secret), bytes.as_ref().as_ptr(), std::ptr::from_ref(&*ordinary)];
+        assert_eq!(pointers.map(|pointer| is_dumped(pointer.addr())), [false, false, true]);
     }
 }
