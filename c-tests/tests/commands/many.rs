@@ -33,6 +33,13 @@ fn status(lab: &Lab) -> Value {
     serde_json::from_str(&evensong(lab, "status --json").run().stdout).expect("JSON")
 }
 
+/// The words in the output of a full-screen program, separated by single spaces. Such a program moves the cursor over
+/// blank cells instead of printing spaces, so every escape sequence counts as a space.
+fn words(output: &str) -> String {
+    let texts = output.split('\u{1b}').filter_map(|part| part.split_once(|it: char| it.is_ascii_alphabetic()));
+    Vec::from_iter(texts.flat_map(|(_parameters, text)| text.split_whitespace())).join(" ")
+}
+
 #[test]
 #[ignore = "minutes of CPU time: make test-slow runs it"]
 fn all_commands_show_256_nodes() {
@@ -72,8 +79,8 @@ fn all_commands_show_256_nodes() {
     assert!(counts.iter().all(|(_, found, expected)| found == expected), "{counts:?}");
     assert_eq!(status(&lab)["quorum"]["needed_votes"], RUNNING);
     let top = format!("timeout --foreground 5 {} top", stage::usr().join("bin/evensong").display());
-    let shown = terminal(&lab, &top, "").stdout;
-    assert!(shown.contains("129 of 256"), "{shown:?}");
+    let shown = words(&terminal(&lab, &top, "").stdout);
+    assert!(shown.contains("129 of 256 nodes") && shown.contains("129 of 256 votes"), "{shown:?}");
 
     lab.node(RUNNING).signal(Signal::SIGKILL);
     wait_for_members(&lab, RUNNING - 1);
