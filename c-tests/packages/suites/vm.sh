@@ -107,6 +107,15 @@ kill_daemon() { send "$1" kill 'kill -KILL "$(cat /run/corosync.pid)"'; }
 cut_off() { ip link set "vb-$1" nomaster; }
 pull_plug() { kill -KILL "${supervisor[$1]}"; }
 
+# A paused guest's watchdog stops too, so the guest resumes after its removal and may rejoin the ring before it resets.
+# dlm_controld then kills every node that has left and returned while its own node kept quorum. Evensong reports a loss
+# of quorum to the resumed node first, so only that node is killed. Corosync reports none, so both sides try to kill
+# each other, and either may win. On corosync, the guest therefore resumes without its network.
+pause_until_removed() {
+	if [ "$daemon" = corosync ]; then cut_off "$1"; fi
+	pause "$1" $long_pause
+}
+
 reboot_cleanly() {
 	send "$1" reboot 'systemctl --no-block reboot'
 	retry_seconds=300 eventually is_down "$1"
@@ -137,7 +146,7 @@ run_faults() {
 
 	# The node may rejoin the ring briefly before it resets, so the reported reason varies.
 	fault "a pause of $long_pause s"
-	fenced node2 '' pause node2 $long_pause
+	fenced node2 '' pause_until_removed node2
 	rejoin node2
 
 	fault 'a clean reboot'
