@@ -328,6 +328,21 @@ static void buffers(void)
 #endif
 
 #if GENERATION == 140
+static int count_groups(uint64_t handle)
+{
+	uint64_t iteration = 0;
+	uint32_t node, pid;
+	struct name found;
+	int count = 0;
+
+	/* Type 1 is CPG_ITERATION_NAME_ONLY. */
+	edge_iteration_initialize(handle, 1, NULL, &iteration);
+	while (!strcmp(error_name(edge_iteration_next(iteration, &found, &node, &pid)), "OK"))
+		count++;
+	edge_iteration_finalize(iteration);
+	return count;
+}
+
 static void iterations(void)
 {
 	uint64_t handle = joined_to("walk"), iteration = 0;
@@ -335,6 +350,10 @@ static void iterations(void)
 	uint32_t node = 0, pid = 0;
 
 	printf("== iterations\n");
+	/* A finalized handle leaves its group only when the daemon sees its connection close, which a later join can
+	 * overtake. Wait for the earlier groups to end. One that is left after 20 s shows in the output. */
+	for (int tries = 0; tries < 2000 && count_groups(handle) > 1; tries++)
+		usleep(10000);
 	/* The types are CPG_ITERATION_NAME_ONLY, _ONE_GROUP and _ALL. */
 	for (int type = 1; type <= 3; type++) {
 		SAY("begin", edge_iteration_initialize(handle, type, type == 2 ? &name : NULL, &iteration));
