@@ -39,7 +39,8 @@ COROSYNC   ?= $(ORIGINAL)
 COMMIT_0.1.0   := 51d588703750921627201afacb449fb5173e18da
 COMMIT_0.2.0   := 8b19d55c01cacc49d76a58e8f25de5854774cee5
 COMMIT_0.3.0   := ae9cb158879b238ca06656cb728bb2172cf17fbc
-RELEASE_BUILDS := target/release-0.1.0 target/release-0.2.0 target/release-0.3.0
+COMMIT_0.4.0   := 1887a562d39568617d906a595166ec3d56a4ac43
+RELEASE_BUILDS := target/release-0.1.0 target/release-0.2.0 target/release-0.3.0 target/release-0.4.0
 RELEASE_TREE   ?= $(RELEASE_BUILDS)
 
 # A fixed seed makes the property tests repeatable. make soak uses a new one.
@@ -96,7 +97,7 @@ help:
 	@echo '                   (TEST_ARGS="--test NAME": only what cargo test selects with these arguments)'
 	@echo 'make test-without-corosync  make test as root and as an ordinary user, with the files of corosync hidden'
 	@echo 'make bench-check   a short benchmark that fails if it cannot compare with corosync'
-	@echo 'make test-upgrade  build releases 0.1.0 to 0.3.0 from git history and run their clients and daemons with this build'
+	@echo 'make test-upgrade  build releases 0.1.0 to 0.4.0 from git history and run their clients and daemons with this build'
 	@echo '                   (RELEASE_TREE=DIR: only the release in this checkout, which is already built)'
 	@echo 'make verify        the checks that are too long for CI: $(VERIFY)'
 	@echo 'make test-slow     the tests of make verify that need no release; needs root and make deps COROSYNC=1'
