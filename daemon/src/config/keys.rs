@@ -235,8 +235,8 @@ const SYSTEM: &[(&str, Kind)] = &[
 /// The keys of a monitored resource.
 const WATCHED: &[(&str, Kind)] = &[("poll_period", Long), ("recovery", Text), ("max", Text)];
 
-/// Minimum size of a client connection's ring buffer: space for two records of the maximum size.
-pub const RING_MIN: u64 = 2_621_440;
+/// Minimum size of a client connection's ring buffer.
+pub const RING_MIN: u64 = evensong_proto::SMALL_RING as u64;
 
 const EVENSONG: &[(&str, Kind)] = &[
     ("single_node", YES_NO),

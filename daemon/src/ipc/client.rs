@@ -32,6 +32,8 @@ pub struct Client {
     pub(super) closing: bool,
     /// Whether it has events that are not flushed yet.
     pub(super) dirty: bool,
+    /// Whether the table has it on the list of owed wake-ups.
+    pub(super) is_owed: bool,
     pub(super) backlog: Backlog,
     /// Whether its backlog is so large that it must read before it sends.
     pub(super) must_read: bool,
@@ -53,13 +55,12 @@ impl Client {
             gone: false,
             closing: false,
             dirty: false,
+            is_owed: false,
             backlog: Backlog::new(pool),
-
             must_read: false,
             refused_until: None,
             lag: Lag::default(),
             reassembly: Box::default(),
-
             counters: Counters::default(),
         }
     }

@@ -1,7 +1,8 @@
 //! The connection table: clients by id, and which of them await a flush, a wake-up or a disconnect.
 //!
 //! A connection may defer a wake-up, because its client is busy reading and needs none, or because more messages are
-//! arriving. The table rechecks deferred wake-ups at short intervals.
+//! arriving. The table rechecks deferred wake-ups at short intervals, during which the event loop does not sleep. A
+//! wake-up that is *owed* is not urgent or cannot be sent at present, so it waits for a timer.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -15,6 +16,9 @@ use super::stats::{Counters, Stats};
 
 /// The least time between deferring a wake-up and checking it, and between two such checks.
 const DEFERRAL: Duration = Duration::from_micros(5);
+/// The wait before an owed wake-up is sent. A client that keeps up has taken its events by then and needs none, and a
+/// send that keeps failing costs next to no CPU time.
+const OWED_DELAY: Duration = Duration::from_millis(5);
 
 /// All clients.
 #[derive(Debug, Default)]
@@ -23,6 +27,8 @@ pub struct Clients {
     dirty: Vec<ClientId>,
     /// Deferred wake-ups, oldest first.
     deferred: VecDeque<(ClientId, Instant)>,
+    /// Owed wake-ups and when they are due, oldest first.
+    owed: VecDeque<(ClientId, Instant)>,
     closing: Vec<(ClientId, Fault)>,
     /// Sum of the connections' memory sizes.
     memory: u64,
@@ -51,6 +57,7 @@ impl Clients {
         self.stats.closed += 1;
         self.dirty.retain(|other| *other != id);
         self.deferred.retain(|(other, _)| *other != id);
+        self.owed.retain(|(other, _)| *other != id);
         self.closing.retain(|(other, _)| *other != id);
         Some(client)
     }
@@ -151,6 +158,7 @@ impl Clients {
             if client.flush() {
                 self.deferred.push_back((id, Instant::now()));
             }
+            self.check_owed(id);
         }
     }
 
@@ -167,6 +175,7 @@ impl Clients {
             if self.get(id).is_some_and(|client| client.connection.poll_wakeup()) {
                 self.deferred.push_back((id, now));
             }
+            self.check_owed(id);
         }
     }
 
@@ -176,6 +185,35 @@ impl Clients {
             if let Some(client) = self.get(id) {
                 client.connection.wake();
             }
+            self.check_owed(id);
+        }
+    }
+
+    /// Starts the timer if a client is owed a wake-up. Call this after its connection may have written to its socket.
+    #[inline]
+    pub(super) fn check_owed(&mut self, id: ClientId) {
+        let Some(client) = self.get(id).filter(|client| !client.is_owed && !client.gone) else { return };
+        if client.connection.owes_wakeup() {
+            client.is_owed = true;
+            self.owed.push_back((id, Instant::now() + OWED_DELAY));
+        }
+    }
+
+    /// When the next owed wake-up is due.
+    pub(super) fn owed_deadline(&self) -> Option<Instant> {
+        self.owed.front().map(|(_, due)| *due)
+    }
+
+    /// Sends the owed wake-ups that are due.
+    pub(super) fn send_owed(&mut self, now: Instant) {
+        for _ in 0..self.owed.len() {
+            let Some(&(id, _)) = self.owed.front().filter(|(_, due)| *due <= now) else { return };
+            self.owed.pop_front();
+            if let Some(client) = self.get(id) {
+                client.is_owed = false;
+                client.connection.send_owed_wakeup();
+            }
+            self.check_owed(id);
         }
     }
 }

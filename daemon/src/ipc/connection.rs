@@ -204,6 +204,15 @@ pub trait Connection: Debug {
     /// Sends a deferred wake-up now.
     fn wake(&mut self) {}
 
+    /// Whether the client is still to be woken, and no readiness of [`Connection::fd`] will prompt that. This is so after
+    /// the kernel has refused a write for lack of memory, and while a native client leaves new events unread.
+    fn owes_wakeup(&self) -> bool {
+        false
+    }
+
+    /// Tries to send what [`Connection::owes_wakeup`] has reported.
+    fn send_owed_wakeup(&mut self) {}
+
     /// Reports to the client whether its messages are under backpressure.
     fn set_flow_control(&mut self, blocked: bool);
 

@@ -97,6 +97,7 @@ impl Monitor {
             }
             // A client that has hung up counts as caught up.
             let level = clients.with(id, |client| measure(client, full, multi_node, budget)).unwrap_or_default();
+            clients.check_owed(id);
             node.handle(Input::ReaderLevel { client: id, level: ReaderLevel { free, ..level } }, now);
             let state = node.reader_state(id);
             clients.update_flow(id, |client| client.must_read = state.must_read);

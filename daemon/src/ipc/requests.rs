@@ -96,6 +96,9 @@ impl Requests {
         if served.requests > 0 {
             // Consuming a request may have added an event to the client's backlog: the return of a zero-copy buffer.
             server.poll_reader(id);
+        } else {
+            // A connection answers some requests by itself.
+            server.clients.check_owed(id);
         }
         served
     }

@@ -128,12 +128,13 @@ impl Server {
             self.trimmed = now;
         }
         self.clients.poll_deferred(now);
+        self.clients.send_owed(now);
     }
 
     /// When [`Server::tick`] is due at the latest.
     pub fn deadline(&self) -> Option<Instant> {
         let poll = self.monitor.longest_sleep(self.load.multi_node).map(|sleep| self.now.system + sleep);
-        poll.into_iter().chain(self.expiry).chain(self.trim_due()).min()
+        poll.into_iter().chain(self.expiry).chain(self.trim_due()).chain(self.clients.owed_deadline()).min()
     }
 
     fn trim_due(&self) -> Option<Instant> {
@@ -157,6 +158,7 @@ impl Server {
         if let Err(fault) = client.connection.reply(reply) {
             self.clients.close(id, fault);
         }
+        self.clients.check_owed(id);
     }
 
     /// Whether this iteration has used up its time for copying events.
@@ -324,8 +326,9 @@ impl Server {
     }
 
     /// If a client is behind or has a backlog, schedules it to have its backlog drained and its level reported after
-    /// the next outputs.
+    /// the next outputs. Also schedules a wake-up that the client is owed.
     pub fn poll_reader(&mut self, id: ClientId) {
+        self.clients.check_owed(id);
         if self.clients.get(id).is_some_and(|client| client.lag.is_behind() || !client.backlog.is_empty()) {
             self.monitor.schedule(id, false);
         }

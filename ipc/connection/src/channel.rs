@@ -12,15 +12,8 @@ use crate::activity::Activity;
 use crate::fork::Creator;
 use crate::sys;
 
-/// The byte that wakes the daemon.
-#[derive(Clone, Copy)]
-#[repr(u8)]
-pub enum Wakeup {
-    /// There are new requests, or space for events.
-    Work = b'.',
-    /// The daemon should make the socket readable again.
-    Renotify = b'R',
-}
+/// The pause before the daemon is woken again, after the kernel had no memory for the wake-up.
+const WAKEUP_RETRY: Duration = Duration::from_millis(1);
 
 /// What the sending, calling and dispatching parts of a connection have in common.
 pub struct Channel {
@@ -105,16 +98,31 @@ impl Channel {
         !self.is_disconnected()
     }
 
-    /// Wakes the daemon. A full socket buffer is no error: the daemon has bytes to read.
-    pub fn wake_daemon(&self, reason: Wakeup) {
+    /// Wakes the daemon, because there are new requests or space for events. The work is already published and cannot
+    /// be taken back, so a wake-up that fails for lack of kernel memory is repeated for as long as a call may wait.
+    pub fn wake_daemon(&self) {
         // A daemon that wakes up on this thread's CPU would preempt the thread. Report the CPU, so that the daemon can
         // move to another one.
         self.control().client_cpu().store(sys::cpu() + 1, Ordering::Relaxed);
-        if let Err(error) = sys::send_byte(self.fd(), reason as u8) {
-            if !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) {
-                self.set_disconnected();
+        let mut deadline: Option<Deadline> = None;
+        while let Err(error) = sys::send_byte(self.fd(), b'.') {
+            if error.kind() == ErrorKind::WouldBlock {
+                // The socket is full, so the daemon has bytes to read.
+                return;
             }
+            let is_late = deadline.get_or_insert_with(|| self.deadline()).check().is_err();
+            if !sys::is_transient(&error) || is_late || !self.check_alive() {
+                return self.shut_down();
+            }
+            sys::pause(WAKEUP_RETRY);
         }
+    }
+
+    /// Ends the connection and wakes the threads that poll it.
+    pub fn shut_down(&self) {
+        self.set_disconnected();
+        // This fails only if the daemon has closed the socket first.
+        let _ = nix::sys::socket::shutdown(self.fd(), nix::sys::socket::Shutdown::Both);
     }
 }
 

@@ -39,7 +39,7 @@ pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) ->
         Errno::EAGAIN if timeout.is_some() => Status::Timeout,
         _ => error_code(error),
     })?;
-    let hello = Hello { version_min: VERSION, version_max: VERSION, service: service as u32, pid: std::process::id() };
+    let hello = hello(service);
     match retry(|| send(fd.as_raw_fd(), &hello.to_bytes(), MsgFlags::MSG_NOSIGNAL)) {
         // `EPIPE`: a daemon that is out of descriptors sends its refusal and closes the socket without reading the
         // hello. The refusal can still be read.
@@ -60,6 +60,15 @@ pub fn establish(run_dir: &Path, service: Service, timeout: Option<Duration>) ->
         _ => Status::Library,
     })?;
     Ok((fd, memory))
+}
+
+fn hello(service: Service) -> Hello {
+    // Buffers are normally resident only as far as they are used, but a process that locks its memory pays for all of
+    // them. It may do so after it has connected, so services without bulk data never ask for large ones.
+    let has_bulk_data = matches!(service, Service::Cpg | Service::Evs | Service::Saf);
+    let size = if has_bulk_data && !sys::locks_memory() { 0 } else { Hello::SMALL_BUFFERS };
+    let flags = Hello::COUNTS_WAKEUPS | size;
+    Hello { version_min: VERSION, version_max: VERSION, service: service as u32, pid: std::process::id(), flags }
 }
 
 /// Returns true if the socket becomes readable, is closed or fails within `timeout`, and false otherwise.

@@ -58,7 +58,7 @@ impl Connection {
         Connection {
             requests: RequestQueue::new(memory.requests()),
             calls: Calls::default(),
-            events: CheckedMutex::new(EventQueue::new(memory.events())),
+            events: CheckedMutex::new(EventQueue::new(&memory)),
             zero_copy: Allocator::default(),
             buffers: cpg::BufferTable::default(),
             fragmenting: CheckedMutex::default(),
@@ -70,6 +70,22 @@ impl Connection {
     #[inline]
     pub fn fd(&self) -> RawFd {
         self.channel.fd()
+    }
+
+    /// Declares that an event of this kind, which has no body, announces a batch of events that the caller fetches with
+    /// a call. Dispatch calls receive that event again and again, and the descriptor stays readable, until the caller
+    /// ends the batch with [`Connection::set_batch_pending`].
+    pub fn expect_batches(&self, kind: u16) {
+        if let Some(mut events) = self.events() {
+            events.expect_batches(kind);
+        }
+    }
+
+    /// Reports whether events of a batch are still to be passed to a callback.
+    pub fn set_batch_pending(&self, pending: bool) {
+        if let Some(mut events) = self.events() {
+            events.set_batch_pending(&self.channel, pending);
+        }
     }
 
     /// Waits until the descriptor is readable, a signal arrives or `timeout` has passed.
@@ -130,9 +146,7 @@ impl Connection {
 
     /// Ends the connection and wakes the threads that poll it. The descriptor and the memory stay valid until drop.
     pub fn shut_down(&self) {
-        self.channel.set_disconnected();
-        // This fails only if the daemon has closed the socket first.
-        let _ = nix::sys::socket::shutdown(self.fd(), nix::sys::socket::Shutdown::Both);
+        self.channel.shut_down();
     }
 
     /// Sends a request that has no reply. `CS_ERR_TRY_AGAIN` under backpressure.

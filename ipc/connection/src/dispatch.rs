@@ -2,23 +2,24 @@
 
 use std::ptr::NonNull;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use evensong_proto::event::{self, kind};
 use evensong_proto::{RecordHeader, Status};
 
-use crate::claims::ClaimId;
+use crate::claim::{Claim, Claimed, CopyBuffer};
 use crate::event::{Decode, Record};
-use crate::events::{Claimed, EventQueue};
+use crate::events::EventQueue;
 use crate::mutex::CheckedGuard;
 use crate::reassembly::Progress;
-use crate::{readiness, Connection};
+use crate::{readiness, sys, Connection};
 
-/// How often a [`Mode::All`] call may continue because an event arrived just as the call was about to end.
-const EXTENSIONS_MAX: u32 = 64;
 /// How long a call waits for events from the daemon's backlog before it checks the backlog again. Another thread may
 /// take those events meanwhile, and an unlimited wait would then block although the backlog is empty.
 const BACKLOG_TIMEOUT: Duration = Duration::from_millis(20);
+/// How long a nonblocking call waits for the backlog in all. A daemon that takes longer is stalled, and must not stall
+/// its clients too.
+const BACKLOG_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// How many events a dispatch call delivers, and whether it waits for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,15 +80,15 @@ pub struct Dispatch<'c> {
     connection: &'c Connection,
     mode: Mode,
     /// The event that was delivered last.
-    current: Option<ClaimId>,
+    current: Option<Claim>,
+    /// Its body, if it was copied.
+    copy: CopyBuffer,
     /// Its body, if it was reassembled.
     reassembled: Option<Box<[u8]>>,
     /// Whether this call is limited to one event by its mode, and has delivered that event.
     complete: bool,
     /// Whether this call has taken some fragments of a message, and more are to come.
     in_message: bool,
-    /// How often `Mode::All` has continued; see `EXTENSIONS_MAX`.
-    extensions: u32,
     /// Whether the socket's readiness needs no update on drop.
     finished: bool,
 }
@@ -103,10 +104,10 @@ impl<'c> Dispatch<'c> {
             connection,
             mode,
             current: None,
+            copy: CopyBuffer::default(),
             reassembled: None,
             complete: false,
             in_message: false,
-            extensions: 0,
             finished: false,
         }
     }
@@ -115,8 +116,8 @@ impl<'c> Dispatch<'c> {
     ///
     /// # Errors
     /// [`Status::Library`] if the connection has ended and all its events are delivered, or if the event is not an `E`.
-    /// [`Status::NoMemory`] if a large message was dropped. [`Status::TryAgain`] if [`Mode::OneNonblocking`] finds no
-    /// event.
+    /// [`Status::NoMemory`] if there is no memory for the event, which then stays pending. [`Status::TryAgain`] if
+    /// [`Mode::OneNonblocking`] finds no event.
     #[inline(always)]
     pub fn next_event<'e, E: Decode<'e>>(&'e mut self) -> Result<Next<E>, Status> {
         match self.next_record(|record| record)? {
@@ -142,9 +143,9 @@ impl<'c> Dispatch<'c> {
                 Next::Done => return Ok(Next::Done),
             },
         };
-        // SAFETY: the range is `self.reassembled`, or shared memory that the claim `self.current` protects from other
-        // threads and from the daemon. Both stay valid until `self` is used again, and `self` stays borrowed for `'e`.
-        // `'c` keeps the shared memory mapped.
+        // SAFETY: the range is `self.copy`, `self.reassembled`, or shared memory that the claim `self.current` protects
+        // from other threads and from the daemon. All stay valid until `self` is used again, and `self` stays borrowed
+        // for `'e`. `'c` keeps the shared memory mapped.
         let body = unsafe { std::slice::from_raw_parts_mut(body.as_ptr(), header.len as usize) };
         Ok(Next::Event(inspect(Record { header, body })))
     }
@@ -162,9 +163,9 @@ impl<'c> Dispatch<'c> {
 
     #[inline(always)]
     fn claim_adjacent(&mut self) -> Option<Locked<'c>> {
-        let current = self.current.as_ref()?;
+        let Some(Claim::Record) = self.current else { return None };
         let mut events = self.connection.events()?;
-        let claimed = events.claim_adjacent(&self.connection.channel, current)?;
+        let claimed = events.claim_adjacent(&self.connection.channel)?;
         Some((events, claimed))
     }
 
@@ -178,46 +179,35 @@ impl<'c> Dispatch<'c> {
         loop {
             let mut events = self.connection.events().ok_or(Status::Library)?;
             match self.current.take() {
-                Some(id) => events.release(channel, zero_copy, id),
+                Some(claim) => events.release(channel, zero_copy, claim),
                 None => events.resume(channel),
             }
-            let Some(mut claimed) = self.claim(&mut events)? else {
+            self.finished = false;
+            let Some((claim, claimed)) = events.claim(channel, zero_copy, &mut self.copy)? else {
+                if self.mode == Mode::All {
+                    // Finishing here instead of on drop saves locking the queue again.
+                    events.finish(channel);
+                    self.finished = true;
+                }
                 drop(events);
                 match self.on_empty()? {
                     Some(next) => return Ok(next),
                     None => continue,
                 }
             };
-            if claimed.header.kind == kind::CPG_PARTIAL_DELIVER {
-                match self.reassemble(&mut events, claimed)? {
-                    Some(message) => claimed = message,
-                    None if self.complete => return Ok(Next::Done),
-                    None => continue,
-                }
+            self.current = Some(claim);
+            let event = match claimed.header.kind {
+                kind::CPG_PARTIAL_DELIVER => self.reassemble(&mut events, claimed)?,
+                _ => Some(claimed),
+            };
+            events.report_progress(channel);
+            if let Some(event) = event {
+                self.count_event();
+                return Ok(Next::Event((events, event)));
             }
-            self.count_event();
-            return Ok(Next::Event((events, claimed)));
-        }
-    }
-
-    /// Claims the next event. If there is none, a [`Mode::All`] call updates the socket's readiness here, while it
-    /// still holds the lock on `events`, instead of on drop.
-    #[inline(always)]
-    fn claim(&mut self, events: &mut EventQueue) -> Result<Option<Claimed>, Status> {
-        let Connection { channel, zero_copy, .. } = self.connection;
-        loop {
-            if let Some((id, claimed)) = events.claim(channel, zero_copy)? {
-                self.current = Some(id);
-                return Ok(Some(claimed));
+            if self.complete {
+                return Ok(Next::Done);
             }
-            if self.mode != Mode::All || self.extensions == EXTENSIONS_MAX {
-                return Ok(None);
-            }
-            self.finished = events.try_finish(channel);
-            if self.finished {
-                return Ok(None);
-            }
-            self.extensions += 1;
         }
     }
 
@@ -231,14 +221,13 @@ impl<'c> Dispatch<'c> {
     #[cold]
     fn reassemble(&mut self, events: &mut EventQueue, claimed: Claimed) -> Result<Option<Claimed>, Status> {
         let Claimed { header, body } = claimed;
-        // SAFETY: `self.current` claims the range until after this function.
+        // SAFETY: the daemon does not reuse the range before `events` has published its head.
         let body = unsafe { std::slice::from_raw_parts(body.as_ptr(), header.len as usize) };
         let (part, len) = event::decode_partial(header.flags, body).map_err(|_| Status::Library)?;
         match events.reassembly.add(part, len, &body[event::PARTIAL_PREFIX..]) {
             Progress::Incomplete => self.in_message = true,
             // A dropped fragment counts as an event, so it ends a call that is limited to one event.
             Progress::Stray => self.count_event(),
-            Progress::NoMemory => return Err(Status::NoMemory),
             Progress::Complete(message) => {
                 let message = &mut **self.reassembled.insert(message.into_boxed_slice());
                 let header = RecordHeader { len: message.len() as u32, kind: kind::CPG_DELIVER, flags: 0, ..header };
@@ -254,10 +243,7 @@ impl<'c> Dispatch<'c> {
     fn on_empty<E>(&mut self) -> Result<Option<Next<E>>, Status> {
         match self.mode {
             Mode::One | Mode::Blocking => Ok(self.prepare_wait().then_some(Next::Wait)),
-            Mode::All if (self.in_message || self.connection.channel.has_backlog()) && self.await_backlog() => {
-                self.finished = false;
-                Ok(None)
-            }
+            Mode::All if (self.in_message || self.connection.channel.has_backlog()) && self.await_backlog() => Ok(None),
             Mode::All => Ok(Some(Next::Done)),
             // A call that has begun a fragmented message waits for the rest, if that is in the daemon's backlog.
             Mode::OneNonblocking if self.in_message && self.await_backlog() => Ok(None),
@@ -270,26 +256,23 @@ impl<'c> Dispatch<'c> {
     }
 
     /// Waits for events that did not fit into the ring buffer. Such events are already pending in the daemon, so even
-    /// the nonblocking modes are allowed to wait for them. Returns true if the caller must check for an event again,
-    /// even if the wait timed out. Returns false if the backlog is empty, and the ring buffer is empty or cannot be
-    /// locked.
+    /// the nonblocking modes are allowed to wait for them. Returns true if the caller must check for an event again.
     fn await_backlog(&self) -> bool {
-        let channel = &self.connection.channel;
-        if channel.control().event_backlog().load(Ordering::Acquire) == 0 {
-            // The last of them may have arrived since the ring buffer was checked.
-            return self.connection.events().is_some_and(|mut events| !events.is_empty(channel));
+        let (channel, start) = (&self.connection.channel, Instant::now());
+        while channel.control().event_backlog().load(Ordering::Acquire) != 0 && start.elapsed() < BACKLOG_WAIT_MAX {
+            if !self.prepare_wait() || sys::poll_in(channel.fd(), BACKLOG_TIMEOUT) != 0 {
+                return true;
+            }
         }
-        if self.prepare_wait() {
-            self.connection.wait(BACKLOG_TIMEOUT);
-        }
-        true
+        // The last of them may have arrived since the ring buffer was checked.
+        self.connection.events().is_some_and(|mut events| !events.is_empty(channel))
     }
 
     fn finish(&mut self) {
         let Connection { channel, zero_copy, .. } = self.connection;
         let Some(mut events) = self.connection.events() else { return };
-        if let Some(id) = self.current.take() {
-            events.release(channel, zero_copy, id);
+        if let Some(claim) = self.current.take() {
+            events.release(channel, zero_copy, claim);
         }
         if !self.finished {
             events.finish(channel);

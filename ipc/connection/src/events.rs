@@ -1,4 +1,4 @@
-//! The client's end of the event ring buffer: claims records while callbacks use them (see `claims.rs`), releases them,
+//! The client's end of the event ring buffer: claims records while callbacks use them (see `claim.rs`), releases them,
 //! and reports the freed space to the daemon.
 
 use std::ptr::NonNull;
@@ -6,12 +6,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use evensong_proto::event::{self, kind};
-use evensong_proto::{event_quota, RecordHeader, Status};
+use evensong_proto::{event_quota, Part, RecordHeader, Status};
 use evensong_shm::zero_copy::Block;
-use evensong_shm::{signal, Area, Consumer, Record};
+use evensong_shm::{signal, Consumer, Control, EventPosition, Held, Memory, Record};
 
-use crate::channel::{Channel, Wakeup};
-use crate::claims::{ClaimId, Claims};
+use crate::channel::Channel;
+use crate::claim::{Claim, Claimed, CopyBuffer};
 use crate::readiness::Readiness;
 use crate::reassembly::PartialMessage;
 use crate::sys;
@@ -20,18 +20,19 @@ use crate::zero_copy::Allocator;
 /// While events keep arriving, freed space is published in steps of this many bytes.
 const PUBLISH_STEP: u32 = 32 * 1024;
 
-/// A claimed event. Its holder has exclusive use of `header.len` bytes at `body` until it releases the claim.
-#[derive(Clone, Copy)]
-pub struct Claimed {
-    pub header: RecordHeader,
-    pub body: NonNull<u8>,
-}
-
 pub struct EventQueue {
     consumer: Consumer,
-    claims: Claims,
+    /// The record that a dispatch call uses in place.
+    held: Held,
+    /// The size of the largest record that the daemon can spare.
+    held_max: u32,
     /// The head as last published to the daemon.
     published: u32,
+    /// The held record as last published to the daemon.
+    published_held: Held,
+    /// The kind of event that announces a batch; see [`crate::Connection::expect_batches`].
+    batch_kind: Option<u16>,
+    is_batch_pending: bool,
     readiness: Readiness,
     liveness_checked: Duration,
     /// Kept here because different threads may take the fragments of one message.
@@ -39,15 +40,28 @@ pub struct EventQueue {
 }
 
 impl EventQueue {
-    pub fn new(area: Area) -> EventQueue {
+    pub fn new(memory: &Memory) -> EventQueue {
         EventQueue {
-            consumer: Consumer::new(area, 0),
-            claims: Claims::default(),
+            consumer: Consumer::new(memory.events(), 0),
+            held: Held::NONE,
+            held_max: Control(memory).event_held_max().load(Ordering::Relaxed),
             published: 0,
+            published_held: Held::NONE,
+            batch_kind: None,
+            is_batch_pending: false,
             readiness: Readiness::new(),
             liveness_checked: Duration::ZERO,
             reassembly: PartialMessage::default(),
         }
+    }
+
+    pub fn expect_batches(&mut self, kind: u16) {
+        self.batch_kind = Some(kind);
+    }
+
+    pub fn set_batch_pending(&mut self, channel: &Channel, pending: bool) {
+        self.is_batch_pending = pending;
+        self.report_progress(channel);
     }
 
     /// Called when a dispatch call starts, or resumes after a wait.
@@ -56,35 +70,46 @@ impl EventQueue {
         // Another process may have dispatched after a fork. It has published all that it read, so continue from the
         // shared head.
         let head = channel.control().event_head().load(Ordering::Relaxed);
-        if head != self.published && self.claims.is_empty() && self.consumer.follow(head).is_ok() {
-            self.claims.restart_at(head);
+        if head != self.published && self.consumer.follow(head).is_ok() {
             self.published = head;
         }
         self.readiness.detect_polling(channel);
     }
 
-    /// The fast path: moves the claim `id` to the event that directly follows. It returns `None` in all but the
-    /// simplest case, for example if there is another claim, or if that event is a fragment or refers to a zero-copy
+    /// The fast path for the call that has the [`Claim::Record`]: moves that claim to the event that directly follows.
+    /// It returns `None` in all but the simplest case, for example if that event is a fragment or refers to a zero-copy
     /// block. The claim is then unchanged, and the caller must take the slow path.
     #[inline(always)]
-    pub fn claim_adjacent(&mut self, channel: &Channel, id: &ClaimId) -> Option<Claimed> {
-        if self.readiness.is_byte_missing() {
+    pub fn claim_adjacent(&mut self, channel: &Channel) -> Option<Claimed> {
+        let record = self.consumer.peek_adjacent(&channel.memory)?;
+        // Zero-copy messages and fragments have flags.
+        let is_plain = record.header.flags == 0 && record.header.kind != kind::LOAN_BACK;
+        if !is_plain || self.batch_kind.is_some() || record.extent().size() > self.held_max {
             return None;
         }
-        let record = self.claims.move_only(id, || {
-            let record = self.consumer.peek_adjacent(&channel.memory)?;
-            // Zero-copy messages and fragments have flags.
-            (record.header.flags == 0 && record.header.kind != kind::LOAN_BACK).then_some((record.end, record))
-        })?;
+        self.held = record.extent();
         self.consumer.advance(&record);
         let body = channel.memory.pointer(self.consumer.area(), record.at, record.header.len);
         self.report_progress(channel);
         Some(Claimed { header: record.header, body })
     }
 
-    /// Claims the next event, if there is one. `CS_ERR_LIBRARY` once the connection has ended and none is left.
+    /// Claims the next event, if there is one. The caller must then call [`EventQueue::report_progress`]. A fragment is
+    /// valid only until then, because the caller copies it anyway.
+    ///
+    /// `CS_ERR_LIBRARY` once the connection has ended and no event is left. After `CS_ERR_NO_MEMORY`, the event is still
+    /// pending.
     #[inline]
-    pub fn claim(&mut self, channel: &Channel, zero_copy: &Allocator) -> Result<Option<(ClaimId, Claimed)>, Status> {
+    pub fn claim(
+        &mut self,
+        channel: &Channel,
+        zero_copy: &Allocator,
+        copy: &mut CopyBuffer,
+    ) -> Result<Option<(Claim, Claimed)>, Status> {
+        if let Some(kind) = self.batch_kind.filter(|_| self.is_batch_pending) {
+            let header = RecordHeader { kind, ..RecordHeader::default() };
+            return Ok(Some((Claim::Nothing, Claimed { header, body: NonNull::dangling() })));
+        }
         loop {
             let Ok(record) = self.consumer.peek(&channel.memory, channel.control().event_tail()) else {
                 return Err(corrupt(channel));
@@ -97,25 +122,48 @@ impl EventQueue {
                 }
             };
             let mut header = record.header;
-            let (body, block) = if header.kind == kind::LOAN_BACK || event::is_lent(&header) {
+            let (claim, body) = if header.kind == kind::LOAN_BACK || event::is_lent(&header) {
                 let block = block_of(channel, &record).ok_or_else(|| corrupt(channel))?;
                 header.len = block.len;
-                (channel.memory.pointer(channel.memory.zero_copy(), block.at, block.len), Some(block))
+                (Claim::Block(block), channel.memory.pointer(channel.memory.zero_copy(), block.at, block.len))
             } else {
-                (channel.memory.pointer(self.consumer.area(), record.at, header.len), None)
+                self.hold_or_copy(channel, &record, copy)?
             };
             self.consumer.advance(&record);
-            let id = self.claims.claim(record.end, block);
             if header.kind == kind::LOAN_BACK {
                 // This record only returns a zero-copy block to the client, so free the block and deliver nothing.
-                self.release(channel, zero_copy, id);
+                self.release(channel, zero_copy, claim);
                 continue;
             }
-            if self.readiness.is_byte_missing() {
-                self.readiness.restore(channel, &mut self.consumer);
-            }
-            return Ok(Some((id, Claimed { header, body })));
+            self.is_batch_pending = self.batch_kind == Some(header.kind);
+            return Ok(Some((claim, Claimed { header, body })));
         }
+    }
+
+    #[inline]
+    fn hold_or_copy(
+        &mut self,
+        channel: &Channel,
+        record: &Record,
+        copy: &mut CopyBuffer,
+    ) -> Result<(Claim, NonNull<u8>), Status> {
+        let body = channel.memory.pointer(self.consumer.area(), record.at, record.header.len);
+        if record.header.kind == kind::CPG_PARTIAL_DELIVER {
+            // SAFETY: `pointer` has checked the range, and the record is not consumed yet.
+            let fragment = unsafe { std::slice::from_raw_parts(body.as_ptr(), record.header.len as usize) };
+            if let Ok((Part::First, total)) = event::decode_partial(record.header.flags, fragment) {
+                self.reassembly.begin(total)?;
+            }
+            return Ok((Claim::Nothing, body));
+        }
+        if self.held == Held::NONE && record.extent().size() <= self.held_max {
+            self.held = record.extent();
+            return Ok((Claim::Record, body));
+        }
+        let target = copy.reserve(record.header.len)?;
+        // SAFETY: `pointer` has checked the source, and the target is private memory of that length.
+        unsafe { target.copy_from_nonoverlapping(body, record.header.len as usize) };
+        Ok((Claim::Nothing, target))
     }
 
     /// Fails if the daemon is gone. To save system calls, a client that sends between its dispatch calls polls the
@@ -134,31 +182,45 @@ impl EventQueue {
     }
 
     #[inline(always)]
-    pub fn release(&mut self, channel: &Channel, zero_copy: &Allocator, id: ClaimId) {
-        if let Some(block) = self.claims.release(id) {
-            zero_copy.free(channel, block);
+    pub fn release(&mut self, channel: &Channel, zero_copy: &Allocator, claim: Claim) {
+        match claim {
+            Claim::Record => self.held = Held::NONE,
+            Claim::Block(block) => zero_copy.free(channel, block),
+            Claim::Nothing => {}
         }
-        self.report_progress(channel);
     }
 
+    /// Called after an event is taken and before its callback runs, because the callback or another thread may poll the
+    /// socket for the next event.
     #[inline(always)]
-    fn report_progress(&mut self, channel: &Channel) {
-        // While the daemon has a backlog, publish after every event. Otherwise the daemon would mistake a slow reader
-        // for a stalled one.
-        if self.claims.freed().abs_diff(self.published) >= PUBLISH_STEP || channel.has_backlog() {
+    pub fn report_progress(&mut self, channel: &Channel) {
+        if self.is_empty(channel) {
+            self.arm(channel);
+        } else if self.consumer.head().abs_diff(self.published) >= PUBLISH_STEP || channel.has_backlog() {
+            // While the daemon has a backlog, it would mistake a slow reader for a stalled one unless each event is
+            // published.
             self.publish_head(channel);
         }
     }
 
+    #[inline(never)]
+    fn arm(&mut self, channel: &Channel) {
+        self.publish_head(channel);
+        self.readiness.arm(channel, self.consumer.head());
+    }
+
     #[inline]
     fn publish_head(&mut self, channel: &Channel) {
-        let head = self.claims.freed();
-        if head == self.published {
+        let head = self.consumer.head();
+        if (head, self.held) == (self.published, self.published_held) {
             return;
         }
-        self.published = head;
         let (control, size) = (channel.control(), self.consumer.area().size());
-        control.event_head().store(head, Ordering::Release);
+        EventPosition(control).publish(head, self.held);
+        self.published_held = self.held;
+        if std::mem::replace(&mut self.published, head) == head {
+            return;
+        }
         // A daemon that waits for space is woken when half of the quota is free, not for each event.
         let quota = event_quota(control.request_quota().load(Ordering::Relaxed), size);
         let tail = control.event_tail().load(Ordering::Relaxed);
@@ -166,12 +228,13 @@ impl EventQueue {
         let end = if head <= quota { quota } else { size };
         let unread = if tail >= head { tail - head } else { end - (head - tail) };
         if unread <= quota / 2 && signal::must_wake(control.event_space_wanted()) {
-            channel.wake_daemon(Wakeup::Work);
+            channel.wake_daemon();
         }
     }
 
+    #[inline]
     pub fn is_empty(&mut self, channel: &Channel) -> bool {
-        self.consumer.is_empty(channel.control().event_tail())
+        self.consumer.is_empty(channel.control().event_tail()) && !self.is_batch_pending
     }
 
     /// Prepares a blocking wait on the socket. Returns false if the caller must not wait, because an event has arrived
@@ -182,35 +245,20 @@ impl EventQueue {
             return false;
         }
         self.readiness.set_polling(channel, false);
-        self.publish_head(channel);
-        self.readiness.arm(channel, &mut self.consumer)
-    }
-
-    /// Tries to end a dispatch call that has drained the queue. Returns false if arming the socket shows that the
-    /// connection has ended, or if an event has arrived meanwhile. The call dispatches such an event too, which is
-    /// cheaper than having the daemon make the socket readable again.
-    #[inline]
-    pub fn try_finish(&mut self, channel: &Channel) -> bool {
-        channel.activity.note_dispatcher();
-        self.publish_head(channel);
-        let armed = self.is_empty(channel) && self.readiness.arm(channel, &mut self.consumer);
-        if armed {
-            self.readiness.detect_ping_pong(channel);
-        }
-        armed
+        self.arm(channel);
+        self.is_empty(channel) && !channel.is_disconnected()
     }
 
     /// Ends a dispatch call: publishes the freed space, and leaves the socket readable exactly if an event is pending.
     #[inline]
     pub fn finish(&mut self, channel: &Channel) {
         channel.activity.note_dispatcher();
-        self.publish_head(channel);
         if self.is_empty(channel) {
-            self.readiness.arm(channel, &mut self.consumer);
+            self.arm(channel);
             self.readiness.detect_ping_pong(channel);
-        }
-        if self.readiness.is_byte_missing() && !self.is_empty(channel) {
-            self.readiness.request_byte(channel);
+        } else {
+            self.publish_head(channel);
+            self.readiness.trim(channel);
         }
     }
 }

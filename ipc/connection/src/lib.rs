@@ -30,7 +30,7 @@
 mod activity;
 mod calls;
 mod channel;
-mod claims;
+mod claim;
 mod connect;
 mod connection;
 pub mod cpg;

@@ -1,18 +1,18 @@
-//! Keeps the socket readable exactly while an event is pending.
+//! Keeps the socket readable exactly while an event is pending; `docs/DISPATCH.md` has the contract.
 //!
-//! The daemon sends one byte for the first event after the client has armed the socket. The client reads that byte only
-//! when it has drained the ring buffer; it then arms the socket again and rechecks.
+//! The daemon sends a byte for the first event after the client has armed the socket. The client leaves the byte in the
+//! socket until it takes the last event. It then arms the socket again and empties it, before the callback runs.
 //!
 //! "Armed" means that the client has set the `event_armed` flag in the control page. The daemon clears that flag before
-//! it sends the byte.
+//! it sends the byte. [`evensong_shm::wakeup_bytes`] tells the client how many bytes to read.
 
 use std::io::ErrorKind;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use evensong_shm::{signal, Consumer};
+use evensong_shm::wakeup_bytes::BYTES_MAX;
 
-use crate::channel::{Channel, Wakeup};
+use crate::channel::Channel;
 use crate::sys;
 
 /// When the daemon is about to send its byte, the client tries this many times to read it, and then sleeps.
@@ -26,8 +26,8 @@ const BYTE_TIMEOUT: Duration = Duration::from_millis(2);
 const PING_PONG_ROUNDS: u32 = 4;
 
 pub struct Readiness {
-    /// Whether the socket is neither armed nor readable, because an event arrived while it was being armed.
-    byte_missing: bool,
+    /// The bytes that the client has taken over from the daemon's count, and has yet to read.
+    unread: u32,
     /// Consecutive times that the client sent exactly one message, waited for the socket and drained the queue. The
     /// count stops at `PING_PONG_ROUNDS`.
     round_trips: u32,
@@ -35,25 +35,9 @@ pub struct Readiness {
     polling: bool,
 }
 
-/// The result of reading the daemon's byte.
-enum Drained {
-    Byte,
-    /// The daemon found no event to notify of, and has armed the socket again.
-    Rearmed,
-    /// The daemon is stalled. Its byte will make the socket readable when it continues.
-    Late,
-    /// An event has arrived, or the connection has ended.
-    Interrupted,
-}
-
 impl Readiness {
     pub fn new() -> Readiness {
-        Readiness { byte_missing: false, round_trips: 0, polling: false }
-    }
-
-    #[inline]
-    pub fn is_byte_missing(&self) -> bool {
-        self.byte_missing
+        Readiness { unread: 0, round_trips: 0, polling: false }
     }
 
     /// An armed socket is not readable, so a client that dispatches while the socket is armed has not waited for it.
@@ -84,49 +68,45 @@ impl Readiness {
         channel.activity.set_ping_pong(self.round_trips == PING_PONG_ROUNDS);
     }
 
-    /// Reads the daemon's byte and arms the socket. Returns false if an event has arrived, or if the read shows that
-    /// the connection has ended.
-    pub fn arm(&mut self, channel: &Channel, consumer: &mut Consumer) -> bool {
-        let (armed, tail) = (channel.control().event_armed(), channel.control().event_tail());
-        if armed.load(Ordering::Acquire) != 0 {
-            // The daemon will send a byte for any event after this check.
-            return consumer.is_empty(tail);
+    /// Called when the client has taken and published all events up to `head`. Arms and empties the socket, unless
+    /// another event arrives meanwhile.
+    #[inline]
+    pub fn arm(&mut self, channel: &Channel, head: u32) {
+        if self.unread != 0 || channel.control().event_armed().load(Ordering::Acquire) == 0 {
+            self.arm_and_empty(channel, head);
         }
-        if !self.byte_missing {
-            match drain(channel, consumer) {
-                Drained::Byte => {}
-                // Do not arm the socket here. The daemon may have disarmed it in order to send a byte, and arming it
-                // again could cause a second byte.
-                Drained::Rearmed | Drained::Late => return consumer.is_empty(tail),
-                Drained::Interrupted => return false,
-            }
-        }
-        signal::announce(armed, tail);
-        let empty = consumer.is_empty(tail);
-        self.byte_missing = !empty && signal::withdraw(armed);
-        empty
     }
 
-    /// Ends the `byte_missing` state, in which a poll of the socket would miss events. Call this before an event is
-    /// delivered, because the callback or another thread may poll for the next event. Arms the socket if no further
-    /// event is pending, and otherwise asks the daemon for a byte.
-    #[cold]
-    pub fn restore(&mut self, channel: &Channel, consumer: &mut Consumer) {
-        self.byte_missing = false;
-        let (armed, tail) = (channel.control().event_armed(), channel.control().event_tail());
-        if consumer.is_empty(tail) {
-            signal::announce(armed, tail);
-            if consumer.is_empty(tail) || !signal::withdraw(armed) {
-                return;
-            }
+    fn arm_and_empty(&mut self, channel: &Channel, head: u32) {
+        self.read_bytes(channel);
+        if self.unread != 0 {
+            return;
         }
-        self.request_byte(channel);
+        if let Some(taken) = take_bytes(channel, head) {
+            let control = channel.control();
+            self.unread = control.wakeup_bytes().arm(taken, control.event_armed(), control.event_tail(), head);
+            self.read_bytes(channel);
+        }
     }
 
-    /// Asks the daemon to make the socket readable.
-    pub fn request_byte(&mut self, channel: &Channel) {
-        channel.wake_daemon(Wakeup::Renotify);
-        self.byte_missing = false;
+    /// Called when a dispatch call leaves events pending. Reads all bytes but one, so that the daemon can keep waking a
+    /// client that never catches up.
+    #[inline]
+    pub fn trim(&mut self, channel: &Channel) {
+        self.unread += channel.control().wakeup_bytes().take_surplus();
+        self.read_bytes(channel);
+    }
+
+    /// Reads the `unread` bytes, which are in the socket or about to be sent.
+    fn read_bytes(&mut self, channel: &Channel) {
+        let mut wait = ByteWait::default();
+        while self.unread != 0 {
+            match receive(channel, self.unread, 0) {
+                0 if channel.control().wakeup_bytes().take_unsent() => self.unread -= 1,
+                0 if !wait.pause(channel) => return,
+                count => self.unread -= count,
+            }
+        }
     }
 }
 
@@ -143,41 +123,53 @@ pub fn is_idle(channel: &Channel) -> bool {
         && !channel.is_disconnected()
 }
 
-/// Reads the byte that is in the socket or about to be sent.
-fn drain(channel: &Channel, consumer: &mut Consumer) -> Drained {
-    let mut attempts = 0;
-    loop {
-        match sys::receive_byte(channel.fd()) {
-            Ok(0) => channel.set_disconnected(),
-            Ok(_) => return Drained::Byte,
-            // The daemon has disarmed the socket and not yet sent the byte. Spin at first, because sleeping would take
-            // longer.
-            Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                if channel.control().event_armed().load(Ordering::Acquire) != 0 {
-                    return Drained::Rearmed;
-                }
-                // A busy daemon can take long to send a byte that the client has asked for with `request_byte`, so stop
-                // waiting when a new event is in the ring buffer.
-                if !consumer.is_empty(channel.control().event_tail()) {
-                    return Drained::Interrupted;
-                }
-                attempts += 1;
-                // Only a connection with a timeout gives up. A C client has no timeout and must keep waiting: a late
-                // byte would make its socket readable without an event, and its next dispatch call could then block.
-                if attempts > BYTE_ATTEMPTS + 1 && channel.timeout.is_some() {
-                    return Drained::Late;
-                } else if attempts > BYTE_ATTEMPTS {
-                    // The daemon may rearm the socket instead of sending the byte, so this poll needs a timeout.
-                    sys::poll_in(channel.fd(), BYTE_TIMEOUT);
-                } else {
-                    (0..BYTE_SPINS).for_each(|_| std::hint::spin_loop());
-                }
-            }
-            Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            Err(_) => channel.set_disconnected(),
+/// Takes over the bytes of a socket that the daemon has disarmed. Returns `None` if the socket must be left alone: the
+/// daemon has armed it again because it found no event to notify of, an event has arrived, or the wait has ended.
+fn take_bytes(channel: &Channel, head: u32) -> Option<u32> {
+    let (control, mut wait) = (channel.control(), ByteWait::default());
+    while control.event_armed().load(Ordering::Acquire) == 0 && control.event_tail().load(Ordering::Relaxed) == head {
+        match control.wakeup_bytes().take_all() {
+            // A daemon up to 0.4.0 sends one byte, and does not count it.
+            0 if receive(channel, 1, libc::MSG_PEEK) != 0 => return Some(control.wakeup_bytes().take_all().max(1)),
+            0 if wait.pause(channel) => {}
+            0 => break,
+            taken => return Some(taken),
         }
-        if channel.is_disconnected() {
-            return Drained::Interrupted;
+    }
+    None
+}
+
+/// Receives up to `most` bytes, and returns their number.
+fn receive(channel: &Channel, most: u32, flags: libc::c_int) -> u32 {
+    match sys::receive(channel.fd(), &mut [0; BYTES_MAX as usize][..most.min(BYTES_MAX) as usize], flags) {
+        Ok(count @ 1..) => return count as u32,
+        Err(error) if error.kind() == ErrorKind::WouldBlock || sys::is_transient(&error) => {}
+        Ok(0) | Err(_) => channel.set_disconnected(),
+    }
+    0
+}
+
+/// The wait for a byte that the daemon is about to send. It spins at first, because sleeping would take longer.
+#[derive(Default)]
+struct ByteWait {
+    attempts: u32,
+}
+
+impl ByteWait {
+    /// Pauses before the next attempt. Returns false if there must be none.
+    fn pause(&mut self, channel: &Channel) -> bool {
+        self.attempts = self.attempts.saturating_add(1);
+        // Only a connection with a timeout gives up on a stalled daemon. A C client must keep waiting: a late byte
+        // would make its socket readable without an event, and its next dispatch call could then block.
+        if channel.is_disconnected() || (self.attempts > BYTE_ATTEMPTS + 1 && channel.timeout.is_some()) {
+            return false;
         }
+        if self.attempts > BYTE_ATTEMPTS {
+            // The daemon may answer in the shared memory instead of sending the byte, so this poll needs a timeout.
+            sys::poll_in(channel.fd(), BYTE_TIMEOUT);
+        } else {
+            (0..BYTE_SPINS).for_each(|_| std::hint::spin_loop());
+        }
+        true
     }
 }

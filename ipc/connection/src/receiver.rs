@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use evensong_proto::Status;
 
-use crate::events::Claimed;
+use crate::claim::Claimed;
 use crate::{Connection, Decode, Dispatch, Mode, Next, Record};
 
 /// Receives events in two steps, so that a caller can wait in a loop and then return a borrowed event.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use evensong_proto::{RecordHeader, Status, MAX_BODY};
 use evensong_shm::{futex_wait, signal, Area, Producer, Reach, Return};
 
-use crate::channel::{Channel, Deadline, Wakeup};
+use crate::channel::{Channel, Deadline};
 use crate::mutex::CheckedMutex;
 use crate::sys;
 
@@ -202,7 +202,7 @@ impl RequestQueue {
         }
         channel.activity.note_request();
         if signal::publish(control.request_tail(), producer.tail(), control.request_asleep()) {
-            channel.wake_daemon(Wakeup::Work);
+            channel.wake_daemon();
             if channel.is_disconnected() {
                 return Err(Status::Library);
             }

@@ -10,6 +10,8 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
+use nix::errno::Errno;
+
 /// A non-zero number that identifies a running thread within its process. Cheap, and safe in signal handlers.
 #[inline]
 pub fn thread_id() -> usize {
@@ -62,11 +64,39 @@ pub fn send_byte(fd: RawFd, byte: u8) -> io::Result<()> {
     Ok(())
 }
 
-/// Receives one byte without blocking. `Ok(0)` is the end of the stream.
-pub fn receive_byte(fd: RawFd) -> io::Result<usize> {
-    let mut byte = 0u8;
-    // SAFETY: at most one byte on the stack is written.
-    check(unsafe { libc::syscall(libc::SYS_recvfrom, fd, &raw mut byte, 1usize, libc::MSG_DONTWAIT, 0usize, 0usize) })
+/// Receives without blocking, with these further `flags`. `Ok(0)` is the end of the stream.
+pub fn receive(fd: RawFd, into: &mut [u8], flags: libc::c_int) -> io::Result<usize> {
+    let flags = flags | libc::MSG_DONTWAIT;
+    // SAFETY: the call writes only to `into`.
+    check(unsafe { libc::syscall(libc::SYS_recvfrom, fd, into.as_mut_ptr(), into.len(), flags, 0usize, 0usize) })
+}
+
+/// Whether a socket call has failed because of a signal or a lack of kernel memory, and may succeed later.
+pub fn is_transient(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(libc::EINTR | libc::ENOBUFS | libc::ENOMEM))
+}
+
+/// Sleeps until `duration` has passed or a signal arrives.
+pub fn pause(duration: Duration) {
+    // poll ignores a negative descriptor.
+    poll_in(-1, duration);
+}
+
+/// Whether the process locks its new mappings into memory, as after `mlockall(MCL_FUTURE)`.
+///
+/// The kernel refuses to discard a locked page. This test needs no `/proc`, and only system calls that `malloc` makes
+/// too, so that a seccomp filter allows them.
+pub fn locks_memory() -> bool {
+    // SAFETY: the page is mapped here, and nothing else refers to it.
+    unsafe {
+        let page = libc::mmap(std::ptr::null_mut(), 1, libc::PROT_NONE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS, -1, 0);
+        if page == libc::MAP_FAILED {
+            return false;
+        }
+        let refusal = Errno::result(libc::madvise(page, 1, libc::MADV_DONTNEED));
+        libc::munmap(page, 1);
+        refusal == Err(Errno::EINVAL)
+    }
 }
 
 /// Waits until the socket is readable or hung up; returns the poll events (0 after the timeout, a signal or an error).

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use evensong_proto::event::{self, kind};
 use evensong_proto::ids::NodeId;
 use evensong_proto::{request, Guarantee, RecordHeader, Status, Welcome, DEFAULT_RING, LOANS_SIZE, LOAN_LEAST};
-use evensong_shm::{signal, zero_copy, Body, Consumer, Control, Memory, Producer, Reach, Return};
+use evensong_shm::{signal, zero_copy, Body, Consumer, Control, EventPosition, Memory, Producer, Reach, Return};
 
 use crate::cpg::{self, Event, SharedBuffer};
 use crate::{Connection, Dispatch, Mode, Next};
@@ -31,7 +31,8 @@ fn connect() -> (Daemon, Connection) {
 impl Daemon {
     fn push(&mut self, header: RecordHeader, body: &[u8]) {
         let control = Control(&self.memory);
-        let pushed = self.events.push(&self.memory, control.event_head(), header, &[Body::of_slice(body)], Reach::All);
+        let pushed =
+            self.events.push(&self.memory, EventPosition(control), header, &[Body::of_slice(body)], Reach::All);
         assert_eq!(pushed, Ok(true));
         if signal::publish(control.event_tail(), self.events.tail(), control.event_armed()) {
             self.socket.write_all(b".").expect("a wake-up");
@@ -59,19 +60,45 @@ fn message<'a>(dispatch: &'a mut Dispatch<'_>) -> &'a [u8] {
     }
 }
 
+fn is_readable(connection: &Connection) -> bool {
+    crate::sys::poll_in(connection.fd(), std::time::Duration::ZERO) != 0
+}
+
 #[test]
-fn another_dispatch_call_does_not_free_a_borrowed_event() {
+fn borrowed_events_survive_many_laps_of_the_ring_buffer() {
     let (mut daemon, connection) = connect();
-    [b"one", b"two", b"six"].into_iter().for_each(|data| daemon.deliver(data));
-    let (mut first, mut second) = (Dispatch::new(&connection, Mode::One), Dispatch::new(&connection, Mode::All));
-    let borrowed = message(&mut first);
-    assert_eq!(message(&mut second), b"two");
-    assert_eq!(message(&mut second), b"six");
-    assert_eq!(second.next_event::<Event>(), Ok(Next::Done));
-    drop(second);
-    assert_eq!((borrowed, daemon.event_head()), (&b"one"[..], 0));
-    drop(first);
+    for size in [0, 3, 70_000, 1_000_000] {
+        let kept = vec![0xff; size];
+        (0..2).for_each(|_| daemon.deliver(&kept));
+        let mut outer = [(); 2].map(|()| Dispatch::new(&connection, Mode::One));
+        let borrowed = outer.each_mut().map(message);
+        for (byte, len) in (0..100).zip([1_000_000, 17, 400_000, 90_001].into_iter().cycle()) {
+            let data = vec![byte; len];
+            daemon.deliver(&data);
+            assert!(message(&mut Dispatch::new(&connection, Mode::One)) == data);
+        }
+        assert!(borrowed == [&kept[..]; 2]);
+    }
     assert_eq!(daemon.event_head(), daemon.events.tail());
+}
+
+/// The mock does not count its wake-up bytes, like a daemon up to 0.4.0.
+#[test]
+fn the_socket_is_emptied_when_the_last_event_is_taken() {
+    let (mut daemon, connection) = connect();
+    [b"one", b"two"].into_iter().for_each(|data| daemon.deliver(data));
+    let mut dispatch = Dispatch::new(&connection, Mode::All);
+    assert_eq!((message(&mut dispatch), is_readable(&connection)), (&b"one"[..], true));
+    assert_eq!((message(&mut dispatch), is_readable(&connection)), (&b"two"[..], false));
+    daemon.deliver(b"six");
+    assert!(is_readable(&connection));
+}
+
+#[test]
+fn dispatching_all_events_returns_although_a_stalled_daemon_has_a_backlog() {
+    let (daemon, connection) = connect();
+    Control(&daemon.memory).event_backlog().store(1, Ordering::Relaxed);
+    assert_eq!(Dispatch::new(&connection, Mode::All).next_event::<Event>(), Ok(Next::Done));
 }
 
 #[test]

@@ -8,13 +8,16 @@
 //! | offset | written by | word |
 //! |---|---|---|
 //! | 0 | daemon, once | magic, version, then offsets and sizes of the two ring buffers and the reply area |
+//! | 32 | daemon, once | events: the size of the largest record that the client may hold; 0 up to 0.4.0 |
 //! | 64 | client | requests: tail |
 //! | 128 | daemon | requests: head |
 //! | 192 | both | requests: 1 = the daemon is not polling, so the client must wake it through the socket |
 //! | 256 | both | requests: 1 = a client thread waits for free space (futex on the head) |
 //! | 320 | daemon | events: tail |
 //! | 384 | client | events: head |
+//! | 388, 392 | client | events: start and end of the held record; see `ipc/shm/src/held.rs` |
 //! | 448 | both | events: 1 = the socket is empty, so the daemon must send a byte for the next event |
+//! | 452, 456 | both | events: counted and unsent wake-up bytes; see `ipc/shm/src/wakeup_bytes.rs` |
 //! | 512 | daemon | reply: sequence number of the last answered request (futex) |
 //! | 576 | client | reply: 1 = a client thread sleeps on the word above |
 //! | 580 | client | sequence number of the last synchronous request; the daemon does not read it |
@@ -60,13 +63,18 @@ pub mod offset {
     pub const EVENT_SIZE: usize = 20;
     pub const REPLY_OFFSET: usize = 24;
     pub const REPLY_SIZE: usize = 28;
+    pub const EVENT_HELD_MAX: usize = 32;
     pub const REQUEST_TAIL: usize = 64;
     pub const REQUEST_HEAD: usize = 128;
     pub const REQUEST_ASLEEP: usize = 192;
     pub const REQUEST_ROOM_WANTED: usize = 256;
     pub const EVENT_TAIL: usize = 320;
     pub const EVENT_HEAD: usize = 384;
+    pub const EVENT_HELD_START: usize = 388;
+    pub const EVENT_HELD_END: usize = 392;
     pub const EVENT_ARMED: usize = 448;
+    pub const WAKEUPS_COUNTED: usize = 452;
+    pub const WAKEUPS_UNSENT: usize = 456;
     pub const REPLY_SEQ: usize = 512;
     pub const REPLY_WAITING: usize = 576;
     pub const CALL_SEQ: usize = 580;
@@ -101,6 +109,8 @@ pub const MAX_ATOMIC: u32 = 1024 * 1024 - 1024;
 pub const MAX_BODY: u32 = 1024 * 1024 + 16 * 1024;
 /// Default size of each of the two ring buffers, in bytes.
 pub const DEFAULT_RING: u32 = 8 * 1024 * 1024;
+/// Smallest size of a ring buffer, in bytes: space for two records of the maximum size.
+pub const SMALL_RING: u32 = 2560 * 1024;
 /// Bytes of a small allocation unit in the zero-copy area. A message occupies whole units.
 pub const LOAN_SMALL: u32 = 8 * 1024;
 /// 32-bit words in the bitmap of the small units.
@@ -165,7 +175,8 @@ impl RecordHeader {
     }
 }
 
-/// Kind of the filler record that sends the reader back to the start of a ring buffer.
+/// Kind of the filler record that sends the reader to the offset `a`: the start of the ring buffer, or the end of a
+/// record that the reader holds.
 pub const KIND_JUMP: u16 = 0;
 
 /// First message on the socket, client to daemon.
@@ -177,7 +188,8 @@ pub const KIND_JUMP: u16 = 0;
 /// | 8 | 4 | highest version the client speaks |
 /// | 12 | 4 | service ([`Service`]) |
 /// | 16 | 4 | the client's process id as it sees it (its pid namespace) |
-/// | 20 | 44 | zero |
+/// | 20 | 4 | flags; a daemon ignores those that it does not know |
+/// | 24 | 40 | zero |
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hello {
     /// Lowest version the client speaks.
@@ -188,17 +200,25 @@ pub struct Hello {
     pub service: u32,
     /// The client's process id in its own pid namespace.
     pub pid: u32,
+    /// [`Hello::COUNTS_WAKEUPS`] and [`Hello::SMALL_BUFFERS`]; 0 up to 0.4.0.
+    pub flags: u32,
 }
 
 /// Size of a [`Hello`] on the socket.
 pub const HELLO_SIZE: usize = 64;
 
 impl Hello {
+    /// The client reads as many wake-up bytes as the daemon has counted, and not only one.
+    pub const COUNTS_WAKEUPS: u32 = 1;
+    /// The client asks for ring buffers of [`SMALL_RING`] bytes.
+    pub const SMALL_BUFFERS: u32 = 2;
+
     /// The message as it goes over the socket.
     #[inline]
     pub fn to_bytes(self) -> [u8; HELLO_SIZE] {
         let mut out = [0; HELLO_SIZE];
-        for (at, word) in [MAGIC, self.version_min, self.version_max, self.service, self.pid].into_iter().enumerate() {
+        let words = [MAGIC, self.version_min, self.version_max, self.service, self.pid, self.flags];
+        for (at, word) in words.into_iter().enumerate() {
             out[at * 4..at * 4 + 4].copy_from_slice(&word.to_ne_bytes());
         }
         out
@@ -208,7 +228,13 @@ impl Hello {
     #[inline]
     pub fn from_bytes(bytes: &[u8; HELLO_SIZE]) -> Option<Hello> {
         let word = |n: usize| u32::from_ne_bytes([bytes[n * 4], bytes[n * 4 + 1], bytes[n * 4 + 2], bytes[n * 4 + 3]]);
-        (word(0) == MAGIC).then(|| Hello { version_min: word(1), version_max: word(2), service: word(3), pid: word(4) })
+        (word(0) == MAGIC).then(|| Hello {
+            version_min: word(1),
+            version_max: word(2),
+            service: word(3),
+            pid: word(4),
+            flags: word(5),
+        })
     }
 }
 

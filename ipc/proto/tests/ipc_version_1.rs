@@ -125,7 +125,7 @@ fn handshake() {
     let mut samples = Samples::default();
     use Service::{Cfg, Cmap, Cpg, Evs, Pload, Quorum, Votequorum};
     for service in [Cmap, Cfg, Cpg, Quorum, Pload, Votequorum, Evs] {
-        let hello = Hello { version_min: 1, version_max: 1, service: service as u32, pid: PID };
+        let hello = Hello { version_min: 1, version_max: 1, service: service as u32, pid: PID, flags: 0 };
         samples.bytes("hello", &hello.to_bytes());
         assert_eq!(Hello::from_bytes(&hello.to_bytes()), Some(hello));
         assert_eq!(Service::from_number(hello.service), Some(service));

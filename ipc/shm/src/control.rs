@@ -8,12 +8,21 @@ use std::sync::atomic::AtomicU32;
 use evensong_proto::{offset, LOAN_LARGE_WORDS, LOAN_SMALL_WORDS};
 
 use crate::memory::Memory;
+#[cfg(not(loom))]
+use crate::wakeup_bytes::WakeupBytes;
 
 /// The control page of a [`Memory`].
 #[derive(Clone, Copy, Debug)]
 pub struct Control<'a>(pub &'a Memory);
 
 impl<'a> Control<'a> {
+    /// The account of the bytes in the client's socket.
+    #[cfg(not(loom))]
+    #[inline]
+    pub fn wakeup_bytes(self) -> WakeupBytes<'a> {
+        WakeupBytes { counted: self.0.word(offset::WAKEUPS_COUNTED), unsent: self.0.word(offset::WAKEUPS_UNSENT) }
+    }
+
     /// One word of the bitmap of allocated zero-copy units.
     pub(crate) fn zero_copy_bitmap(self, word: u32) -> &'a AtomicU32 {
         assert!(word < LOAN_SMALL_WORDS + LOAN_LARGE_WORDS, "the word must be within the bitmap");
@@ -44,6 +53,12 @@ words! {
     event_tail = EVENT_TAIL;
     /// Events: where the client reads next.
     event_head = EVENT_HEAD;
+    /// Events: the start of the [`crate::Held`] record.
+    event_held_start = EVENT_HELD_START;
+    /// Events: the end of the held record.
+    event_held_end = EVENT_HELD_END;
+    /// Events: the size of the largest record that the client may hold.
+    event_held_max = EVENT_HELD_MAX;
     /// Events: 1 while the socket is armed: it is empty, so the daemon must send a wake-up byte for the next event.
     event_armed = EVENT_ARMED;
     /// Events: 1 while the client dispatches without waiting for the socket; a hint.

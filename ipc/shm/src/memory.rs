@@ -16,6 +16,7 @@ use nix::fcntl::{fcntl, FcntlArg, SealFlag};
 use nix::sys::memfd::{memfd_create, MemFdCreateFlag};
 
 use crate::copy::copy;
+use crate::held::Held;
 
 /// A mapping of the whole shared memory of one connection; unmapped on drop.
 ///
@@ -105,6 +106,7 @@ impl Memory {
             (offset::EVENT_SIZE, layout.event_size),
             (offset::REPLY_OFFSET, layout.reply_offset),
             (offset::REPLY_SIZE, layout.reply_size),
+            (offset::EVENT_HELD_MAX, Held::max_size(layout.event_size)),
             (offset::REQUEST_ASLEEP, 1),
             (offset::EVENT_ARMED, 1),
         ];

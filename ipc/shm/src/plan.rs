@@ -9,6 +9,8 @@
 
 use evensong_proto::RECORD_HEADER;
 
+use crate::held::Held;
+
 /// Bytes that a record with a body of `len` takes in a ring buffer. Saturates at a size that no buffer can hold.
 #[inline]
 pub const fn record_size(len: u32) -> u32 {
@@ -60,6 +62,25 @@ pub fn place(tail: u32, head: u32, need: u32, size: u32, back: Return) -> Option
     forward.then_some(Place::Here)
 }
 
+/// As [`place`], but avoids a held record, and returns the offset. Any offset but `tail` needs a filler record.
+#[inline]
+pub fn place_around(held: Held, tail: u32, head: u32, need: u32, size: u32, back: Return) -> Option<u32> {
+    let preferred = match place(tail, head, need, size, back)? {
+        Place::Here => tail,
+        Place::Start => 0,
+    };
+    if !held.obstructs(preferred, need) {
+        return Some(preferred);
+    }
+    let ends_before = |at: u32, limit: u32| u64::from(at) + u64::from(need) + u64::from(RECORD_HEADER) <= limit.into();
+    let is_free = |at: u32| match (tail < head, at < tail) {
+        (true, true) => false,
+        (true, false) | (false, true) => ends_before(at, head),
+        (false, false) => ends_before(at, size),
+    };
+    [tail, held.end, 0].into_iter().find(|at| is_free(*at) && !held.obstructs(*at, need))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -72,6 +93,20 @@ mod tests {
     fn empty_buffer_takes_a_record_of_nearly_half_its_size_at_any_position() {
         for at in (0..SIZE).step_by(16) {
             assert!(place(at, at, SIZE / 2 - 32, SIZE, NEVER).is_some(), "at {at}");
+        }
+    }
+
+    #[test]
+    fn a_drained_buffer_takes_a_third_of_what_a_held_record_leaves() {
+        const HELD: u32 = 1024;
+        let need = (SIZE - HELD) / 3 - RECORD_HEADER;
+        for start in (0..SIZE - HELD).step_by(16) {
+            let held = Held { start, end: start + HELD };
+            for head in (0..SIZE).step_by(16).filter(|head| *head <= held.start || *head >= held.end) {
+                let at = place_around(held, head, head, need, SIZE, EARLY).expect("a place");
+                assert!(at + need <= held.start || at >= held.end, "{held:?}, head {head}: {at}");
+                assert!(at + need < if at < head { head } else { SIZE }, "{held:?}, head {head}: {at}");
+            }
         }
     }
 

@@ -12,8 +12,9 @@ use evensong_proto::{RecordHeader, KIND_JUMP, RECORD_HEADER};
 
 use crate::body::Body;
 use crate::copy::{copy, prefetch};
+use crate::held::{Held, ReadPosition};
 use crate::memory::{Area, Memory};
-use crate::plan::{place, record_size, Place, Return};
+use crate::plan::{place_around, record_size, Return};
 
 /// The peer wrote an invalid position or record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +29,14 @@ pub struct Record {
     pub at: u32,
     /// Position after the record.
     pub end: u32,
+}
+
+impl Record {
+    /// The offsets that a consumer publishes in order to hold this record.
+    #[inline]
+    pub fn extent(&self) -> Held {
+        Held { start: self.at - RECORD_HEADER, end: self.end }
+    }
 }
 
 fn is_valid_position(at: u32, area: Area) -> bool {
@@ -104,12 +113,15 @@ pub struct Producer {
     head: u32,
     /// Where the records ended when this producer last wrapped to the start.
     end: u32,
+    /// The record that the consumer held when its position was last read.
+    held: Held,
+    skipped: u64,
 }
 
 impl Producer {
     /// The writing end of an empty ring buffer.
     pub fn new(area: Area, back: Return) -> Producer {
-        Producer { area, back, quota: area.size(), tail: 0, head: 0, end: 0 }
+        Producer { area, back, quota: area.size(), tail: 0, head: 0, end: 0, held: Held::NONE, skipped: 0 }
     }
 
     /// Position to publish.
@@ -119,7 +131,7 @@ impl Producer {
 
     /// Adopts the position that another process has published. After a fork, parent and child share this end.
     #[inline]
-    pub fn follow(&mut self, tail: u32, head: &AtomicU32) -> Result<(), Corrupt> {
+    pub fn follow(&mut self, tail: u32, head: impl ReadPosition) -> Result<(), Corrupt> {
         if tail == self.tail {
             return Ok(());
         }
@@ -143,28 +155,30 @@ impl Producer {
     }
 
     /// Finds a place for `need` bytes. If four times `need` exceeds the quota, that amount is the quota for this call.
-    fn place(&self, need: u32, reach: Reach) -> Option<Place> {
-        let quota = self.quota.max(need.saturating_mul(4)).min(self.area.size());
-        let placed = place(self.tail, self.head, need, quota, self.back);
+    /// A held record does not count towards the quota.
+    fn place(&self, need: u32, reach: Reach) -> Option<u32> {
+        let quota = self.quota.max(need.saturating_mul(4)).saturating_add(self.held.size()).min(self.area.size());
+        let within = |size: u32| place_around(self.held, self.tail, self.head, need, size, self.back);
+        let placed = within(quota);
         if reach == Reach::Quota || quota == self.area.size() {
             return placed;
         }
-        placed.or_else(|| place(self.tail, self.head, need, self.area.size(), self.back))
+        placed.or_else(|| within(self.area.size()))
     }
 
-    fn refresh(&mut self, head: &AtomicU32) -> Result<(), Corrupt> {
-        let now = head.load(Ordering::Acquire);
-        if !is_valid_position(now, self.area) {
+    fn refresh(&mut self, head: impl ReadPosition) -> Result<(), Corrupt> {
+        let (head, held) = head.read();
+        if !is_valid_position(head, self.area) || !is_valid_position(held.end, self.area) {
             return Err(Corrupt);
         }
-        self.head = now;
+        (self.head, self.held) = (head, held);
         Ok(())
     }
 
     /// Whether a record with a body of `len` bytes fits now; reads the consumer's position
     /// only if the cached one leaves too little space.
     #[inline]
-    pub fn has_space(&mut self, head: &AtomicU32, len: u32, reach: Reach) -> Result<bool, Corrupt> {
+    pub fn has_space(&mut self, head: impl ReadPosition, len: u32, reach: Reach) -> Result<bool, Corrupt> {
         let need = record_size(len);
         if self.place(need, reach).is_some() {
             return Ok(true);
@@ -173,20 +187,14 @@ impl Producer {
         Ok(self.place(need, reach).is_some())
     }
 
-    /// Reloads the consumer's position, and returns whether it has read everything.
-    pub fn is_drained(&mut self, head: &AtomicU32) -> Result<bool, Corrupt> {
-        self.refresh(head)?;
-        Ok(self.head == self.tail)
-    }
-
-    /// Reloads the consumer's position and returns it.
-    pub fn consumed(&mut self, head: &AtomicU32) -> Result<u32, Corrupt> {
-        self.refresh(head)?;
-        Ok(self.head)
+    /// The bytes before and in held records that the producer has jumped over so far. They count as unread until the
+    /// consumer has passed them.
+    pub fn skipped(&self) -> u64 {
+        self.skipped
     }
 
     /// The bytes that the producer cannot use: unread records, and the space that it skipped when it wrapped.
-    pub fn occupied(&mut self, head: &AtomicU32) -> Result<u32, Corrupt> {
+    pub fn occupied(&mut self, head: impl ReadPosition) -> Result<u32, Corrupt> {
         self.refresh(head)?;
         if self.tail >= self.head {
             return Ok(self.tail - self.head);
@@ -197,7 +205,7 @@ impl Producer {
 
     /// The unread bytes. Even if they are few, the buffer can be full, because the producer may have wrapped early.
     #[inline]
-    pub fn unread(&mut self, head: &AtomicU32) -> Result<u32, Corrupt> {
+    pub fn unread(&mut self, head: impl ReadPosition) -> Result<u32, Corrupt> {
         self.refresh(head)?;
         let before = if self.tail >= self.head { 0 } else { self.end };
         Ok(before.saturating_add(self.tail).saturating_sub(self.head))
@@ -212,7 +220,7 @@ impl Producer {
     pub fn push(
         &mut self,
         memory: &Memory,
-        head: &AtomicU32,
+        head: impl ReadPosition,
         header: RecordHeader,
         parts: &[Body<'_>],
         reach: Reach,
@@ -225,7 +233,7 @@ impl Producer {
     pub fn push_with(
         &mut self,
         memory: &Memory,
-        head: &AtomicU32,
+        head: impl ReadPosition,
         header: RecordHeader,
         reach: Reach,
         fill: impl for<'a> FnOnce(&mut BodyWriter<'a>),
@@ -251,7 +259,7 @@ impl Producer {
     pub fn push_records(
         &mut self,
         memory: &Memory,
-        head: &AtomicU32,
+        head: impl ReadPosition,
         headers: impl Iterator<Item = RecordHeader>,
         records: Body<'_>,
     ) -> Result<bool, Corrupt> {
@@ -279,30 +287,41 @@ impl Producer {
         Ok(true)
     }
 
-    /// Returns the address of `need` contiguous free bytes at the tail, wrapping the tail to offset 0 first if `place`
-    /// says so. The caller advances the tail past those bytes. Returns `None` if the free space within `reach` is too
+    /// Returns the address of `need` contiguous free bytes at the tail, after moving the tail to where `place`
+    /// says. The caller advances the tail past those bytes. Returns `None` if the free space within `reach` is too
     /// small.
     #[inline(always)]
     fn reserve(
         &mut self,
         memory: &Memory,
-        head: &AtomicU32,
+        head: impl ReadPosition,
         need: u32,
         reach: Reach,
     ) -> Result<Option<NonNull<u8>>, Corrupt> {
         let limit = if self.tail < self.head { self.head } else { self.back.free.min(self.quota) };
-        let fits = u64::from(self.tail) + u64::from(need) + u64::from(RECORD_HEADER) <= u64::from(limit);
+        let fits = u64::from(self.tail) + u64::from(need) + u64::from(RECORD_HEADER) <= u64::from(limit)
+            && !self.held.obstructs(self.tail, need);
         Ok((fits || self.find_space(memory, head, need, reach)?).then(|| memory.pointer(self.area, self.tail, need)))
     }
 
     #[inline]
-    fn find_space(&mut self, memory: &Memory, head: &AtomicU32, need: u32, reach: Reach) -> Result<bool, Corrupt> {
+    fn find_space(
+        &mut self,
+        memory: &Memory,
+        head: impl ReadPosition,
+        need: u32,
+        reach: Reach,
+    ) -> Result<bool, Corrupt> {
         self.refresh(head)?;
         let chosen = self.place(need, reach);
-        if chosen == Some(Place::Start) {
-            let jump = RecordHeader { kind: KIND_JUMP, ..RecordHeader::default() };
+        if let Some(target) = chosen.filter(|target| *target != self.tail) {
+            let jump = RecordHeader { kind: KIND_JUMP, a: target, ..RecordHeader::default() };
             memory.write(self.area, self.tail, &jump.to_bytes());
-            (self.end, self.tail) = (self.tail, 0);
+            if target < self.tail {
+                (self.end, self.tail) = (self.tail, 0);
+            }
+            self.skipped += u64::from(target - self.tail);
+            self.tail = target;
         }
         Ok(chosen.is_some())
     }
@@ -360,10 +379,12 @@ impl Consumer {
         }
         let mut header = self.header_at_head(memory)?;
         if header.kind == KIND_JUMP {
-            if self.tail >= self.head || self.tail == 0 {
+            // The target must lie between the head and the tail, or else the consumer could run in circles.
+            let distance = |to: u32| to.wrapping_sub(self.head);
+            if !is_valid_position(header.a, self.area) || distance(header.a) >= distance(self.tail) {
                 return Err(Corrupt);
             }
-            self.head = 0;
+            self.head = header.a;
             header = self.header_at_head(memory)?;
         }
         let limit = if self.tail > self.head { self.tail } else { self.area.size() };

@@ -8,6 +8,7 @@
 #![cfg(loom)]
 
 use evensong_shm::offer::Offer;
+use evensong_shm::wakeup_bytes::{Further, WakeupBytes};
 use evensong_shm::{place, record_size, signal, Place, Return};
 use loom::cell::UnsafeCell;
 use loom::sync::atomic::{AtomicU32, Ordering};
@@ -174,7 +175,7 @@ fn descriptor_is_readable_while_an_event_is_pending() {
     });
 }
 
-/// A model of the client's side of the socket (`ipc/connection/src/readiness.rs`). The client publishes its head, reads
+/// A model of the client's side of the socket in the libraries up to 0.4.0. The client publishes its head, reads
 /// the wake-up byte, and arms the socket. If a new event arrives before the socket is armed, the daemon sends no byte
 /// for it, and the client sets `byte_missing`. The descriptor is "exact" if it is readable whenever an event is
 /// pending, and at no other time.
@@ -341,6 +342,89 @@ fn descriptor_is_exact_during_a_callback() {
         let readable = words.bytes.load(Ordering::Acquire);
         assert!(readable <= 1 && (!pending || readable == 1), "{readable} wake-up bytes; event pending: {pending}");
     });
+}
+
+/// A model of both ends of the socket (`ipc/connection/src/readiness.rs` and `daemon/src/ipc/native/notifier.rs`).
+struct CountedSocket {
+    words: Arc<Words>,
+    counted: AtomicU32,
+    unsent: AtomicU32,
+}
+
+impl CountedSocket {
+    fn account(&self) -> WakeupBytes<'_> {
+        WakeupBytes { counted: &self.counted, unsent: &self.unsent }
+    }
+
+    /// The daemon publishes an event and sends a byte for it, which fails if `fails` is true.
+    fn publish(&self, tail: u32, fails: bool) {
+        self.words.tail.store(tail, Ordering::Release);
+        if signal::must_notify(&self.words.armed, &self.words.head, tail) {
+            self.account().count_first();
+        } else if self.account().count_further() != Further::Counted {
+            return;
+        }
+        if fails {
+            self.account().add_unsent();
+        }
+        if !fails || self.account().take_unsent() {
+            self.words.bytes.fetch_add(1, Ordering::Release);
+        }
+    }
+
+    /// The client takes the event at `head`, if there is one, and returns its new head.
+    fn take_event(&self, head: u32) -> u32 {
+        let Words { tail, armed, .. } = &*self.words;
+        if tail.load(Ordering::Acquire) == head {
+            return head;
+        }
+        let head = head + 16;
+        signal::publish(&self.words.head, head, &self.words.space_wanted);
+        while armed.load(Ordering::Acquire) == 0 && tail.load(Ordering::Acquire) == head {
+            let taken = self.account().take_all();
+            if taken != 0 {
+                self.read(self.account().arm(taken, armed, tail, head));
+                return head;
+            }
+            thread::yield_now();
+        }
+        self.read(self.account().take_surplus());
+        head
+    }
+
+    fn read(&self, mut count: u32) {
+        while count != 0 {
+            if self.words.bytes.load(Ordering::Acquire) != 0 {
+                self.words.bytes.fetch_sub(1, Ordering::AcqRel);
+            } else if !self.account().take_unsent() {
+                thread::yield_now();
+                continue;
+            }
+            count -= 1;
+        }
+    }
+}
+
+#[test]
+fn counted_bytes_keep_the_descriptor_exact_in_callbacks_and_after_failed_sends() {
+    for (events_taken, failing_tail) in [(1, 0), (2, 0), (2, 16), (2, 32)] {
+        let mut model = loom::model::Builder::new();
+        model.preemption_bound = Some(3);
+        model.check(move || {
+            let socket =
+                Arc::new(CountedSocket { words: Words::new(), counted: AtomicU32::new(0), unsent: AtomicU32::new(0) });
+            let client = {
+                let socket = Arc::clone(&socket);
+                thread::spawn(move || (0..events_taken).fold(0, |head, _| socket.take_event(head)))
+            };
+            [16, 32].into_iter().for_each(|tail| socket.publish(tail, tail == failing_tail));
+            let pending = client.join().expect("the client ends") != 32;
+            let bytes = socket.words.bytes.load(Ordering::Acquire);
+            assert_eq!(bytes != 0, pending, "the socket holds {bytes} bytes");
+            assert_eq!(socket.counted.load(Ordering::Acquire), bytes);
+            assert_eq!(socket.words.armed.load(Ordering::Acquire) == 0, pending);
+        });
+    }
 }
 
 /// The client offers the daemon a zero-copy buffer that holds 7. It overwrites the buffer with 8 as soon as it has

@@ -5,7 +5,7 @@
 //! message can bypass the request ring buffer in a zero-copy buffer. An *offer* is such a buffer that the client needs
 //! back when its call returns: either the daemon claims and copies it, or the client withdraws it and sends a copy.
 
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::os::fd::BorrowedFd;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -13,18 +13,16 @@ use std::time::Instant;
 use evensong_proto::{event, request, Payload, Reply, Service, LOAN_LEAST};
 use evensong_shm::offer::Offer;
 use evensong_shm::{futex_wake, signal, Body, Control, Memory};
-use nix::errno::Errno;
-use nix::sys::socket::{recv, MsgFlags};
 
 use super::coalescing::Coalescing;
 use super::events::EventQueue;
+use super::notifier::Notifier;
 use super::requests::RequestQueue;
 use super::wakeup::Wakeup;
 use crate::ipc::backlog::{Backlog, Queued};
 use crate::ipc::burst::Burst;
 use crate::ipc::connection::{BacklogState, Connection, Event, Incoming, Liveness, Load, QueueLevel};
 use crate::ipc::fault::Fault;
-use crate::ipc::shared::send;
 
 /// Smallest quota of the request ring buffer, however many clients send.
 const QUOTA_MIN: u32 = 16 * 1024;
@@ -50,7 +48,7 @@ struct ZeroCopy {
 /// The connection of a client that uses evensong's libraries.
 #[derive(Debug)]
 pub struct NativeConnection {
-    socket: OwnedFd,
+    notifier: Notifier,
     memory: Rc<Memory>,
     requests: RequestQueue,
     events: EventQueue,
@@ -69,9 +67,9 @@ pub struct NativeConnection {
 
 impl NativeConnection {
     /// The connection that a handshake set up.
-    pub fn new(socket: OwnedFd, memory: Memory, service: Service) -> NativeConnection {
+    pub fn new(notifier: Notifier, memory: Memory, service: Service) -> NativeConnection {
         NativeConnection {
-            socket,
+            notifier,
             requests: RequestQueue::new(&memory, service),
             events: EventQueue::new(&memory),
             wakeup: Wakeup::default(),
@@ -90,34 +88,22 @@ impl NativeConnection {
         Control(&self.memory)
     }
 
-    /// Makes the client's descriptor readable if events are pending and it is not readable yet.
-    fn notify_if_armed(&self) {
-        if signal::must_notify(self.control().event_armed(), self.control().event_head(), self.events.tail()) {
-            self.notify();
-        }
+    fn notify_if_armed(&mut self) {
+        self.notifier.notify_if_armed(Control(&self.memory));
     }
 
-    fn notify(&self) {
-        // Errors are ignored: if the socket is full, the client's descriptor is readable anyway, and if it is closed,
-        // the event loop's poll reports that.
-        let _sent = send(&self.socket, b"!");
+    fn is_wakeup_deferred(&self) -> bool {
+        self.wakeup.is_deferred() || self.coalescing.is_holding()
     }
 }
 
 impl Connection for NativeConnection {
     fn fd(&self) -> BorrowedFd<'_> {
-        self.socket.as_fd()
+        self.notifier.fd()
     }
 
     fn on_ready(&mut self) -> Result<Liveness, Fault> {
-        let mut bytes = [0; 64];
-        match recv(self.socket.as_raw_fd(), &mut bytes, MsgFlags::MSG_DONTWAIT) {
-            // With the byte `R`, the client asks for its descriptor to be made readable again.
-            Ok(count) if bytes[..count].contains(&b'R') => self.notify(),
-            Ok(1..) | Err(Errno::EAGAIN | Errno::EINTR) => {}
-            Ok(0) | Err(_) => return Ok(Liveness::HungUp),
-        }
-        Ok(Liveness::Open)
+        Ok(self.notifier.on_ready(Control(&self.memory)))
     }
 
     fn memory_size(&self) -> u64 {
@@ -220,7 +206,8 @@ impl Connection for NativeConnection {
 
     fn flush(&mut self, backlog: BacklogState) -> bool {
         self.events.publish(&self.memory, backlog);
-        if self.wakeup.is_deferred() || self.coalescing.is_holding() {
+        self.notifier.on_published(self.events.tail());
+        if self.is_wakeup_deferred() {
             return false;
         }
         let control = Control(&self.memory);
@@ -241,6 +228,9 @@ impl Connection for NativeConnection {
             self.coalescing.release();
         }
         self.notify_if_armed();
+        if !self.may_defer {
+            self.notifier.notify_again(Control(&self.memory));
+        }
         false
     }
 
@@ -263,6 +253,16 @@ impl Connection for NativeConnection {
             self.coalescing.release();
             self.notify_if_armed();
         }
+        self.notifier.notify_again(Control(&self.memory));
+    }
+
+    fn owes_wakeup(&self) -> bool {
+        self.notifier.has_failed() || (!self.is_wakeup_deferred() && self.notifier.has_unseen_news(self.control()))
+    }
+
+    fn send_owed_wakeup(&mut self) {
+        self.notifier.retry(Control(&self.memory));
+        self.notifier.notify_again(Control(&self.memory));
     }
 
     fn set_flow_control(&mut self, blocked: bool) {

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use evensong_proto::event::{self, kind};
 use evensong_proto::{control, event_quota, RecordHeader};
-use evensong_shm::{record_size, Body, Control, Memory, Producer, Reach, Return};
+use evensong_shm::{record_size, Body, Control, EventPosition, Memory, Producer, Reach, Return};
 
 use crate::ipc::backlog::{Backlog, Queued};
 use crate::ipc::burst::Burst;
@@ -101,7 +101,7 @@ impl EventQueue {
     pub fn push_burst(&mut self, memory: &Memory, burst: &Burst<'_>) -> Result<bool, Fault> {
         let header = burst.pid.map_or(event::evs_deliver(burst.node, 0), |pid| event::cpg_deliver(burst.node, pid, 0));
         let headers = burst.lens.iter().map(|len| RecordHeader { len: *len, ..header });
-        let pushed = self.producer.push_records(memory, Control(memory).event_head(), headers, burst.records)?;
+        let pushed = self.producer.push_records(memory, position(memory), headers, burst.records)?;
         if pushed {
             self.written += u64::from(burst.records.len());
             self.tail = self.producer.tail();
@@ -125,7 +125,11 @@ impl EventQueue {
 
     #[inline]
     fn write(&mut self, memory: &Memory, header: RecordHeader, body: &[Body<'_>]) -> Result<bool, Fault> {
-        if !self.producer.push(memory, Control(memory).event_head(), header, body, Reach::All)? {
+        if !self.producer.push(memory, position(memory), header, body, Reach::All)? {
+            // The client can free only what is published, and an unpublished record may be all that is in the way.
+            if header.kind != kind::LOAN_BACK {
+                self.tail = self.producer.tail();
+            }
             return Ok(false);
         }
         self.written += u64::from(record_size(header.len));
@@ -139,18 +143,18 @@ impl EventQueue {
     /// Whether a message of `len` bytes fits into the quota.
     #[inline]
     pub fn fits(&mut self, memory: &Memory, len: u32) -> Result<bool, Fault> {
-        Ok(self.producer.has_space(Control(memory).event_head(), len, Reach::Quota)?)
+        Ok(self.producer.has_space(position(memory), len, Reach::Quota)?)
     }
 
     /// How full the ring buffer is.
     pub fn level(&mut self, memory: &Memory) -> Result<QueueLevel, Fault> {
         let control = Control(memory);
-        let unread = self.producer.unread(control.event_head())?;
+        let unread = self.producer.unread(position(memory))?;
         Ok(QueueLevel {
             unread,
-            occupied: self.producer.occupied(control.event_head())?,
+            occupied: self.producer.occupied(position(memory))?,
             quota: self.quota,
-            read: self.written.saturating_sub(unread.into()),
+            read: (self.written + self.producer.skipped()).saturating_sub(unread.into()),
             in_call: control.call_waits().load(Ordering::Relaxed) != 0,
         })
     }
@@ -173,6 +177,11 @@ impl EventQueue {
     pub fn tail(&self) -> u32 {
         self.tail
     }
+}
+
+#[inline]
+fn position(memory: &Memory) -> EventPosition<'_> {
+    EventPosition(Control(memory))
 }
 
 fn encoded<T>(value: &T, encode: fn(&T, &mut Vec<u8>)) -> Vec<u8> {

@@ -6,11 +6,12 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::PathBuf;
 use std::time::Instant;
 
-use evensong_proto::{Hello, Service, Status, Welcome, HELLO_SIZE, VERSION};
+use evensong_proto::{Hello, Service, Status, Welcome, HELLO_SIZE, SMALL_RING, VERSION};
 use evensong_shm::Memory;
 use nix::sys::socket::{sendmsg, ControlMessage, MsgFlags, UnixAddr};
 
 use super::connection::NativeConnection;
+use super::notifier::Notifier;
 use crate::ipc::listener::{Answer, Dialect, Gate, Listener, Peer, Progress, Refusal};
 
 /// Creates the listener for native clients from a socket that is bound to `path`.
@@ -28,7 +29,7 @@ impl Dialect for Native {
 
     fn answer(&self, request: &[u8], peer: &Peer, gate: &Gate<'_>, _now: Instant) -> Result<Answer, Refusal> {
         let hello = request.first_chunk().and_then(Hello::from_bytes);
-        let Some(Hello { version_min, version_max, service, pid }) = hello else {
+        let Some(Hello { version_min, version_max, service, pid, flags }) = hello else {
             return Ok(Answer::Final(Progress::Ended(peer.refusal(Status::Library, "invalid handshake").text)));
         };
         if !(version_min..=version_max).contains(&VERSION) {
@@ -37,9 +38,10 @@ impl Dialect for Native {
         }
         let unknown = || peer.refusal(Status::NotSupported, format!("unknown service {service}"));
         let service = Service::from_number(service).ok_or_else(unknown)?;
-        let layout = Welcome::accept(gate.server.limits().ring_buffer_size).for_service(service);
+        let ring = if flags & Hello::SMALL_BUFFERS != 0 { SMALL_RING } else { gate.server.limits().ring_buffer_size };
+        let layout = Welcome::accept(ring).for_service(service);
         gate.admit(peer, service, layout.size.into())?;
-        let connection = welcome(&peer.stream, layout, service).map_err(|error| {
+        let connection = welcome(&peer.stream, layout, service, flags).map_err(|error| {
             let status = match error.raw_os_error() {
                 Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM | libc::EFBIG) => Status::NoResources,
                 _ => Status::Library,
@@ -54,12 +56,12 @@ impl Dialect for Native {
     }
 }
 
-fn welcome(stream: &UnixStream, layout: Welcome, service: Service) -> io::Result<NativeConnection> {
+fn welcome(stream: &UnixStream, layout: Welcome, service: Service, hello_flags: u32) -> io::Result<NativeConnection> {
     // All other steps that can fail come before `Welcome` is sent, because the client then relies on being accepted.
-    let socket = stream.try_clone()?.into();
+    let notifier = Notifier::new(stream.try_clone()?.into(), hello_flags & Hello::COUNTS_WAKEUPS != 0);
     let (memory, fd) = Memory::create(layout)?;
     let (fds, flags) = ([fd.as_raw_fd()], MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT);
     let rights = ControlMessage::ScmRights(&fds);
     sendmsg::<UnixAddr>(stream.as_raw_fd(), &[IoSlice::new(&layout.to_bytes())], &[rights], flags, None)?;
-    Ok(NativeConnection::new(socket, memory, service))
+    Ok(NativeConnection::new(notifier, memory, service))
 }

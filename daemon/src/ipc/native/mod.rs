@@ -8,6 +8,7 @@ mod coalescing;
 mod connection;
 mod events;
 mod handshake;
+mod notifier;
 mod requests;
 mod wakeup;
 

@@ -11,7 +11,7 @@ use nix::sys::epoll::{Epoll, EpollEvent, EpollFlags};
 use super::codec::{Headers, Malformed};
 use super::outbox::Outbox;
 use crate::ipc::fault::Fault;
-use crate::ipc::shared::{send, INPUT};
+use crate::ipc::shared::{is_closed, send, INPUT};
 use crate::sys::socket::peer_has_read_all;
 
 /// The most bytes to read while the size of a request is still unknown.
@@ -29,6 +29,8 @@ pub struct Channel {
     /// Whether the socket may have input.
     pub readable: bool,
     awaits_space: bool,
+    /// Whether the last write has failed although the socket was not full, so that no `EPOLLOUT` may follow.
+    has_failed: bool,
     closed: bool,
     /// Starts with the oldest request; `filled` bytes are valid.
     input: Rc<Vec<u8>>,
@@ -51,6 +53,7 @@ impl Channel {
             key,
             readable: false,
             awaits_space: false,
+            has_failed: false,
             closed: false,
             input: Rc::default(),
             filled: 0,
@@ -148,7 +151,9 @@ impl Channel {
     /// Writes what the socket accepts. Asks `epoll` to report free space in the socket if output remains, if the rest
     /// of a reply is withheld, or if `more` is true because further events wait in the backlog.
     pub fn flush(&mut self, epoll: &Epoll, more: bool) {
-        if self.outbox.drain(|bytes| send(&self.stream, bytes)).is_err() {
+        let error = self.outbox.drain(|bytes| send(&self.stream, bytes)).err();
+        self.has_failed = error.as_ref().is_some_and(|error| !is_closed(error));
+        if error.as_ref().is_some_and(is_closed) {
             self.hang_up();
             self.outbox = Outbox::default();
         }
@@ -159,6 +164,10 @@ impl Channel {
                 self.hang_up();
             }
         }
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.has_failed
     }
 
     /// Ends the stream. Both the client and epoll see a hang-up, which is also how I/O errors surface.

@@ -128,6 +128,14 @@ impl Connection for Pair {
         Ok(self.liveness)
     }
 
+    fn owes_wakeup(&self) -> bool {
+        self.channels.iter().any(Channel::has_failed)
+    }
+
+    fn send_owed_wakeup(&mut self) {
+        self.write();
+    }
+
     fn memory_size(&self) -> u64 {
         Pair::memory(self.capacity)
     }

@@ -90,6 +90,14 @@ impl Connection for QbConnection {
         Ok(liveness)
     }
 
+    fn owes_wakeup(&self) -> bool {
+        self.notifier.socket.has_failed()
+    }
+
+    fn send_owed_wakeup(&mut self) {
+        self.notifier.socket.send_owed();
+    }
+
     fn memory_size(&self) -> u64 {
         QbConnection::memory()
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 
-use super::{send, INPUT};
+use super::{is_closed, send, INPUT};
 
 /// The maximum number of bytes per `send`. The kernel reports progress only when a whole `send` has been read, so this
 /// limit lets the daemon learn of free space before the client has emptied the event ring buffer.
@@ -24,6 +24,8 @@ pub struct EventSocket {
     interest: EpollFlags,
     /// The number of events whose byte the socket has not accepted yet.
     owed: usize,
+    /// Whether the last send has failed although the socket was not full, so that no `EPOLLOUT` may follow.
+    has_failed: bool,
     /// Whether the next progress of the reader must be reported.
     wants_space: bool,
     timer: Option<TimerFd>,
@@ -37,7 +39,7 @@ impl EventSocket {
     pub fn new(stream: UnixStream) -> io::Result<EventSocket> {
         let epoll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         epoll.add(&stream, EpollEvent::new(INPUT, Self::SOCKET))?;
-        Ok(EventSocket { stream, epoll, interest: INPUT, owed: 0, wants_space: false, timer: None })
+        Ok(EventSocket { stream, epoll, interest: INPUT, owed: 0, has_failed: false, wants_space: false, timer: None })
     }
 
     /// Signals `count` published events.
@@ -49,12 +51,20 @@ impl EventSocket {
         }
     }
 
+    pub fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
     pub fn send_owed(&mut self) {
+        self.has_failed = false;
         while self.owed > 0 {
             match send(&self.stream, &[0; SEND_MAX][..self.owed.min(SEND_MAX)]) {
                 Ok(sent) => self.owed -= sent,
-                Err(error) if error.kind() == ErrorKind::BrokenPipe => self.owed = 0,
-                Err(_) => return self.watch(EpollFlags::EPOLLOUT, true),
+                Err(error) if is_closed(&error) => self.owed = 0,
+                Err(error) => {
+                    self.has_failed = error.kind() != ErrorKind::WouldBlock;
+                    return self.watch(EpollFlags::EPOLLOUT, true);
+                }
             }
         }
     }

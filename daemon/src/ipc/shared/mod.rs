@@ -38,6 +38,11 @@ pub fn send(socket: &impl AsRawFd, bytes: &[u8]) -> io::Result<usize> {
     Ok(socket::send(socket.as_raw_fd(), bytes, MsgFlags::MSG_NOSIGNAL | MsgFlags::MSG_DONTWAIT)?)
 }
 
+/// Whether [`send`] has failed because the connection has ended. Any other error may pass.
+pub fn is_closed(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(libc::EPIPE | libc::ECONNRESET | libc::ENOTCONN))
+}
+
 /// Fails if an earlier access to the mapping has faulted.
 #[inline]
 pub fn intact(mapping: &Mapping) -> Result<(), Fault> {

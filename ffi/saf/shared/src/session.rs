@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::thread::LocalKey;
 
 use evensong_connection::{lock_with_timeout, Connection, Mode};
+use evensong_proto::coded::Coded;
 use evensong_proto::saf::{Answer, Event, Op, Request};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;
@@ -72,6 +73,7 @@ pub(crate) struct Session {
 impl Session {
     pub fn open(api: Box<dyn Api>) -> Result<u64> {
         let main = IpcConnection::connect()?;
+        main.connection.expect_batches(Event::EventsPending.kind());
         let Some(Answer::Session { session: key }) = main.ask(&Request::Session)? else { return Err(Status::Library) };
         let (idle, replicated, finalized) = Default::default();
         HANDLES.insert(Session { api, main, key, idle, pending: Table::new(), replicated, finalized })

@@ -157,6 +157,14 @@ impl Connection for SharedMemory {
         Ok(self.liveness)
     }
 
+    fn owes_wakeup(&self) -> bool {
+        self.notifier.socket.has_failed()
+    }
+
+    fn send_owed_wakeup(&mut self) {
+        self.notifier.socket.send_owed();
+    }
+
     fn memory_size(&self) -> u64 {
         self.shared.memory()
     }

@@ -39,10 +39,14 @@ impl Inbox {
         self.subscriptions.retain(|_, (channel, _)| !is_closed(channel));
     }
 
-    pub fn push(&mut self, records: Vec<u8>) {
-        let unread = &self.records[self.next..];
-        self.records = Arc::new(if unread.is_empty() { records } else { [unread, &records].concat() });
-        self.next = 0;
+    pub fn is_empty(&self) -> bool {
+        self.next == self.records.len()
+    }
+
+    /// Replaces a batch that has been read.
+    pub fn refill(&mut self, records: Vec<u8>) {
+        debug_assert!(self.is_empty());
+        (self.records, self.next) = (Arc::new(records), 0);
     }
 
     /// Takes the next event that still matches a subscription. Returns the subscription id, a new event handle and the
@@ -64,6 +68,7 @@ impl Inbox {
                 return Some((*id, event::delivered(channel, encoded).ok()?, event.data.len() as u64));
             }
         }
+        self.next = self.records.len();
         None
     }
 }

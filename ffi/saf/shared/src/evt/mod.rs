@@ -13,6 +13,7 @@ use evensong_proto::saf::{self, Answer, Event, Kind, Request};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;
 use evensong_runtime::catch_panics;
+use evensong_runtime::dispatch::Source;
 use evensong_types::saais::*;
 use parking_lot::Mutex;
 
@@ -51,25 +52,41 @@ impl Api for Events {
     }
 }
 
-/// Fetches a batch of events, and runs the callback for each.
+/// Runs the callback for the events of the current batch, or else of a new one. A callback may dispatch too, and that
+/// call continues with the same batch.
 fn deliver(session: &Session, mode: Mode) {
     let Ok(state) = session.state::<Events>() else { return };
-    let Some(callback) = state.callbacks.saEvtEventDeliverCallback else { return };
     // The result can be ignored: a fetch fails only if the connection is lost, which the dispatch loop reports.
     status(|| fetch(session, state, if mode == Mode::One { 1 } else { u32::MAX }));
     loop {
-        let mut next = None;
+        let (mut next, mut is_last) = (None, true);
         catch_panics(|| {
-            next = state.inbox.lock().pop();
+            let mut inbox = state.inbox.lock();
+            (next, is_last) = (inbox.pop(), inbox.is_empty());
+            if is_last {
+                session.connection().set_batch_pending(false);
+            }
             Status::Ok
         });
-        let Some((subscription, event, size)) = next else { return };
-        // SAFETY: the client supplied the callback.
-        unsafe { callback(subscription, event, size) };
+        if let (Some((subscription, event, size)), Some(callback)) = (next, state.callbacks.saEvtEventDeliverCallback) {
+            // SAFETY: the client supplied the callback.
+            unsafe { callback(subscription, event, size) };
+        }
+        if is_last || mode == Mode::One {
+            return;
+        }
     }
 }
 
+/// Fetches up to `count` events, unless the inbox still has some.
 fn fetch(session: &Session, state: &Events, count: u32) -> Result {
+    let mut inbox = state.inbox.lock();
+    if !inbox.is_empty() {
+        return Ok(());
+    }
+    // The daemon may announce the next batch at once. No thread must take that announcement before this batch has
+    // ended, because the thread would not fetch.
+    session.connection().set_batch_pending(true);
     let request = Request::TakeEvents { count };
     // A publishing session fetches on a side connection (see `session.rs`). On the main one, the request would queue
     // behind the events that the session is publishing.
@@ -78,7 +95,7 @@ fn fetch(session: &Session, state: &Events, count: u32) -> Result {
     let Some(Answer::Events { records }) = answer? else {
         return Err(Status::Library);
     };
-    state.inbox.lock().push(records.0);
+    inbox.refill(records.0);
     Ok(())
 }
 
