@@ -110,7 +110,8 @@ impl Generation {
         self.compile_with(name, AbiSource::Header, &["-shared", "-fPIC"])
     }
 
-    fn compile_with(&self, name: &str, abi: AbiSource, extra_arguments: &[&str]) -> PathBuf {
+    /// As [`Generation::compile`], with further arguments for the compiler.
+    pub fn compile_with(&self, name: &str, abi: AbiSource, extra_arguments: &[&str]) -> PathBuf {
         let directory = format!("{}-{}-{abi:?}", self.soname, self.number);
         compile_as(&source(name), &directory, |command| {
             command.arg(format!("-DGENERATION={}", self.number)).args(extra_arguments);

@@ -19,6 +19,8 @@ static SaEvtSubscriptionIdT subscription, one_shot;
 static int values[8192];
 static _Atomic int received;
 static pthread_t thread;
+/* The next callback dispatches this many further events itself. */
+static int nested;
 
 /* Like Asterisk's callback, this one does not free the event. */
 static void on_event(SaEvtSubscriptionIdT id, SaEvtEventHandleT event, SaSizeT size)
@@ -34,6 +36,19 @@ static void on_event(SaEvtSubscriptionIdT id, SaEvtEventHandleT event, SaSizeT s
 	last = event;
 	values[received] = data[0];
 	received++;
+
+	int left = nested;
+	SaSelectionObjectT fd;
+
+	for (nested = 0; left > 0; left--) {
+		int before = received;
+
+		OK(saEvtSelectionObjectGet(service, &fd));
+		CHECK(readable(fd, 0));
+		OK(saEvtDispatch(service, SA_DISPATCH_ONE));
+		EQUAL(received, before + 1);
+		EQUAL(readable(fd, 0), left > 1);
+	}
 }
 
 static SaEvtEventIdT publish(const char *text, int priority, SaTimeT retention, int value)
@@ -157,6 +172,14 @@ STEP(calls)
 	DISPATCH_UNTIL(Evt, service, received == 5);
 	CHECK(values[3] == 6 && values[4] == 8 && subscription == 2);
 	FAILS(NOT_EXIST, saEvtEventUnsubscribe(channel, 1));
+
+	/* A callback polls for the rest of its batch, and dispatches it. */
+	nested = 2;
+	for (int value = 9; value <= 11; value++)
+		publish("z", 3, 0, value);
+	flush();
+	DISPATCH_UNTIL(Evt, service, received == 8);
+	CHECK(values[5] == 9 && values[6] == 10 && values[7] == 11);
 
 	OK(saEvtChannelUnlink(service, NAME("calls")));
 	OK(saEvtChannelClose(channel));

@@ -8,6 +8,7 @@ mod bad_input;
 mod ordering;
 mod raw;
 mod shared_memory;
+mod wakeups;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

@@ -2,6 +2,8 @@
 //!
 //! The tests run the programs of `c/client` on evensong. Each program's header describes what it checks.
 
+mod dispatch;
+
 use std::time::Duration;
 
 use c_tests::compile::{compile, source, Against};
