@@ -115,7 +115,7 @@ impl Default for EvensongSection {
             safe_delivery: true,
             always_frame: false,
             socket_mode: 0o666,
-            foreign_ipc: ForeignIpc { enabled: true, openais_cpg_flow_control: true },
+            foreign_ipc: ForeignIpc { enabled: None, openais_cpg_flow_control: true },
         }
     }
 }
@@ -178,7 +178,7 @@ pub fn own(root: &Section) -> EvensongSection {
         always_frame: yes(root, "always_frame", defaults.always_frame),
         socket_mode: last("ipc_socket_mode").and_then(parse_mode).unwrap_or(defaults.socket_mode),
         foreign_ipc: ForeignIpc {
-            enabled: yes(root, "foreign_ipc", defaults.foreign_ipc.enabled),
+            enabled: explicit(root, "foreign_ipc"),
             openais_cpg_flow_control: yes(
                 root,
                 "openais_cpg_flow_control",
@@ -241,10 +241,15 @@ pub fn saf(root: &Section) -> SafConfig {
 
 /// Reads a yes/no key of the `evensong` section.
 fn yes(root: &Section, key: &str, default: bool) -> bool {
+    explicit(root, key).unwrap_or(default)
+}
+
+/// The value of a yes-or-no key of `evensong`, if the file gives a valid one.
+fn explicit(root: &Section, key: &str) -> Option<bool> {
     match root.last("evensong", key).map(|entry| entry.value.as_str()) {
-        Some("yes") => true,
-        Some("no") => false,
-        _ => default,
+        Some("yes") => Some(true),
+        Some("no") => Some(false),
+        _ => None,
     }
 }
 
