@@ -1,7 +1,7 @@
 //! Ensures that only one daemon uses a run directory: creates the directory, and locks the pid file in it.
 
 use std::fs::{DirBuilder, File, OpenOptions};
-use std::io::{ErrorKind, Read, Seek, SeekFrom, Write};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -35,14 +35,14 @@ impl Instance {
             )));
         }
         match DirBuilder::new().recursive(true).mode(0o755).create(dir) {
-            Err(error) => return Err(unusable(format!("cannot be created: {error}"))),
+            Err(error) => return Err(unusable(format!("cannot be created: {}", with_advice(error)))),
             Ok(()) => trusted(dir).map_err(unusable)?,
         }
         let path = dir.join(PID_FILE);
         let lock = |source| Error::Lock { path: path.clone(), source };
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o644).custom_flags(libc::O_NOFOLLOW);
-        let file = options.open(&path).map_err(lock)?;
+        let file = options.open(&path).map_err(with_advice).map_err(lock)?;
         match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
             Ok(file) => Ok(Instance { file, path }),
             Err((mut file, Errno::EWOULDBLOCK)) => {
@@ -78,6 +78,18 @@ impl Drop for Instance {
         // file, and two daemons could run.
         let _emptied = self.file.set_len(0);
     }
+}
+
+/// Adds the remedy to an error which means that this user cannot write to the run directory.
+fn with_advice(error: io::Error) -> io::Error {
+    if !matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) {
+        return error;
+    }
+    let advice = format!(
+        "set {RUN_DIR_ENV} to a writable directory, for the daemon and its clients, or run `evensong sandbox`; \
+         neither needs root"
+    );
+    io::Error::new(error.kind(), format!("{error}; {advice}"))
 }
 
 /// Checks the directory's owner and mode. Any user who can write to it could replace the socket and pose as the daemon.
