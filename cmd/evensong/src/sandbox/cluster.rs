@@ -17,7 +17,7 @@ use nix::unistd::Pid;
 
 use super::directory::Directory;
 use super::installation::Installation;
-use super::Interrupt;
+use super::{Interrupt, FIRST_NODE};
 
 const KEY_BYTES: u64 = 256;
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -51,6 +51,8 @@ pub struct Cluster<'a> {
     directory: &'a Directory,
     installation: &'a Installation,
     interrupt: Interrupt,
+    /// Whether the sandbox has its own namespaces.
+    is_isolated: bool,
     /// The first three bytes of the nodes' loopback addresses, derived from the sandbox's process id. The last byte is
     /// the node id.
     network: [u8; 3],
@@ -66,13 +68,15 @@ impl<'a> Cluster<'a> {
     pub fn start(
         directory: &'a Directory,
         nodes: u32,
+        is_isolated: bool,
         installation: &'a Installation,
         interrupt: Interrupt,
     ) -> Result<Cluster<'a>, String> {
         let [.., high, low] = std::process::id().to_be_bytes();
         let processes = (0..nodes).map(|_| None).collect();
         let network = [127, high | 0x80, low];
-        let mut cluster = Cluster { directory, installation, interrupt, network, processes, split_off: Vec::new() };
+        let mut cluster =
+            Cluster { directory, installation, interrupt, is_isolated, network, processes, split_off: Vec::new() };
         cluster.configure().map_err(|error| format!("Cannot set up {}: {error}", directory.path().display()))?;
         (1..=nodes).try_for_each(|node| cluster.launch(node))?;
         cluster.settle().map(|_| cluster)
@@ -102,6 +106,7 @@ impl<'a> Cluster<'a> {
         let nodelist = String::from_iter(self.numbers().map(entry));
         for node in self.numbers() {
             let own = self.directory.node(node);
+            let foreign_ipc = if self.is_isolated && node == FIRST_NODE { "\tforeign_ipc: yes\n" } else { "" };
             let text = format!(
                 "totem {{\n\tversion: 2\n\tcluster_name: sandbox\n\ttransport: knet\n\tcrypto_cipher: aes256\n\tcrypto_hash: sha256\n\
                  \tkeyfile: {}\n\tinterface {{\n\t\tlinknumber: 0\n\t\tmcastport: {port}\n\t}}\n}}\n\
@@ -109,7 +114,7 @@ impl<'a> Cluster<'a> {
                  quorum {{\n\tprovider: corosync_votequorum\n}}\n\
                  system {{\n\tsched_rr: no\n\tstate_dir: {}\n}}\n\
                  logging {{\n\tto_stderr: yes\n\tto_syslog: no\n\ttimestamp: on\n}}\n\
-                 evensong {{\n\tlocal_node: node{node}\n\tfailure_timeout_ms: 3000\n\tlock_memory: no\n}}\n",
+                 evensong {{\n\tlocal_node: node{node}\n\tfailure_timeout_ms: 3000\n\tlock_memory: no\n{foreign_ipc}}}\n",
                 self.directory.path().join("authkey").display(),
                 own.display()
             );
@@ -143,10 +148,14 @@ impl<'a> Cluster<'a> {
             let (variable, path) = (evensong_proto::RUN_DIR_ENV, self.directory.node(node));
             format!("  node {node}  {:<15}  {variable}={}\n", self.address(node), path.display())
         };
+        let isolation = match self.is_isolated {
+            true => "Under `run`, programs with the libraries of openais or corosync always connect to node 1.\n",
+            false => "",
+        };
         format!(
             "The sandbox is ready. Each node's directory has its corosync.conf and log.\n{}\nIn another terminal:\n  \
              evensong sandbox run 1 evensong status\n  evensong sandbox kill|restart|pause|resume NODE\n  \
-             evensong sandbox split NODE...\n  evensong sandbox heal\n",
+             evensong sandbox split NODE...\n  evensong sandbox heal\n{isolation}",
             String::from_iter(self.numbers().map(line))
         )
     }

@@ -2,11 +2,13 @@
 //!
 //! The process that starts the sandbox owns the daemons (`cluster`) and their files (`directory`). The other
 //! subcommands send that process one line over a socket, and print its answer, which starts with `+` for success or `-`
-//! for an error.
+//! for an error. With `--isolate`, the process first moves into `namespaces` of its own, which its children inherit.
 
 mod cluster;
 mod directory;
 mod installation;
+mod mounts;
+mod namespaces;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -27,6 +29,9 @@ use self::cluster::Cluster;
 use self::directory::{Directory, Owned};
 use self::installation::Installation;
 
+/// The node of the sandbox's command. In an isolated sandbox it also serves all clients with the libraries of openais
+/// or corosync, because their socket names exist only once in the network that the nodes share.
+const FIRST_NODE: u32 = 1;
 const POLL: Duration = Duration::from_millis(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_MAX: u64 = 1024;
@@ -41,6 +46,10 @@ pub struct Options {
     /// Number of nodes
     #[arg(short, long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u32).range(1..=16))]
     nodes: u32,
+    /// Use private namespaces, in which node 1 also serves programs with the libraries of openais or corosync,
+    /// including statically linked ones
+    #[arg(long)]
+    isolate: bool,
     /// Run this on node 1, then stop and exit with its status; by default, run until interrupted
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
@@ -90,7 +99,7 @@ enum Action {
 
 pub fn run(options: Options) -> Result<u8, Failure> {
     let outcome = match options.action {
-        None => serve(options.nodes, &options.command),
+        None => serve(options.nodes, options.isolate, &options.command),
         Some(Action::Run { node, command }) => exec(node, &command),
         Some(Action::Kill { node }) => ask(&format!("kill {node}")),
         Some(Action::Restart { node }) => ask(&format!("restart {node}")),
@@ -130,7 +139,7 @@ fn end_with_sandbox(program: &mut Command, signal: Signal) -> &mut Command {
     unsafe { program.pre_exec(move || Ok(nix::sys::prctl::set_pdeathsig(signal)?)) }
 }
 
-fn serve(nodes: u32, command: &[OsString]) -> Result<u8, String> {
+fn serve(nodes: u32, isolate: bool, command: &[OsString]) -> Result<u8, String> {
     let (interrupt, installation) = (Interrupt::watch()?, Installation::find()?);
     // The connection of a `stop` request. It is declared before the directory and the cluster, so that it closes after
     // they are dropped. `evensong sandbox stop` therefore returns only after the cleanup.
@@ -139,12 +148,18 @@ fn serve(nodes: u32, command: &[OsString]) -> Result<u8, String> {
     let directory = owned.directory();
     let listener = UnixListener::bind(directory.socket()).and_then(|it| it.set_nonblocking(true).map(|()| it));
     let listener = listener.map_err(|error| listen_error(directory.socket(), &error))?;
-    let mut cluster = Cluster::start(directory, nodes, &installation, interrupt.clone())?;
+    if isolate {
+        let mut needed = installation.paths();
+        needed.extend([directory.path().to_owned(), std::env::temp_dir(), PathBuf::from(".")]);
+        needed.extend(command.first().map(PathBuf::from));
+        namespaces::create(directory, &needed)?;
+    }
+    let mut cluster = Cluster::start(directory, nodes, isolate, &installation, interrupt.clone())?;
     let spawn = |mut program: Command| {
         end_with_sandbox(&mut program, Signal::SIGTERM).spawn().map_err(|error| not_run(&program, &error))
     };
     // `guest` is the process of the user's command, if one was given.
-    let mut guest = client(directory, &installation, 1, command).map(spawn).transpose()?;
+    let mut guest = client(directory, &installation, FIRST_NODE, command).map(spawn).transpose()?;
     if guest.is_none() {
         print(&format!("{}\nCtrl-C stops the sandbox and removes its files.\n", cluster.describe()));
     }
@@ -213,7 +228,9 @@ fn ask(request: &str) -> Result<u8, String> {
 
 fn exec(node: u32, command: &[OsString]) -> Result<u8, String> {
     ask(&format!("check {node}"))?;
-    let mut program = client(&Directory::shared(), &Installation::find()?, node, command).ok_or("No command")?;
+    let directory = Directory::shared();
+    let mut program = client(&directory, &Installation::find()?, node, command).ok_or("No command")?;
+    namespaces::join(&directory)?;
     let error = program.exec();
     Err(not_run(&program, &error))
 }
