@@ -42,6 +42,7 @@ pub fn healthy() -> Snapshot {
         pid,
         program: program.to_owned(),
         services: vec!["cpg"],
+        libraries: vec!["evensong".to_owned()],
         requests_per_second: rate,
         events_per_second: rate * 3.0,
         ..Client::default()

@@ -123,9 +123,9 @@ ID  NODE   STATE      VOTES  LINKS
  2  node2  online         1  192.0.2.2
  3  node3  online         1  192.0.2.3
 
-CLIENT           PID  REQUESTS/S  EVENTS/S  SERVICES  STATE
-pacemaker-attrd   81        1200      3600  cpg
-pacemaker-based   82         0.5       1.5  cpg
+CLIENT           PID  REQUESTS/S  EVENTS/S  SERVICES  STATE  LIBRARY
+pacemaker-attrd   81        1200      3600  cpg              evensong
+pacemaker-based   82         0.5       1.5  cpg              evensong
 
 GROUP  MEMBERS  NODES
 attrd        3  node1 node2 node3

@@ -397,6 +397,15 @@ fn clients(statistics: &Keys, except: u32) -> Vec<Client> {
             _ => {}
         }
     }
+    for (key, value) in statistics {
+        let connection = key.strip_prefix("stats.clients.").and_then(|rest| rest.strip_suffix(".library"));
+        let pid = connection.and_then(|connection| connection.split('.').next()?.parse().ok());
+        if let Some(client) = pid.and_then(|pid| clients.get_mut(&pid)) {
+            client.libraries.extend(value.as_text().map(str::to_owned));
+            client.libraries.sort();
+            client.libraries.dedup();
+        }
+    }
     clients.into_values().collect()
 }
 
@@ -415,10 +424,15 @@ mod tests {
             key("2.7.0x2.queued", Value::U32(9)),
             key("2.7.0x2.requests", Value::U64(4)),
             key("2.8.0x3.procname", Value::text("evensong")),
+            ("stats.clients.7.0x1.library".to_owned(), Value::text("evensong")),
+            ("stats.clients.7.0x2.library".to_owned(), Value::text("corosync")),
+            ("stats.clients.7.0x4.library".to_owned(), Value::text("evensong")),
+            ("stats.clients.8.0x3.library".to_owned(), Value::text("evensong")),
         ]
         .into();
         let clients = clients(&statistics, 8);
         assert_eq!(clients.len(), 1);
+        assert_eq!(clients[0].libraries, ["corosync", "evensong"]);
         let Client { program, services, requests, waiting, held_back, .. } = &clients[0];
         assert_eq!(
             (program.as_str(), &services[..], *requests, *waiting, *held_back),

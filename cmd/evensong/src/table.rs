@@ -104,10 +104,11 @@ pub fn clients<'a>(clients: impl IntoIterator<Item = &'a Client>) -> Table {
         let rates = [client.requests_per_second, client.events_per_second].map(rate);
         let [requests, events] = rates;
         let (pid, program) = (client.pid.to_string(), client.program.clone());
-        let cells = vec![program, pid, requests, events, client.services.join(" "), state.to_owned()];
+        let (services, libraries) = (client.services.join(" "), client.libraries.join(" "));
+        let cells = vec![program, pid, requests, events, services, state.to_owned(), libraries];
         (if client.waiting > 0 { Look::Bad } else { Look::Plain }, cells)
     };
-    let head = &["CLIENT", " PID", " REQUESTS/S", " EVENTS/S", "SERVICES", "STATE"];
+    let head = &["CLIENT", " PID", " REQUESTS/S", " EVENTS/S", "SERVICES", "STATE", "LIBRARY"];
     Table { head, rows: clients.into_iter().map(row).collect() }
 }
 

@@ -132,7 +132,8 @@ impl Acceptor {
             self.remove(*oldest);
         }
         stream.set_nonblocking(true)?;
-        let peer = Peer { credentials: getsockopt(&stream, PeerCredentials)?, stream };
+        let library = self.listeners[listener].dialect.library();
+        let peer = Peer { credentials: getsockopt(&stream, PeerCredentials)?, stream, library };
         let key = self.next_key;
         self.next_key += 1;
         self.epoll.add(&peer.stream, EpollEvent::new(EpollFlags::EPOLLIN, key))?;

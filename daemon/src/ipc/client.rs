@@ -22,6 +22,8 @@ pub struct Client {
     pub service: Service,
     /// Its process id according to the kernel.
     pub peer_pid: i32,
+    /// Whose client library it uses.
+    pub library: &'static str,
     /// Whether the event loop polls it for requests.
     pub active: bool,
     /// What its next request waits for.
@@ -50,6 +52,7 @@ impl Client {
             connection: accepted.connection,
             service: accepted.service,
             peer_pid: accepted.peer_pid,
+            library: accepted.library,
             active: false,
             wait: None,
             gone: false,
@@ -82,7 +85,14 @@ impl Client {
     /// Its statistics.
     pub fn stats(&self) -> ClientStats {
         let (queued, blocked) = (self.backlog.len(), self.is_blocked());
-        ClientStats { service: self.service, pid: self.peer_pid, queued, blocked, counters: self.counters }
+        ClientStats {
+            service: self.service,
+            pid: self.peer_pid,
+            library: self.library,
+            queued,
+            blocked,
+            counters: self.counters,
+        }
     }
 
     /// See [`Connection::flush`].

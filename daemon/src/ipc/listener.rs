@@ -43,6 +43,9 @@ pub fn bind_abstract(name: &str) -> io::Result<UnixListener> {
 
 /// The listening side of a wire dialect. The acceptor reads the request, authorizes the peer and sends any refusal.
 pub trait Dialect: Debug {
+    /// Whose client libraries speak this dialect, as `evensong status` shows it.
+    fn library(&self) -> &'static str;
+
     /// The size of the handshake request, as far as the bytes in `received` show it. The size may grow as more bytes
     /// arrive. Returns `None` if those bytes are not the start of a valid request.
     fn request_size(&self, received: &[u8]) -> Option<usize>;
@@ -86,6 +89,8 @@ pub struct Peer {
     pub stream: UnixStream,
     /// Its process id and its effective user and group ids, according to the kernel.
     pub credentials: UnixCredentials,
+    /// The [`Dialect::library`] of the socket that it has connected to.
+    pub library: &'static str,
 }
 
 impl Peer {
@@ -94,7 +99,7 @@ impl Peer {
     pub fn accept(&self, connection: impl Connection + 'static, service: Service, pid: Option<u32>) -> Answer {
         let (connection, peer_pid, uid) = (Box::new(connection), self.credentials.pid(), self.credentials.uid());
         let pid = pid.unwrap_or(peer_pid as u32);
-        Answer::Final(Progress::Accepted(Accepted { connection, service, pid, peer_pid, uid }))
+        Answer::Final(Progress::Accepted(Accepted { connection, service, pid, peer_pid, uid, library: self.library }))
     }
 
     /// A refusal with a log line.
@@ -127,6 +132,8 @@ pub struct Accepted {
     pub peer_pid: i32,
     /// Its user id.
     pub uid: u32,
+    /// See [`Dialect::library`].
+    pub library: &'static str,
 }
 
 /// Why a peer is not accepted.

@@ -45,6 +45,8 @@ pub struct ClientStats {
     pub service: Service,
     /// Its process id according to the kernel.
     pub pid: i32,
+    /// Whose client library it uses.
+    pub library: &'static str,
     /// Events in its backlog.
     pub queued: usize,
     /// Whether its messages are under backpressure.

@@ -165,7 +165,14 @@ impl Rig {
         for (pid, group) in (1..).zip(groups) {
             let (side, service) = (Rc::new(RefCell::new(ClientSide::default())), Service::Cpg);
             let connection = Box::new(InMemory(Rc::clone(&side)));
-            let client = rig.server.add(Accepted { connection, service, pid, peer_pid: pid as i32, uid: 0 });
+            let client = rig.server.add(Accepted {
+                connection,
+                service,
+                pid,
+                peer_pid: pid as i32,
+                uid: 0,
+                library: "evensong",
+            });
             rig.node.handle(Input::Connect { client, service, pid }, rig.now.core);
             let group = Box::new(GroupName::new(group.as_bytes()).expect("short"));
             side.borrow_mut().requests.push_back((Request::CpgJoin { pid, group, flags: 0 }, Rc::default()));

@@ -1,4 +1,4 @@
-//! The `stats.ipcs` keys. A connection gets its keys when a client first reads or tracks them.
+//! The `stats.ipcs` and `stats.clients` keys. A connection gets its keys when a client first reads or tracks them.
 
 use std::collections::BTreeMap;
 
@@ -9,6 +9,7 @@ use evensong_proto::Value;
 use crate::ipc::{ClientStats, Server, Stats};
 
 const GLOBAL: &str = "stats.ipcs.global.";
+const CLIENTS: &str = "stats.clients.";
 const SERVICE: &str = "stats.ipcs.service";
 
 /// Remembers which connections have keys in the statistics map, and the name of each one's process.
@@ -25,9 +26,11 @@ impl IpcKeys {
         for (id, client) in server.clients.iter().filter(|(id, _)| only.is_none_or(|only| only == *id)) {
             let stats = client.stats();
             let prefix = prefix(id, &stats);
-            if prefix.starts_with(wanted) || wanted.starts_with(&prefix) {
+            let library = Some(library_key(id, &stats)).filter(|key| key.starts_with(wanted));
+            if prefix.starts_with(wanted) || wanted.starts_with(&prefix) || library.is_some() {
                 let name = self.process_names.entry(id).or_insert_with(|| crate::sys::process::name(stats.pid));
                 edits.extend(set(&prefix, values(&stats, name), wanted));
+                edits.extend(library.map(|key| MapEdit::SetStat { key, value: Value::text(stats.library) }));
             }
         }
         edits
@@ -47,7 +50,8 @@ impl IpcKeys {
     pub fn disconnected(&mut self, id: ClientId, stats: &ClientStats) -> Vec<MapEdit> {
         let Some(name) = self.process_names.remove(&id) else { return Vec::new() };
         let prefix = prefix(id, stats);
-        values(stats, &name).into_iter().map(|(key, _)| MapEdit::DeleteStat { key: format!("{prefix}{key}") }).collect()
+        let keys = values(stats, &name).into_iter().map(|(key, _)| format!("{prefix}{key}"));
+        keys.chain([library_key(id, stats)]).map(|key| MapEdit::DeleteStat { key }).collect()
     }
 }
 
@@ -90,9 +94,15 @@ fn prefix(id: ClientId, stats: &ClientStats) -> String {
     format!("{SERVICE}{}.{}.{:#x}.", stats.service as u32, stats.pid, id.0 + 1)
 }
 
+/// The key that names a connection's library. It is outside `stats.ipcs`, where clients expect only corosync's keys.
+fn library_key(id: ClientId, stats: &ClientStats) -> String {
+    format!("{CLIENTS}{}.{:#x}.library", stats.pid, id.0 + 1)
+}
+
 /// The connection that a key or prefix selects, if it selects only one.
 fn client_of(key: &str) -> Option<ClientId> {
-    let mut parts = key.strip_prefix(SERVICE)?.split('.').skip(2);
+    let from_pid = key.strip_prefix(CLIENTS).or_else(|| Some(key.strip_prefix(SERVICE)?.split_once('.')?.1))?;
+    let mut parts = from_pid.split('.').skip(1);
     let (address, _counter) = (parts.next()?, parts.next()?);
     u32::from_str_radix(address.strip_prefix("0x")?, 16).ok()?.checked_sub(1).map(ClientId)
 }
@@ -104,6 +114,7 @@ mod tests {
     #[test]
     fn a_complete_key_selects_one_connection() {
         assert_eq!(client_of("stats.ipcs.service2.4711.0x1f.requests"), Some(ClientId(30)));
+        assert_eq!(client_of("stats.clients.4711.0x1f.library"), Some(ClientId(30)));
         for other in
             ["", "stats.", "stats.ipcs.global.active", "stats.ipcs.service2.4711.0x1", "stats.ipcs.service2.1.0x0.x"]
         {

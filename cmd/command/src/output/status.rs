@@ -200,6 +200,9 @@ pub struct Client {
     pub program: String,
     /// The service of each connection.
     pub services: Vec<&'static str>,
+    /// Whose client libraries it uses: `evensong`, `corosync` (2 and 3), `corosync-1` or `openais`. The list is empty if
+    /// the daemon is too old to report them.
+    pub libraries: Vec<String>,
     /// Requests since it connected.
     pub requests: u64,
     /// Events delivered since it connected.

@@ -36,6 +36,7 @@ const HELP: &str = "
  Problems are listed at the top, each followed by a suggested remedy.
  REQUESTS/S  requests from the client, including messages sent
  EVENTS/S    messages and membership changes delivered to the client
+ LIBRARY     whose client library the process uses; evensong's is the fastest
  blocked     flow control: a member of the client's group reads too slowly";
 
 /// An action that the main loop must carry out after a key press.

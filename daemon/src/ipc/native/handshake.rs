@@ -23,6 +23,10 @@ pub fn listener(socket: UnixListener, path: PathBuf) -> Listener {
 struct Native;
 
 impl Dialect for Native {
+    fn library(&self) -> &'static str {
+        "evensong"
+    }
+
     fn request_size(&self, _received: &[u8]) -> Option<usize> {
         Some(HELLO_SIZE)
     }

@@ -97,6 +97,13 @@ impl Openais {
 }
 
 impl Dialect for Openais {
+    fn library(&self) -> &'static str {
+        match self.protocol {
+            Protocol::Openais { .. } => "openais",
+            Protocol::Corosync1 => "corosync-1",
+        }
+    }
+
     fn request_size(&self, received: &[u8]) -> Option<usize> {
         match self.protocol {
             Protocol::Openais { .. } => setup::size(received).ok(),

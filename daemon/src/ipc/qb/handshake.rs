@@ -16,6 +16,10 @@ use crate::ipc::shared::send;
 pub struct Qb(pub Service);
 
 impl Dialect for Qb {
+    fn library(&self) -> &'static str {
+        "corosync"
+    }
+
     fn request_size(&self, _received: &[u8]) -> Option<usize> {
         Some(setup::REQUEST_SIZE)
     }
