@@ -77,6 +77,12 @@ TOOL  := $(STAGE)/evensong-stage
 DIRS   = --destdir '$(DESTDIR)' --prefix '$(PREFIX)' --libdir '$(LIBDIR)' --sbindir '$(SBINDIR)' \
          --bindir '$(BINDIR)' --includedir '$(INCLUDEDIR)' --mandir '$(MANDIR)' --unitdir '$(UNITDIR)'
 
+# Other software also sets variables such as LIBDIR, so $(call report_inherited,NAMES) reports each of the variables
+# whose value comes from the environment.
+DIR_VARIABLES := DESTDIR PREFIX LIBDIR SBINDIR BINDIR INCLUDEDIR MANDIR UNITDIR
+report_inherited = $(foreach name,$(1),$(if $(and $(filter environment,$(origin $(name))),$($(name))),\
+    printf 'note: %s=%s is taken from the environment; unset it to use the default\n' $(name) "$$$(name)" >&2;)) :
+
 .PHONY: all help demo deps need bench check check-tests test test-upgrade loom fuzz sim sim-check quorum-search soak mutations watchdog \
         stage lib32 test-lib32 install install-lib32 uninstall dist deb rpm test-packages test-cts test-vm test-rpm test-emulated abi compare clean bench-publish bench-docs \
         test-selected test-unit-rest test-parallel test-foreground test-system test-sim test-timed test-without-corosync bench-check \
@@ -340,15 +346,18 @@ compare: need stage
 install:
 	@if [ -z "$$SUDO_UID" ] && command -v $(CARGO) >/dev/null; then $(MAKE) --no-print-directory stage; fi
 	@[ -x $(TOOL) ] || { echo 'nothing is built yet: run make first' >&2; exit 1; }
+	@$(call report_inherited,$(DIR_VARIABLES) GENERATIONS)
 	@$(TOOL) install --generations '$(GENERATIONS)' $(DIRS)
 
 install-lib32: override LIBDIR = $(LIB32DIR)
 install-lib32:
 	@[ -d $(STAGE)/usr/lib32 ] || { echo 'the 32-bit libraries are not built yet: run make lib32 first' >&2; exit 1; }
+	@$(call report_inherited,DESTDIR PREFIX LIB32DIR INCLUDEDIR GENERATIONS)
 	@$(TOOL) install-lib32 --generations '$(GENERATIONS)' $(DIRS)
 
 uninstall:
 	@[ -x $(TOOL) ] || { echo 'nothing is built here: run make first' >&2; exit 1; }
+	@$(call report_inherited,$(DIR_VARIABLES))
 	@$(TOOL) uninstall $(DIRS)
 
 deb:

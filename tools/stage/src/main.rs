@@ -11,6 +11,7 @@ mod dist;
 mod foreign;
 mod lib32;
 mod libqb;
+mod next_steps;
 mod notices;
 mod packages;
 mod plan;
@@ -145,7 +146,9 @@ fn run(cli: &Cli) -> Result<(), String> {
         Command::Install(directories) => {
             let (libraries, programs) = (plan::libraries(&root, generations)?, plan::programs(&root)?);
             let items = plan::everything(&root, generations, &libraries, &programs, Origin::Stage(&staged))?;
-            install("installed", system::install, &items, directories)
+            install("installed", system::install, &items, directories)?;
+            print!("{}", next_steps::text(directories));
+            Ok(())
         }
         Command::StageLib32 => {
             let libraries = lib32::libraries(&root, generations)?;
