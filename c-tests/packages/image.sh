@@ -1,7 +1,7 @@
 #!/bin/bash
 # image.sh RELEASE DIRECTORY - build the Debian trees of the package tests, unless DIRECTORY has them.
 # Each tree is an overlay on the previous one:
-#   minimal   what the README requires besides Rust: gcc, make and git
+#   minimal   what make demo and make check require besides Rust: gcc, make and git
 #   base      systemd, and a local apt repository with everything that the tests install
 #   cluster   corosync, the software that depends on it, and the tools that the scenarios need on every node
 # MIRROR selects the Debian mirror; the default is the first that apt uses.
