@@ -4,10 +4,12 @@
 mod asynchronous;
 mod election;
 mod groups;
+mod isolate;
 mod linearizability;
 mod losses;
 mod machine;
 mod manual;
+mod newcomer;
 mod replicas;
 mod sandbox;
 mod tutorial;

@@ -1,0 +1,125 @@
+//! A new user's first steps: the commands of the README, those that `make install` prints, and where to look up a
+//! failure.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use c_tests::compile::{compile_as, source};
+use c_tests::{compile, stage, Against, Daemon, Finished, Program};
+use tempfile::TempDir;
+
+use crate::TIMEOUT;
+
+const FIRST_SCREEN_LINES: usize = 30;
+
+fn read(path: &str) -> String {
+    fs::read_to_string(stage::root().join(path)).expect(path)
+}
+
+/// The indented lines of a text.
+fn commands(text: &str) -> Vec<&str> {
+    text.lines().filter_map(|line| line.strip_prefix("    ")).collect()
+}
+
+/// A home directory with a copy of `examples`.
+struct Home(TempDir);
+
+impl Home {
+    fn new() -> Home {
+        let home = Home(tempfile::tempdir().expect("a directory"));
+        home.in_checkout("cp -r examples \"$HOME\"");
+        home
+    }
+
+    fn shell(&self, directory: &Path, script: &str) -> Program {
+        let shell = Program::new("sh").arg("-ec").arg(format!("cd \"$0\"\n{script}")).arg(directory);
+        let inherited = "MAKEFLAGS DESTDIR PREFIX LIBDIR SBINDIR BINDIR INCLUDEDIR MANDIR UNITDIR GENERATIONS TMPDIR";
+        inherited.split(' ').fold(shell, Program::env_remove).env("HOME", self.0.path()).timeout(2 * TIMEOUT)
+    }
+
+    /// Runs a script as the test's own user, because others may be unable to read the checkout.
+    fn in_checkout(&self, script: &str) -> Finished {
+        // With `SUDO_UID` set, the Makefile installs the staged tree and builds nothing.
+        let done = self.shell(&stage::root(), script).env("SUDO_UID", "0").run();
+        done.expect_success();
+        done
+    }
+
+    fn as_ordinary_user(&self, script: &str) -> Program {
+        let shell = self.shell(self.0.path(), script);
+        if !nix::unistd::geteuid().is_root() {
+            return shell;
+        }
+        self.in_checkout("chown -R 4001:4001 \"$HOME\"");
+        shell.under(&["setpriv", "--reuid=4001", "--regid=4001", "--clear-groups", "--pdeathsig=KILL"])
+    }
+}
+
+/// Builds the evsbench of openais of 2005, either with that release's IPC protocol built in or with `libevs.so.1`.
+fn evsbench(is_static: bool) -> PathBuf {
+    let name = if is_static { "readme-static" } else { "readme-dynamic" };
+    compile_as(&stage::root().join("tools/bench/c/evsbench.c"), name, |command| {
+        let generation = "evensong/legacy/openais-2005";
+        command
+            .args(["-DGENERATION=2005", "-I"])
+            .arg(stage::include().join(generation))
+            .arg("-I")
+            .arg(stage::include());
+        command.arg("-L").arg(stage::lib().join(generation));
+        command.args(if is_static { &["-DSTATIC", "-static"][..] } else { &["-levs"] });
+    })
+}
+
+#[test]
+fn the_first_screen_of_the_readme_installs_builds_and_runs_c_programs() {
+    let screen = Vec::from_iter(read("README.md").lines().take(FIRST_SCREEN_LINES)).join("\n");
+    let lines = Vec::from_iter(commands(&screen).into_iter().skip_while(|line| !line.starts_with("make install")));
+    let [install, export, examples @ .., existing_binary] = &lines[..] else {
+        panic!("commands are missing:\n{screen}")
+    };
+    let home = Home::new();
+    assert_eq!(home.in_checkout(install).stderr, "");
+    let done = home.as_ordinary_user(&format!("{export}\n{}", examples.join("\n"))).run();
+    assert_eq!(done.expect_success().stdout, "node 1: hello, group\nring: 1 2 3\nnode 1: hello, evs\n");
+
+    if home.as_ordinary_user("unshare --map-root-user --net --mount true").run().code() != Some(0) {
+        return c_tests::skipped("evensong sandbox --isolate: this host forbids user namespaces");
+    }
+    for is_static in [true, false] {
+        home.in_checkout(&format!("cp '{}' \"$HOME/evsbench\"", evsbench(is_static).display()));
+        // This evsbench fails unless all its messages are delivered. The options shorten its run.
+        let done = home.as_ordinary_user(&format!("{export}\n{existing_binary} -t 0.1 -s 1001")).run();
+        assert!(done.expect_success().stdout.contains("1001 bytes per write"), "{}", done.stdout);
+    }
+}
+
+#[test]
+fn make_install_reports_inherited_directories_and_prints_steps_that_work() {
+    let home = Home::new();
+    let installed = home.in_checkout("LIBDIR=$HOME/elsewhere make install PREFIX=$HOME/prefix");
+    let note = format!("LIBDIR={}/elsewhere is taken from the environment", home.0.path().display());
+    assert!(installed.stderr.contains(&note) && !installed.stderr.contains("PREFIX"), "{}", installed.stderr);
+    // The sandbox finds the moved libraries even without the variable.
+    let unaided = "env -u LD_LIBRARY_PATH evensong sandbox -n 1 -- printenv LD_LIBRARY_PATH";
+    let done = home.as_ordinary_user(&format!("{}\n{unaided}", commands(&installed.stdout).join("\n"))).run();
+    assert_eq!(done.expect_success().stdout, format!("node 1: hello, group\n{}/elsewhere\n", home.0.path().display()));
+}
+
+#[test]
+fn the_apt_line_installs_every_package_with_shared_libraries() {
+    let guide = read("docs/INSTALL.md");
+    let line = commands(&guide).into_iter().find(|line| line.contains("apt install ./")).expect("the command");
+    let control = read("debian/control");
+    let packages = control.lines().filter_map(|line| line.strip_prefix("Package: "));
+    let missing = Vec::from_iter(packages.filter(|package| !line.contains(&format!("/{package}_*.deb"))));
+    assert_eq!(missing, ["libevensong-dev"]);
+}
+
+#[test]
+fn the_troubleshooting_guide_explains_the_error_of_a_wrong_run_directory() {
+    let (daemon, hello) = (Daemon::start(), compile(&source("../../examples/hello.c"), Against::Staged));
+    let done = daemon.client(&hello).env("EVENSONG_RUN_DIR", daemon.dir().join("other")).run();
+    let error = done.stderr.trim().strip_prefix("initialize: ").expect("the call fails");
+    let guide = read("docs/TROUBLESHOOTING.md");
+    assert!(guide.lines().any(|row| row.starts_with(&format!("| `{error}`")) && row.contains("EVENSONG_RUN_DIR")));
+}
