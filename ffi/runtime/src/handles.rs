@@ -12,7 +12,7 @@ use std::ops::Deref;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::Arc;
 
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
 use once_cell::race::OnceBox;
 use once_cell::sync::Lazy;
 
@@ -90,27 +90,31 @@ impl<T> Handles<T> {
 
     /// Adds an item and returns its handle.
     pub fn insert(&self, item: T) -> Result<u64, Status> {
+        crate::heap::may_grow()?;
         let check = loop {
             let next = NEXT_CHECK.fetch_add(0x9e37_79b1, Ordering::Relaxed);
             if next != 0 {
                 break u64::from(next) << 32;
             }
         };
-        let free = |_| Slot { state: AtomicU64::new(0), item: UnsafeCell::new(None) };
-        let chunk = |n: usize| self.chunks[n].get_or_init(|| Box::new((0..1 << n).map(free).collect()));
-        for (index, slot) in (0..).zip((0..CHUNKS).flat_map(chunk)) {
-            if slot
-                .state
-                .fetch_update(Ordering::Acquire, Ordering::Relaxed, |state| (state == 0).then_some(check))
-                .is_ok()
-            {
-                // SAFETY: this thread has reserved the slot, and it cannot be pinned before it is live.
-                unsafe { *slot.item.get() = Some(Arc::new(item)) };
-                slot.state.store(check | LIVE, Ordering::Release);
-                return Ok(check | index);
+        let reserve = |state| (state == 0).then_some(check);
+        for n in 0..CHUNKS {
+            for (index, slot) in ((1u64 << n) - 1..).zip(self.chunk(n)?) {
+                if slot.state.fetch_update(Ordering::Acquire, Ordering::Relaxed, reserve).is_ok() {
+                    // SAFETY: this thread has reserved the slot, and it cannot be pinned before it is live.
+                    unsafe { *slot.item.get() = Some(Arc::new(item)) };
+                    slot.state.store(check | LIVE, Ordering::Release);
+                    return Ok(check | index);
+                }
             }
         }
         Err(Status::NoMemory)
+    }
+
+    /// The slots of chunk `n`, which the first call allocates.
+    fn chunk(&self, n: usize) -> Result<&[Slot<T>], Status> {
+        let free = |_| Slot { state: AtomicU64::new(0), item: UnsafeCell::new(None) };
+        Ok(self.chunks[n].get_or_try_init(|| fallible::collect((0..1 << n).map(free)).map(Box::new))?)
     }
 
     /// Borrows the item of a handle. This takes half as many atomic read-modify-write operations as [`Handles::get`].

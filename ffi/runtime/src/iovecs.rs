@@ -2,7 +2,7 @@
 
 use std::io::IoSlice;
 
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
 use libc::iovec;
 
 use crate::arguments::array;
@@ -27,7 +27,7 @@ pub unsafe fn with_iovecs(
         entries => match validate(entries)? {
             (total, false) => (entries, total),
             (total, true) => {
-                filtered = without_null(entries);
+                filtered = without_null(entries)?;
                 (&*filtered, total)
             }
         },
@@ -57,8 +57,8 @@ fn validate(entries: &[iovec]) -> Result<(usize, bool), Status> {
 
 /// Drops the NULL entries, because a Rust slice cannot be NULL even if it is empty.
 #[cold]
-fn without_null(entries: &[iovec]) -> Vec<iovec> {
-    entries.iter().filter(|entry| !entry.iov_base.is_null()).copied().collect()
+fn without_null(entries: &[iovec]) -> Result<Vec<iovec>, Status> {
+    fallible::collect(entries.iter().filter(|entry| !entry.iov_base.is_null()).copied())
 }
 
 #[cfg(test)]

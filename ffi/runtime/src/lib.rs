@@ -9,8 +9,10 @@ pub mod dispatch;
 mod forward;
 mod guard;
 mod handles;
+pub mod heap;
 mod iovecs;
 mod numbering;
+mod reserve;
 mod slots;
 mod sys;
 

@@ -19,7 +19,7 @@ use std::thread::LocalKey;
 
 use evensong_proto::Status;
 
-use crate::{catch_panics, sys};
+use crate::{catch_panics, heap, sys};
 
 /// The state of one dispatch call, as stored in a slot.
 pub trait SlotState {
@@ -141,6 +141,7 @@ impl<T: SlotState + 'static> Active<T> {
         slots: &'static LocalKey<DispatchSlots<T>>,
         state: impl FnOnce() -> Result<T, Status>,
     ) -> Result<Active<T>, Status> {
+        heap::prepare_thread()?;
         let mut begun = Err(Status::Library);
         // The address of `begun` identifies the caller's frame, because its offset from that frame is constant.
         let frame = (&raw const begun).addr();

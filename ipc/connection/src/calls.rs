@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
 use evensong_shm::{futex_wait, signal};
 
 use crate::channel::{Channel, Deadline};
@@ -91,7 +91,8 @@ fn read_reply(channel: &Channel, number: u32) -> Result<(Status, Vec<u8>), Statu
         channel.set_disconnected();
         return Err(Status::Library);
     }
-    let mut body = vec![0; len as usize];
+    let mut body = fallible::with_capacity(len as usize)?;
+    body.resize(len as usize, 0);
     channel.memory.read(area, start, &mut body);
     Ok((Status::from_code(status).unwrap_or(Status::Library), body))
 }

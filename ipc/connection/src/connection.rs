@@ -12,8 +12,9 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use evensong_proto::control::{fields, ControlAnswer, ControlRequest};
-use evensong_proto::{Service, Status};
+use evensong_proto::control::{ControlAnswer, ControlRequest};
+use evensong_proto::cursor::DecodeError;
+use evensong_proto::{fallible, Service, Status};
 use evensong_shm::Memory;
 use parking_lot::{Mutex, MutexGuard};
 
@@ -165,9 +166,10 @@ impl Connection {
 
     /// Calls a control service, such as cmap, cfg or quorum. An answer without a value is `None`.
     pub fn ask(&self, service: Service, request: &ControlRequest) -> Result<Option<ControlAnswer>, Status> {
-        match self.call(request.kind(), &fields(|writer| request.write_fields(writer)))? {
+        let arguments = fallible::encode(request.fields_size_hint(), |writer| request.write_fields(writer))?;
+        match self.call(request.kind(), &arguments)? {
             (Status::Ok, body) if body.is_empty() => Ok(None),
-            (Status::Ok, body) => ControlAnswer::decode(service, &body).map(Some).map_err(|_| Status::Library),
+            (Status::Ok, body) => ControlAnswer::decode(service, &body).map(Some).map_err(DecodeError::client_status),
             (error, _) => Err(error),
         }
     }

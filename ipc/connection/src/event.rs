@@ -1,6 +1,7 @@
 //! Decoding of events, and the parts that several services have in common.
 
 use evensong_proto::control::ControlEvent;
+use evensong_proto::cursor::DecodeError;
 use evensong_proto::ids::{NodeId, RingId};
 use evensong_proto::{event, saf, CpgMember, RecordHeader, Status};
 
@@ -13,13 +14,14 @@ pub struct Record<'a> {
 
 /// The event type of a service.
 pub trait Decode<'a>: Sized {
-    /// [`Status::Library`] if the record is malformed or belongs to another service.
+    /// [`Status::Library`] if the record is malformed or belongs to another service, and [`Status::NoMemory`] if its
+    /// fields cannot be copied.
     fn decode(record: Record<'a>) -> Result<Self, Status>;
 }
 
 impl Decode<'_> for ControlEvent {
     fn decode(record: Record<'_>) -> Result<ControlEvent, Status> {
-        ControlEvent::decode(record.header.kind, record.body).map_err(|_| Status::Library)
+        ControlEvent::decode(record.header.kind, record.body).map_err(DecodeError::client_status)
     }
 }
 

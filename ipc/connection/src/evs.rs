@@ -51,7 +51,7 @@ pub fn send(
         return Err(Status::TooBig);
     }
     let kind = if groups.is_some() { request::kind::EVS_MCAST_GROUPS } else { request::kind::EVS_MCAST_JOINED };
-    let (flags, arguments) = (request::mcast_flags(guarantee), groups.map(request::evs_groups));
+    let (flags, arguments) = (request::mcast_flags(guarantee), groups.map(request::try_evs_groups).transpose()?);
     let arguments = arguments.as_deref().unwrap_or_default();
     let header = RecordHeader { len: arguments.len() as u32 + len, kind, flags, a: count as u32, b: 0 };
     connection.requests.send(&connection.channel, Request { header, arguments, message })

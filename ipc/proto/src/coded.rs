@@ -15,6 +15,11 @@ const ITEMS_MAX: usize = 1 << 20;
 
 /// A type that can be encoded as a field.
 pub trait Field: Sized {
+    /// The number of bytes to allocate for its encoding. It must be enough for every type that a request can contain.
+    /// The default suits a type of fixed size.
+    fn size_hint(&self) -> usize {
+        size_of::<Self>()
+    }
     /// Appends it.
     fn write(&self, writer: &mut Writer<'_>);
     /// Reads it; `field` names it in errors.
@@ -25,6 +30,8 @@ pub trait Field: Sized {
 pub trait Coded: Sized {
     /// Number of the variant.
     fn kind(&self) -> u16;
+    /// The sum of [`Field::size_hint`] over its fields.
+    fn fields_size_hint(&self) -> usize;
     /// Appends its fields.
     fn write_fields(&self, writer: &mut Writer<'_>);
     /// Reads the fields of the variant with this number; `None` if no variant has that number.
@@ -63,6 +70,10 @@ impl Field for bool {
 }
 
 impl Field for String {
+    fn size_hint(&self) -> usize {
+        size_of::<u32>() + self.len()
+    }
+
     fn write(&self, writer: &mut Writer<'_>) {
         writer.count(self.len());
         writer.bytes(self.as_bytes());
@@ -71,11 +82,15 @@ impl Field for String {
     fn read(reader: &mut Reader<'_>, field: &'static str) -> Result<Self, DecodeError> {
         let bad = reader.error(field, Fault::Value);
         let len = reader.count(1, ITEMS_MAX, field)?;
-        String::from_utf8(reader.take(len, field)?.to_vec()).map_err(|_| bad)
+        String::from_utf8(reader.copy(len, field)?).map_err(|_| bad)
     }
 }
 
 impl<T: Field> Field for Vec<T> {
+    fn size_hint(&self) -> usize {
+        size_of::<u32>() + self.iter().map(T::size_hint).sum::<usize>()
+    }
+
     fn write(&self, writer: &mut Writer<'_>) {
         writer.count(self.len());
         self.iter().for_each(|item| item.write(writer));
@@ -84,11 +99,19 @@ impl<T: Field> Field for Vec<T> {
     fn read(reader: &mut Reader<'_>, field: &'static str) -> Result<Self, DecodeError> {
         // Every item takes at least one byte, so the count cannot exceed the remaining bytes.
         let count = reader.count(1, ITEMS_MAX, field)?;
-        (0..count).map(|_| T::read(reader, field)).collect()
+        let mut items = reader.list(count, field)?;
+        for _ in 0..count {
+            items.push(T::read(reader, field)?);
+        }
+        Ok(items)
     }
 }
 
 impl<T: Field> Field for Option<T> {
+    fn size_hint(&self) -> usize {
+        size_of::<bool>() + self.as_ref().map_or(0, T::size_hint)
+    }
+
     fn write(&self, writer: &mut Writer<'_>) {
         self.is_some().write(writer);
         if let Some(value) = self {
@@ -181,6 +204,14 @@ macro_rules! coded {
                 }
             }
 
+            fn fields_size_hint(&self) -> usize {
+                match self {
+                    $( $name::$variant $({ $($field),+ })? => {
+                        0 $( $( + $crate::coded::Field::size_hint($field) )+ )?
+                    } ),+
+                }
+            }
+
             #[allow(unused_variables, reason = "an enum may have no fields at all")]
             fn write_fields(&self, writer: &mut $crate::cursor::Writer<'_>) {
                 match self {
@@ -218,6 +249,10 @@ macro_rules! coded_struct {
         pub struct $name { $( $(#[$which])* pub $field: $type ),+ }
 
         impl $crate::coded::Field for $name {
+            fn size_hint(&self) -> usize {
+                0 $( + $crate::coded::Field::size_hint(&self.$field) )+
+            }
+
             fn write(&self, writer: &mut $crate::cursor::Writer<'_>) {
                 $( $crate::coded::Field::write(&self.$field, writer); )+
             }
@@ -237,6 +272,10 @@ macro_rules! coded_struct {
 macro_rules! coded_field {
     ($($name:ty),+) => {$(
         impl $crate::coded::Field for $name {
+            fn size_hint(&self) -> usize {
+                size_of::<u16>() + $crate::coded::Coded::fields_size_hint(self)
+            }
+
             fn write(&self, writer: &mut $crate::cursor::Writer<'_>) {
                 writer.u16($crate::coded::Coded::kind(self));
                 $crate::coded::Coded::write_fields(self, writer);

@@ -50,6 +50,13 @@ macro_rules! by_service {
                 }
             }
 
+            /// The number of bytes to allocate for its fields.
+            pub fn fields_size_hint(&self) -> usize {
+                match self {
+                    $( $(#[$gate])? $name::$service(part) => part.fields_size_hint() ),+
+                }
+            }
+
             /// Appends its fields.
             pub fn write_fields(&self, writer: &mut Writer<'_>) {
                 match self {
@@ -109,7 +116,7 @@ impl ControlRequest {
 impl ControlAnswer {
     /// Reads an answer out of the body of a reply to a client of `service`.
     pub fn decode(service: Service, body: &[u8]) -> Result<ControlAnswer, DecodeError> {
-        let mut reader = Reader::new(body, Order::NATIVE);
+        let mut reader = Reader::for_client(body);
         let kind = reader.u16("kind")?;
         let answer = ControlAnswer::read_fields(service, kind, &mut reader)?;
         reader.finish("answer")?;
@@ -120,7 +127,7 @@ impl ControlAnswer {
 impl ControlEvent {
     /// Reads an event out of its record.
     pub fn decode(kind: u16, fields: &[u8]) -> Result<ControlEvent, DecodeError> {
-        let mut reader = Reader::new(fields, Order::NATIVE);
+        let mut reader = Reader::for_client(fields);
         let bad = reader.error("kind", Fault::Value);
         let event = ControlEvent::read_fields(service(kind).ok_or(bad)?, kind, &mut reader)?;
         reader.finish("event")?;
@@ -154,6 +161,7 @@ mod tests {
     fn requests_round_trip_and_truncated_ones_are_rejected() {
         for request in requests() {
             let bytes = fields(|writer| request.write_fields(writer));
+            assert!(bytes.len() <= request.fields_size_hint(), "{request:?}");
             assert_eq!(service(request.kind()), Some(request.service()));
             assert_eq!(ControlRequest::decode(request.kind(), &bytes), Ok(request.clone()));
             for len in 0..bytes.len() {

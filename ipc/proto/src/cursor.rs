@@ -4,6 +4,8 @@
 //! allocates. The writer appends to a vector and cannot fail. Both know the byte order, because on the ring every
 //! sender uses its own and receivers convert.
 
+use crate::Status;
+
 /// Byte order of a sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
@@ -36,7 +38,7 @@ impl Order {
     }
 }
 
-/// Why bytes could not be decoded. The sender is at fault, and no state has changed.
+/// Why bytes could not be decoded. No state has changed. Except for [`Fault::NoMemory`], the sender is at fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field} at byte {offset} {fault}")]
 pub struct DecodeError {
@@ -46,6 +48,16 @@ pub struct DecodeError {
     pub offset: u32,
     /// What is wrong with it.
     pub fault: Fault,
+}
+
+impl DecodeError {
+    /// The error that a client reports if it cannot decode a reply or an event.
+    pub fn client_status(self) -> Status {
+        match self.fault {
+            Fault::NoMemory => Status::NoMemory,
+            _ => Status::Library,
+        }
+    }
 }
 
 /// What is wrong with a field.
@@ -63,6 +75,9 @@ pub enum Fault {
     /// Unexpected bytes follow it.
     #[error("is followed by unexpected bytes")]
     Trailing,
+    /// Its copy cannot be allocated. Only a reader from [`Reader::for_client`] reports this.
+    #[error("does not fit into memory")]
+    NoMemory,
 }
 
 /// Reads fields one after another.
@@ -71,12 +86,37 @@ pub struct Reader<'a> {
     bytes: &'a [u8],
     at: usize,
     order: Order,
+    reports_no_memory: bool,
 }
 
 impl<'a> Reader<'a> {
     /// Starts at the first byte.
     pub fn new(bytes: &'a [u8], order: Order) -> Reader<'a> {
-        Reader { bytes, at: 0, order }
+        Reader { bytes, at: 0, order, reports_no_memory: false }
+    }
+
+    /// A reader for a reply or an event, which reports a failed allocation as an error. The daemon must not use it,
+    /// because a node that skipped a valid message would no longer have the same state as the others.
+    pub fn for_client(bytes: &'a [u8]) -> Reader<'a> {
+        Reader { reports_no_memory: true, ..Reader::new(bytes, Order::NATIVE) }
+    }
+
+    /// An empty vector for a list of `count` items. In a client, it already has space for them.
+    pub(crate) fn list<T>(&self, count: usize, field: &'static str) -> Result<Vec<T>, DecodeError> {
+        let mut list = Vec::new();
+        if self.reports_no_memory {
+            list.try_reserve_exact(count).map_err(|_| self.error(field, Fault::NoMemory))?;
+        }
+        Ok(list)
+    }
+
+    /// A copy of the next `len` bytes.
+    pub(crate) fn copy(&mut self, len: usize, field: &'static str) -> Result<Vec<u8>, DecodeError> {
+        let bytes = self.take(len, field)?;
+        let mut copy = self.list(len, field)?;
+        copy.reserve_exact(len);
+        copy.extend_from_slice(bytes);
+        Ok(copy)
     }
 
     /// Bytes not read yet.

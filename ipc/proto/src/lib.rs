@@ -14,6 +14,7 @@ pub mod control;
 pub mod counter;
 pub mod cursor;
 pub mod event;
+pub mod fallible;
 mod fields;
 pub mod ids;
 mod layout;

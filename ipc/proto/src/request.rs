@@ -33,7 +33,7 @@ use super::fields::{self, EVS_GROUP_SIZE};
 use super::layout::{RecordHeader, Service, MAX_ATOMIC};
 use crate::cursor::{DecodeError, Fault, Order, Reader, Writer};
 use crate::ids::{EvsGroup, GroupName};
-use crate::{Guarantee, IterationKind, Part, Payload, Request};
+use crate::{fallible, Guarantee, IterationKind, Part, Payload, Request, Status};
 
 /// Whether groups and a message of `len` bytes fit into one evs message.
 pub fn evs_fits(groups: usize, len: usize) -> bool {
@@ -323,4 +323,9 @@ pub fn cpg_iteration(iteration: u64) -> Vec<u8> {
 /// Arguments of `EVS_JOIN` and `EVS_LEAVE`, and those of `EVS_MCAST_GROUPS`.
 pub fn evs_groups(groups: &[EvsGroup]) -> Vec<u8> {
     body(|writer| fields::write_groups(writer, groups))
+}
+
+/// As [`evs_groups`], but fails with [`Status::NoMemory`] if the arguments cannot be allocated.
+pub fn try_evs_groups(groups: &[EvsGroup]) -> Result<Vec<u8>, Status> {
+    fallible::encode(size_of_val(groups), |writer| fields::write_groups(writer, groups))
 }

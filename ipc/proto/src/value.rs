@@ -78,11 +78,10 @@ impl Value {
 
     /// Its C representation, including the final NUL of a text.
     pub fn c_bytes(&self) -> Cow<'_, [u8]> {
-        let mut bytes = self.bytes();
-        if let Value::Text(_) = self {
-            bytes.to_mut().push(0);
+        match self {
+            Value::Text(text) => Cow::Owned([text, &[0][..]].concat()),
+            _ => self.bytes(),
         }
-        bytes
     }
 
     /// Decodes a C representation. `None` if the type is unknown or the length does not match it. A text ends at its
@@ -145,6 +144,14 @@ impl Value {
 }
 
 impl Field for Value {
+    fn size_hint(&self) -> usize {
+        let contents = match self {
+            Value::Text(bytes) | Value::Binary(bytes) => size_of::<u32>() + bytes.len(),
+            _ => size_of::<u64>(),
+        };
+        size_of::<u8>() + contents
+    }
+
     fn write(&self, writer: &mut Writer<'_>) {
         writer.u8(self.kind());
         match self {
@@ -178,7 +185,7 @@ impl Field for Value {
             10 => Value::Double(Field::read(reader, field)?),
             kind @ (11 | 12) => {
                 let len = reader.count(1, VALUE_MAX, field)?;
-                let bytes = reader.take(len, field)?.to_vec();
+                let bytes = reader.copy(len, field)?;
                 match kind {
                     11 if bytes.contains(&0) => return Err(bad),
                     11 => Value::Text(bytes),

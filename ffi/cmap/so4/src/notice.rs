@@ -16,7 +16,7 @@ use evensong_proto::control::ControlEvent;
 use evensong_proto::{Status, Value};
 use evensong_runtime::arguments::aligned;
 use evensong_runtime::control::{DispatchState, Instance, Library};
-use evensong_runtime::{DispatchSlots, Handles};
+use evensong_runtime::{heap, DispatchSlots, Handles};
 use parking_lot::Mutex;
 
 use crate::types::{cmap_handle_t, cmap_notify_fn_t, cmap_notify_value, cmap_value_types_t};
@@ -128,6 +128,7 @@ impl Notice {
 /// Starts tracking a key or a prefix, and returns the tracker's id.
 pub fn track(handle: u64, key: String, events: u32, tracker: Tracker) -> Result<u64, Status> {
     let instance = Instance::<Cmap>::get(handle)?;
+    heap::may_grow()?;
     let trackers = &instance.state.0;
     let mark = LAST_MARK.fetch_add(1, Ordering::Relaxed) + 1;
     // Register the tracker before sending the request, because another thread may dispatch its first event at once.

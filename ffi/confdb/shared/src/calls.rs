@@ -10,6 +10,7 @@ use std::sync::Arc;
 use evensong_connection::{Service, Session};
 use evensong_proto::{cfg, Status, Value, VALUE_MAX};
 use evensong_runtime::control::Instance;
+use evensong_runtime::heap;
 
 use crate::notice::Confdb;
 use crate::view::{self, Type, MARKER};
@@ -18,6 +19,8 @@ use crate::{objects, store};
 /// The largest value that fits the fixed-size buffer of a call such as `confdb_key_get` (`CS_MAX_NAME_LENGTH`). The
 /// newer `*_typed2` calls have no such limit.
 pub const OLD_MAX: usize = 256;
+/// The longest cmap key, and so a bound on the name of an object or key.
+const NAME_MAX: usize = 255;
 
 /// A value in the form that a confdb client receives.
 pub struct ClientValue {
@@ -60,7 +63,7 @@ pub unsafe fn bytes<'a>(start: *const c_void, len: usize) -> Result<&'a [u8], St
 /// Validates the name of an object or key, ignoring a terminating NUL.
 fn name(bytes: &[u8]) -> Result<&str, Status> {
     let bytes = bytes.strip_suffix(&[0]).unwrap_or(bytes);
-    std::str::from_utf8(bytes).ok().filter(|name| view::is_name(name)).ok_or(Status::Access)
+    std::str::from_utf8(bytes).ok().filter(|name| name.len() <= NAME_MAX && view::is_name(name)).ok_or(Status::Access)
 }
 
 /// Returns the path of an object, or `CS_ERR_ACCESS` if the object does not exist.
@@ -76,6 +79,7 @@ fn path_of(instance: &Instance<Confdb>, object: u32) -> Result<Arc<str>, Status>
 pub fn create(handle: u64, parent: u32, object_name: &[u8]) -> Result<u32, Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let (name, parent) = (name(object_name)?, path_of(&instance, parent)?);
+    heap::may_grow()?;
     for path in view::candidates(&parent, name) {
         if !store::exists(&instance, &path)? {
             store::set(&instance, &path, MARKER, Value::U8(1))?;
@@ -98,7 +102,10 @@ pub fn destroy(handle: u64, object: u32) -> Result<(), Status> {
     store::set(&instance, &path, MARKER, Value::U8(1))?;
     let mut keys = store::keys(&instance, &path)?;
     let own = format!("{path}.{MARKER}");
-    keys.sort_by_key(|key| (*key != own, !key.ends_with(&format!(".{MARKER}"))));
+    let marker = format!(".{MARKER}");
+    let rank = |key: &String| (*key != own, !key.ends_with(&marker));
+    // A stable sort would allocate.
+    keys.sort_unstable_by(|one, other| (rank(one), one).cmp(&(rank(other), other)));
     for key in keys {
         match store::delete(&instance, "", &key) {
             // CS_ERR_ACCESS: another client deleted the key first, or it is read-only, which the check below detects.

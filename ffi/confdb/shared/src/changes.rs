@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use evensong_proto::cmap::Request;
 use evensong_proto::{Status, Value};
 use evensong_runtime::control::Instance;
+use evensong_runtime::heap;
 
 use crate::connections::{self, Connection};
 use crate::notice::Confdb;
@@ -228,14 +229,21 @@ pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), Status> {
         let existing = if tracks_connections { Vec::new() } else { store::keys_of(&instance, map, prefix)? };
         let mut trackers = instance.connection.lock(&instance.state.trackers).ok_or(Status::TryAgain)?;
         if let Some(Tracker::Object(tracked)) = trackers.get_mut(&mark) {
-            tracked.keys.extend(existing);
-            tracked.connections.extend(open);
+            for key in existing {
+                heap::may_grow()?;
+                tracked.keys.insert(key);
+            }
+            for (prefix, path) in open {
+                heap::may_grow()?;
+                tracked.connections.insert(prefix, path);
+            }
         }
     }
     Ok(())
 }
 
 fn begin(instance: &Instance<Confdb>, tracker: Tracker, request: impl Fn(u64) -> Request) -> Result<u64, Status> {
+    heap::may_grow()?;
     let mark = LAST_MARK.fetch_add(1, Ordering::Relaxed) + 1;
     let lock = || instance.connection.lock(&instance.state.trackers).ok_or(Status::TryAgain);
     // Register the tracker before sending the request, because another thread may dispatch its first event at once.

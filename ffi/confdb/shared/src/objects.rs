@@ -3,12 +3,12 @@
 //! An object is identified by its path, which is its cmap key prefix (see `view.rs`). A path keeps its number while the
 //! object exists, and the number is the same on all connections of the process.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use evensong_connection::Connection;
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
 use once_cell::sync::Lazy;
 use parking_lot::Mutex;
 
@@ -57,30 +57,39 @@ pub fn forget(connection: &Connection, path: &str) {
     // Locking can fail in a forked child, where the lock may never be released. The stale numbers then remain, which is
     // harmless because each call looks the object up in cmap.
     let Some(mut objects) = connection.lock(&OBJECTS) else { return };
-    let mut gone = objects.inside(path);
-    gone.push(path.into());
-    objects.remove(&gone);
+    objects.remove_descendants(path, &[]);
+    objects.remove(path);
 }
 
 /// Releases the numbers of an object's descendants, except for the listed children.
-pub fn forget_except(connection: &Connection, path: &str, children: &[String]) {
-    let Some(mut objects) = connection.lock(&OBJECTS) else { return };
-    let children: BTreeSet<&str> = children.iter().map(String::as_str).collect();
-    let mut gone = objects.inside(path);
-    gone.retain(|path| !children.contains(&**path));
-    objects.remove(&gone);
+pub fn forget_except(connection: &Connection, path: &str, children: &[String]) -> Result<(), Status> {
+    let mut children = fallible::collect(children.iter().map(String::as_str))?;
+    children.sort_unstable();
+    if let Some(mut objects) = connection.lock(&OBJECTS) {
+        objects.remove_descendants(path, &children);
+    }
+    Ok(())
 }
 
 impl Objects {
-    fn inside(&self, path: &str) -> Vec<Arc<str>> {
-        let start = format!("{path}.");
-        let range = (Bound::Included(start.as_str()), Bound::Unbounded);
-        let inside = self.numbers.range::<str, _>(range).take_while(|(other, _)| other.starts_with(&start));
-        inside.map(|(other, _)| other.clone()).collect()
+    /// Removes the descendants of `path` that are not in the sorted list `kept`.
+    fn remove_descendants(&mut self, path: &str, kept: &[&str]) {
+        let prefix = format!("{path}.");
+        let mut next = self.first_from(Bound::Included(&prefix));
+        while let Some(descendant) = next.filter(|other| other.starts_with(&prefix)) {
+            if kept.binary_search(&&*descendant).is_err() {
+                self.remove(&descendant);
+            }
+            next = self.first_from(Bound::Excluded(&descendant));
+        }
     }
 
-    fn remove(&mut self, gone: &[Arc<str>]) {
-        for number in gone.iter().filter_map(|path| self.numbers.remove(path)) {
+    fn first_from(&self, start: Bound<&str>) -> Option<Arc<str>> {
+        self.numbers.range::<str, _>((start, Bound::Unbounded)).next().map(|(path, _)| path.clone())
+    }
+
+    fn remove(&mut self, path: &str) {
+        if let Some(number) = self.numbers.remove(path) {
             self.paths.remove(&number);
         }
     }

@@ -9,6 +9,7 @@ use evensong_proto::cmap::{Answer, Request};
 use evensong_proto::control::ControlAnswer;
 use evensong_proto::{Status, Value};
 use evensong_runtime::control::Instance;
+use evensong_runtime::heap;
 
 use crate::connections::{self, Connection, Found};
 use crate::notice::Confdb;
@@ -83,12 +84,12 @@ pub fn adjust(instance: &Instance<Confdb>, path: &str, key: &str, step: i32) -> 
     }
 }
 
-/// Calls `visit` for each key with this prefix in a map, and stops early if `visit` returns false.
+/// Calls `visit` for each key with this prefix in a map, and stops early if `visit` returns false or fails.
 fn each(
     instance: &Instance<Confdb>,
     map: u32,
     prefix: String,
-    mut visit: impl FnMut(String, Value) -> bool,
+    mut visit: impl FnMut(String, Value) -> Result<bool, Status>,
 ) -> Result<(), Status> {
     let iteration = match ask(instance, map, Request::IterationStart { prefix })? {
         Some(Answer::Iteration { iteration }) => iteration,
@@ -96,11 +97,10 @@ fn each(
     };
     let result = loop {
         match ask(instance, map, Request::IterationNext { iteration }) {
-            Ok(Some(Answer::Item { key, value })) => {
-                if !visit(key, value) {
-                    break Ok(());
-                }
-            }
+            Ok(Some(Answer::Item { key, value })) => match visit(key, value) {
+                Ok(true) => {}
+                stopped => break stopped.map(drop),
+            },
             Ok(_) => break Err(Status::Library),
             Err(Status::NoSections) => break Ok(()),
             Err(error) => break Err(error),
@@ -129,8 +129,8 @@ pub fn keys(instance: &Instance<Confdb>, path: &str) -> Result<Vec<String>, Stat
 pub fn keys_of(instance: &Instance<Confdb>, map: u32, prefix: String) -> Result<Vec<String>, Status> {
     let mut keys = Vec::new();
     each(instance, map, prefix, |key, _| {
-        keys.extend(view::confdb_name(map, &key));
-        true
+        heap::extend(&mut keys, view::confdb_name(map, &key))?;
+        Ok(true)
     })?;
     Ok(keys)
 }
@@ -142,9 +142,9 @@ pub fn connections(instance: &Instance<Confdb>, prefix: String) -> Result<Vec<(S
     each(instance, STATS, prefix, |key, value| {
         if let Some((start, connections::PROCESS)) = connections::split(&key) {
             let path = connections::path(start, value.as_text().unwrap_or_default());
-            found.extend(path.map(|path| (start.to_owned(), path)));
+            heap::extend(&mut found, path.map(|path| (start.to_owned(), path)))?;
         }
-        true
+        Ok(true)
     })?;
     Ok(found)
 }
@@ -165,7 +165,7 @@ pub fn exists(instance: &Instance<Confdb>, path: &str) -> Result<bool, Status> {
     let mut found = false;
     each(instance, map, prefix, |key, _| {
         found = view::confdb_name(map, &key).is_some();
-        !found
+        Ok(!found)
     })?;
     Ok(found)
 }
@@ -175,20 +175,20 @@ pub fn children(instance: &Instance<Confdb>, path: &str) -> Result<Vec<String>, 
     let mut children: Vec<String> = Vec::new();
     let start = view::key_prefix(path);
     let mut push = |child: &str| {
-        if !children.iter().any(|other| other == child) {
-            children.push(child.to_owned());
-        }
+        let is_new = !children.iter().any(|other| other == child);
+        heap::extend(&mut children, is_new.then(|| child.to_owned()))
     };
     for key in keys(instance, path)? {
         if let Some(Ok(child)) = view::child_of(path, &key) {
-            push(child);
+            push(child)?;
         }
     }
-    view::moved_children(path).for_each(|child| push(&format!("{start}{child}")));
+    view::moved_children(path).try_for_each(|child| push(&format!("{start}{child}")))?;
     if path == connections::PARENT_PATH {
-        children.extend(connections(instance, connections::STATS_PREFIX.to_owned())?.into_iter().map(|(_, path)| path));
+        let open = connections(instance, connections::STATS_PREFIX.to_owned())?;
+        heap::extend(&mut children, open.into_iter().map(|(_, path)| path))?;
         // Release the object numbers of closed connections, or the table in `objects.rs` would grow without bound.
-        objects::forget_except(&instance.connection, path, &children);
+        objects::forget_except(&instance.connection, path, &children)?;
     }
     Ok(children)
 }

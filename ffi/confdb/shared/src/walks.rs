@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use evensong_proto::Status;
 use evensong_runtime::control::Instance;
+use evensong_runtime::heap;
 
 use crate::calls::ClientValue;
 use crate::notice::Confdb;
@@ -62,9 +63,14 @@ impl Walks {
     }
 }
 
+fn copy(names: &[String]) -> Result<Vec<String>, Status> {
+    heap::collect(names.iter().cloned())
+}
+
 /// Starts or restarts an iteration over children. The object need not exist.
 pub fn start_walk(handle: u64, object: u32, which: Which) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
+    heap::may_grow()?;
     instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?.of(which).insert(object, Walk::Begun);
     Ok(())
 }
@@ -102,7 +108,10 @@ fn next_child(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> b
     let instance = Instance::<Confdb>::get(handle)?;
     let walk = {
         let mut walks = instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?;
-        walks.of(which).get(&object).cloned().ok_or(NOT_BEGUN)?
+        match walks.of(which).get(&object).ok_or(NOT_BEGUN)? {
+            Walk::Remaining(rest) => Walk::Remaining(copy(rest)?),
+            walk => walk.clone(),
+        }
     };
     let (mut rest, is_first) = match walk {
         Walk::Begun => {
@@ -139,6 +148,7 @@ fn next_child(handle: u64, object: u32, which: Which, wanted: impl Fn(&str) -> b
 /// Starts or restarts an iteration over an object's keys.
 pub fn start_keys(handle: u64, object: u32) -> Result<(), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
+    heap::may_grow()?;
     instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain)?.keys.insert(object, Keys::default());
     Ok(())
 }
@@ -147,7 +157,7 @@ pub fn start_keys(handle: u64, object: u32) -> Result<(), Status> {
 pub fn next_key(handle: u64, object: u32) -> Result<(String, ClientValue), Status> {
     let instance = Instance::<Confdb>::get(handle)?;
     let lock = || instance.connection.lock(&instance.state.walks).ok_or(Status::TryAgain);
-    let begun = lock()?.keys.get(&object).ok_or(NOT_BEGUN)?.0.clone();
+    let begun = lock()?.keys.get(&object).ok_or(NOT_BEGUN)?.0.as_deref().map(copy).transpose()?;
     let path = objects::path(&instance.connection, object)?;
     let mut rest = match begun {
         Some(rest) => rest,
@@ -156,7 +166,7 @@ pub fn next_key(handle: u64, object: u32) -> Result<(String, ClientValue), Statu
                 Some(Err(name)) if name != MARKER => Some(name.to_owned()),
                 _ => None,
             };
-            store::keys(&instance, &path)?.iter().rev().filter_map(own).collect()
+            heap::collect(store::keys(&instance, &path)?.iter().rev().filter_map(own))?
         }
     };
     let mut found = Err(Status::Access);

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use evensong_connection::cpg::SharedBuffer;
 use evensong_connection::lock_with_timeout;
 use evensong_proto::{Guarantee, Status};
-use evensong_runtime::{catch_panics, guard};
+use evensong_runtime::{catch_panics, guard, heap};
 use parking_lot::Mutex;
 
 use crate::calls::output;
@@ -141,6 +141,7 @@ pub struct Buffers(Mutex<BTreeMap<usize, Arc<Pages>>>);
 impl Buffers {
     /// Allocates a buffer and returns its address.
     fn alloc(&self, len: usize) -> Result<NonNull<c_void>, Status> {
+        heap::may_grow()?;
         let pages = Pages::map(len).ok_or(Status::NoMemory)?;
         let start = pages.start;
         lock_with_timeout(&self.0).ok_or(Status::TryAgain)?.insert(start.as_ptr() as usize, Arc::new(pages));

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use evensong_connection::{cpg, Connection, Service};
 use evensong_proto::ids::GroupName;
 use evensong_proto::{reply, request, Status};
-use evensong_runtime::guard;
+use evensong_runtime::{guard, heap};
 
 use crate::instance::{with, Generation, Instance};
 use crate::names;
@@ -128,7 +128,9 @@ pub unsafe fn join<G: Generation>(handle: u64, group: *const cpg_name) -> Status
             Err(error) => return error,
         };
         with::<G>(handle, |instance| {
-            let error = cpg::join(&instance.connection, &group, instance.flags).err().unwrap_or(Status::Ok);
+            // The handle keeps the name of every group that it joins.
+            let joined = heap::may_grow().and_then(|()| cpg::join(&instance.connection, &group, instance.flags));
+            let error = joined.err().unwrap_or(Status::Ok);
             if error == Status::Ok {
                 instance.joined.store(true, Ordering::Relaxed);
             }

@@ -35,7 +35,10 @@ pub fn begin(handle: u64, kind: IterationKind, group: &GroupName) -> Result<u64,
         (Status::Ok, body) => reply::decode_iteration(&body).map_err(|_| Status::Library)?,
         (error, _) => return Err(error),
     };
-    let iteration = ITERATIONS.insert(Iteration { instance: Arc::clone(&instance), number })?;
+    let iteration = ITERATIONS.insert(Iteration { instance: Arc::clone(&instance), number }).inspect_err(|_| {
+        // The daemon limits the iterators of a connection. If this request fails too, the first error is reported.
+        let _secondary = instance.call(request::kind::CPG_ITERATION_END, &request::cpg_iteration(number));
+    })?;
     match lock_with_timeout(&instance.extras.iterations) {
         Some(mut all) => all.push(iteration),
         None => {

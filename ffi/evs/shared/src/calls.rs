@@ -6,9 +6,9 @@ use std::sync::atomic::Ordering;
 
 use evensong_connection::{Connection, Service};
 use evensong_proto::ids::{EvsGroup, NodeId};
-use evensong_proto::{reply, request, Status, MAX_BODY};
+use evensong_proto::{fallible, reply, request, Status, MAX_BODY};
 use evensong_runtime::arguments::array;
-use evensong_runtime::{catch_panics, guard};
+use evensong_runtime::{catch_panics, guard, heap};
 
 use crate::instance::{with, Generation, Instance};
 use crate::types::evs_group;
@@ -24,7 +24,7 @@ const GROUPS_MAX: usize = MAX_BODY as usize / size_of::<EvsGroup>();
 pub(crate) unsafe fn groups_of(start: *const evs_group, len: usize) -> Result<Vec<EvsGroup>, Status> {
     // SAFETY: the caller guarantees that the pointers are valid.
     let groups = unsafe { array(start, len) }?;
-    Ok(groups.iter().take(GROUPS_MAX + 1).map(|group| EvsGroup(group.key.map(|byte| byte as u8))).collect())
+    fallible::collect(groups.iter().take(GROUPS_MAX + 1).map(|group| EvsGroup(group.key.map(|byte| byte as u8))))
 }
 
 /// Connects to the daemon and stores a new handle. If the daemon is not running, returns `CS_ERR_TRY_AGAIN` like every
@@ -124,13 +124,13 @@ pub unsafe fn join<G: Generation>(handle: u64, groups: *const evs_group, count: 
     guard(|| {
         with::<G>(handle, |instance| {
             // SAFETY: the caller passes NULL or a valid pointer.
-            let groups = match unsafe { groups_of(groups, count) } {
+            let groups = match heap::may_grow().and_then(|()| unsafe { groups_of(groups, count) }) {
                 Ok(groups) => groups,
                 Err(error) => return error,
             };
             let sent = &groups[..groups.len().min(request::EVS_JOIN_GROUPS_MAX + 1)];
             let Some(mut joined) = instance.connection.lock_checked(&instance.joined) else { return Status::TryAgain };
-            let error = reply_status(instance.call(request::kind::EVS_JOIN, &request::evs_groups(sent)));
+            let error = call_with_groups(instance, request::kind::EVS_JOIN, sent);
             if error == Status::Ok {
                 joined.join(&groups);
                 instance.groups.store(joined.count(), Ordering::Relaxed);
@@ -151,7 +151,7 @@ pub unsafe fn leave<G: Generation>(handle: u64, groups: *const evs_group, count:
                 Err(error) => return error,
             };
             let Some(mut joined) = instance.connection.lock_checked(&instance.joined) else { return Status::TryAgain };
-            let error = reply_status(instance.call(request::kind::EVS_LEAVE, &request::evs_groups(&groups)));
+            let error = call_with_groups(instance, request::kind::EVS_LEAVE, &groups);
             if matches!(error, Status::Ok | Status::NotExist) {
                 // `CS_ERR_NOT_EXIST` means that the daemon stopped at a group that the handle had not joined. The
                 // handle has still left the groups that come earlier in the list.
@@ -163,7 +163,8 @@ pub unsafe fn leave<G: Generation>(handle: u64, groups: *const evs_group, count:
     })
 }
 
-fn reply_status(result: Result<(Status, Vec<u8>), Status>) -> Status {
+fn call_with_groups<G: Generation>(instance: &Instance<G>, kind: u16, groups: &[EvsGroup]) -> Status {
+    let result = request::try_evs_groups(groups).and_then(|arguments| instance.call(kind, &arguments));
     result.map_or_else(|error| error, |(error, _)| error)
 }
 

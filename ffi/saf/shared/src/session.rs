@@ -19,7 +19,7 @@ use evensong_runtime::{DispatchSlots, Handles};
 use evensong_types::saais::*;
 use parking_lot::Mutex;
 
-use crate::arguments::mode;
+use crate::arguments::{ensure, mode};
 use crate::link::IpcConnection;
 use crate::object::{self, Object};
 use crate::table::{unique, Table};
@@ -67,6 +67,8 @@ pub(crate) struct Session {
     pending: Table<Completion>,
     /// Whether the session has sent a cluster-wide operation, so that the replicated state may refer to it.
     replicated: AtomicBool,
+    /// Whether events were dropped for lack of memory, and no dispatch call has reported that yet.
+    dropped_events: AtomicBool,
     finalized: AtomicBool,
 }
 
@@ -75,8 +77,8 @@ impl Session {
         let main = IpcConnection::connect()?;
         main.connection.expect_batches(Event::EventsPending.kind());
         let Some(Answer::Session { session: key }) = main.ask(&Request::Session)? else { return Err(Status::Library) };
-        let (idle, replicated, finalized) = Default::default();
-        HANDLES.insert(Session { api, main, key, idle, pending: Table::new(), replicated, finalized })
+        let (idle, replicated, dropped_events, finalized) = Default::default();
+        HANDLES.insert(Session { api, main, key, idle, pending: Table::new(), replicated, dropped_events, finalized })
     }
 
     pub fn get(api: ApiId, handle: u64) -> Result<Arc<Session>> {
@@ -121,6 +123,14 @@ impl Session {
         // session.
         let link = IpcConnection::connect().ok().filter(|_| self.main.connection.check_alive())?;
         link.ask(&Request::Attach { session: self.key }).is_ok().then_some(link)
+    }
+
+    /// Records the result of preparing events inside a [`Callback`], so that the dispatch call reports a lack of memory.
+    /// A lost connection needs no record, because the dispatch loop detects it.
+    pub fn note_delivery(&self, result: Status) {
+        if result == Status::NoMemory {
+            self.dropped_events.store(true, Ordering::Relaxed);
+        }
     }
 
     /// Runs an operation and waits for its result.
@@ -220,10 +230,22 @@ pub fn dispatch(api: ApiId, handle: u64, flags: u32) -> SaAisErrorT {
     let Some(mode) = mode(flags) else { return SaAisErrorT::SA_AIS_ERR_INVALID_PARAM };
     // SAFETY: the dispatch loop keeps the closure that `callback` points to alive until that closure has returned.
     let invoke = |session: &Session, callback: *const Invoke| unsafe { (*callback)(session, mode) };
-    SaAisErrorT::from_status(match status(|| check(api, handle)) {
-        Status::Ok => evensong_runtime::dispatch::dispatch(handle, mode, FinalizedStatus::always(Status::Ok), invoke),
-        error => error,
-    })
+    // A blocking call proceeds one event at a time, because it must return if events were dropped.
+    let step = if mode == Mode::Blocking { Mode::One } else { mode };
+    let mut result = status(|| check(api, handle));
+    while result == Status::Ok {
+        result = evensong_runtime::dispatch::dispatch(handle, step, FinalizedStatus::always(Status::Ok), invoke);
+        let take_dropped =
+            || ensure(!Session::get(api, handle)?.dropped_events.swap(false, Ordering::Relaxed), Status::NoMemory);
+        match status(take_dropped) {
+            // The handle was finalized during this call, which then succeeds.
+            Status::BadHandle => return SaAisErrorT::SA_AIS_OK,
+            Status::Ok if mode == Mode::Blocking => {}
+            Status::Ok => break,
+            error => result = error,
+        }
+    }
+    SaAisErrorT::from_status(result)
 }
 
 pub fn finalize(api: ApiId, handle: u64) -> Result {

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::LazyLock;
 
 use evensong_proto::Status;
+use evensong_runtime::heap;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::Result;
@@ -30,6 +31,7 @@ impl<T> Table<T> {
     }
 
     pub fn insert(&self, handle: u64, item: T) -> Result<u64> {
+        heap::may_grow()?;
         self.lock()?.insert(handle, item);
         Ok(handle)
     }

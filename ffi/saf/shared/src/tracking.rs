@@ -3,6 +3,7 @@
 
 use evensong_proto::saf::clm::NO_CHANGE;
 use evensong_proto::Status;
+use evensong_types::saais::SaAisErrorT;
 
 use crate::arguments::{ensure, fill};
 use crate::Result;
@@ -51,4 +52,13 @@ pub unsafe fn report<T: Copy>(array: &mut *mut T, count: &mut u32, entries: &[T]
     // SAFETY: the client's array has the stated capacity.
     *array = unsafe { fill(*array, capacity.into(), entries) }?;
     Ok(())
+}
+
+/// The list and the error code for a track callback. If the list could not be built, the callback gets an empty one,
+/// and the reason instead of `code`.
+pub fn for_callback<T>(entries: Result<Vec<T>>, code: SaAisErrorT) -> (Vec<T>, SaAisErrorT) {
+    match entries {
+        Ok(entries) => (entries, code),
+        Err(error) => (Vec::new(), SaAisErrorT::from_status(error)),
+    }
 }

@@ -10,8 +10,9 @@ use evensong_proto::Status;
 use nix::errno::Errno;
 use nix::sys::socket::{recv, send, socketpair, AddressFamily, MsgFlags, SockFlag, SockType};
 
-/// The maximum payload of one packet, in bytes.
-const CHUNK: usize = 32 * 1024;
+/// The maximum payload of one packet, in bytes. A packet is a small allocation, so the supervisor can receive it even
+/// if `malloc` fails.
+const CHUNK: usize = evensong_runtime::heap::SMALL_MAX - 1;
 
 /// The kind of a packet from the child.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use std::os::fd::{IntoRawFd, OwnedFd, RawFd};
 use std::sync::atomic::{AtomicI32, AtomicU8, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
 
 use crate::channel::{self, Message};
 use crate::cluster::Cluster;
@@ -208,7 +208,7 @@ pub fn store(data: &[u8]) -> Result<(), Status> {
     let mut state = lock();
     within(ALIVE)?;
     // Copy first: an impossibly large size then fails to allocate before the client's memory is read.
-    let copy = copy(data)?;
+    let copy = fallible::concat(&[data])?;
     if let Some(channel) = supervisor_socket() {
         channel::send_message(channel, Message::Store, &(data.len() as u64).to_ne_bytes())?;
         channel::send_data(channel, data)?;
@@ -216,11 +216,4 @@ pub fn store(data: &[u8]) -> Result<(), Status> {
     }
     state.data = copy;
     Ok(())
-}
-
-fn copy(data: &[u8]) -> Result<Vec<u8>, Status> {
-    let mut copy = Vec::new();
-    copy.try_reserve_exact(data.len()).map_err(|_| Status::NoMemory)?;
-    copy.extend_from_slice(data);
-    Ok(copy)
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use evensong_proto::request::{self, kind};
-use evensong_proto::{Guarantee, Part, RecordHeader, Status, LOAN_LEAST};
+use evensong_proto::{fallible, Guarantee, Part, RecordHeader, Status, LOAN_LEAST};
 use evensong_shm::zero_copy::Block;
 
 use crate::requests::{total_len, Request};
@@ -105,7 +105,7 @@ fn send_fragments(
             part = Part::Last;
         }
         let flags = request::partial_flags(guarantee, part);
-        send_fragment(connection, Request::new(kind::CPG_PARTIAL_MCAST, flags, total, &[], &fragment)?)?;
+        send_fragment(connection, Request::new(kind::CPG_PARTIAL_MCAST, flags, total, &[], &fragment?)?)?;
         part = Part::Continued;
     }
     Ok(())
@@ -132,14 +132,16 @@ struct Fragments<'a> {
 }
 
 impl<'a> Iterator for Fragments<'a> {
-    type Item = Vec<IoSlice<'a>>;
+    type Item = Result<Vec<IoSlice<'a>>, Status>;
 
-    fn next(&mut self) -> Option<Vec<IoSlice<'a>>> {
+    fn next(&mut self) -> Option<Self::Item> {
         let (mut fragment, mut space) = (Vec::new(), self.limit);
         while let Some((first, rest)) = self.parts.split_first() {
             let len = (first.len() - self.offset).min(space);
             if len > 0 {
-                fragment.push(IoSlice::new(&first[self.offset..][..len]));
+                if let Err(error) = fallible::push(&mut fragment, IoSlice::new(&first[self.offset..][..len])) {
+                    return Some(Err(error));
+                }
                 space -= len;
                 self.offset += len;
             }
@@ -148,7 +150,7 @@ impl<'a> Iterator for Fragments<'a> {
             }
             (self.parts, self.offset) = (rest, 0);
         }
-        (!fragment.is_empty()).then_some(fragment)
+        (!fragment.is_empty()).then_some(Ok(fragment))
     }
 }
 
@@ -159,7 +161,7 @@ mod tests {
     fn split(parts: &[&[u8]], limit: usize) -> Vec<Vec<u8>> {
         let parts: Vec<_> = parts.iter().map(|part| IoSlice::new(part)).collect();
         let concat = |fragment: Vec<IoSlice<'_>>| fragment.iter().flat_map(|part| part.to_vec()).collect();
-        Fragments { parts: &parts, offset: 0, limit }.map(concat).collect()
+        Fragments { parts: &parts, offset: 0, limit }.map(|fragment| concat(fragment.expect("memory"))).collect()
     }
 
     #[test]

@@ -109,6 +109,13 @@ pub struct EventRef<'a> {
 }
 
 impl<'a> EventRef<'a> {
+    /// The number of bytes that [`EventRef::encode`] appends.
+    #[inline]
+    pub fn encoded_size(&self) -> usize {
+        let fixed = 3 * size_of::<u64>() + size_of::<u8>() + 2 * size_of::<u32>();
+        fixed + self.publisher.len() + self.patterns.len() + self.data.len()
+    }
+
     /// Appends the event.
     #[inline]
     pub fn encode(&self, out: &mut Vec<u8>) {

@@ -4,7 +4,7 @@ use super::{Answer, Request, REQUEST_MAX};
 use crate::coded::{Coded, Field};
 use crate::control::fields;
 use crate::cursor::{DecodeError, Order, Reader, Writer};
-use crate::Status;
+use crate::{fallible, Status};
 
 /// The maximum size of an unfragmented request or answer, and of each part of a larger one.
 pub const PART_MAX: usize = 255 * 1024;
@@ -12,6 +12,13 @@ pub const PART_MAX: usize = 255 * 1024;
 /// A byte string. Unlike a `Vec<u8>` field, it is encoded and decoded with one copy instead of byte by byte.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Blob(pub Vec<u8>);
+
+impl Blob {
+    /// Copies bytes, or fails with [`Status::NoMemory`].
+    pub fn try_copy(bytes: &[u8]) -> Result<Blob, Status> {
+        fallible::concat(&[bytes]).map(Blob)
+    }
+}
 
 impl std::fmt::Debug for Blob {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -35,6 +42,10 @@ impl From<&[u8]> for Blob {
 }
 
 impl Field for Blob {
+    fn size_hint(&self) -> usize {
+        size_of::<u32>() + self.len()
+    }
+
     fn write(&self, writer: &mut Writer<'_>) {
         writer.count(self.len());
         writer.bytes(self);
@@ -42,7 +53,7 @@ impl Field for Blob {
 
     fn read(reader: &mut Reader<'_>, field: &'static str) -> Result<Blob, DecodeError> {
         let len = reader.count(1, REQUEST_MAX, field)?;
-        reader.take(len, field).map(Blob::from)
+        reader.copy(len, field).map(Blob)
     }
 }
 
@@ -53,10 +64,21 @@ pub fn encode(value: &impl Field) -> Vec<u8> {
 
 /// Decodes a value that fills `bytes`.
 pub fn decode<T: Field>(bytes: &[u8], order: Order) -> Result<T, DecodeError> {
-    let mut reader = Reader::new(bytes, order);
+    read_all(Reader::new(bytes, order))
+}
+
+fn read_all<T: Field>(mut reader: Reader<'_>) -> Result<T, DecodeError> {
     let value = T::read(&mut reader, "kind")?;
     reader.finish("end")?;
     Ok(value)
+}
+
+fn encode_request(request: &Request) -> Result<Vec<u8>, Status> {
+    fallible::encode(request.size_hint(), |writer| request.write(writer))
+}
+
+fn decode_answer(bytes: &[u8]) -> Result<Answer, Status> {
+    read_all(Reader::for_client(bytes)).map_err(DecodeError::client_status)
 }
 
 /// Makes a request, in several parts if it exceeds `PART_MAX`. Returns `CS_ERR_NO_RESOURCES` if it exceeds
@@ -69,9 +91,9 @@ pub fn exchange(
     let mut ask = |kind: u16, encoded: &[u8]| {
         // The encoding starts with the kind, which goes into the record's header instead.
         let body = call(kind, &encoded[size_of::<u16>()..])?;
-        (!body.is_empty()).then(|| decode(&body, Order::NATIVE).map_err(|_| Status::Library)).transpose()
+        (!body.is_empty()).then(|| decode_answer(&body)).transpose()
     };
-    let encoded = encode(request);
+    let encoded = encode_request(request)?;
     let mut answer = None;
     if encoded.len() > REQUEST_MAX {
         return Err(Status::NoResources);
@@ -81,17 +103,18 @@ pub fn exchange(
         for (index, bytes) in encoded.chunks(PART_MAX).enumerate() {
             let offset = index * PART_MAX;
             let last = offset + bytes.len() == encoded.len();
-            let part = Request::Part { offset: offset as u32, last, bytes: bytes.into() };
-            answer = ask(part.kind(), &encode(&part))?;
+            let part = Request::Part { offset: offset as u32, last, bytes: Blob::try_copy(bytes)? };
+            answer = ask(part.kind(), &encode_request(&part)?)?;
         }
     }
     let mut whole = Vec::new();
     while let Some(Answer::Part { last, bytes }) = &answer {
+        fallible::reserve(&mut whole, bytes.len())?;
         whole.extend_from_slice(bytes);
         if *last {
-            return decode(&whole, Order::NATIVE).map(Some).map_err(|_| Status::Library);
+            return decode_answer(&whole).map(Some);
         }
-        answer = ask(Request::More.kind(), &encode(&Request::More))?;
+        answer = ask(Request::More.kind(), &encode_request(&Request::More)?)?;
     }
     Ok(answer)
 }

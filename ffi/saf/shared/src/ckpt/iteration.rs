@@ -2,7 +2,8 @@
 
 use evensong_proto::saf::ckpt::{Op, Section};
 use evensong_proto::saf::Answer;
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
+use evensong_runtime::heap;
 use evensong_types::saais::SaTimeT;
 
 use super::lax;
@@ -46,10 +47,11 @@ pub fn begin(handle: u64, chosen: u32, time: SaTimeT) -> Result<u64> {
 pub fn next(handle: u64) -> Result<SaCkptSectionDescriptorT> {
     ITERATIONS.with(handle, |iteration| {
         let section = iteration.sections.get_mut(iteration.next).ok_or(Status::NoSections)?;
-        iteration.next += 1;
+        heap::may_grow()?;
         let idLen = section.id.len() as u16;
         // Append a NUL, because cmirrord uses the id as a C string.
-        section.id.0.push(0);
+        fallible::push(&mut section.id.0, 0)?;
+        iteration.next += 1;
         Ok(SaCkptSectionDescriptorT {
             sectionId: SaCkptSectionIdT { idLen, id: section.id.0.as_mut_ptr() },
             expirationTime: section.expires,

@@ -155,7 +155,8 @@ fn expiry(time: SaTimeT) -> Expiry {
 }
 
 fn payload(data: &[u8]) -> Result<Blob> {
-    ensure(data.len() <= DATA_MAX, Status::NoResources).map(|()| data.into())
+    ensure(data.len() <= DATA_MAX, Status::NoResources)?;
+    Blob::try_copy(data)
 }
 
 /// Creates a section. A section id whose `id` pointer is NULL asks the daemon to generate an id, which is then stored
@@ -163,7 +164,7 @@ fn payload(data: &[u8]) -> Result<Blob> {
 pub unsafe fn create_section(handle: u64, attributes: &SaCkptSectionCreationAttributesT, data: &[u8]) -> Result {
     // SAFETY: the client passes NULL or valid pointers.
     let (id, generate) = unsafe { (section_id(attributes.sectionId)?, input(attributes.sectionId)?.id.is_null()) };
-    let (id, expiry) = ((!generate).then(|| id.into()), expiry(attributes.expirationTime));
+    let (id, expiry) = ((!generate).then(|| Blob::try_copy(id)).transpose()?, expiry(attributes.expirationTime));
     let answer = call(handle, Op::Create { handle, id, expiry, time: time::now(), data: payload(data)? })?;
     if let (true, Some(Answer::SectionId { id })) = (generate, answer) {
         // SAFETY: the client's structure, which was read above.
@@ -173,13 +174,13 @@ pub unsafe fn create_section(handle: u64, attributes: &SaCkptSectionCreationAttr
 }
 
 pub fn delete_section(handle: u64, id: &[u8]) -> Result {
-    call(handle, Op::Delete { handle, id: id.into() }).map(drop)
+    call(handle, Op::Delete { handle, id: Blob::try_copy(id)? }).map(drop)
 }
 
 pub fn set_expiry(handle: u64, id: &[u8], time: SaTimeT) -> Result {
-    call(handle, Op::SetExpiry { handle, id: id.into(), expiry: expiry(time) }).map(drop)
+    call(handle, Op::SetExpiry { handle, id: Blob::try_copy(id)?, expiry: expiry(time) }).map(drop)
 }
 
 pub fn overwrite(handle: u64, id: &[u8], data: &[u8]) -> Result {
-    call(handle, Op::Overwrite { handle, id: id.into(), time: time::now(), data: payload(data)? }).map(drop)
+    call(handle, Op::Overwrite { handle, id: Blob::try_copy(id)?, time: time::now(), data: payload(data)? }).map(drop)
 }

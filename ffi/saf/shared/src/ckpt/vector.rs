@@ -2,8 +2,8 @@
 //! is atomic.
 
 use evensong_proto::saf::ckpt::{Op, Read, Write, ELEMENTS_MAX};
-use evensong_proto::saf::{Answer, DATA_MAX};
-use evensong_proto::Status;
+use evensong_proto::saf::{Answer, Blob, DATA_MAX};
+use evensong_proto::{fallible, Status};
 use evensong_runtime::arguments::store;
 
 use super::section_id;
@@ -24,7 +24,7 @@ unsafe fn call<T>(
     ensure(count as usize <= ELEMENTS_MAX, Status::NoResources)?;
     // SAFETY: the client passes NULL or valid pointers.
     let (vector, report) = unsafe { (array(vector, count.into())?, |index| store(failed, index)) };
-    let mut elements = Vec::with_capacity(vector.len());
+    let mut elements = fallible::with_capacity(vector.len())?;
     for (index, element) in (0..).zip(vector) {
         elements.push(convert(element).inspect_err(|_| report(index))?);
     }
@@ -43,7 +43,7 @@ pub unsafe fn write(handle: u64, vector: *const Element, count: u32, failed: *mu
         // SAFETY: the client passes NULL or valid pointers.
         let (id, data) = unsafe { (section_id(&element.sectionId)?, bytes(element.dataBuffer, element.dataSize)?) };
         remaining = remaining.checked_sub(data.len()).ok_or(Status::NoResources)?;
-        Ok(Write { id: id.into(), offset: element.dataOffset, data: data.into() })
+        Ok(Write { id: Blob::try_copy(id)?, offset: element.dataOffset, data: Blob::try_copy(data)? })
     };
     let op = |elements| Op::Write { handle, time: time::now(), elements };
     // SAFETY: the client passes NULL or valid pointers.
@@ -56,7 +56,7 @@ pub unsafe fn read(handle: u64, vector: *mut Element, count: u32, failed: *mut u
     let convert = |element: &Element| {
         // SAFETY: the client passes NULL or valid pointers.
         let id = unsafe { section_id(&element.sectionId) }?;
-        Ok(Read { id: id.into(), offset: element.dataOffset, size: capacity(element) })
+        Ok(Read { id: Blob::try_copy(id)?, offset: element.dataOffset, size: capacity(element) })
     };
     // SAFETY: the client passes NULL or valid pointers.
     let answer = unsafe { call(handle, (vector, count), failed, convert, |elements| Op::Read { handle, elements }) }?;

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use evensong_proto::saf::clm::{Member, View, JOINED, LEFT};
 use evensong_proto::saf::{Answer, Event, Request};
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
 use evensong_types::saais::*;
 use parking_lot::Mutex;
 
@@ -68,7 +68,7 @@ impl ClmState {
         member.map(|member| self.node(member)).ok_or(Status::InvalidParam)
     }
 
-    fn entries(&self, view: &View, listing: Listing) -> Vec<SaClmClusterNotificationT> {
+    fn entries(&self, view: &View, listing: Listing) -> Result<Vec<SaClmClusterNotificationT>> {
         let entry = |member: &Member| SaClmClusterNotificationT {
             clusterNode: self.node(member),
             clusterChange: match member.change {
@@ -77,19 +77,20 @@ impl ClmState {
                 _ => SA_CLM_NODE_NO_CHANGE,
             },
         };
-        view.nodes.iter().filter(|member| listing.includes(member.change)).map(entry).collect()
+        fallible::collect(view.nodes.iter().filter(|member| listing.includes(member.change)).map(entry))
     }
 
     fn track_callback(&self, event: &Event, listing: Listing) -> Option<Callback> {
         let Event::View { view, .. } = event else { return None };
         let callback = self.callbacks.saClmClusterTrackCallback?;
         let members = view.nodes.iter().filter(|member| member.change != LEFT).count() as u32;
-        let (viewNumber, entries) = (view.number, self.entries(view, listing));
+        let viewNumber = view.number;
+        let (entries, error) = tracking::for_callback(self.entries(view, listing), SaAisErrorT::SA_AIS_OK);
         Some(Box::new(move |_, _| {
             let (numberOfItems, notification) = (entries.len() as u32, entries.as_ptr().cast_mut());
             let buffer = SaClmClusterNotificationBufferT { viewNumber, numberOfItems, notification };
             // SAFETY: the client's function; the buffer outlives the call.
-            unsafe { callback(&raw const buffer, members, SaAisErrorT::SA_AIS_OK) };
+            unsafe { callback(&raw const buffer, members, error) };
         }))
     }
 }
@@ -120,7 +121,7 @@ pub unsafe fn track(handle: u64, flags: u8, buffer: Option<&mut SaClmClusterNoti
     let result = match buffer {
         Some(buffer) if flags.current_in_buffer => view(&session).and_then(|view| {
             buffer.viewNumber = view.number;
-            let entries = state.entries(&view, Listing::All);
+            let entries = state.entries(&view, Listing::All)?;
             // SAFETY: the client's buffer.
             unsafe { tracking::report(&mut buffer.notification, &mut buffer.numberOfItems, &entries) }
         }),

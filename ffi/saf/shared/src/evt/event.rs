@@ -5,8 +5,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use evensong_proto::saf::evt::{items, push_item, EventRef, PATTERNS_MAX};
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
 use evensong_runtime::arguments::store;
+use evensong_runtime::heap;
 use evensong_types::saais::*;
 
 use super::types::*;
@@ -41,11 +42,12 @@ impl Event {
     }
 }
 
-fn encode(event: &EventRef<'_>) -> Encoded {
-    let mut encoded = Vec::new();
+fn encode(event: &EventRef<'_>) -> Result<Encoded> {
+    heap::may_grow()?;
+    let mut encoded = fallible::with_capacity(event.encoded_size())?;
     event.encode(&mut encoded);
     let range = 0..encoded.len();
-    (Arc::new(encoded), range)
+    Ok((Arc::new(encoded), range))
 }
 
 /// Creates the handle for an event that is about to be passed to the client's callback.
@@ -58,7 +60,7 @@ pub(super) fn release(is_closed: &dyn Fn(&Object) -> bool) {
 }
 
 pub fn allocate(channel: u64) -> Result<u64> {
-    let encoded = encode(&EventRef { time: SA_TIME_UNKNOWN, priority: SA_EVT_LOWEST_PRIORITY, ..EventRef::default() });
+    let encoded = encode(&EventRef { time: SA_TIME_UNKNOWN, priority: SA_EVT_LOWEST_PRIORITY, ..EventRef::default() })?;
     EVENTS.insert(unique(), Event { channel: Object::get(API, channel)?, encoded, is_delivered: false, is_2005: false })
 }
 
@@ -82,7 +84,9 @@ pub unsafe fn set_attributes(
         unsafe {
             if let Some(patterns) = patterns {
                 for pattern in array(patterns.patterns, patterns.patternsNumber)? {
-                    push_item(&mut encoded, super::pattern(pattern, &mut remaining)?);
+                    let pattern = super::pattern(pattern, &mut remaining)?;
+                    fallible::reserve(&mut encoded, size_of::<u32>() + pattern.len())?;
+                    push_item(&mut encoded, pattern);
                 }
                 changed.patterns = &encoded;
             }
@@ -90,7 +94,7 @@ pub unsafe fn set_attributes(
                 changed.publisher = name(publisher)?;
             }
         }
-        event.encoded = encode(&changed);
+        event.encoded = encode(&changed)?;
         Ok(())
     })
 }
@@ -123,7 +127,7 @@ pub unsafe fn attributes(
 }
 
 fn allocate_patterns(encoded: &[u8]) -> Result<SaEvtEventPatternArrayT> {
-    let mut copies = Vec::new();
+    let mut copies = fallible::with_capacity(items(encoded).count())?;
     let copied: Result = items(encoded).try_for_each(|bytes| {
         let size = bytes.len() as u64;
         copies.push(SaEvtEventPatternT {

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use evensong_proto::saf::evt::{self, Delivery, EventRef, Filter, LOST_ID};
-use evensong_proto::Status;
+use evensong_proto::saf::Blob;
+use evensong_proto::{fallible, Status};
+use evensong_runtime::heap;
 
 use super::event;
 use crate::arguments::ensure;
@@ -26,8 +28,12 @@ pub struct Inbox {
 impl Inbox {
     pub fn subscribe(&mut self, channel: &Object, id: u32, filters: &[Filter]) -> Result {
         ensure(!self.subscriptions.contains_key(&(channel.handle, id)), Status::Exist)?;
-        self.subscriptions
-            .insert((channel.handle, id), (channel.clone(), filters.iter().map(Filter::trimmed).collect()));
+        let mut trimmed = fallible::with_capacity(filters.len())?;
+        for Filter { kind, pattern } in filters {
+            trimmed.push(Filter { kind: *kind, pattern: Blob::try_copy(evt::text(pattern))? });
+        }
+        heap::may_grow()?;
+        self.subscriptions.insert((channel.handle, id), (channel.clone(), trimmed));
         Ok(())
     }
 
@@ -50,8 +56,8 @@ impl Inbox {
     }
 
     /// Takes the next event that still matches a subscription. Returns the subscription id, a new event handle and the
-    /// size of the event's data.
-    pub fn pop(&mut self) -> Option<(u32, u64, u64)> {
+    /// size of the event's data. If the handle cannot be created, the event is dropped.
+    pub fn pop(&mut self) -> Option<Result<(u32, u64, u64)>> {
         for delivery in Delivery::parse_all(&self.records[self.next..]) {
             self.next += delivery.size();
             let event = EventRef::parse(delivery.event)?;
@@ -65,7 +71,7 @@ impl Inbox {
                 });
             if let Some(((_, id), (channel, _))) = subscription {
                 let encoded = (self.records.clone(), self.next - delivery.event.len()..self.next);
-                return Some((*id, event::delivered(channel, encoded).ok()?, event.data.len() as u64));
+                return Some(event::delivered(channel, encoded).map(|handle| (*id, handle, event.data.len() as u64)));
             }
         }
         self.next = self.records.len();

@@ -10,7 +10,7 @@ use std::any::TypeId;
 use evensong_connection::Mode;
 use evensong_proto::saf::evt::{Filter, Op, PATTERNS_MAX};
 use evensong_proto::saf::{self, Answer, Event, Kind, Request};
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
 use evensong_runtime::arguments::status;
 use evensong_runtime::catch_panics;
 use evensong_runtime::dispatch::Source;
@@ -56,8 +56,7 @@ impl Api for Events {
 /// call continues with the same batch.
 fn deliver(session: &Session, mode: Mode) {
     let Ok(state) = session.state::<Events>() else { return };
-    // The result can be ignored: a fetch fails only if the connection is lost, which the dispatch loop reports.
-    status(|| fetch(session, state, if mode == Mode::One { 1 } else { u32::MAX }));
+    session.note_delivery(status(|| fetch(session, state, if mode == Mode::One { 1 } else { u32::MAX })));
     loop {
         let (mut next, mut is_last) = (None, true);
         catch_panics(|| {
@@ -68,9 +67,11 @@ fn deliver(session: &Session, mode: Mode) {
             }
             Status::Ok
         });
-        if let (Some((subscription, event, size)), Some(callback)) = (next, state.callbacks.saEvtEventDeliverCallback) {
+        match (next, state.callbacks.saEvtEventDeliverCallback) {
             // SAFETY: the client supplied the callback.
-            unsafe { callback(subscription, event, size) };
+            (Some(Ok((subscription, event, size))), Some(callback)) => unsafe { callback(subscription, event, size) },
+            (Some(Err(error)), _) => session.note_delivery(error),
+            _ => {}
         }
         if is_last || mode == Mode::One {
             return;
@@ -140,7 +141,8 @@ pub unsafe fn subscribe(handle: u64, given: &SaEvtEventFilterArrayT, subscriptio
     unsafe {
         for filter in array(given.filters, given.filtersNumber)? {
             let kind = evensong_types::number(filter.filterType);
-            filters.push(Filter { kind, pattern: pattern(&filter.filter, &mut remaining)?.into() });
+            let pattern = saf::Blob::try_copy(pattern(&filter.filter, &mut remaining)?)?;
+            fallible::push(&mut filters, Filter { kind, pattern })?;
         }
     }
     // Record the subscription first, because another thread may dispatch a retained event before the request returns.

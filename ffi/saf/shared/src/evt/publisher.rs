@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use evensong_proto::saf::evt::{EventRef, Op};
 use evensong_proto::saf::{Answer, Blob, Request, PUBLISH};
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
 use evensong_runtime::dispatch::Source;
 use parking_lot::Mutex;
 
@@ -47,10 +47,11 @@ impl Publisher {
         let id = ids.next().ok_or(Status::Library)?;
         let event = EventRef { id, time: time::now(), data: &[], ..template };
         head.clear();
+        fallible::reserve(head, size_of_val(handle) + size_of::<u32>() + event.encoded_size())?;
         if event.retention != 0 {
             // A retained event counts against the memory limit, so the daemon may refuse it. Wait for the reply.
             event.encode(head);
-            session.run(Op::Publish { handle: *handle, event: Blob([head, data].concat()) })?;
+            session.run(Op::Publish { handle: *handle, event: Blob(fallible::concat(&[head, data])?) })?;
         } else {
             // Encode `Request::Publish` here, so that the data need not be copied into it. `head` gets everything
             // before the data: the channel handle, the length of the event, and the event's attributes.

@@ -3,7 +3,8 @@
 use evensong_proto::saf::clm::{JOINED, LEFT, NO_CHANGE};
 use evensong_proto::saf::msg::{self, GroupMember, GroupView, Op};
 use evensong_proto::saf::{self, Answer, Blob, Kind};
-use evensong_proto::Status;
+use evensong_proto::{fallible, Status};
+use evensong_runtime::heap;
 use evensong_types::saais::*;
 use parking_lot::Mutex;
 
@@ -44,7 +45,8 @@ impl Tracked {
         let error = if group.is_some() { SaAisErrorT::SA_AIS_OK } else { SaAisErrorT::SA_AIS_ERR_NOT_EXIST };
         let group = group.unwrap_or(GroupView { policy: msg::ROUND_ROBIN, members: Vec::new() });
         let members = group.members.iter().filter(|member| member.change != LEFT).count() as u32;
-        let (name, entries, queueGroupPolicy) = (c_name(name), entries(&group, listing), policy(&group));
+        let (entries, error) = tracking::for_callback(entries(&group, listing), error);
+        let (name, queueGroupPolicy) = (c_name(name), policy(&group));
         Some(Box::new(move |_, _| {
             let (numberOfItems, notification) = (entries.len() as u32, entries.as_ptr().cast_mut());
             let buffer = SaMsgQueueGroupNotificationBufferT { numberOfItems, notification, queueGroupPolicy };
@@ -63,7 +65,7 @@ fn policy(group: &GroupView) -> SaMsgQueueGroupPolicyT {
     }
 }
 
-fn entries(group: &GroupView, listing: Listing) -> Vec<SaMsgQueueGroupNotificationT> {
+fn entries(group: &GroupView, listing: Listing) -> Result<Vec<SaMsgQueueGroupNotificationT>> {
     let entry = |member: &GroupMember| SaMsgQueueGroupNotificationT {
         member: SaMsgQueueGroupMemberT { queueName: c_name(&member.name) },
         change: match member.change {
@@ -72,7 +74,7 @@ fn entries(group: &GroupView, listing: Listing) -> Vec<SaMsgQueueGroupNotificati
             _ => SA_MSG_QUEUE_GROUP_NO_CHANGE,
         },
     };
-    group.members.iter().filter(|member| listing.includes(member.change)).map(entry).collect()
+    fallible::collect(group.members.iter().filter(|member| listing.includes(member.change)).map(entry))
 }
 
 pub fn create(session: u64, name: &[u8], policy: u32) -> Result {
@@ -101,15 +103,18 @@ pub unsafe fn track(
     let Messages { callbacks, groups } = session.state()?;
     let flags = tracking::Flags::parse(flags, buffer.is_some(), callbacks.saMsgQueueGroupTrackCallback.is_some())?;
     let (previous, changes) = (groups.get(name), flags.changes.is_some());
+    heap::may_grow()?;
+    fallible::reserve(&mut groups.0.lock(), 1)?;
     groups.set(name, flags.changes.or(previous));
     let op = Op::Track { group: name.into(), notify: flags.current_by_callback, changes };
     let answer = session.call(op).inspect_err(|_| groups.set(name, previous))?;
     let Some(buffer) = buffer.filter(|_| flags.current_in_buffer) else { return Ok(()) };
     let Some(Answer::Group { group }) = answer else { return Err(Status::Library) };
     buffer.queueGroupPolicy = policy(&group);
-    let entries = entries(&group, Listing::All);
-    // SAFETY: the client's buffer.
-    let result = unsafe { tracking::report(&mut buffer.notification, &mut buffer.numberOfItems, &entries) };
+    let result = entries(&group, Listing::All).and_then(|entries| {
+        // SAFETY: the client's buffer.
+        unsafe { tracking::report(&mut buffer.notification, &mut buffer.numberOfItems, &entries) }
+    });
     if result.is_err() && changes {
         groups.set(name, previous);
         if previous.is_none() {

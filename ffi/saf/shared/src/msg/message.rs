@@ -1,7 +1,7 @@
 //! The SA Forum message service's calls for sending a message, receiving one, and replying to one.
 
 use evensong_proto::saf::msg::{Message, Op};
-use evensong_proto::saf::{Answer, Request, DATA_MAX};
+use evensong_proto::saf::{Answer, Blob, Request, DATA_MAX};
 use evensong_proto::Status;
 use evensong_runtime::arguments::store;
 use evensong_types::saais::*;
@@ -22,7 +22,7 @@ unsafe fn outgoing(message: *const SaMsgMessageT) -> Result<Message> {
     ensure(size <= DATA_MAX as u64, Status::TooBig)?;
     // SAFETY: the client passes NULL or valid pointers.
     let (sender, data) = unsafe { (if senderName.is_null() { &[] } else { name(senderName)? }, bytes(data, size)?) };
-    Ok(Message { kind, version, priority, time: time::now(), sender_name: sender.into(), data: data.into() })
+    Ok(Message { kind, version, priority, time: time::now(), sender_name: sender.into(), data: Blob::try_copy(data)? })
 }
 
 /// The size of the client's buffer. It is unlimited if `data` is NULL, because the library then allocates one.

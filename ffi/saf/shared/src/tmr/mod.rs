@@ -12,7 +12,7 @@ use std::sync::Arc;
 use evensong_connection::{lock_with_timeout, Mode};
 use evensong_proto::Status;
 use evensong_runtime::arguments::status;
-use evensong_runtime::Handles;
+use evensong_runtime::{heap, Handles};
 use evensong_types::saais::*;
 use parking_lot::Mutex;
 
@@ -126,6 +126,7 @@ pub fn dispatch(handle: SaTmrHandleT, flags: u32) -> SaAisErrorT {
 
 /// Decides what `dispatch` does next. The first step sets `began` to the current wall-clock and monotonic times.
 fn next_step(handle: SaTmrHandleT, mode: Mode, began: &mut Option<[i64; 2]>) -> Result<Step> {
+    heap::prepare_thread()?;
     POLLED.set(None);
     let timers = match get(handle) {
         // The handle was finalized during this dispatch call, which then succeeds.

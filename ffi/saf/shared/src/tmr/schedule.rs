@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::os::fd::OwnedFd;
 
 use evensong_proto::Status;
+use evensong_runtime::heap;
 
 use super::clock::Clock;
 use super::types::*;
@@ -62,6 +63,7 @@ impl Schedule {
 
     pub fn start(&mut self, attributes: SaTmrTimerAttributesT, data: usize) -> Result<SaTmrTimerIdT> {
         let (clock, deadline) = self.first_expiration(&attributes)?;
+        heap::may_grow()?;
         self.last_id += 1;
         self.insert(self.last_id, Timer { attributes, data, expirations: 0, clock, deadline, skips: 0 });
         Ok(self.last_id)
