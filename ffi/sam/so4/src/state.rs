@@ -161,12 +161,11 @@ pub fn heartbeat() -> Result<(), Status> {
     channel::send_bare(require_supervisor_socket()?, Message::Heartbeat)
 }
 
-/// Implements `sam_finalize`. If health checking runs and the supervisor is unreachable, it reports success but changes
-/// nothing.
+/// Implements `sam_finalize`. If health checking runs and the supervisor is unreachable, it fails and changes nothing.
 pub fn finalize() -> Result<(), Status> {
     within(ALIVE)?;
-    if phase() == Phase::Started && stop().is_err() {
-        return Ok(());
+    if phase() == Phase::Started {
+        stop()?;
     }
     let mut state = lock();
     enter(Phase::Finalized);

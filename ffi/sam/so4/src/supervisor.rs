@@ -107,7 +107,8 @@ struct Supervisor {
     channel: Option<OwnedFd>,
     /// Whether health checking is running.
     started: bool,
-    /// The start of the current heartbeat interval. Any message from the child starts a new one, as does a failure.
+    /// The start of the current heartbeat interval. A new one starts when the supervisor has finished handling a
+    /// message or a failure, because the child may be waiting for the supervisor until then.
     last_heartbeat: Instant,
     /// Whether the warning signal has been sent.
     warned: bool,
@@ -142,16 +143,19 @@ impl Supervisor {
             // loss of quorum. At other times, a broken connection must not be polled, or this loop would spin.
             let poll_quorum = tracks_quorum && (self.started || state::lock().cluster.is_quorum_connected());
             let quorum_changed = self.wait(wait, poll_quorum);
+            // Read the clock before the socket. Otherwise a delay of this process between the two would count against
+            // a child whose heartbeats are waiting.
+            let now = Instant::now();
             if let Some(end) = self.receive_all() {
                 return end;
             }
             let lost = quorum_changed && !quorate() && self.started;
-            let is_overdue = self.started && !interval.is_zero() && self.last_heartbeat.elapsed() >= interval;
+            let is_overdue = self.started && !interval.is_zero() && now >= self.last_heartbeat + interval;
             if lost || is_overdue {
-                self.last_heartbeat = Instant::now();
                 if self.escalate() {
                     return End::Failed;
                 }
+                self.last_heartbeat = Instant::now();
             }
         }
     }
@@ -210,12 +214,10 @@ impl Supervisor {
     }
 
     fn handle_message(&mut self, kind: Message, body: &[u8]) -> Option<End> {
-        self.last_heartbeat = Instant::now();
         state::lock().cluster.record_heartbeat();
         match kind {
             Message::Start => {
                 let started = self.start();
-                self.last_heartbeat = Instant::now();
                 self.reply(started);
             }
             Message::Stop => {
@@ -238,6 +240,7 @@ impl Supervisor {
             }
             Message::Heartbeat | Message::Data => {}
         }
+        self.last_heartbeat = Instant::now();
         None
     }
 
