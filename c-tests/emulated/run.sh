@@ -53,7 +53,7 @@ cross() (
 		export RUSTC_BOOTSTRAP=1 CARGO_UNSTABLE_BUILD_STD=std,panic_unwind __CARGO_TESTS_ONLY_SRC_ROOT=$sources
 	fi
 	export PATH=$PWD/target/tools:$PATH CARGO_BUILD_TARGET=$triple "CARGO_TARGET_${name^^}_LINKER=$gnu-cc" "CC_$name=$gnu-cc"
-	export "CXX_$name=$gnu-g++-$(cc -dumpversion)"
+	export LD=$gnu-ld "CXX_$name=$gnu-g++-$(cc -dumpversion)"
 	# Unoptimized tests would take an hour under emulation.
 	export CARGO_PROFILE_DEV_OPT_LEVEL=1 CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0
 	# shellcheck disable=SC2016 # the inner shell expands it
@@ -86,7 +86,8 @@ for step; do
 		cross env "${workarounds[@]}" cargo test --no-fail-fast --tests \
 			-p evensong-core -p evensongd -p evensong-proto -p evensong-shm -p evensong-connection -- "${skip[@]}"
 		;;
-	abi) cross cargo test --no-fail-fast -p c-tests --test abi --test behaviour ;;
+	# The skipped test runs rustc directly, which compiles for the host.
+	abi) cross cargo test --no-fail-fast -p c-tests --test abi --test behaviour -- --skip beside_a_rust_archive ;;
 	ring)
 		env "${workarounds[@]}" EVENSONG_EMULATED_STAGE="$build/stage/usr" EVENSONG_EMULATED_CC="$build/tools/$gnu-cc" \
 			cargo test --workspace --exclude evensong-sim --test emulated -- \

@@ -108,11 +108,39 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
+/// The libraries that also export the functions of libcorosync_common: those of corosync 2 and 3, and the newest libevs.
+const WITH_COMMON: [&str; 11] = [
+    "libcfg.so.6",
+    "libcfg.so.7",
+    "libcmap.so.4",
+    "libcpg.so.4",
+    "libevs.so.4",
+    "libquorum.so.5",
+    "libsam.so.4",
+    "libvotequorum.so.5",
+    "libvotequorum.so.6",
+    "libvotequorum.so.7",
+    "libvotequorum.so.8",
+];
+
+#[test]
+fn dlsym_finds_cs_strerror_through_each_library() {
+    let program = compile::compile_as(&compile::source("harness/lookup.c"), "lookup", |cc| {
+        cc.arg("-ldl");
+    });
+    let done = Program::new(program).args(WITH_COMMON.map(|soname| stage::lib().join(soname))).run();
+    assert_eq!(done.expect_success().stdout, "CS_ERR_TRY_AGAIN\n".repeat(WITH_COMMON.len()));
+}
+
 #[test]
 fn each_library_exports_exactly_what_is_listed() {
     for library in libraries() {
         let shared = read(&stage::lib().join(&library.full_name));
-        assert_eq!(shared.exported, listed(&library), "{}", library.full_name);
+        let mut expected = listed(&library);
+        if WITH_COMMON.contains(&&*library.soname) {
+            expected.extend(read(&stage::lib().join("libcorosync_common.so.4")).exported);
+        }
+        assert_eq!(shared.exported, expected, "{}", library.full_name);
     }
 }
 
@@ -239,18 +267,35 @@ fn each_library_exports_the_symbols_of_the_installed_corosync_library() {
 }
 
 #[test]
-fn archives_hold_each_function_without_symbol_versions() {
+fn archives_define_only_their_functions_and_without_symbol_versions() {
     for library in libraries() {
         let Some(archive) = &library.archive else { continue };
         let path = stage::lib().join(archive);
         let output = Program::new("nm").args(["-g", "--defined-only"]).arg(&path).command().output().expect("nm runs");
         let listing = text(&output.stdout);
-        let defined: BTreeSet<&str> = listing.lines().filter_map(|line| line.split(" T ").nth(1)).collect();
-        // The `_compat` functions only implement a second symbol version, and an archive has no versions.
-        for function in listed(&library).keys().filter(|name| !name.ends_with("_compat")) {
-            assert!(defined.contains(function.as_str()), "{archive}: {function} is missing");
-        }
-        assert!(!defined.iter().any(|name| name.contains('@')), "{archive} contains versioned symbols");
+        let defined: BTreeSet<&str> = listing.lines().filter_map(|line| line.split(' ').nth(2)).collect();
+        assert_eq!(defined, listed(&library).keys().map(String::as_str).collect(), "{archive}");
+    }
+}
+
+/// The other archive has its own copy of Rust's runtime, and must still be able to catch a panic.
+#[test]
+fn archives_link_beside_a_rust_archive_that_was_built_with_lto() {
+    let scratch = tempfile::tempdir().expect("a temporary directory");
+    let [other, program] = ["libother.a", "program"].map(|name| scratch.path().join(name));
+    let rustc =
+        Program::new("rustc").args(["--edition=2021", "--crate-type=staticlib", "-Clto", "-Copt-level=1", "-o"]);
+    let rustc = rustc.arg(&other).arg(compile::source("harness/other_archive.rs"));
+    rustc.timeout(std::time::Duration::from_secs(300)).run().expect_success();
+    let (daemon, source) = (Daemon::start(), compile::source("harness/everything.c"));
+    for is_first in [true, false] {
+        let mut cc = compile::compiler(false);
+        cc.arg("-Wl,--undefined=other_start").arg("-o").args([&program, &source]).args(is_first.then_some(&other));
+        Against::Archives.arguments(&stage::usr(), &mut cc);
+        cc.arg(&other);
+        compile::run(cc, &source);
+        let done = daemon.client(&program).run();
+        assert_eq!(done.expect_success().stdout.replace("CS_OK", "success"), format!("caught: true\n{EVERYTHING}"));
     }
 }
 

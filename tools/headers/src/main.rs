@@ -27,7 +27,7 @@ const fn header(file: &'static str, config: &'static str, sources: &'static [&'s
     Header { file, config, sources }
 }
 
-const COROTYPES: &[&str] = &["ffi/types/src/corotypes.rs", "ffi/corosync_common/so4/src/lib.rs"];
+const COROTYPES: &[&str] = &["ffi/types/src/corotypes.rs", "ffi/corosync_common/shared/src/lib.rs"];
 const CPG4: &[&str] = &["ffi/cpg/shared/src/types.rs", "ffi/cpg/so4/src/types.rs", "ffi/cpg/so4/src/lib.rs"];
 const EVS4: &[&str] = &["ffi/evs/shared/src/types.rs", "ffi/evs/so4/src/types.rs", "ffi/evs/so4/src/lib.rs"];
 

@@ -7,6 +7,9 @@
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/cfg/shared")]
 
+// Exports `cs_strerror` and the error code conversions.
+extern crate evensong_corosync_common;
+
 use std::ffi::{c_char, c_int, c_uint};
 use std::mem::MaybeUninit;
 

@@ -11,6 +11,9 @@
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are at the top of this file")]
 
+// Exports `cs_strerror` and the error code conversions.
+extern crate evensong_corosync_common;
+
 mod arguments;
 mod calls;
 mod notice;

@@ -4,6 +4,9 @@
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/votequorum/shared")]
 
+// Exports `cs_strerror` and the error code conversions.
+extern crate evensong_corosync_common;
+
 pub mod types;
 
 use std::ffi::{c_int, c_uint, c_void};
