@@ -1,8 +1,10 @@
 //! The installed headers compile alone and together in every common dialect of C and C++, define no unexpected macros,
 //! and equal the committed files.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use c_tests::{compile, stage, Program};
 
@@ -179,5 +181,53 @@ fn the_staged_headers_equal_the_committed_ones() {
         let name = header.file_name().unwrap_or_default();
         let committed = fs::read(stage::root().join("include/corosync").join(name)).expect("it is committed");
         assert!(fs::read(&header).expect("it is staged") == committed, "{name:?} differs: run `make stage`");
+    }
+}
+
+/// The system headers that a C++ file gets by including `header`, except for the C library's internal ones.
+fn system_headers(mut compiler: Command, header: &str) -> BTreeSet<String> {
+    let done = compiler.args(["-M", "-xc++", "-include", header, "/dev/null"]).output().expect("the compiler runs");
+    assert!(done.status.success(), "{header}: {}", String::from_utf8_lossy(&done.stderr));
+    let is_system = |path: &&str| !["/corosync/", "/qb/", "/bits/"].iter().any(|part| path.contains(part));
+    String::from_utf8_lossy(&done.stdout).split_whitespace().filter(is_system).map(str::to_owned).collect()
+}
+
+fn staged_system_headers(directory: &str, name: &str) -> BTreeSet<String> {
+    let mut compiler = compile::compiler(true);
+    compiler.arg("-I").arg(stage::include().join(directory));
+    system_headers(compiler, &format!("corosync/{name}"))
+}
+
+#[test]
+fn each_header_provides_the_system_headers_of_the_installed_corosync_header() {
+    for name in ["cfg.h", "cmap.h", "corodefs.h", "corotypes.h", "cpg.h", "hdb.h", "quorum.h", "sam.h", "votequorum.h"]
+    {
+        let installed = format!("/usr/include/corosync/{name}");
+        if !Path::new(&installed).exists() {
+            return c_tests::corosync::skip_without_corosync(&format!("corosync's {name} is not installed"));
+        }
+        let mut compiler = compile::compiler(true);
+        c_tests::decoys::lift(&mut compiler);
+        let missing = &system_headers(compiler, &installed) - &staged_system_headers("", name);
+        assert!(missing.is_empty(), "{name} lacks {missing:?}");
+    }
+}
+
+/// Programs rely on these system headers, although the declarations do not need them.
+#[test]
+fn headers_provide_the_system_headers_of_their_upstream_release() {
+    let of_hdb = ["assert.h", "errno.h", "inttypes.h", "pthread.h", "stdlib.h", "string.h", "unistd.h"];
+    let corosync_1 = "evensong/legacy/corosync-1.4";
+    for (directory, name, wanted) in [
+        ("", "cmap.h", &of_hdb[..]),
+        ("", "hdb.h", &of_hdb),
+        (corosync_1, "coroipcs.h", &["stdio.h"]),
+        (corosync_1, "mar_gen.h", &["sys/types.h"]),
+        (corosync_1, "swab.h", &["sys/types.h"]),
+    ] {
+        let provided = staged_system_headers(directory, name);
+        for header in wanted {
+            assert!(provided.iter().any(|path| Path::new(path).ends_with(header)), "{name} lacks {header}");
+        }
     }
 }

@@ -12,8 +12,13 @@
 #ifndef EVENSONG_CMAP_H
 #define EVENSONG_CMAP_H
 
+#include <assert.h>
+#include <pthread.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 #include <corosync/corotypes.h>
 
 /**

@@ -25,6 +25,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #ifndef QB_HDB_H_DEFINED
 #define QB_HDB_H_DEFINED

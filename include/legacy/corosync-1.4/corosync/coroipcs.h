@@ -10,6 +10,7 @@
 #define EVENSONG_COROIPCS_H
 
 #include <stddef.h>
+#include <stdio.h>
 #include <sys/types.h>
 
 #include <corosync/hdb.h>

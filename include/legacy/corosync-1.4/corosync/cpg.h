@@ -19,6 +19,7 @@ __asm__(".weak evensong_current_cpg_h; .hidden evensong_current_cpg_h; .set even
 
 #include <stddef.h>
 #include <netinet/in.h>
+#include <sys/socket.h>
 #include <sys/uio.h>
 #include <corosync/corotypes.h>
 

@@ -7,6 +7,7 @@
 #define EVENSONG_SWAB_H
 
 #include <stdint.h>
+#include <sys/types.h>
 
 #define swab16(x) ((uint16_t)((uint16_t)(x) << 8 | (uint16_t)(x) >> 8))
 #define swab32(x) ((uint32_t)__builtin_bswap32((uint32_t)(x)))
