@@ -10,6 +10,7 @@ mod losses;
 mod machine;
 mod manual;
 mod newcomer;
+mod overviews;
 mod replicas;
 mod sandbox;
 mod tutorial;

@@ -1,8 +1,10 @@
 //! The parts of the manual pages that do not come from the headers: example programs and introductions.
 
 /// Programs in `examples/`, and the pages that show each.
-const EXAMPLES: [(&str, &[&str]); 4] = [
+const EXAMPLES: [(&str, &[&str]); 6] = [
     ("hello.c", &["cpg_overview", "cpg_initialize", "cpg_join", "cpg_mcast_joined", "cpg_dispatch", "cpg_finalize"]),
+    ("evs.c", &["evs_overview"]),
+    ("supervised.c", &["sam_overview"]),
     ("chat.c", &["cpg_fd_get"]),
     (
         "quorum.c",
@@ -22,5 +24,10 @@ pub fn file(page: &str) -> Option<&'static str> {
 /// Returns the introduction of an overview page, which precedes the list of functions. It is Markdown in which `# `
 /// starts a subsection.
 pub fn introduction(page: &str) -> Option<&'static str> {
-    (page == "cpg_overview").then_some(include_str!("cpg_overview.md"))
+    match page {
+        "cpg_overview" => Some(include_str!("cpg_overview.md")),
+        "evs_overview" => Some(include_str!("evs_overview.md")),
+        "sam_overview" => Some(include_str!("sam_overview.md")),
+        _ => None,
+    }
 }

@@ -6,6 +6,7 @@
 mod declarations;
 mod examples;
 mod libraries;
+mod notes;
 mod pages;
 mod roff;
 

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::declarations::{parse, Declaration, Kind};
-use super::examples;
 use super::libraries::Library;
 use super::roff::Roff;
+use super::{examples, notes};
 
 /// A library with the contents of its header.
 pub struct Api {
@@ -65,6 +65,10 @@ impl Api {
     }
 
     fn end(&self, name: &str, mut page: Roff, functions: BTreeSet<&str>) -> Result<String, String> {
+        for (title, text) in notes::sections(self.library, name) {
+            page.section(title);
+            page.text(&text, &|_| false);
+        }
         if let Some(path) = examples::file(name).map(|file| self.examples.join(file)) {
             page.section("EXAMPLES");
             page.example(&std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?);
