@@ -65,6 +65,7 @@ STEP(calls)
 	CHECK(time <= HOUR / 2 && time > HOUR / 3);
 	OK(saTmrTimerReschedule(service, id, AFTER(0, HOUR), &time));
 	OK(saTmrPeriodicTimerSkip(service, id));
+	CHECK(!readable(selection, 20 * MS));
 	OK(saTmrDispatch(service, SA_DISPATCH_ALL));
 	EQUAL(calls, 2);
 

@@ -25,9 +25,17 @@ pub struct Timer {
     pub data: usize,
     pub expirations: u64,
     clock: usize,
+    /// The next expiration that is not skipped.
     deadline: i64,
-    /// The number of coming expirations that the client has asked to skip.
+    /// The number of expirations before `deadline` that the client has asked to skip.
     skips: u64,
+}
+
+impl Timer {
+    /// The number of skipped expirations in the last `span` nanoseconds before the deadline.
+    fn skips_within(&self, span: i64) -> u64 {
+        self.skips.min(span.max(0).checked_div(self.attributes.timerPeriodDuration).unwrap_or(0) as u64)
+    }
 }
 
 pub struct Schedule {
@@ -74,7 +82,9 @@ impl Schedule {
         let was_periodic = self.get(id)?.attributes.timerPeriodDuration != 0;
         ensure(was_periodic == (attributes.timerPeriodDuration != 0), Status::InvalidParam)?;
         let timer = self.remove(id)?;
-        self.insert(id, Timer { attributes, clock, deadline, skips: 0, ..timer });
+        let coming = timer.skips_within(timer.deadline - self.clocks[timer.clock].now());
+        let expirations = timer.expirations + timer.skips - coming;
+        self.insert(id, Timer { attributes, expirations, clock, deadline, skips: 0, ..timer });
         Ok(())
     }
 
@@ -93,44 +103,42 @@ impl Schedule {
     }
 
     pub fn skip(&mut self, id: SaTmrTimerIdT) -> Result {
-        let periodic = self.timers.get_mut(&id).filter(|timer| timer.attributes.timerPeriodDuration != 0);
-        periodic.ok_or(Status::NotExist)?.skips += 1;
+        let period = self.get(id)?.attributes.timerPeriodDuration;
+        ensure(period != 0, Status::NotExist)?;
+        let timer = self.remove(id)?;
+        self.insert(id, Timer { deadline: timer.deadline.saturating_add(period), skips: timer.skips + 1, ..timer });
         Ok(())
     }
 
+    /// The time until the next expiration, even if that is skipped.
     pub fn remaining(&self, id: SaTmrTimerIdT) -> Result<i64> {
-        self.get(id).map(|timer| (timer.deadline - self.clocks[timer.clock].now()).max(0))
+        let timer = self.get(id)?;
+        let left = (timer.deadline - self.clocks[timer.clock].now()).max(0);
+        Ok(left - timer.skips_within(left) as i64 * timer.attributes.timerPeriodDuration)
     }
 
     /// Returns the timer that is most overdue at `now`, after rescheduling it if it is periodic and removing it
-    /// otherwise. All missed periods of a timer are reported as one. If the client has asked to skip all of them, the
-    /// timer is rescheduled but not returned.
+    /// otherwise. All missed periods of a timer are reported as one.
     pub fn expire(&mut self, now: [i64; 2]) -> Option<(SaTmrTimerIdT, Timer)> {
-        loop {
-            let overdue = |clock: usize| self.clocks[clock].first().map(|(deadline, id)| (now[clock] - deadline, id));
-            let Some((late, id)) = overdue(WALL).max(overdue(MONOTONIC)).filter(|(late, _)| *late >= 0) else {
-                // Rearm the timerfd. If the wall clock was set back after the timerfd had expired, no timer is due, but
-                // the timerfd would stay readable.
-                self.clocks[WALL].arm();
-                return None;
-            };
-            let mut timer = self.remove(id).ok()?;
-            let period = timer.attributes.timerPeriodDuration;
-            let count = late.checked_div(period).unwrap_or(0) + 1;
-            let skipped = timer.skips.min(count as u64);
-            timer.expirations += count as u64;
-            timer.skips -= skipped;
-            if period != 0 {
-                timer.deadline = timer.deadline.saturating_add(period.saturating_mul(count));
-                self.insert(id, timer);
-            } else {
-                self.fired.truncate(FIRED_MAX - 1);
-                self.fired.push_front((id, timer.data));
-            }
-            if skipped < count as u64 {
-                return Some((id, timer));
-            }
+        let overdue = |clock: usize| self.clocks[clock].first().map(|(deadline, id)| (now[clock] - deadline, id));
+        let Some((late, id)) = overdue(WALL).max(overdue(MONOTONIC)).filter(|(late, _)| *late >= 0) else {
+            // Rearm the timerfd. If the wall clock was set back after the timerfd had expired, no timer is due, but
+            // the timerfd would stay readable.
+            self.clocks[WALL].arm();
+            return None;
+        };
+        let mut timer = self.remove(id).ok()?;
+        let period = timer.attributes.timerPeriodDuration;
+        let count = late.checked_div(period).unwrap_or(0) + 1;
+        timer.expirations += count as u64 + std::mem::take(&mut timer.skips);
+        if period != 0 {
+            timer.deadline = timer.deadline.saturating_add(period.saturating_mul(count));
+            self.insert(id, timer);
+        } else {
+            self.fired.truncate(FIRED_MAX - 1);
+            self.fired.push_front((id, timer.data));
         }
+        Some((id, timer))
     }
 
     /// Makes the selection object permanently readable, so that waiting threads wake up and see that the handle is
