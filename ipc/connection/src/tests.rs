@@ -95,6 +95,21 @@ fn the_socket_is_emptied_when_the_last_event_is_taken() {
 }
 
 #[test]
+fn the_socket_stays_readable_while_a_further_wake_up_cannot_be_sent() {
+    let (mut daemon, connection) = connect();
+    [b"one", b"two"].into_iter().for_each(|data| daemon.deliver(data));
+    let bytes = Control(&daemon.memory).wakeup_bytes();
+    bytes.count_first();
+    bytes.count_further();
+    bytes.add_unsent();
+    for (data, readable) in [(b"one", true), (b"two", false)] {
+        assert_eq!(message(&mut Dispatch::new(&connection, Mode::One)), data);
+        assert_eq!(is_readable(&connection), readable);
+    }
+    assert!(!bytes.has_unsent());
+}
+
+#[test]
 fn dispatching_all_events_returns_although_a_stalled_daemon_has_a_backlog() {
     let (daemon, connection) = connect();
     Control(&daemon.memory).event_backlog().store(1, Ordering::Relaxed);

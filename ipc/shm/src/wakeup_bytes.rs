@@ -73,13 +73,15 @@ impl WakeupBytes<'_> {
         self.counted.swap(0, Ordering::AcqRel)
     }
 
-    /// Client: takes over the bytes that are not needed to keep the socket readable.
+    /// Client: takes over the bytes that are not needed to keep the socket readable. While any byte is unsent, those in
+    /// the socket may all be needed.
     #[inline]
     pub fn take_surplus(self) -> u32 {
         let surplus = self.counted.load(Ordering::Acquire).saturating_sub(1);
-        if surplus != 0 {
-            self.counted.fetch_sub(surplus, Ordering::AcqRel);
+        if surplus == 0 || self.has_unsent() {
+            return 0;
         }
+        self.counted.fetch_sub(surplus, Ordering::AcqRel);
         surplus
     }
 
