@@ -132,6 +132,13 @@ static void attributes(SaEvtEventIdT published)
 	FAILS(ACCESS, saEvtEventAttributesSet(last, NULL, 0, 0, NULL));
 }
 
+static void *dispatch_singly(void *count)
+{
+	for (long i = 0; i < (long)count; i++)
+		OK(saEvtDispatch(service, SA_DISPATCH_ONE));
+	return NULL;
+}
+
 STEP(calls)
 {
 	bad_input();
@@ -180,6 +187,14 @@ STEP(calls)
 	flush();
 	DISPATCH_UNTIL(Evt, service, received == 8);
 	CHECK(values[5] == 9 && values[6] == 10 && values[7] == 11);
+
+	/* With several threads too, each SA_DISPATCH_ONE runs one callback. */
+	pthread_t threads[] = { spawn(dispatch_singly, (void *)100), spawn(dispatch_singly, (void *)100) };
+	for (int value = 0; value < 200; value++)
+		publish("z", 3, 0, value);
+	join(threads[0]);
+	join(threads[1]);
+	EQUAL(received, 208);
 
 	OK(saEvtChannelUnlink(service, NAME("calls")));
 	OK(saEvtChannelClose(channel));

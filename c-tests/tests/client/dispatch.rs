@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use c_tests::compile::{compile, compile_as, source, Against};
-use c_tests::generation::{AbiSource, Generation, CPG, EVS};
+use c_tests::generation::{AbiSource, Generation, CONFDB, CPG, EVS};
 use c_tests::lab::{Config, Engine, Lab};
 use c_tests::{Daemon, Program, Running, Setup};
 
@@ -62,6 +62,14 @@ fn every_way_of_waiting_receives_all_messages() {
 #[test]
 fn a_cmap_callback_dispatches_more_than_the_ring_buffer_holds() {
     assert_eq!(crate::run("client/nested_cmap.c"), "401 notifications\n");
+}
+
+#[test]
+fn a_confdb_callback_dispatches_the_following_changes_in_order() {
+    let (program, daemon) = (CONFDB[1].compile("client/nested_confdb.c", AbiSource::Header), Daemon::start());
+    let done =
+        daemon.client(&program).env("CMAPCTL", c_tests::stage::daemon().with_file_name("corosync-cmapctl")).run();
+    assert_eq!(done.expect_success().stdout, "created inner\ndispatch: first\ndispatch: second\n");
 }
 
 #[test]

@@ -73,13 +73,18 @@ impl Connection {
         self.channel.fd()
     }
 
-    /// Declares that an event of this kind, which has no body, announces a batch of events that the caller fetches with
-    /// a call. Dispatch calls receive that event again and again, and the descriptor stays readable, until the caller
-    /// ends the batch with [`Connection::set_batch_pending`].
+    /// Declares that an event of this kind stands for a batch of callbacks. After such an event, the descriptor stays
+    /// readable and dispatch calls receive [`evensong_proto::saf::Event::EventsPending`] again and again, until the
+    /// caller ends the batch with [`Connection::set_batch_pending`].
     pub fn expect_batches(&self, kind: u16) {
         if let Some(mut events) = self.events() {
             events.expect_batches(kind);
         }
+    }
+
+    /// Whether a batch has begun and not ended.
+    pub fn is_batch_pending(&self) -> bool {
+        self.events().is_some_and(|events| events.is_batch_pending())
     }
 
     /// Reports whether events of a batch are still to be passed to a callback.

@@ -5,8 +5,9 @@ use std::ptr::NonNull;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use evensong_proto::coded::Coded;
 use evensong_proto::event::{self, kind};
-use evensong_proto::{event_quota, Part, RecordHeader, Status};
+use evensong_proto::{event_quota, saf, Part, RecordHeader, Status};
 use evensong_shm::zero_copy::Block;
 use evensong_shm::{signal, Consumer, Control, EventPosition, Held, Memory, Record};
 
@@ -59,6 +60,10 @@ impl EventQueue {
         self.batch_kind = Some(kind);
     }
 
+    pub fn is_batch_pending(&self) -> bool {
+        self.is_batch_pending
+    }
+
     pub fn set_batch_pending(&mut self, channel: &Channel, pending: bool) {
         self.is_batch_pending = pending;
         self.report_progress(channel);
@@ -106,8 +111,8 @@ impl EventQueue {
         zero_copy: &Allocator,
         copy: &mut CopyBuffer,
     ) -> Result<Option<(Claim, Claimed)>, Status> {
-        if let Some(kind) = self.batch_kind.filter(|_| self.is_batch_pending) {
-            let header = RecordHeader { kind, ..RecordHeader::default() };
+        if self.is_batch_pending {
+            let header = RecordHeader { kind: saf::Event::EventsPending.kind(), ..RecordHeader::default() };
             return Ok(Some((Claim::Nothing, Claimed { header, body: NonNull::dangling() })));
         }
         loop {

@@ -7,7 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use evensong_proto::cmap::Request;
+use evensong_proto::cmap::{Event, Request};
+use evensong_proto::coded::Coded;
 use evensong_proto::{Status, Value};
 use evensong_runtime::control::Instance;
 use evensong_runtime::heap;
@@ -244,6 +245,8 @@ pub fn track(handle: u64, object: u32, depth: u32) -> Result<(), Status> {
 
 fn begin(instance: &Instance<Confdb>, tracker: Tracker, request: impl Fn(u64) -> Request) -> Result<u64, Status> {
     heap::may_grow()?;
+    let change = Event::Changed { mark: 0, event: 0, key: String::new(), new: None, old: None };
+    instance.connection.expect_batches(change.kind());
     let mark = LAST_MARK.fetch_add(1, Ordering::Relaxed) + 1;
     let lock = || instance.connection.lock(&instance.state.trackers).ok_or(Status::TryAgain);
     // Register the tracker before sending the request, because another thread may dispatch its first event at once.

@@ -28,7 +28,7 @@ pub use calls::{
     ClientValue, OLD_MAX,
 };
 pub use changes::{track, untrack};
-pub use notice::{handle_of, number_of, Confdb, Notices, State};
+pub use notice::{handle_of, number_of, Confdb, NoticeCall, State};
 pub use objects::ROOT;
 pub use view::Type;
 pub use walks::{end_walk, find, iterate, next_key, start_keys, start_walk, Walks, Which, NOT_BEGUN};

@@ -1,7 +1,7 @@
 //! The state of a confdb handle, and the conversion of cmap change events to notices for the dispatch loop. A notice
 //! holds the arguments for one call of a client's callback. One cmap event can produce several.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::mem::MaybeUninit;
 use std::thread::LocalKey;
 
@@ -11,7 +11,7 @@ use evensong_proto::control::ControlEvent;
 use evensong_proto::Status;
 use evensong_runtime::arguments::aligned;
 use evensong_runtime::control::{DispatchState, Instance, Library};
-use evensong_runtime::{guard, DispatchSlots, Handles};
+use evensong_runtime::{DispatchSlots, Handles};
 use once_cell::sync::OnceCell;
 use parking_lot::Mutex;
 
@@ -37,6 +37,8 @@ pub struct State {
     callbacks: confdb_callbacks_t,
     pub(crate) walks: Mutex<Walks>,
     pub(crate) trackers: Mutex<BTreeMap<u64, Tracker>>,
+    /// The notices that no dispatch call has taken yet.
+    notices: Mutex<VecDeque<Notice>>,
     /// A second connection, for the statistics map. It is opened on first use.
     pub(crate) statistics: OnceCell<Session>,
 }
@@ -70,19 +72,18 @@ enum Kind {
     Reload(u32),
 }
 
-/// The notices that result from one cmap event.
+/// A notice, and the callbacks that may take it.
 #[derive(Clone, Copy)]
-pub struct Notices {
-    first: *const Notice,
-    count: usize,
+pub struct NoticeCall {
+    notice: *const Notice,
     callbacks: confdb_callbacks_t,
 }
 
 impl Library for Confdb {
     const SERVICE: Service = Service::Cmap;
     type State = State;
-    type Call = Notices;
-    type Held = Vec<Notice>;
+    type Call = NoticeCall;
+    type Held = Notice;
 
     fn handles() -> &'static Handles<Instance<Confdb>> {
         &HANDLES
@@ -92,23 +93,31 @@ impl Library for Confdb {
         &SLOTS
     }
 
-    fn call(instance: &Instance<Confdb>, event: ControlEvent) -> Option<(Notices, Box<Self::Held>)> {
-        let ControlEvent::Cmap(Event::Changed { mark, event, key, new, .. }) = event else { return None };
-        let (events, tracked) = {
-            let mut trackers = instance.connection.lock(&instance.state.trackers)?;
-            // Skip an event that was still pending when tracking stopped.
-            let tracker = trackers.get_mut(&mark)?;
-            let path = if let Tracker::Object(tracked) = &*tracker { tracked.path.clone() } else { String::new() };
-            (tracker.on_change(event, &key, new.as_ref()), path)
-        };
-        let held = Box::new(
-            events.into_iter().filter_map(|object_event| notice(instance, object_event, &tracked)).collect::<Vec<_>>(),
-        );
-        if held.is_empty() {
+    /// The notices of one cmap event form a batch, so that a nested dispatch call continues with the next of them.
+    fn call(instance: &Instance<Confdb>, event: ControlEvent) -> Option<(NoticeCall, Box<Notice>)> {
+        let Some(mut queue) = instance.connection.lock(&instance.state.notices) else {
+            instance.connection.set_batch_pending(false);
             return None;
-        }
-        Some((Notices { first: held.as_ptr(), count: held.len(), callbacks: instance.state.callbacks }, held))
+        };
+        queue.extend(notices(instance, event).unwrap_or_default());
+        let next = queue.pop_front();
+        instance.connection.set_batch_pending(!queue.is_empty());
+        let held = Box::new(next?);
+        Some((NoticeCall { notice: &raw const *held, callbacks: instance.state.callbacks }, held))
     }
+}
+
+/// Builds the notices for a cmap event.
+fn notices(instance: &Instance<Confdb>, event: ControlEvent) -> Option<Vec<Notice>> {
+    let ControlEvent::Cmap(Event::Changed { mark, event, key, new, .. }) = event else { return None };
+    let (events, tracked) = {
+        let mut trackers = instance.connection.lock(&instance.state.trackers)?;
+        // Skip an event that was still pending when tracking stopped.
+        let tracker = trackers.get_mut(&mark)?;
+        let path = if let Tracker::Object(tracked) = &*tracker { tracked.path.clone() } else { String::new() };
+        (tracker.on_change(event, &key, new.as_ref()), path)
+    };
+    Some(events.into_iter().filter_map(|object_event| notice(instance, object_event, &tracked)).collect())
 }
 
 /// Builds the notice for an event. `tracked` is the path of the tracked object. Returns `None` if the client has no
@@ -164,22 +173,14 @@ pub fn number_of(handle: u64) -> Result<u32, Status> {
     }
 }
 
-impl Notices {
-    /// Runs the client's callback for each notice.
+impl NoticeCall {
+    /// Runs the client's callback.
     ///
     /// # Safety
     /// The storage that `Library::call` returned with this value has not been dropped.
     pub unsafe fn run(self, handle: confdb_handle_t) {
-        for at in 0..self.count {
-            // Stop if an earlier callback has finalized the handle.
-            if at > 0 && guard(|| Instance::<Confdb>::with(handle, |_| Status::Ok)) != Status::Ok {
-                return;
-            }
-            // SAFETY: the index is within the list, and the caller guarantees that the list is still valid.
-            let notice = unsafe { &*self.first.add(at) };
-            // SAFETY: the callbacks are the client's, and the notice outlives the call.
-            unsafe { notice.run(handle, &self.callbacks) }
-        }
+        // SAFETY: the callbacks are the client's, and the caller guarantees that the notice outlives the call.
+        unsafe { (*self.notice).run(handle, &self.callbacks) }
     }
 }
 

@@ -107,7 +107,7 @@ pub extern "C-unwind" fn confdb_dispatch(
     // SAFETY: arguments of a C call are initialized.
     let flags = unsafe { number(dispatch_types) };
     // SAFETY: the dispatch loop keeps the callback's arguments valid until the closure returns.
-    cs_error_t::from_status(dispatch::<Confdb>(handle, flags, FINALIZED_1, |notices| unsafe { notices.run(handle) }))
+    cs_error_t::from_status(dispatch::<Confdb>(handle, flags, FINALIZED_1, |notice| unsafe { notice.run(handle) }))
 }
 
 /// Tracks changes to an object's keys and children. `flags` is one of `CONFDB_TRACK_DEPTH_*`.

@@ -5,6 +5,7 @@
 //! connection, so that other threads can still use the main one.
 
 use std::any::{Any, TypeId};
+use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::thread::LocalKey;
@@ -37,13 +38,20 @@ thread_local! {
 /// A closure that calls the client's callback and owns its arguments. The thread may exit inside the callback, so the
 /// closure's frame must have no destructor (see `evensong_runtime::dispatch`).
 pub(crate) type Callback = Box<Invoke>;
-type Invoke = dyn Fn(&Session, Mode);
+type Invoke = dyn Fn(&Session, &DispatchCall);
 /// Handles the event that completes an asynchronous call.
 pub(crate) type Completion = Box<dyn FnOnce(&Session, Event) -> Option<Callback> + Send>;
 /// A callback that takes only the result.
 pub(crate) type DoneCallback = unsafe extern "C-unwind" fn(SaInvocationT, SaAisErrorT);
 /// Identifies an API, so that one service of `libais` rejects the handles of another.
 pub type ApiId = fn() -> TypeId;
+
+/// The dispatch call in which a [`Callback`] runs.
+pub(crate) struct DispatchCall {
+    pub mode: Mode,
+    /// Set if another thread has taken the event, so that this call must wait for the next one.
+    pub was_overtaken: Cell<bool>,
+}
 
 /// The part of a session that is specific to a service.
 pub(crate) trait Api: Any + Send + Sync {
@@ -228,8 +236,9 @@ pub fn selection_object(api: ApiId, handle: u64) -> Result<SaSelectionObjectT> {
 
 pub fn dispatch(api: ApiId, handle: u64, flags: u32) -> SaAisErrorT {
     let Some(mode) = mode(flags) else { return SaAisErrorT::SA_AIS_ERR_INVALID_PARAM };
+    let call = DispatchCall { mode, was_overtaken: Cell::new(false) };
     // SAFETY: the dispatch loop keeps the closure that `callback` points to alive until that closure has returned.
-    let invoke = |session: &Session, callback: *const Invoke| unsafe { (*callback)(session, mode) };
+    let invoke = |session: &Session, callback: *const Invoke| unsafe { (*callback)(session, &call) };
     // A blocking call proceeds one event at a time, because it must return if events were dropped.
     let step = if mode == Mode::Blocking { Mode::One } else { mode };
     let mut result = status(|| check(api, handle));
@@ -240,7 +249,7 @@ pub fn dispatch(api: ApiId, handle: u64, flags: u32) -> SaAisErrorT {
         match status(take_dropped) {
             // The handle was finalized during this call, which then succeeds.
             Status::BadHandle => return SaAisErrorT::SA_AIS_OK,
-            Status::Ok if mode == Mode::Blocking => {}
+            Status::Ok if mode == Mode::Blocking || call.was_overtaken.take() => {}
             Status::Ok => break,
             error => result = error,
         }

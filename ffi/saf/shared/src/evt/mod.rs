@@ -11,7 +11,6 @@ use evensong_connection::Mode;
 use evensong_proto::saf::evt::{Filter, Op, PATTERNS_MAX};
 use evensong_proto::saf::{self, Answer, Event, Kind, Request};
 use evensong_proto::{fallible, Status};
-use evensong_runtime::arguments::status;
 use evensong_runtime::catch_panics;
 use evensong_runtime::dispatch::Source;
 use evensong_types::saais::*;
@@ -19,7 +18,7 @@ use parking_lot::Mutex;
 
 use crate::arguments::{array, ensure, negotiate};
 use crate::object::Object;
-use crate::session::{Api, ApiId, Callback, Session};
+use crate::session::{Api, ApiId, Callback, DispatchCall, Session};
 use crate::{time, Result};
 use inbox::Inbox;
 use publisher::Publisher;
@@ -54,13 +53,24 @@ impl Api for Events {
 
 /// Runs the callback for the events of the current batch, or else of a new one. A callback may dispatch too, and that
 /// call continues with the same batch.
-fn deliver(session: &Session, mode: Mode) {
+fn deliver(session: &Session, call: &DispatchCall) {
     let Ok(state) = session.state::<Events>() else { return };
-    session.note_delivery(status(|| fetch(session, state, if mode == Mode::One { 1 } else { u32::MAX })));
+    let is_single = call.mode == Mode::One;
     loop {
         let (mut next, mut is_last) = (None, true);
+        // A batch ends only under the inbox's lock, so each announcement of the daemon causes exactly one fetch.
         catch_panics(|| {
             let mut inbox = state.inbox.lock();
+            if inbox.is_empty() {
+                if !session.connection().is_batch_pending() {
+                    call.was_overtaken.set(is_single);
+                    return Status::Ok;
+                }
+                match fetch(session, state, if is_single { 1 } else { u32::MAX }) {
+                    Ok(records) => inbox.refill(records),
+                    Err(error) => session.note_delivery(error),
+                }
+            }
             (next, is_last) = (inbox.pop(), inbox.is_empty());
             if is_last {
                 session.connection().set_batch_pending(false);
@@ -73,21 +83,14 @@ fn deliver(session: &Session, mode: Mode) {
             (Some(Err(error)), _) => session.note_delivery(error),
             _ => {}
         }
-        if is_last || mode == Mode::One {
+        if is_last || is_single {
             return;
         }
     }
 }
 
-/// Fetches up to `count` events, unless the inbox still has some.
-fn fetch(session: &Session, state: &Events, count: u32) -> Result {
-    let mut inbox = state.inbox.lock();
-    if !inbox.is_empty() {
-        return Ok(());
-    }
-    // The daemon may announce the next batch at once. No thread must take that announcement before this batch has
-    // ended, because the thread would not fetch.
-    session.connection().set_batch_pending(true);
+/// Fetches up to `count` encoded events.
+fn fetch(session: &Session, state: &Events, count: u32) -> Result<Vec<u8>> {
     let request = Request::TakeEvents { count };
     // A publishing session fetches on a side connection (see `session.rs`). On the main one, the request would queue
     // behind the events that the session is publishing.
@@ -96,8 +99,7 @@ fn fetch(session: &Session, state: &Events, count: u32) -> Result {
     let Some(Answer::Events { records }) = answer? else {
         return Err(Status::Library);
     };
-    inbox.refill(records.0);
-    Ok(())
+    Ok(records.0)
 }
 
 pub fn initialize(callbacks: Option<&SaEvtCallbacksT>, version: Option<&mut SaVersionT>) -> Result<u64> {
