@@ -85,7 +85,9 @@ static void cpg(void)
 		EXPECT(cpg_iteration_initialize(handle, CPG_ITERATION_ALL, NULL, &iteration), NO_MEMORY);
 	OK(cpg_mcast_joined(handle, CPG_TYPE_AGREED, &(struct iovec){ data, sizeof(data) }, 1));
 	EXPECT(cpg_dispatch(handle, CS_DISPATCH_ONE), NO_MEMORY);
-	OK(cpg_dispatch(handle, CS_DISPATCH_ALL));
+	/* The message has stayed pending. */
+	allowed = UNLIMITED;
+	RECEIVE(cpg_dispatch, handle, sizeof(data));
 	/* The first entry stays NULL, which makes the library copy the array. */
 	for (int i = 1; i < MANY; i++)
 		parts[i] = (struct iovec){ data, 1 };

@@ -37,8 +37,8 @@ another thread or, after dlopen(3), first uses the library. A first dispatch cal
 take the last memory after that check.";
 
 const RECEIVING: &str =
-    " A thread's first dispatch call fails in the same way, and leaves the events pending. Any other
-call that fails while it receives a large message or event has lost it.";
+    " A thread's first dispatch call fails in the same way, and leaves the events pending. So does a dispatch call that
+has no memory for a cpg or evs message. Any other call that fails while it receives a large message or event has lost it.";
 
 /// The titles and Markdown texts of the shared sections on one of the library's pages.
 pub fn sections(library: &Library, page: &str) -> Vec<(&'static str, String)> {
