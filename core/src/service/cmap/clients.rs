@@ -109,7 +109,10 @@ impl Client {
             Request::IterationEnd { iteration } => {
                 self.iterations.remove(&iteration).map(|_| None).ok_or(Status::BadHandle)
             }
-            Request::TrackAdd { events, .. } if events & !(ADD | MODIFY | DELETE | PREFIX) != 0 => {
+            // As in corosync, the statistics map ignores unknown flags.
+            Request::TrackAdd { events, .. }
+                if self.map == CONFIG && events & !(ADD | MODIFY | DELETE | PREFIX) != 0 =>
+            {
                 Err(Status::InvalidParam)
             }
             Request::TrackAdd { events, .. }

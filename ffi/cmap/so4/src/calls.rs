@@ -34,17 +34,34 @@ pub fn name(bytes: &[u8]) -> Result<String, Status> {
     }
 }
 
-/// Builds a value of type `kind` from the client's bytes. A string may contain a NUL only as its last byte.
-pub fn value(kind: u32, bytes: &[u8]) -> Result<Value, Status> {
-    match bytes.len() {
-        REQUEST_MAX.. => return Err(Status::TooBig),
-        len if len > VALUE_MAX => return Err(Status::InvalidParam),
-        _ => {}
+/// Builds a value of type `kind`, if the client's bytes are valid. A string may contain a NUL only as its last byte.
+fn value(kind: u32, bytes: &[u8]) -> Option<Value> {
+    if bytes.len() > VALUE_MAX {
+        return None;
     }
-    let value = u8::try_from(kind).ok().and_then(|kind| Value::from_bytes(kind, bytes)).ok_or(Status::InvalidParam)?;
-    match &value {
-        Value::Text(text) if text.len() + 1 < bytes.len() => Err(Status::InvalidParam),
-        _ => Ok(value),
+    Value::from_bytes(u8::try_from(kind).ok()?, bytes)
+        .filter(|value| !matches!(value, Value::Text(text) if text.len() + 1 < bytes.len()))
+}
+
+/// Sets a key to a value of type `kind`.
+pub fn set(handle: u64, key: String, kind: u32, bytes: &[u8]) -> Status {
+    if bytes.len() >= REQUEST_MAX {
+        return Status::TooBig;
+    }
+    match value(kind, bytes) {
+        Some(value) => execute(handle, Request::Set { key, value }),
+        None => set_invalid(handle, key),
+    }
+}
+
+/// Returns the result of setting an invalid value. Corosync first checks whether the key is writable, which only the
+/// daemon knows. A request cannot carry an invalid value, but adding 0 passes the same check and changes nothing.
+fn set_invalid(handle: u64, key: String) -> Status {
+    match execute(handle, Request::Adjust { key: key.clone(), step: 0 }) {
+        Status::Ok | Status::NotExist => Status::InvalidParam,
+        // The key is below `stats.clear.` in the statistics map, where the value is ignored.
+        Status::NotSupported => execute(handle, Request::Set { key, value: Value::U8(1) }),
+        error => error,
     }
 }
 

@@ -167,8 +167,8 @@ pub unsafe extern "C" fn cmap_set(
         let key = unsafe { key(key_name) }?;
         Instance::<Cmap>::get(handle)?;
         // SAFETY: the client guarantees `value_len` readable bytes at `value`. C arguments are always initialized.
-        let value = unsafe { calls::value(number(r#type), std::slice::from_raw_parts(value.cast(), value_len)) }?;
-        to_result(calls::execute(handle, Request::Set { key, value }))
+        let (kind, bytes) = unsafe { (number(r#type), std::slice::from_raw_parts(value.cast(), value_len)) };
+        to_result(calls::set(handle, key, kind, bytes))
     })
 }
 
@@ -757,6 +757,8 @@ pub unsafe extern "C" fn cmap_track_add(
         if notify_fn.is_none() {
             return Err(Status::InvalidParam);
         }
+        // Report an invalid handle before an invalid name, as corosync does.
+        Instance::<Cmap>::get(handle)?;
         let key = match key_name.is_null() {
             true => String::new(),
             // SAFETY: the pointer is not NULL, so it is a NUL-terminated string.

@@ -21,10 +21,9 @@ pub(super) fn decode(id: u32, fields: Fields<'_>) -> Result<Decoded<'_>, Malform
     };
     let ask = |request: Request| Action::control(request);
     Ok(match id {
-        0 => match value(fields)? {
-            Some(value) => ask(Request::Set { key: key()?, value }).answered(id, STATUS),
-            None => Action::Refuse(Status::InvalidParam).answered(id, STATUS),
-        },
+        0 => {
+            ask(Request::Set { key: key()?, value: value(fields)?.unwrap_or_else(invalid_value) }).answered(id, STATUS)
+        }
         1 => ask(Request::Delete { key: key()? }).answered(id, STATUS),
         2 => ask(Request::Get { key: key()? }).answered_with(id, 40, fields.u64(280)?),
         3 => ask(Request::Adjust { key: key()?, step: fields.u32(280)? as i32 }).answered(id, STATUS),
@@ -49,6 +48,11 @@ fn value(fields: Fields<'_>) -> Result<Option<Value>, Malformed> {
     let Ok(len @ 0..=VALUE_MAX) = usize::try_from(fields.u64(280)?) else { return Ok(None) };
     let value = Value::from_bytes(fields.bytes(288, 1)?[0], fields.bytes(296, len)?);
     Ok(value.filter(|value| !matches!(value, Value::Text(text) if text.len() + 1 < len)))
+}
+
+/// Stands for any invalid value. The service rejects it, but first checks that the key is writable, as corosync does.
+fn invalid_value() -> Value {
+    Value::Binary(vec![0; VALUE_MAX + 1])
 }
 
 /// Encodes the fields of a response. `capacity` is the size of the client's buffer for a value; 0 asks only for length
