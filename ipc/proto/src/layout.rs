@@ -111,6 +111,9 @@ pub const MAX_BODY: u32 = 1024 * 1024 + 16 * 1024;
 pub const DEFAULT_RING: u32 = 8 * 1024 * 1024;
 /// Smallest size of a ring buffer, in bytes: space for two records of the maximum size.
 pub const SMALL_RING: u32 = 2560 * 1024;
+/// Size of a small event ring buffer, in bytes. It also lets the client hold a record of 200 KiB, so that callbacks for
+/// ordinary events need no memory for a copy.
+const SMALL_EVENT_RING: u32 = 3328 * 1024;
 /// Bytes of a small allocation unit in the zero-copy area. A message occupies whole units.
 pub const LOAN_SMALL: u32 = 8 * 1024;
 /// 32-bit words in the bitmap of the small units.
@@ -210,7 +213,7 @@ pub const HELLO_SIZE: usize = 64;
 impl Hello {
     /// The client reads as many wake-up bytes as the daemon has counted, and not only one.
     pub const COUNTS_WAKEUPS: u32 = 1;
-    /// The client asks for ring buffers of [`SMALL_RING`] bytes.
+    /// The client asks for the layout of [`Welcome::accept_small`].
     pub const SMALL_BUFFERS: u32 = 2;
 
     /// The message as it goes over the socket.
@@ -297,20 +300,29 @@ impl Welcome {
 
     /// The answer that accepts a client, with a layout in which each ring buffer has `ring` bytes.
     pub fn accept(ring: u32) -> Welcome {
+        Welcome::with_sizes(ring, ring)
+    }
+
+    /// As [`Welcome::accept`], with small ring buffers of at most `ring` bytes.
+    pub fn accept_small(ring: u32) -> Welcome {
+        Welcome::with_sizes(ring.min(SMALL_RING), ring.min(SMALL_EVENT_RING))
+    }
+
+    fn with_sizes(request_size: u32, event_size: u32) -> Welcome {
         let request_offset = CONTROL_SIZE;
-        let event_offset = request_offset + ring;
-        let reply_offset = event_offset + ring;
+        let event_offset = request_offset + request_size;
+        let reply_offset = event_offset + event_size;
         let loan_offset = reply_offset + REPLY_SIZE;
         // Small ring buffers indicate that memory is scarce, so the zero-copy area is left out.
-        let loan_size = if ring >= LOANS_SIZE { LOANS_SIZE } else { 0 };
+        let loan_size = if request_size >= LOANS_SIZE { LOANS_SIZE } else { 0 };
         Welcome {
             version: VERSION,
             status: 1,
             size: loan_offset + loan_size,
             request_offset,
-            request_size: ring,
+            request_size,
             event_offset,
-            event_size: ring,
+            event_size,
             reply_offset,
             reply_size: REPLY_SIZE,
             max_atomic: MAX_ATOMIC,

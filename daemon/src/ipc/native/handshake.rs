@@ -6,7 +6,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::PathBuf;
 use std::time::Instant;
 
-use evensong_proto::{Hello, Service, Status, Welcome, HELLO_SIZE, SMALL_RING, VERSION};
+use evensong_proto::{Hello, Service, Status, Welcome, HELLO_SIZE, VERSION};
 use evensong_shm::Memory;
 use nix::sys::socket::{sendmsg, ControlMessage, MsgFlags, UnixAddr};
 
@@ -42,8 +42,8 @@ impl Dialect for Native {
         }
         let unknown = || peer.refusal(Status::NotSupported, format!("unknown service {service}"));
         let service = Service::from_number(service).ok_or_else(unknown)?;
-        let ring = if flags & Hello::SMALL_BUFFERS != 0 { SMALL_RING } else { gate.server.limits().ring_buffer_size };
-        let layout = Welcome::accept(ring).for_service(service);
+        let accept = if flags & Hello::SMALL_BUFFERS != 0 { Welcome::accept_small } else { Welcome::accept };
+        let layout = accept(gate.server.limits().ring_buffer_size).for_service(service);
         gate.admit(peer, service, layout.size.into())?;
         let connection = welcome(&peer.stream, layout, service, flags).map_err(|error| {
             let status = match error.raw_os_error() {
