@@ -59,11 +59,25 @@ impl Build {
     }
 }
 
+/// Programs for which the releases up to 0.4.0 recorded a wrong result of their libraries. With the current libraries,
+/// their output must differ by exactly what this tree lists in `expected/NAME.differences`.
+const CORRECTED: [&str; 1] = ["sam_gone"];
+
+fn expect_corrected(recordings: &Path, name: &str, kind: Kind, done: &c_tests::process::Finished) {
+    let combined = tempfile::tempdir().expect("a temporary directory");
+    for (directory, extension) in [(recordings, "txt"), (&stage::root().join("c-tests/expected"), "differences")] {
+        let file = format!("{name}.{extension}");
+        fs::copy(directory.join(&file), combined.path().join(&file)).expect("a recording");
+    }
+    expected::on_evensong_in(combined.path(), name, kind, done);
+}
+
 /// The release's API test programs must print what the release expected of them. They are built with the libraries of
 /// `client` and run on the daemon of `daemon`. If linked dynamically, they load the libraries of `daemon`.
 fn api_programs(client: Build, linkage: Against, daemon: Build) {
     let tests = release_tree().join("c-tests");
-    let libraries = if linkage == Against::Archives { client } else { daemon }.usr().join("lib");
+    let library_build = if linkage == Against::Archives { client } else { daemon };
+    let libraries = library_build.usr().join("lib");
     let mut failed = Vec::new();
     for kind in [Kind::Both, Kind::EvensongOnly] {
         let sources = c_tests::compile::sources_in(&tests.join("c").join(kind.directory()));
@@ -74,7 +88,12 @@ fn api_programs(client: Build, linkage: Against, daemon: Build) {
                 let program = client.compile(&source, linkage);
                 let daemon = Setup::default().executable(daemon.daemon()).start();
                 let done = daemon.client(&program).env("LD_LIBRARY_PATH", &libraries).run();
-                expected::on_evensong_in(&tests.join("expected"), &name, kind, &done);
+                match library_build {
+                    Current if CORRECTED.contains(&&*name) => {
+                        expect_corrected(&tests.join("expected"), &name, kind, &done)
+                    }
+                    _ => expected::on_evensong_in(&tests.join("expected"), &name, kind, &done),
+                }
             };
             if catch_unwind(run).is_err() {
                 failed.push(name);
