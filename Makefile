@@ -305,6 +305,7 @@ soak: need stage quorum-search
 	EVENSONG_STORM_SECONDS=$(STORM_SECONDS) EVENSONG_SEED="$$(date +%s)" \
 	    $(CARGO) test $(SYSTEM_TESTS) --test storm -- --nocapture
 	$(CARGO) test $(SYSTEM_TESTS) --test diagnosis -- --ignored
+	EVENSONG_SEED="$$(date +%s)" EVENSONG_SEEDS=100 $(CARGO) test $(SYSTEM_TESTS) --test differential -- --include-ignored
 	EVENSONG_LAB_KNET=1 $(CARGO) test $(SYSTEM_TESTS) --test backpressure -- --skip over_knet
 	$(CARGO) run -q --profile plain -p evensong-sim -- --seed "$$(date +%s)000000" --seeds 1000000000 \
 	    --time $$(($(SOAK_SECONDS) / 4)) --keep-going
