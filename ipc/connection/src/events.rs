@@ -29,8 +29,6 @@ pub struct EventQueue {
     held_max: u32,
     /// The head as last published to the daemon.
     published: u32,
-    /// The held record as last published to the daemon.
-    published_held: Held,
     /// The kind of event that announces a batch; see [`crate::Connection::expect_batches`].
     batch_kind: Option<u16>,
     is_batch_pending: bool,
@@ -47,7 +45,6 @@ impl EventQueue {
             held: Held::NONE,
             held_max: Control(memory).event_held_max().load(Ordering::Relaxed),
             published: 0,
-            published_held: Held::NONE,
             batch_kind: None,
             is_batch_pending: false,
             readiness: Readiness::new(),
@@ -217,15 +214,14 @@ impl EventQueue {
     #[inline]
     fn publish_head(&mut self, channel: &Channel) {
         let head = self.consumer.head();
-        if (head, self.held) == (self.published, self.published_held) {
+        // The daemon can always write around a held record, so its release alone is not worth a write to the shared
+        // cache line.
+        if head == self.published {
             return;
         }
         let (control, size) = (channel.control(), self.consumer.area().size());
         EventPosition(control).publish(head, self.held);
-        self.published_held = self.held;
-        if std::mem::replace(&mut self.published, head) == head {
-            return;
-        }
+        self.published = head;
         // A daemon that waits for space is woken when half of the quota is free, not for each event.
         let quota = event_quota(control.request_quota().load(Ordering::Relaxed), size);
         let tail = control.event_tail().load(Ordering::Relaxed);
