@@ -341,7 +341,7 @@ abi: need stage
 
 compare: need stage
 	@$(CARGO) run -q -p evensong-stage -- original
-	EVENSONG_REQUIRE_ORIGINAL=1 $(CARGO) test $(SYSTEM_TESTS) --test same_output
+	EVENSONG_REQUIRE_ORIGINAL=1 $(CARGO) test $(SYSTEM_TESTS) --test same_output --test differential
 
 # Under sudo nothing is built, because that would leave files owned by root in target/.
 install:
