@@ -108,13 +108,12 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// The libraries that also export the functions of libcorosync_common: those of corosync 2 and 3, and the newest libevs.
-const WITH_COMMON: [&str; 11] = [
+/// The libraries that also export the functions of libcorosync_common: those of corosync 2 and 3.
+const WITH_COMMON: [&str; 10] = [
     "libcfg.so.6",
     "libcfg.so.7",
     "libcmap.so.4",
     "libcpg.so.4",
-    "libevs.so.4",
     "libquorum.so.5",
     "libsam.so.4",
     "libvotequorum.so.5",

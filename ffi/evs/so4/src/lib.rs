@@ -4,9 +4,6 @@
 #![allow(non_camel_case_types)]
 #![allow(clippy::missing_safety_doc, reason = "the pointer rules are in ffi/evs/shared")]
 
-// Exports `cs_strerror` and the error code conversions.
-extern crate evensong_corosync_common;
-
 mod generation;
 mod hint;
 pub mod types;
