@@ -72,7 +72,7 @@ impl Channel {
     /// Whether the daemon has events that did not fit into the ring buffer.
     #[inline]
     pub fn has_backlog(&self) -> bool {
-        self.control().event_backlog().load(Ordering::Relaxed) != 0
+        self.control().event_backlog().load(Ordering::Acquire) != 0
     }
 
     /// Whether the backlog is so long that the daemon accepts no message from this client until it has read events.

@@ -183,6 +183,8 @@ impl<'c> Dispatch<'c> {
                 None => events.resume(channel),
             }
             self.finished = false;
+            // The daemon may empty its backlog just after the ring buffer was found empty, so the flag is read first.
+            let had_backlog = channel.has_backlog();
             let Some((claim, claimed)) = events.claim(channel, zero_copy, &mut self.copy)? else {
                 if self.mode == Mode::All {
                     // Finishing here instead of on drop saves locking the queue again.
@@ -190,7 +192,7 @@ impl<'c> Dispatch<'c> {
                     self.finished = true;
                 }
                 drop(events);
-                match self.on_empty()? {
+                match self.on_empty(had_backlog)? {
                     Some(next) => return Ok(next),
                     None => continue,
                 }
@@ -240,10 +242,10 @@ impl<'c> Dispatch<'c> {
     /// Returns the dispatch call's next step when the ring buffer is empty, or `None` if the caller must check for an
     /// event again.
     #[inline(always)]
-    fn on_empty<E>(&mut self) -> Result<Option<Next<E>>, Status> {
+    fn on_empty<E>(&mut self, had_backlog: bool) -> Result<Option<Next<E>>, Status> {
         match self.mode {
             Mode::One | Mode::Blocking => Ok(self.prepare_wait().then_some(Next::Wait)),
-            Mode::All if (self.in_message || self.connection.channel.has_backlog()) && self.await_backlog() => Ok(None),
+            Mode::All if (self.in_message || had_backlog) && self.await_backlog() => Ok(None),
             Mode::All => Ok(Some(Next::Done)),
             // A call that has begun a fragmented message waits for the rest, if that is in the daemon's backlog.
             Mode::OneNonblocking if self.in_message && self.await_backlog() => Ok(None),
