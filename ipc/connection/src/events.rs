@@ -213,6 +213,10 @@ impl EventQueue {
 
     #[inline]
     fn publish_head(&mut self, channel: &Channel) {
+        // The daemon sends no wake-up for an event that it sees as read, so a batch counts as unread until it ends.
+        if self.is_batch_pending {
+            return;
+        }
         let head = self.consumer.head();
         // The daemon can always write around a held record, so its release alone is not worth a write to the shared
         // cache line.

@@ -110,6 +110,17 @@ fn the_socket_stays_readable_while_a_further_wake_up_cannot_be_sent() {
 }
 
 #[test]
+fn the_daemon_sees_a_batch_as_unread_until_it_ends() {
+    let (mut daemon, connection) = connect();
+    connection.expect_batches(kind::CPG_DELIVER);
+    daemon.deliver(b"batch");
+    assert_eq!(message(&mut Dispatch::new(&connection, Mode::One)), b"batch");
+    assert_eq!((daemon.event_head(), is_readable(&connection)), (0, true));
+    connection.set_batch_pending(false);
+    assert_eq!((daemon.event_head(), is_readable(&connection)), (daemon.events.tail(), false));
+}
+
+#[test]
 fn dispatching_all_events_returns_although_a_stalled_daemon_has_a_backlog() {
     let (daemon, connection) = connect();
     Control(&daemon.memory).event_backlog().store(1, Ordering::Relaxed);
