@@ -27,4 +27,11 @@ fn a_write_that_the_kernel_refuses_is_repeated_in_every_protocol() {
     (0..10).for_each(|_| group.settle(&members));
     group.check();
     node.shell("test -s /run/refused");
+
+    // A client whose handshake gets no answer must see an error instead of waiting forever.
+    if Engine::Corosync.is_available() {
+        let hello = compile(&source("../../examples/hello.c"), Against::System);
+        let fails = |_| node.program(&hello).corosync_peer().run().stderr.starts_with("initialize: ");
+        assert!((0..10).any(fails), "no handshake was refused");
+    }
 }

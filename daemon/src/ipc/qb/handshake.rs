@@ -8,8 +8,8 @@ use evensong_proto::{Service, Status};
 use super::codec::setup;
 use super::connection::{QbConnection, RINGS};
 use super::files::Directory;
-use crate::ipc::listener::{Answer, Dialect, Gate, Peer, Refusal};
-use crate::ipc::shared::send;
+use crate::ipc::listener::{Answer, Dialect, Gate, Peer, Progress, Refusal};
+use crate::ipc::shared::{is_closed, send};
 
 /// The dialect on the socket of one service.
 #[derive(Debug)]
@@ -48,8 +48,13 @@ fn accept(peer: &Peer, service: Service, buffer: u32) -> io::Result<Answer> {
     let directory = Directory::create(peer.credentials.uid(), peer.credentials.gid(), QbConnection::memory())?;
     let response = setup::accept(&RINGS.map(|ring| directory.path(ring)));
     let connection = QbConnection::new(peer, directory, service, buffer)?;
-    // libqb needs the response in a single write. The socket's send buffer is still empty, so the write fails only if
-    // the peer is gone. The error is ignored, because epoll then reports the hangup.
-    let _sent = send(&peer.stream, &response);
-    Ok(peer.accept(connection, service, None))
+    // libqb needs the response in a single write, and waits for it without a timeout. If the peer is gone, epoll reports
+    // the hangup.
+    Ok(match send(&peer.stream, &response) {
+        Err(error) if !is_closed(&error) => {
+            let refusal = peer.refusal(Status::Library, format!("cannot answer its handshake: {error}"));
+            Answer::Final(Progress::Ended(refusal.text))
+        }
+        _ => peer.accept(connection, service, None),
+    })
 }
