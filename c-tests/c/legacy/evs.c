@@ -231,6 +231,8 @@ static void dispatching(void)
 			/* Delivery is ordered, so both messages are queued once a later message has been delivered. */
 			uint64_t later = new_handle();
 
+			/* Messages of different handles are ordered only across a call that waits for the daemon. */
+			edge_join(handle, &groups[2], 1);
 			edge_join(later, &groups[1], 1);
 			edge_mcast_joined(later, AGREED, &part, 1);
 			dispatch_until(later, &messages, 1);

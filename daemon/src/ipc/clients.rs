@@ -24,7 +24,8 @@ const OWED_DELAY: Duration = Duration::from_millis(5);
 #[derive(Debug, Default)]
 pub struct Clients {
     slots: Vec<Option<Box<Client>>>,
-    dirty: Vec<ClientId>,
+    /// The clients that need a flush, in the order of their first events.
+    dirty: VecDeque<ClientId>,
     /// Deferred wake-ups, oldest first.
     deferred: VecDeque<(ClientId, Instant)>,
     /// Owed wake-ups and when they are due, oldest first.
@@ -146,13 +147,14 @@ impl Clients {
     #[inline]
     pub(super) fn mark_dirty(&mut self, id: ClientId) {
         if self.get(id).is_some_and(|client| !std::mem::replace(&mut client.dirty, true)) {
-            self.dirty.push(id);
+            self.dirty.push_back(id);
         }
     }
 
-    /// Publishes delivered events, with at most one wake-up per client.
+    /// Publishes delivered events, with at most one wake-up per client. The client whose event came first goes first,
+    /// because a program with two handles may look at one as soon as the other has a later event.
     pub fn flush(&mut self) {
-        while let Some(id) = self.dirty.pop() {
+        while let Some(id) = self.dirty.pop_front() {
             let Some(client) = self.get(id) else { continue };
             client.dirty = false;
             if client.flush() {

@@ -35,6 +35,8 @@ struct ClientSide {
     level: QueueLevel,
     blocked: bool,
     corrupt: bool,
+    /// When its events were last published.
+    flushed: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -109,6 +111,7 @@ impl Connection for InMemory {
     fn notify_on_space(&mut self) {}
 
     fn flush(&mut self, _: BacklogState) -> bool {
+        self.0.borrow_mut().flushed = Some(Instant::now());
         false
     }
 
@@ -238,6 +241,19 @@ fn fragment(part: Part, total: u32) -> Fragment {
 }
 
 const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn clients_get_their_events_in_the_order_of_delivery() {
+    let mut rig = Rig::new(Limits::default(), &["a", "b", "c"]);
+    rig.server.clients.flush();
+    let (order, payload) = ([1, 2, 0], Payload::Caller { key: 0, len: 1 });
+    for to in order {
+        let event = Event::CpgDeliver { node: NodeId(2), pid: 10, payload, data: &[Body::of_slice(&[0])] };
+        rig.server.deliver_message(ClientId(to), payload, &event);
+    }
+    rig.server.clients.flush();
+    assert!(order.map(|to| rig.sides[to as usize].borrow().flushed.expect("it has an event")).is_sorted());
+}
 
 #[test]
 fn a_stalled_reader_blocks_only_its_group_and_is_then_disconnected() {
